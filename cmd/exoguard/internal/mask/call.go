@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 )
@@ -15,7 +16,9 @@ type text struct {
 	start, end int
 	// field has the keys that lead to it, such as ".commands.args". It is empty for a key.
 	field, value string
-	found        []span
+	// before stands for what precedes it in the JSON.
+	before string
+	found  []span
 }
 
 // texts returns the strings of a compact JSON object, and finds their secrets. A key, or an argument before it, can
@@ -40,31 +43,42 @@ func texts(b []byte) (all []text) {
 			if t.end, t.value = i+1, string(b[t.start+1:i]); strings.Contains(t.value, `\`) {
 				_ = json.Unmarshal(b[t.start:t.end], &t.value) // it is valid
 			}
-			before := ""
 			switch n := len(all); {
 			case b[t.end] == ':':
 				key = t.value
 			case key == "value" && n > first+1:
-				t.field, before = field(fields, key), tail(all[n-2].value)+",value:"+whole
+				t.field, t.before = field(fields, key), tail(all[n-2].value)+",value:"+whole
 			case key != "":
-				t.field, before = field(fields, key), tail(key)+":"+whole
+				t.field, t.before = field(fields, key), tail(key)+":"+whole
 			case n > first && strings.HasPrefix(all[n-1].value, "-"):
-				t.field, before = field(fields, key), program+" "+tail(all[first].value)+", "+tail(all[n-1].value)+" "+whole
+				t.field, t.before = field(fields, key), program+" "+tail(all[first].value)+", "+tail(all[n-1].value)+" "+whole
 			default:
-				t.field, before = field(fields, key), program+" "
+				t.field, t.before = field(fields, key), program+" "
 			}
 			if t.field == ".commands.program" {
 				program = tail(t.value)
-			}
-			for _, at := range find(before + t.value) {
-				if at.start >= len(before) {
-					t.found = append(t.found, span{at.start - len(before), at.end - len(before), at.name})
-				}
+			} else if t.field == ".commands.args" && slices.Contains(prompters, t.value) { // as in docker exec db psql
+				program = tail(program + " " + t.value)
 			}
 			all = append(all, t)
 		}
 	}
+	env := writes(all) && !slices.ContainsFunc(all, func(t text) bool {
+		return t.field == ".paths" && !strings.HasPrefix(path.Base(t.value), ".env") && !strings.HasSuffix(t.value, ".env")
+	})
+	for i, t := range all {
+		for _, at := range find(t.before+t.value, env) {
+			if n := len(t.before); at.start >= n {
+				all[i].found = append(all[i].found, span{at.start - n, at.end - n, at.name})
+			}
+		}
+	}
 	return all
+}
+
+// writes reports whether a call only writes files.
+func writes(all []text) bool {
+	return slices.ContainsFunc(all, func(t text) bool { return t.field == ".action" && t.value == "write" })
 }
 
 // field returns the field of a value. Only the first two keys matter.
@@ -77,10 +91,11 @@ func field(open []string, key string) string {
 
 func tail(s string) string { return s[max(0, len(s)-64):] }
 
-// The fields of guard.Tool that need care. Fixed ones say what runs, and where. Derived ones repeat a command's
-// arguments without the flags that mark them as secret.
+// The fields of guard.Tool that need care. Fixed ones say what runs, and where. In paths, only tokens with a known
+// prefix are masked. Derived ones repeat a command's arguments without the flags that mark them as secret.
 var (
-	fixed   = strings.Fields(".tool .action .server .change .cwd .paths .commands.program .commands.paths")
+	fixed   = strings.Fields(".tool .action .server .change .cwd .commands.program")
+	paths   = strings.Fields(".paths .commands.paths")
 	derived = strings.Fields(".commands.words .commands.subcommand .commands.files")
 )
 
@@ -117,11 +132,13 @@ func (set secrets) in() func(s string) []span {
 func choose(all []text) secrets {
 	parsed := slices.ContainsFunc(all, func(t text) bool { return t.field == ".commands.program" })
 	defines := slices.ContainsFunc(all, func(t text) bool { return t.field == ".change" })
-	set, programs, expanded := secrets{}, map[string]bool{}, map[string]bool{}
+	shell, runs := slices.ContainsFunc(all, func(t text) bool { return t.field == ".command" }), !writes(all)
+	set, variables, programs, expanded := secrets{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, t := range all {
 		for _, at := range t.found {
 			secret := t.value[at.start:at.end]
-			set[secret] = parsed || certain(secret)
+			set[secret] = parsed || certain(secret) || numbered(secret)
+			variables[secret] = variables[secret] || numbered(secret) && (!shell || at.name != "" && at.name[0] != '-')
 		}
 		if t.field == ".commands.program" {
 			name, _, _ := strings.Cut(t.value, ".")
@@ -143,7 +160,7 @@ func choose(all []text) secrets {
 			secret := t.value[at.start:at.end]
 			// The flag in "npm --password publish" takes no value. A model reads a definition, so its approver must see every word.
 			operand := t.field == ".commands.args" && secret == t.value && len(secret) < 12 && strings.Trim(secret, letters+":-") == ""
-			if !certain(secret) && (operand || defines || at.name != "" && expanded[strings.ToLower(at.name)]) {
+			if !certain(secret) && (operand || defines || runs && !numbered(secret) && at.name != "" && expanded[strings.ToLower(at.name)]) {
 				delete(set, secret)
 			}
 		}
@@ -160,8 +177,16 @@ func choose(all []text) secrets {
 		isPath := t.value != "" && among(t.value[0], "/.~") && !strings.ContainsAny(t.value, " \n?=")
 		for _, at := range occurrences(t.value) {
 			repeats := t.field == ".commands.code" && at.end <= len(args) && strings.HasPrefix(t.value, args[:min(len(args), maxLength)])
-			if secret := t.value[at.start:at.end]; slices.Contains(fixed, t.field) || isPath && at.start > 0 || !own[at.start] && !repeats && !certain(secret) {
-				delete(set, secret)
+			secret := t.value[at.start:at.end]
+			// A numbered password may reach the arguments through its variable. Typed again, it may be a name.
+			word := !own[at.start] && !repeats && !certain(secret) && (!variables[secret] || t.field == ".command")
+			inPath := slices.Contains(paths, t.field) || isPath && at.start > 0
+			if slices.Contains(fixed, t.field) || inPath && prefixOf(secret) == "" || word {
+				if _, chosen := set[secret]; chosen && !shell {
+					set[secret] = false
+				} else {
+					delete(set, secret)
+				}
 			}
 		}
 	}
@@ -175,6 +200,11 @@ func choose(all []text) secrets {
 // certain reports whether a secret is one wherever it occurs. Any other may also be a word of a command.
 func certain(secret string) bool {
 	return prefixOf(secret) != "" || opaque(secret) && !strings.ContainsAny(secret, ";|<>")
+}
+
+// numbered reports whether a secret is a word with a number, such as winter82632, and so hardly a word of a command.
+func numbered(secret string) bool {
+	return len(secret) >= 7 && skip(secret, 0, alnum) == len(secret) && strings.ContainsAny(secret, digits)
 }
 
 // JSON masks the secrets in compact JSON objects. The first is a call's arguments, and depends on no other. Its secrets
@@ -212,6 +242,9 @@ func replace(b []byte, all []text, set secrets, key []byte) []byte {
 		spans := slices.DeleteFunc(t.found, func(at span) bool { _, chosen := set[t.value[at.start:at.end]]; return !chosen })
 		if t.field != "" {
 			spans = append(spans, occurrences(t.value)...)
+		}
+		if slices.Contains(paths, t.field) {
+			spans = slices.DeleteFunc(spans, func(at span) bool { return prefixOf(t.value[at.start:at.end]) == "" })
 		}
 		if len(spans) == 0 || slices.Contains(fixed, t.field) {
 			continue

@@ -23,9 +23,15 @@ var (
 	sureNames = strings.Fields(`password passwd passphrase pwd secret token apikey secretkey accesskey privatekey authkey accountkey
 		masterkey signingkey encryptionkey secretkeybase authorization`)
 	likelyNames = strings.Fields("pass pw key auth credential credentials cookie bearer")
+	// After a name, a stage changes nothing, and a label says that the value is about a secret.
+	stages = strings.Fields("prod production dev development staging stage test live local old new value v")
+	labels = strings.Fields("id name arn path file")
 	// A password follows these flags only after these words.
-	passwordFlags = map[string][]string{"-p": {"sshpass", "login", "mongo"}, "-a": {"redis-cli"}, "-u": {"curl"}, "--user": {"curl"}}
-	notSecrets    = strings.Fields("true false null none undefined string number boolean required optional bearer basic uint8array uint32 uint64 bytes32")
+	passwordFlags = map[string][]string{"-p": {"sshpass", "login", "mongo"}, "-a": {"redis-cli"}, "--user": {"curl"},
+		"-P": {"sqlcmd"}, "--body": {"gh secret"}, "-b": {"gh secret"}}
+	// These programs prompt for --password, so the next word is something else.
+	prompters  = strings.Fields("psql pg_ createdb dropdb createuser dropuser vacuumdb reindexdb clusterdb mysql mariadb")
+	notSecrets = strings.Fields("true false null none undefined string number boolean required optional bearer basic uint8array uint32 uint64 bytes32")
 )
 
 // pairs is a set of pairs of letters, whatever their case. It rules out most words at once.
@@ -38,7 +44,7 @@ var starts, ends, nearEnds, inWord = func() (starts, ends, nearEnds pairs, inWor
 	for _, prefix := range prefixes {
 		starts.add(prefix)
 	}
-	for _, name := range slices.Concat(sureNames, likelyNames, []string{"value", "by"}) {
+	for _, name := range slices.Concat(sureNames, likelyNames, []string{"pat"}) {
 		ends.add(name[len(name)-2:])
 		nearEnds.add(("_" + name)[len(name)-2:])
 	}
@@ -58,6 +64,8 @@ func among(c byte, set string) bool { return strings.IndexByte(set, c) >= 0 }
 // maxLength limits a secret, and so how far find looks ahead.
 const maxLength = 8 << 10
 
+func blank(c byte) bool { return c == ' ' || c == '\t' }
+
 // skip returns the index of the first byte from i on that isn't ok.
 func skip(s string, i int, ok func(byte) bool) int {
 	for limit := min(len(s), i+maxLength); i < limit && ok(s[i]); i++ {
@@ -65,8 +73,9 @@ func skip(s string, i int, ok func(byte) bool) int {
 	return i
 }
 
-// find returns the secrets that their shape or their surroundings give away. They may overlap.
-func find(s string) (found []span) {
+// find returns the secrets that their shape or their surroundings give away. They may overlap. env says that s is
+// written to an env file, where a value may have any punctuation.
+func find(s string, env bool) (found []span) {
 	// The ends of the last sure name, and of the last value and token that were read. Nothing is read twice.
 	named, valued, shaped := -maxLength, 0, 0
 	for i, end := 0, 0; end < len(s); {
@@ -87,13 +96,20 @@ func find(s string) (found []span) {
 			at = inURL(s, end+3)
 		case word == "-----BEGIN":
 			found, end = privateKey(s, end, found)
-		case i >= valued && ends.has(word[len(word)-2:]) && (len(word) == 2 || nearEnds.has(word[len(word)-3:])):
+		case i >= valued:
 			name := word
 			// As in "name: DB_PASSWORD, value: x", and SQL's IDENTIFIED BY 'x'.
-			if strings.EqualFold(word, "value") && i-named < 32 || strings.EqualFold(s[max(0, i-11):end], "identified by") {
+			if i-named < 32 && strings.EqualFold(word, "value") || len(word) == 2 && strings.EqualFold(s[max(0, i-11):end], "identified by") {
 				name = "password"
+			} else if word == "key" && i > 0 && among(s[i-1], "?&") {
+				name = "?key"
 			}
-			if sure, likely := secretName(name); likely {
+			if sure, likely := suffixedName(name); likely {
+				if env {
+					if at = inEnv(s, i, end, sure); at.end > 0 {
+						break
+					}
+				}
 				if at, valued = assigned(s, i, end, name, sure); sure && at.end == 0 {
 					named = end
 				}
@@ -173,18 +189,103 @@ func secretName(name string) (sure, likely bool) {
 		return false, true
 	}
 	sure = slices.ContainsFunc(sureNames, has) || has("pass") && variable
-	return sure, sure || slices.ContainsFunc(likelyNames, has)
+	return sure, sure || slices.ContainsFunc(likelyNames, has) || strings.HasSuffix(lower, "_pat")
+}
+
+// suffixedName is secretName for a name with up to two more parts, such as API_KEY_PROD_2.
+func suffixedName(name string) (sure, likely bool) {
+	for n, parts := len(name), 0; n >= 2 && parts <= 2; n, parts = strings.LastIndexByte(name[:n], '_'), parts+1 {
+		if !ends.has(name[n-2:]) || n > 2 && !nearEnds.has(name[n-3:]) {
+			continue
+		}
+		sure, likely := secretName(name[:n])
+		suffix := strings.ToLower(strings.Trim(name[n:], "_"+digits))
+		if likely && (suffix == "" || slices.Contains(stages, suffix)) {
+			return sure, true
+		} else if sure && name == strings.ToUpper(name) {
+			return false, !slices.Contains(labels, suffix[strings.LastIndexByte(suffix, '_')+1:])
+		}
+	}
+	return false, false
+}
+
+// inEnv returns the secret of the variable s[i:end] in an env file. Such files get sourced, so $(…) and pipes stay.
+func inEnv(s string, i, end int, sure bool) span {
+	name := s[i:end]
+	if !strings.HasPrefix(s[end:], "=") || name != strings.ToUpper(name) || i > 0 && !among(s[i-1], "\n +\"n"+whole) {
+		return span{}
+	}
+	s = s[:min(len(s), end+256)] // what isn't a secret is read again
+	at, quoted := value(s, skip(s, end+1, blank))
+	if !quoted {
+		at.end = skip(s, at.start, func(c byte) bool { return c > ' ' && !among(c, ";|<>") })
+	}
+	text := s[at.start:at.end]
+	if !literal(strings.TrimLeft(strings.ReplaceAll(text, "/", ""), "@-%*+")) || text[0] == '/' || strings.Contains(text, "://") ||
+		at.end == end+256 || !sure && !opaque(text) || harmless(name, text) || blank(s[end+1]) && text[0] == '#' {
+		return span{}
+	}
+	return at
+}
+
+// harmless reports whether a value only repeats its name, or is a number of tokens.
+func harmless(name, text string) bool {
+	return strings.EqualFold(text, name) || len(text) < 8 && strings.Trim(text, digits) == "" && strings.Contains(strings.ToLower(name), "token")
+}
+
+// inCode returns the start of the quoted text that code gives to the name at i, which ends at from, or else 0. The forms
+// are name: type = "x", name || "x", name ?? "x" and f("name", "x").
+func inCode(s string, i, from int) (start int) {
+	switch rest := s[from:min(len(s), from+40)]; {
+	case strings.HasPrefix(rest, "||"), strings.HasPrefix(rest, "??"):
+		start = from + 2
+	case strings.HasPrefix(rest, ",") && strings.HasSuffix(strings.TrimRight(s[max(0, i-3):i], `\"'`), "(") && s[i-1] != '(':
+		start = from + 1
+	case strings.HasPrefix(rest, ": "):
+		n := skip(rest, 1, func(c byte) bool { return alnum(c) || among(c, " []|&?") })
+		if !strings.HasPrefix(rest[n-1:], " = ") {
+			return 0
+		}
+		start = from + n + 1
+	default:
+		return 0
+	}
+	if start = skip(s, start, blank); start == len(s) || !among(s[start], `\"'`) {
+		return 0
+	}
+	return start
+}
+
+// delimiter returns that of the sed expression in which i is, as in s/A=.*/A=x/, or else a line break.
+func delimiter(s string, i int) byte {
+	for j := i - 1; j >= max(2, i-128) && s[j] != '\n'; j-- {
+		if s[j-1] == 's' && among(s[j], "/|#@") && among(s[j-2], ` ;"'`+whole) {
+			return s[j]
+		}
+	}
+	return '\n'
+}
+
+// follows reports whether one of the programs precedes i in its command.
+func follows(s string, i int, programs []string) bool {
+	line := strings.ReplaceAll(s[max(0, i-256):i], "\\\n", " ")
+	line = line[strings.LastIndexAny(line, ";|&\n")+1:]
+	return slices.ContainsFunc(programs, func(program string) bool { return strings.Contains(line, program) })
 }
 
 // assigned returns the secret after the name s[i:end], if there is one, and how far it has read.
 func assigned(s string, i, end int, name string, sure bool) (_ span, read int) {
 	from := skip(s, end, func(c byte) bool { return among(c, `\"']`) })
-	from = skip(s, from, func(c byte) bool { return c == ' ' || c == '\t' })
+	from = skip(s, from, blank)
 	to := skip(s, from, func(c byte) bool { return among(c, ":=>") })
 	sign, flag, variable := s[from:to], s[i] == '-', name == strings.ToUpper(name)
-	start := skip(s, to, func(c byte) bool { return c == ' ' || c == '\t' })
-	tight := start == end+1
-	switch {
+	start, lowerName := skip(s, to, blank), strings.ToLower(name)
+	tight, bare, pass := start == end+1, sign == "" && !flag, strings.Contains(lowerName, "pass")
+	switch code := inCode(s, i, from); {
+	case code > 0:
+		start, sign, tight, bare = code, "=", false, false
+	case sign == "" && name == "--password" && follows(s, i, prompters):
+		return span{}, end
 	case sign == ":" && tight && i > 0 && s[i-1] == '{' && strings.HasPrefix(s[start:], "-"): // ${PASSWORD:-x}
 		start, sign = start+1, "="
 	case sign == ">" && i > 0 && s[i-1] == '<':
@@ -193,32 +294,54 @@ func assigned(s string, i, end int, name string, sure bool) (_ span, read int) {
 		return span{}, end
 	}
 	at, quoted := value(s, start)
-	if scheme, _, ok := strings.Cut(s[at.start:min(len(s), at.start+7)], " "); ok && slices.Contains([]string{"bearer", "basic", "token"}, strings.ToLower(scheme)) {
-		at, _ = value(s, at.start+len(scheme)+1)
-		quoted = true
+	if scheme, _, ok := strings.Cut(strings.ToLower(s[at.start:min(len(s), at.start+16)]), " "); ok && strings.Trim(scheme, letters+"-") == "" {
+		known := slices.Contains([]string{"bearer", "basic", "token"}, scheme)
+		if known || !bare && strings.HasSuffix(lowerName, "authorization") {
+			next, _ := value(s, min(len(s), at.start+len(scheme)+1))
+			if text := s[next.start:next.end]; known || opaque(text) || strings.ContainsAny(text, digits) {
+				at, quoted = next, true
+			}
+		}
 	}
-	text, rest := s[at.start:at.end], s[at.end:]
+	if !quoted {
+		if n := strings.IndexByte(s[at.start:at.end], delimiter(s, i)); n >= 0 {
+			at.end = at.start + n
+		}
+	}
+	text, rest, before := s[at.start:at.end], s[at.end:], s[max(0, i-6):i]
+	if strings.HasPrefix(s[from:], ",") { // it may be a list of names
+		sure = sure && variable && text != strings.ToUpper(text)
+	}
 	sure = sure || len(text) >= 12 && (sign != "" || flag) && strings.EqualFold(strings.TrimLeft(name, "-"), "token") ||
 		len(text) >= 16 && sign != "" && name == "secret"
 	switch at.name = name; {
 	case strings.Contains(text, " "):
 		// A passphrase has only words. Its own name among them makes it a label or a message.
-		if lower := strings.ToLower(text); sign == "" && !flag || !strings.Contains(strings.ToLower(name), "pass") || len(text) > 64 ||
+		if lower := strings.ToLower(text); bare || !pass || len(text) > 64 ||
 			strings.Contains(lower, "password") || strings.Trim(lower, letters+digits+" ") != "" || !sure || !literal(text) {
 			return span{}, end
 		}
-	case !literal(text), strings.EqualFold(text, name), !quoted && rest != "" && among(rest[0], "(["):
+	case !literal(text), harmless(name, text), !quoted && rest != "" && among(rest[0], "(["),
+		// Names of things: docker rm db-password ID, redis-cli del reset_token:ID and --secret NAME.
+		bare && !variable && !strings.Contains(name, "_") && lowerName != "bearer" && !(quoted && lowerName == "password"),
+		sign == ":" && tight && !quoted && name[0] == lowerName[0] && name != "pass" && !strings.Contains(before, "-H "),
+		(name == "--secret" || name == "?key") && len(text) < 20,
+		// Names in code: const password = hash2, and apiKey: base64Key.
+		!quoted && !tight && (slices.ContainsFunc([]string{"const ", "let ", "var "}, func(w string) bool { return strings.HasSuffix(before, w) }) ||
+			!pass && (strings.HasSuffix(text, "Key") || strings.HasSuffix(text, "Token"))):
 		return span{}, at.end
-	case !sure, !quoted && (sign == "" && !flag || sign == ":" && tight): // as in git push origin fix-token:release-2
-		if !opaque(text) || sign == "" && !flag && !sure && !strings.EqualFold(name, "bearer") {
+	case !sure, !quoted && (bare || sign == ":" && tight):
+		if !opaque(text) || bare && !sure && lowerName != "bearer" {
 			return span{}, at.end
 		}
 	case quoted, tight && (flag || variable && sign == "="):
 	default: // it may be a program's variable or type
 		endsLine := sign != ":=" && (sign == ":" || tight) && (rest == "" || among(rest[0], "\r\n\\&\"'<"))
 		plain := len(text) >= 8 && strings.Trim(text, letters+"-") == "" || len(text) >= 16 && strings.HasSuffix(name, "password")
-		numbered := strings.ContainsAny(text, digits) && (endsLine || !strings.Contains(text, "_"))
-		if !opaque(text) && (strings.Contains(text, ".") || !numbered && !(endsLine && plain)) {
+		hasDigit := strings.ContainsAny(text, digits) && (endsLine || !strings.Contains(text, "_"))
+		member := strings.Contains(text, ".") &&
+			!(pass && endsLine && hasDigit && !strings.Contains(text, "_") && !strings.Contains(strings.ToLower(text), "pass"))
+		if !opaque(text) && (member || !hasDigit && !(endsLine && plain)) {
 			return span{}, at.end
 		}
 	}
@@ -257,13 +380,10 @@ func afterFlag(s string, i, end int) span {
 	programs, start := passwordFlags[s[i:end]], end+1
 	if s[i+1] == 'p' && (end > i+2 || end < len(s) && s[end] != ' ') {
 		programs, start = []string{"mysql", "mariadb", "sshpass"}, i+2
+	} else if rest := strings.TrimLeft(s[i+1:end], "sSfLkiIvg"); strings.HasPrefix(rest, "u") { // as in -u, -sSu and -uUSER
+		programs, start = []string{"curl"}, skip(s, end-len(rest)+1, blank)
 	}
-	if programs == nil || start >= len(s) {
-		return span{}
-	}
-	line := strings.ReplaceAll(s[max(0, i-256):i], "\\\n", " ")
-	line = line[strings.LastIndexAny(line, ";|&\n")+1:]
-	if !slices.ContainsFunc(programs, func(program string) bool { return strings.Contains(line, program) }) {
+	if programs == nil || start >= len(s) || !follows(s, i, programs) {
 		return span{}
 	}
 	at, _ := value(s, start)

@@ -25,13 +25,18 @@ var (
 	masks  = regexp.MustCompile(`\[masked:[0-9a-f]{16}\]`)
 )
 
-// tool returns a shell call for "$ COMMAND", an MCP call for a JSON object, and otherwise a write.
+// tool returns a shell call for "$ COMMAND", an MCP call for a JSON object, and otherwise a write: of an env file
+// after "% ".
 func tool(input string) guard.Tool {
 	t := guard.Tool{Name: "t", Cwd: "/shop"}
 	if command, ok := strings.CutPrefix(input, "$ "); ok {
 		script := shell.Read(command, t.Cwd)
 		t.Action, t.Command, t.Commands, t.Paths, t.Unresolved = guard.Shell, &command, script.Commands, script.Paths, script.Unresolved
 	} else if json.Unmarshal([]byte(input), &t.Input) != nil {
+		t.Action, t.Paths = guard.Write, []string{"/shop/file"}
+		if rest, ok := strings.CutPrefix(input, "% "); ok {
+			input, t.Paths = rest, []string{"/shop/.env.local"}
+		}
 		content, _ := json.Marshal(input)
 		t.Input = map[string]json.RawMessage{"content": content}
 	}
@@ -59,7 +64,7 @@ func TestCalls(t *testing.T) {
 			continue
 		}
 		input := tool(marks.ReplaceAllString(line, "$1"))
-		want := string(call(t, nil, input).Arguments)
+		want := strings.ReplaceAll(string(call(t, nil, input).Arguments), `\u0026`, "&")
 		for _, secret := range marks.FindAllStringSubmatch(line, -1) {
 			want = strings.ReplaceAll(want, secret[1], "█")
 		}
