@@ -166,8 +166,8 @@ func TestPayloads(t *testing.T) {
 	c.orders(1)
 	p := c.open("operator", "events")
 	for i, test := range []struct{ data, row, outline string }{
-		{`{"a":{"b":[1,"x"],"c":null},"d":[{"e":{}},{"e":1.10}]}`, "a.b: [1, x], d[1].e: 1.10", "c: null"},
-		{`[{"a":""},{"a":true}]`, "[1].a: true", `a: ""`},
+		{`{"a":{"b":[1,"x"],"c":null},"d":[{"e":{}},{"e":1.10}]}`, "a.b: [1, x], a.c: null, d[0].e: {}, d[1].e: 1.10", "c: null"},
+		{`[{"a":""},{"a":true}]`, `[0].a: "", [1].a: true`, `a: ""`},
 		{`"text"`, "text", "text"},
 		{fmt.Sprintf(`{"__proto__":{%q:"%s"}}`, planted, "a\u202eb"), "__proto__." + planted + `: a\u{202e}b`, planted + `: a\u{202e}b`},
 		{strings.Repeat(`{"a":`, 60) + "1" + strings.Repeat("}", 60), "a.a.a.a.a.a.a.a: …", "and 1 more"},
