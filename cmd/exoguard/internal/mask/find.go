@@ -259,18 +259,39 @@ func inCode(s string, i, from int) (start int) {
 // delimiter returns that of the sed expression in which i is, as in s/A=.*/A=x/, or else a line break.
 func delimiter(s string, i int) byte {
 	for j := i - 1; j >= max(2, i-128) && s[j] != '\n'; j-- {
-		if s[j-1] == 's' && among(s[j], "/|#@") && among(s[j-2], ` ;"'`+whole) {
+		if s[j-1] == 's' && among(s[j], "/|#@") && (among(s[j-2], `;"'`+whole) || s[j-2] == ' ' && follows(s, j, []string{"sed ", "perl "})) {
 			return s[j]
 		}
 	}
 	return '\n'
 }
 
+// commandBefore returns the part of a command that precedes i.
+func commandBefore(s string, i int) string {
+	line := strings.ReplaceAll(s[max(0, i-256):i], "\\\n", " ")
+	return line[strings.LastIndexAny(line, ";|&\n")+1:]
+}
+
 // follows reports whether one of the programs precedes i in its command.
 func follows(s string, i int, programs []string) bool {
-	line := strings.ReplaceAll(s[max(0, i-256):i], "\\\n", " ")
-	line = line[strings.LastIndexAny(line, ";|&\n")+1:]
+	line := commandBefore(s, i)
 	return slices.ContainsFunc(programs, func(program string) bool { return strings.Contains(line, program) })
+}
+
+// prompts reports whether the flag at i belongs to a program whose --password takes no separate value. In az mysql and
+// -u mysqlbot, the word is no program.
+func prompts(s string, i int) bool {
+	words := strings.Fields(commandBefore(s, i))
+	for n, word := range words {
+		word = word[strings.LastIndexAny(word, `/"'(`+whole)+1:]
+		if word == "az" || word == "gcloud" || word == "aws" {
+			return false
+		}
+		if slices.ContainsFunc(prompters, func(p string) bool { return strings.HasPrefix(word, p) }) && (n == 0 || words[n-1][0] != '-') {
+			return true
+		}
+	}
+	return false
 }
 
 // assigned returns the secret after the name s[i:end], if there is one, and how far it has read.
@@ -284,7 +305,7 @@ func assigned(s string, i, end int, name string, sure bool) (_ span, read int) {
 	switch code := inCode(s, i, from); {
 	case code > 0:
 		start, sign, tight, bare = code, "=", false, false
-	case sign == "" && name == "--password" && follows(s, i, prompters):
+	case sign == "" && name == "--password" && prompts(s, i):
 		return span{}, end
 	case sign == ":" && tight && i > 0 && s[i-1] == '{' && strings.HasPrefix(s[start:], "-"): // ${PASSWORD:-x}
 		start, sign = start+1, "="
@@ -323,8 +344,9 @@ func assigned(s string, i, end int, name string, sure bool) (_ span, read int) {
 		}
 	case !literal(text), harmless(name, text), !quoted && rest != "" && among(rest[0], "(["),
 		// Names of things: docker rm db-password ID, redis-cli del reset_token:ID and --secret NAME.
-		bare && !variable && !strings.Contains(name, "_") && lowerName != "bearer" && !(quoted && lowerName == "password"),
-		sign == ":" && tight && !quoted && name[0] == lowerName[0] && name != "pass" && !strings.Contains(before, "-H "),
+		bare && !variable && !strings.Contains(name, "_") && lowerName != "bearer" && !(quoted && lowerName == "password") &&
+			(len(text) < 20 || text == strings.ToLower(text)),
+		sign == ":" && tight && !quoted && name[0] == lowerName[0] && name != "pass" && !isHeader(before, name),
 		(name == "--secret" || name == "?key") && len(text) < 20,
 		// Names in code: const password = hash2, and apiKey: base64Key.
 		!quoted && !tight && (slices.ContainsFunc([]string{"const ", "let ", "var "}, func(w string) bool { return strings.HasSuffix(before, w) }) ||
@@ -346,6 +368,11 @@ func assigned(s string, i, end int, name string, sure bool) (_ span, read int) {
 		}
 	}
 	return at, at.end
+}
+
+// isHeader reports whether a lower-case name before a colon is that of an HTTP header, and not part of a key in a database.
+func isHeader(before, name string) bool {
+	return strings.Contains(before, "-H ") || strings.HasPrefix(name, "x-") || strings.HasSuffix(name, "api-key") || name == "authorization"
 }
 
 // whole is a quotation mark that no text closes. It precedes a text that is a value by itself.
