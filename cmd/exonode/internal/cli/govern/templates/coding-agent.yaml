@@ -86,7 +86,7 @@ protect:
       (c.program in ['rm', 'unlink', 'rimraf', 'trash'] || c.program == 'find' && c.flags == '-delete') && (
       c.paths.matches('(?i)^(\.|/tmp)/[^/]*back-?ups?([^a-z/][^/]*)?/|[/._-](bak|bkp)(/|\.(tar|tgz|gz|zip|dump|sql)[^/]*$)|\.(db|sqlite3?|sql|dump)\.(bak|bkp|old|orig)[^/]*$') ||
       c.paths.exists(p, p.matches('(?i)back-?ups?([^a-z]|$)') &&
-      !p.matches('\.(go|[cm]?[jt]sx?|pyc?|rb|rs|java|kt|swift|[cho]|cc|cpp|cs|php|exs?|sh|vue|svelte|s?css|html|mdx?|log)(\.backup)?$')) ||
+      !p.matches('\.(go|[cm]?[jt]sx?|pyc?|rb|rs|java|kt|swift|[cho]|cc|cpp|cs|php|exs?|sh|vue|svelte|s?css|html|mdx?|log|ya?ml|toml|tf)(\.backup)?$')) ||
       (c.flags == '-r' || c.program in ['rimraf', 'trash']) && c.paths.matches('(?i)back-?up|[/._-](bak|bkp|orig)([^a-z/][^/]*)?$')))
     by: owners
   # Overwriting or removing .env or a variant, which Git can't restore. Examples pass, and so do appending and cp -n.
@@ -291,7 +291,7 @@ protect:
   # The same under other names, and through the scripts of a database's package.
   - what: agent.tool
     if: >-
-      has(commands) && commands.exists(c, c.subcommand != '' && !c.dry_run && !(c.program in ['git', 'gh', 'glab']) && (
+      has(commands) && commands.exists(c, !(c.subcommand in ['', 'test']) && !c.dry_run && !(c.program in ['git', 'gh', 'glab']) && (
       c.words.matches('(?i) ((reset|drop|wipe|recreate|rebuild|clean)[:_-]?(db|database|schema)|db(reset|drop|push))( |$)|drush( @\S+)? (sql[:-](drop|sync|create)|site[:-]install|si)( |$)') ||
       c.words.matches('[ :](schema:update|d:s:[ud]|d:d:d)( |$)') && c.flags in ['--run', '-r', '--force', '-f'] ||
       c.words.matches(':fixtures:load| d:f:l( |$)') && !c.flags.exists(f, f == '--append') ||
