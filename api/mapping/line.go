@@ -28,7 +28,7 @@ var (
 		`|\d{4}[-/]\d\d[-/]\d\d(?:[T ]\d[\w.:+-]*)?|\d{8}T\d{6}\S*|\d\d?[/.]\d\d?[/.]\d{4}|^1\d{9}(?:\.\d+|\d{3})?)(?:$|[^\w:]|:\s)`)
 	lateYear = regexp.MustCompile(`^ (19|20)\d\d `)
 	// beforeStamp is what may precede a line's own date, and stamp tells that from a day, a time of day or a number.
-	beforeStamp = regexp.MustCompile(`^\x{feff}?((\d+ )?<\d+>)?\[?((Mon|Tue|Wed|Thu|Fri|Sat|Sun),? )?$`)
+	beforeStamp = regexp.MustCompile(`^\x{feff}?((\d+ )?<\d+>(\d+: )?[*.]?)?\[?((Mon|Tue|Wed|Thu|Fri|Sat|Sun),? )?$`)
 	stamp       = regexp.MustCompile(`^([^:]{5,}:\d\d|\d{10}\.|\d{8}T)`)
 )
 

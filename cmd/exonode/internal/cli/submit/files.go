@@ -16,6 +16,7 @@ import (
 
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // listedFile is one of several files of a run, as it was when the run began.
@@ -54,8 +55,7 @@ func (f *submitFlags) setFiles(paths []string) error {
 		} else if err != nil {
 			return err
 		}
-		target, _ := filepath.Abs(path) // if these fail, so does opening the file
-		target, _ = filepath.EvalSymlinks(target)
+		target := resolved(path)
 		if target != "" && listed[target] {
 			return nil
 		}
@@ -91,9 +91,38 @@ func (f *submitFlags) setFiles(paths []string) error {
 	if f.files == nil {
 		return cli.Usagef("--file %s is a directory without files", f.file)
 	}
+	f.files = slices.DeleteFunc(f.files, func(file *listedFile) bool {
+		plain, compressed := strings.CutSuffix(file.path, ".gz")
+		return compressed && listed[resolved(plain)] && sameText(file.path, plain) // as after gunzip --keep
+	})
 	slices.SortStableFunc(f.files, func(a, b *listedFile) int { return cmp.Or(a.log-b.log, b.age-a.age, cmp.Compare(a.date, b.date)) })
 	f.file = f.files[0].path
 	return nil
+}
+
+// resolved returns a file's absolute path without links. It returns "" for a file that can't be opened.
+func resolved(path string) string {
+	path, _ = filepath.Abs(path)
+	path, _ = filepath.EvalSymlinks(path)
+	return path
+}
+
+// sameText reports whether two files can be read, and have the same text once they are decompressed.
+func sameText(a, b string) bool {
+	sum := func(path string) string {
+		file, err := os.Open(path)
+		if err != nil {
+			return ""
+		}
+		defer file.Close()
+		hash := sha256.New()
+		if _, err := io.Copy(hash, plaintext.Reader(file)); err != nil {
+			return ""
+		}
+		return string(hash.Sum(nil))
+	}
+	second := sum(b)
+	return second != "" && second == sum(a)
 }
 
 // openOnly opens the run's only input. With several files, it returns an empty one.

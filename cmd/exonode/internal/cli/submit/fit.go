@@ -131,6 +131,9 @@ func (r *linesRun) verdict(f *fit) error {
 		hints = append(hints, "the input looks like a format that `--mapping "+f.other+"` knows")
 	}
 	fail := func(code api.Code, format string, args ...any) error {
+		if len(r.f.files) > 1 {
+			hints = append(hints, "or leave this file out, by naming only the other files and folders")
+		}
 		hints = slices.DeleteFunc(hints, func(hint string) bool { return hint == "" })
 		return cli.Failf(cli.Code(code), strings.Join(hints, "; "), format+nothingSubmitted, args...)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -30,7 +31,14 @@ func (r *linesRun) follow(ctx context.Context) error {
 		}
 		text := log.Content()
 		in := &eventInput{countingReader: countingReader{r: text}, file: log.File, size: text.Size(), Closer: log}
-		if err := r.vet(ctx, in); err != nil {
+		if err := r.vet(ctx, in); err != nil && grows && r.unattended && ctx.Err() == nil {
+			// A log that was empty at first may begin with a banner, and nobody is there to restart the command.
+			r.misfit.Do(func() {
+				text, hint := cli.Describe(err)
+				r.a.Note("warning: so far, %s; the lines wait until one fits\n  %s", cli.Visible(strings.TrimSuffix(text, nothingSubmitted)), cli.Visible(hint))
+			})
+			return nil
+		} else if err != nil {
 			return err
 		}
 		return r.submit(ctx, in, grows)

@@ -3,14 +3,17 @@ package submit
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
+	"reflect"
 	"slices"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -75,6 +78,9 @@ func (r *linesRun) learnRights(ctx context.Context) error {
 		return err
 	}
 	r.rights = &rights{relay: err != nil, reads: me.Open}
+	if r.rights.relay && !r.f.ownSource {
+		r.a.Note("through a relay, records get this host's source, so they don't match those that were imported directly or on other hosts; for records that this host has never imported, pass `--source %s`", sharedSource)
+	}
 	if me.Open {
 		r.rights.submits = []gates.Scope{{}}
 	}
@@ -102,7 +108,10 @@ func (r *linesRun) probe(h *handed) (chain.Event, error) {
 	if h.Err != nil {
 		return chain.Event{}, errNoProbe
 	} else if r.rights.relay { // it would keep each probe as a refused event
-		ev.Source, ev.ID = h.local.Source, h.local.ID
+		if h.local.Source != sharedSource { // no earlier release has used that source
+			ev.Source, ev.ID = h.local.Source, h.local.ID
+		}
+		return chain.Event{}, errNoProbe
 	} else if !r.rights.allow(ev, ev.Source) {
 		ev.Source = h.local.Source
 	}
@@ -187,7 +196,7 @@ func (r *linesRun) otherForm(ctx context.Context, h *handed, conflict error) (cl
 				return was.Kind == ev.Kind && was.Subject == ev.Subject && was.ClientTime == ev.ClientTime && chain.SameExtensions(was.Extensions, ev.Extensions)
 			}
 			sealed = e.Header.Workspace == ev.Workspace // a request is in another one
-			if former, _ := h.from.Former(h.Item); bytes.Equal(e.Envelope.Payload, ev.Payload) {
+			if former, _ := h.from.Former(h.Item); samePayload(e.Envelope.Payload, ev.Payload) {
 				repeats = readAs(*ev) || readAs(former)
 			}
 		}
@@ -197,6 +206,18 @@ func (r *linesRun) otherForm(ctx context.Context, h *handed, conflict error) (cl
 	}
 	r.otherForms++
 	return ack, nil
+}
+
+// samePayload reports whether two payloads differ at most in JSON's indentation, escapes and order of keys.
+func samePayload(a, b []byte) bool {
+	decode := func(text []byte) (value any) {
+		d := json.NewDecoder(bytes.NewReader(text))
+		if d.UseNumber(); !json.Valid(text) || d.Decode(&value) != nil {
+			return text
+		}
+		return value
+	}
+	return reflect.DeepEqual(decode(a), decode(b))
 }
 
 // keepingID replaces the advice to use a new ID, which would record a record twice.
@@ -211,6 +232,8 @@ func (r *linesRun) keepingID(h *handed, refusal error) error {
 		e.Hint = "the record was refused before, and its ID stays taken: once the policy allows it, import only such records with a new `--source`"
 	case code == api.NotComparable:
 		e.Hint = "an earlier import has recorded this record, and its payload is gone since: leave it out"
+	case !h.Identity.ByContent && r.f.raw.IDFrom == "" && r.f.raw.Builtin != "" && cli.MappingFile(r.f.raw.Spec, "") == "":
+		e.Hint = "an earlier import has submitted this record's ID, so leave it out: with the role reader, the command can tell a repeat in another form"
 	case !h.Identity.ByContent:
 		e.Hint = "if machines count their own IDs, import all of this machine's records, not only the refused ones, with a `--source` of its own; " +
 			"otherwise an earlier import has submitted this ID, so keep the source: from another principal, a repeat is a duplicate only " +
@@ -218,7 +241,7 @@ func (r *linesRun) keepingID(h *handed, refusal error) error {
 	case reason == api.EventSealed:
 		e.Hint = "an earlier import has recorded this record with other settings, and an entry can't be changed: `exonode get` shows it"
 	default:
-		e.Hint = "an earlier import has submitted this record, but it may still await approval: see `exonode request list`"
+		e.Hint = "an earlier import has submitted this record, but it may still await approval, or older nodes can't tell: see `exonode request list`"
 	}
 	return &e
 }

@@ -8,10 +8,7 @@ import (
 	"math"
 	"net"
 	"os"
-	"strings"
 	"time"
-
-	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
 const (
@@ -33,15 +30,7 @@ func (r *linesRun) vet(ctx context.Context, in *eventInput) error {
 	if _ = r.eachInput(ctx, in, sample); ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if f.verdict == nil || !r.unattended {
-		return f.verdict
-	}
-	// A log that was empty at first may begin with a banner, and nobody is there to restart the command.
-	r.misfit.Do(func() {
-		text, hint := cli.Describe(f.verdict)
-		r.a.Note("warning: so far, %s; following anyway\n  %s", cli.Visible(strings.TrimSuffix(text, nothingSubmitted)), cli.Visible(hint))
-	})
-	return nil
+	return f.verdict
 }
 
 // judge samples one of the run's inputs on its own. f keeps the first records and the first verdict of all of them.
