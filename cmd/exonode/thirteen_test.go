@@ -96,7 +96,7 @@ func TestThirteenMonths(t *testing.T) {
 	}
 	y.says("expired", "get", fmt.Sprint(first.seq))
 	y.says(`"expired": true`, "get", fmt.Sprint(first.seq), "-o", "json")
-	y.says(",true\n", "list", "--from", fmt.Sprint(first.seq), "--limit", "1", "-o", "csv")
+	y.says(",true,\n", "list", "--from", fmt.Sprint(first.seq), "--limit", "1", "-o", "csv")
 	y.says("[expired]", "list", "--kind", "app.order", "--workspace", "default", "--limit", "1000")
 	if _, err := y.client.Append(y.ctx, first.event); api.CodeOf(err) != api.NotComparable {
 		t.Errorf("a retry of an expired event: %v", err)

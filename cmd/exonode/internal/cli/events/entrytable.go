@@ -31,10 +31,16 @@ func sequenceCell(v *view.Entry) string  { return fmt.Sprint(v.Sequence) }
 func workspaceCell(v *view.Entry) string { return v.Workspace }
 func kindCell(v *view.Entry) string      { return v.Kind }
 func sourceCell(v *view.Entry) string    { return v.Source }
-func actorCell(v *view.Entry) string     { return v.Actor }
-func principalCell(v *view.Entry) string { return v.Principal }
 func idCell(v *view.Entry) string        { return v.ID }
 func timeCell(v *view.Entry) string      { return milliseconds(v.Time) }
+
+// principalCell adds the claimed actor without a blank, so that scripts find the other columns in their places.
+func principalCell(v *view.Entry) string {
+	if v.Actor == "" {
+		return cutToWidth(cli.Visible(v.Principal), 16)
+	}
+	return v.Principal + "(actor=" + v.Actor + ")"
+}
 
 // byCell shows a claimed actor with its sender. The quotes tell it from a principal, even if the cell is cut.
 func byCell(v *view.Entry) string {
@@ -105,8 +111,7 @@ var fullTable = entryTable{
 	{heading: "VERDICT", width: 10, cell: decisionOf},
 	{heading: "SUBJECT", width: 20, cell: subjectCell},
 	{heading: "SOURCE", width: 24, cell: sourceCell},
-	{heading: "ACTOR", width: 16, cell: actorCell, most: uncut},
-	{heading: "PRINCIPAL", width: 16, cell: principalCell},
+	{heading: "PRINCIPAL", width: 16, cell: principalCell, most: uncut},
 	{heading: "OCCURRED", width: 24, cell: otherTime},
 	{heading: "ID", cell: idCell},
 }
