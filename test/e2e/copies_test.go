@@ -85,6 +85,7 @@ func TestClonedNode(t *testing.T) {
 func TestRevertedNode(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
+	c.awaitLogKey("n1", "n2") // or they would refuse to replace the node with the only copy
 	c.stop("n3")
 	c.copyData("n3", "snapshot")
 	c.start("n3")

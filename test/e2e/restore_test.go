@@ -27,10 +27,7 @@ func TestRestore(t *testing.T) {
 		}
 	}
 	c.final("n1", c.appendOne("kept").Sequence+1)
-	c.await("n1 to have the log's key", func(context.Context) (bool, error) {
-		keys, err := filepath.Glob(filepath.Join(data, "keys", "log-*.key"))
-		return len(keys) > 0, err
-	})
+	c.awaitLogKey("n1")
 	c.stop("n1")
 	copied(data, backup)
 	must(t, os.RemoveAll(filepath.Join(backup, "signed")))
@@ -72,4 +69,15 @@ func TestRestore(t *testing.T) {
 	}
 	c.join("n4").memberID("n4") // with an empty directory
 	c.final("n1", c.appendOne("with n4").Sequence+1)
+}
+
+// awaitLogKey waits until nodes have the log's key. In a cluster's first moments, only its first leader has it.
+func (c *cluster) awaitLogKey(names ...string) {
+	c.t.Helper()
+	for _, name := range names {
+		c.await(name+" to have the log's key", func(context.Context) (bool, error) {
+			keys, err := filepath.Glob(filepath.Join(c.DataDir(name), "keys", "log-*.key"))
+			return len(keys) > 0, err
+		})
+	}
 }
