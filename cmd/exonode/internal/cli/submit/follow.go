@@ -32,7 +32,7 @@ func (r *linesRun) follow(ctx context.Context) error {
 		text := log.Content()
 		in := &eventInput{countingReader: countingReader{r: text}, file: log.File, size: text.Size(), Closer: log}
 		if err := r.vet(ctx, in); err != nil && grows && r.unattended && ctx.Err() == nil {
-			// A log that was empty at first may begin with a banner, and nobody is there to restart the command.
+			// A log that was empty at first may begin with a banner. The command runs unattended, so it must not exit.
 			r.misfit.Do(func() {
 				text, hint := cli.Describe(err)
 				r.a.Note("warning: so far, %s; the lines wait until one fits\n  %s", cli.Visible(strings.TrimSuffix(text, nothingSubmitted)), cli.Visible(hint))
