@@ -9,9 +9,11 @@ import (
 	"github.com/exonode/exonode/chain/cbor"
 )
 
-// Marks are the header fields that a search index needs. ID and Subject are parts of the header.
+// Marks are the header fields that a search index needs. Its slices of bytes are parts of the header.
 type Marks struct {
-	ID, Subject []byte
+	ID, Subject                        []byte
+	Workspace, Source, Kind, Principal []byte
+	Time                               int64
 	// Actor is that of [Header.Actor].
 	Actor []byte
 	// Operation is [Header.OperationSubject] if that differs from Subject. It is also set for other
@@ -31,12 +33,21 @@ func (m *Marks) Read(header []byte) error {
 	r := cbor.NewReader(header)
 	for fields := r.Map(); fields.Next(); {
 		switch fields.Key() {
-		case 5, 19: // the client's time comes later, and wins
-			m.EventTime = cmp.Or(int64(r.Uint()), m.EventTime)
+		case 5:
+			m.Time = int64(r.Uint())
+			m.EventTime = m.Time
+		case 6:
+			m.Workspace = r.TextBytes()
+		case 7:
+			m.Source = r.TextBytes()
 		case 8:
 			m.ID = r.TextBytes()
+		case 9:
+			m.Kind = r.TextBytes()
 		case 11:
 			m.setSubject(r.TextBytes())
+		case 12:
+			m.Principal = r.TextBytes()
 		case 16:
 			for verdict := r.Map(); verdict.Next(); {
 				if verdict.Key() == 1 {
@@ -49,6 +60,8 @@ func (m *Marks) Read(header []byte) error {
 			for range r.Array() {
 				m.Causes = append(m.Causes, r.Uint())
 			}
+		case 19:
+			m.EventTime = cmp.Or(int64(r.Uint()), m.EventTime)
 		case 21:
 			m.Actor = readActor(&r)
 		default:
@@ -67,7 +80,10 @@ func (m *Marks) Fill(header []byte, l *Layout) error {
 	if !l.known {
 		return m.Read(header)
 	}
-	*m = Marks{ID: l.id.in(header), EventTime: l.eventTime, Decision: l.decision, Causes: m.Causes[:0]}
+	*m = Marks{
+		ID: l.id.in(header), Workspace: l.workspace.in(header), Source: l.source.in(header), Kind: l.kind.in(header),
+		Principal: l.principal.in(header), Time: l.time, EventTime: l.eventTime, Decision: l.decision, Causes: m.Causes[:0],
+	}
 	m.setSubject(l.subject.in(header))
 	if extensions := l.extensions.in(header); extensions != nil {
 		r := cbor.NewReader(extensions)

@@ -55,7 +55,7 @@ func (s *Store) load(version int, m mode) error {
 	if err := s.loadStaging(v); err != nil {
 		return err
 	}
-	if err := s.loadIndexed(v); err != nil {
+	if err := s.loadSummaries(v); err != nil {
 		return err
 	}
 	if m == inspecting || v.inRows { // in format 1, the rest follows the migration

@@ -56,8 +56,6 @@ type activeHealer struct {
 // damageState is what a store knows about its damaged entries.
 type damageState struct {
 	healer atomic.Pointer[activeHealer]
-	// indexerWaits is set if the indexer has ended for lack of a healer; guarded by Store.mu.
-	indexerWaits bool
 
 	// repairing is full during a repair, and guards repairs. A repair waits for peers, so a mutex would
 	// stop the clock of a simulation.
@@ -96,9 +94,8 @@ func (s *Store) SetHealer(with Healer) {
 	s.background.Go(func() { s.runRepairs(h) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.damage.indexerWaits {
-		s.damage.indexerWaits = false
-		s.background.Go(s.index)
+	if s.index.retry != nil { // a peer may have what it lacks
+		s.startBackfill()
 	}
 }
 

@@ -1,239 +1,290 @@
 package ledger
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/backoff"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// Commits don't write the search index. A goroutine adds each complete section from its
-// headers, in order, and scans read the headers of the sections that it hasn't reached. So it makes
-// no difference how entries arrived: by a commit, a promotion, or a version without this index.
+// Commits gather the newest section in memory, and a goroutine stores it once it is complete. The backfill reads the
+// sections that commits haven't seen: those of a catch-up, of a release without this index, or all after a rebuild. Any
+// section may be missing, and searches then read its headers.
 //
-// Headers never change, and redaction keeps them, so rows never change either. A section's rows are
-// one batch, which follows those of its entries in Pebble's log. A crash therefore leaves an index
-// that ends at a section's border, and not beyond the head.
+// Headers and acts never change, so rows never change either. A section's rows are one batch, which follows those of its
+// entries in Pebble's log. A crash therefore leaves only whole sections, and none beyond the head.
 
-// searchPrefix starts the keys of the search index. In format 1, the table also had the tiles.
-const searchPrefix = string(rune(tableTile)) + "\xff"
+// searchIndex is the state of the search index.
+type searchIndex struct {
+	// stored has the summaries by section, and nil for a section that is missing. Its slices don't change.
+	stored atomic.Pointer[[]*summary]
+	// mu guards open, and serialises changes of stored.
+	mu sync.Mutex
+	// open has the first entries of a recent section, or is nil.
+	open *sectionBuilder
 
-func searchKey(section uint64, c column) []byte {
-	return append(binary.BigEndian.AppendUint64([]byte(searchPrefix), section), byte(c))
+	// Store.mu guards the following fields. full has the sections that a commit has completed, and begun is the number of
+	// sections that were left to a goroutine.
+	full  []*sectionBuilder
+	begun uint64
+	// cancel ends the backfill, and is nil unless that runs. again makes it start another pass.
+	cancel context.CancelFunc
+	again  bool
+	// retry starts the backfill after a pass that has failed. It may be nil.
+	retry  *time.Timer
+	delays backoff.Delays
 }
 
-// loadIndexed finds the end of the search index.
-func (s *Store) loadIndexed(v *view) error {
-	key, err := s.lastKey([]byte(searchPrefix), tableEnd(mainSpace, tableTile))
-	if err != nil || key == nil {
-		return err
+// summaries is a value of searchIndex.stored.
+type summaries []*summary
+
+func (list summaries) of(section uint64) *summary {
+	if section >= uint64(len(list)) {
+		return nil
 	}
-	if len(key) != len(searchKey(0, 0)) {
-		return corrupt("database", nil, "row %q is malformed", key)
+	return list[section]
+}
+
+func (s *Store) summaries() summaries {
+	if list := s.index.stored.Load(); list != nil {
+		return *list
 	}
-	last := seqOf(key[:len(key)-1])
-	if last >= v.meta.Head.Size/sectionSize {
-		return corrupt("index", nil, "the search index has section %d, the chain has %d entries", last, v.meta.Head.Size)
-	}
-	s.indexed.Store(last + 1)
 	return nil
 }
 
-// gathering is a section whose headers come from commits.
-type gathering struct {
-	sectionBuilder
-	first uint64
+// Unindexed returns the number of entries in the complete sections that the search index lacks. Searches read their headers.
+func (s *Store) Unindexed() (entries uint64) {
+	list := s.summaries()
+	for section := range s.Meta().Head.Size / sectionSize {
+		if list.of(section) == nil {
+			entries += sectionSize
+		}
+	}
+	return entries
 }
 
-// gather adds committed entries to the current section, so that the indexer needn't read them back
-// from the disk. It gives up on a section whose entries it hasn't all seen. Callers hold mu.
+// loadSummaries reads the summaries of the search index.
+func (s *Store) loadSummaries(v *view) error {
+	var list []*summary
+	err := s.eachWithPrefix(summaryPrefix, func(key, value []byte) error {
+		sum := new(summary)
+		if n, _ := binary.Decode(value, binary.BigEndian, sum); n == 0 || n != len(value) || len(key) != len(summaryKey(0)) {
+			return corrupt("database", nil, "row %q is malformed", key)
+		}
+		section := seqOf(key)
+		if section >= v.meta.Head.Size/sectionSize {
+			return corrupt("index", nil, "the search index has section %d, the chain has %d entries", section, v.meta.Head.Size)
+		}
+		list = append(append(list, make([]*summary, section-uint64(len(list)))...), sum)
+		return nil
+	})
+	s.index.stored.Store(&list)
+	return err
+}
+
+// eachWithPrefix passes some rows to a function, in order, until that fails.
+func (s *Store) eachWithPrefix(prefix string, use func(key, value []byte) error) error {
+	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte(prefix), UpperBound: keyAfter([]byte(prefix))})
+	if err != nil {
+		return err
+	}
+	for ok := iter.First(); ok && err == nil; ok = iter.Next() {
+		var value []byte
+		if value, err = iter.ValueAndErr(); err == nil {
+			err = use(iter.Key(), value)
+		}
+	}
+	return errors.Join(err, iter.Close())
+}
+
+// gather adds committed entries to the open section, if that has all earlier ones. Callers hold mu.
 func (s *Store) gather(entries []chain.Sealing) {
+	x := &s.index
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	for i := range entries {
 		e := &entries[i]
 		if e.Sequence%sectionSize == 0 {
-			if s.gathering = s.spare.Swap(nil); s.gathering == nil {
-				s.gathering = &gathering{}
-			}
-			s.gathering.reset()
-			s.gathering.first = e.Sequence
+			x.open = newSectionBuilder(e.Sequence/sectionSize, x.open)
 		}
-		switch g := s.gathering; {
-		case g == nil:
-		case g.first+uint64(len(g.ids)) != e.Sequence || g.add(e.Sequence, e.Header, &e.Layout) != nil:
-			s.gathering = nil
-		case len(g.ids) == sectionSize:
-			s.gathered.Store(g)
-			s.gathering = nil
+		switch {
+		case x.open == nil || x.open.entries.to != e.Sequence:
+		case x.open.add(e.Header, &e.Layout, func() ([]byte, error) { return e.Envelope, nil }) != nil:
+			x.open = nil
+		case x.open.entries.to%sectionSize == 0:
+			x.full = append(x.full, x.open)
 		}
 	}
 }
 
-// indexLags reports whether the search index lacks a complete section.
-func (s *Store) indexLags() bool { return s.indexed.Load() < s.Meta().Head.Size/sectionSize }
+// openSection returns the newest section, up to an entry of it or further. After a start or a catch-up, it reads the
+// section from the disk, and lets commits continue it. It returns nil if that fails.
+func (r Reader) openSection(to uint64) *sectionBuilder {
+	x, entries := &r.store.index, sectionSpan((to-1)/sectionSize)
+	x.mu.Lock()
+	var b *sectionBuilder
+	if x.open != nil && x.open.entries.from == entries.from && x.open.entries.to >= to {
+		b = new(*x.open)
+	}
+	if x.mu.Unlock(); b != nil {
+		return b
+	}
+	b, r.reach = newSectionBuilder(entries.from/sectionSize, nil), ReachDisk
+	if r.readSection(b, min(entries.to, r.store.Meta().Head.Size), nil) != nil {
+		return nil
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.open == nil || x.open.entries.to < b.entries.to {
+		x.open = new(*b)
+	}
+	return b
+}
 
-// startIndexer starts the goroutine if it has work. Callers hold mu, or own the store alone.
+// startIndexer starts the work on the sections that are complete. Callers hold mu.
 func (s *Store) startIndexer() {
-	if !s.indexing && s.indexLags() {
-		s.indexing = true
-		s.background.Go(s.index)
-	}
-}
-
-// index adds sections until there are none left. At a damaged header, it waits for a peer's copy.
-// After other errors, indexing stays set until the store is opened again.
-func (s *Store) index() {
-	for more := true; more; {
-		select {
-		case <-s.stop:
-			return
-		default:
+	x := &s.index
+	for _, b := range x.full {
+		if b.entries.from == x.begun*sectionSize {
+			x.begun++
+			s.background.Go(func() { _ = s.storeSection(b) }) // after an error, the store is closed or has failed
 		}
-		if err := s.indexSection(s.indexed.Load()); IsEntryDamage(err) {
-			if !s.awaitHealer() {
-				return
-			}
-			continue
-		} else if err != nil {
-			s.log.Warn("failed to extend the search index; searches will be slower", "error", err, "hint", "run `exonode verify` to check the disk")
-			return
-		}
-		s.mu.Lock()
-		more = s.indexLags()
-		s.indexing = more
-		s.mu.Unlock()
+	}
+	if x.full = nil; x.begun < s.Meta().Head.Size/sectionSize {
+		x.begun = s.Meta().Head.Size / sectionSize
+		s.startBackfill()
 	}
 }
 
-// awaitHealer pauses the indexer, and reports whether it should try again. If the store has no
-// healer, SetHealer starts the indexer again.
-func (s *Store) awaitHealer() bool {
-	s.mu.Lock()
-	h := s.damage.healer.Load()
-	s.damage.indexerWaits = h == nil
-	s.mu.Unlock()
-	if h != nil {
-		wait.For(h.ctx, peerReadTimeout)
-	}
-	return h != nil
-}
-
-func (s *Store) indexSection(section uint64) error {
+// storeSection adds a complete section to the index.
+func (s *Store) storeSection(b *sectionBuilder) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
 	defer s.leave()
-	b := s.gathered.Swap(nil)
-	if b == nil || b.first != section*sectionSize {
-		b = &gathering{}
-		if err := s.unbounded().readSection(&b.sectionBuilder, span{section * sectionSize, (section + 1) * sectionSize}); err != nil {
-			return err
+	section, sum := b.entries.from/sectionSize, b.summary()
+	err := s.guard("extend the search index", func() error {
+		w := writer{batch: s.db.NewBatchWithSize(48 * sectionSize)}
+		for key, row := range b.rows() {
+			w.set(key, row)
 		}
-	}
-	defer s.spare.Store(b)
-	return s.guard("extend the search index", func() error {
-		w := writer{batch: s.db.NewBatch()}
-		for c := range columns {
-			w.set(searchKey(section, c), b.row(c))
-		}
-		if err := w.apply(s.db, pebble.NoSync); err != nil {
-			return err
-		}
-		s.indexed.Store(section + 1)
-		return nil
-	})
-}
-
-// readSection fills b with some entries of one section.
-func (r Reader) readSection(b *sectionBuilder, entries span) error {
-	return r.consistent(func(v viewReader) error {
-		b.reset()
-		for next := entries.from; next < entries.to; {
-			records, err := v.records(span{next, entries.to}, false, segments.Header)
-			for i := 0; i < len(records) && err == nil; i++ {
-				err = b.add(next, records[i].Header, &chain.Layout{})
-				next++
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// errNoActors means that an earlier release indexed a section, and that no search has added its actors since.
-var errNoActors = errors.New("the section has no row of actors")
-
-// indexActors returns the row of actors for a section that lacks it, and stores it for later searches.
-func (r Reader) indexActors(b *sectionBuilder, section uint64) ([]byte, error) {
-	s := r.store
-	if err := r.readSection(b, span{section * sectionSize, (section + 1) * sectionSize}); err != nil {
-		return nil, err
-	}
-	row := b.row(columnActor)
-	if s.readOnly {
-		return row, nil
-	}
-	return row, s.guard("extend the search index", func() error {
-		w := writer{batch: s.db.NewBatch()}
-		w.set(searchKey(section, columnActor), row)
+		w.set(summaryKey(section), sum.row())
 		return w.apply(s.db, pebble.NoSync)
 	})
-}
-
-// searchRow returns a row of a section below s.indexed, or errNoActors.
-func (s *Store) searchRow(section uint64, c column) ([]byte, error) {
-	row, ok, err := s.get(searchKey(section, c))
 	if err != nil {
-		return nil, readError("index", section*sectionSize, err)
-	}
-	if !ok && c == columnActor {
-		return nil, errNoActors
-	} else if !ok {
-		return nil, corruptAt("index", section*sectionSize, nil, "row %d of the search index is missing", c)
-	}
-	return row, nil
-}
-
-// checkSearchIndex compares the search index with the headers. A changed row could hide entries from searches.
-func (s *Store) checkSearchIndex(ctx context.Context, v *view) error {
-	if err := s.loadIndexed(v); err != nil { // OpenReadOnly leaves damage to the verifier
 		return err
 	}
-	var b sectionBuilder
-	for section := range s.indexed.Load() {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if err := s.checkSection(&b, section); err != nil {
-			return err
-		}
+	s.index.mu.Lock()
+	defer s.index.mu.Unlock()
+	list := []*summary(s.summaries())
+	if n := uint64(len(list)); section < n {
+		list = slices.Clone(list)
+	} else {
+		list = append(list, make([]*summary, section+1-n)...)
 	}
+	list[section] = sum
+	s.index.stored.Store(&list)
 	return nil
 }
 
-// checkSection compares the rows of a section with its headers. It uses b's memory.
-func (s *Store) checkSection(b *sectionBuilder, section uint64) error {
-	first := section * sectionSize
-	if err := s.unbounded().readSection(b, span{first, first + sectionSize}); err != nil {
-		return err
+func (s *summary) row() []byte {
+	row, _ := binary.Append(nil, binary.BigEndian, s) // its size is fixed
+	return row
+}
+
+// startBackfill makes the backfill pass over the sections once more. Callers hold mu.
+func (s *Store) startBackfill() {
+	x := &s.index
+	select {
+	case <-s.stop:
+		return
+	default:
 	}
-	for c := range columns {
-		row, err := s.searchRow(section, c)
-		if errors.Is(err, errNoActors) {
+	if x.again = true; x.cancel != nil {
+		return
+	}
+	var ctx context.Context
+	ctx, x.cancel = context.WithCancel(context.Background())
+	s.background.Go(func() {
+		var err error
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for x.again && ctx.Err() == nil {
+			x.again = false
+			sections := x.begun
+			s.mu.Unlock()
+			err = s.backfill(ctx, sections)
+			s.mu.Lock()
+		}
+		if s.stopBackfill(); !IsEntryDamage(err) {
+			x.cancel, x.delays = nil, backoff.Delays{}
+			return
+		}
+		if x.delays.First == 0 {
+			x.delays = backoff.Delays{First: 2 * time.Second, Max: 5 * time.Minute}
+			s.log.Warn("the search index lacks entries that can't be read now; searches among them are slower", "error", err)
+		}
+		x.cancel, x.retry = nil, time.AfterFunc(x.delays.Next(), func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.startBackfill()
+		})
+	})
+}
+
+// stopBackfill ends the current pass, and prevents the next attempt. Callers hold mu.
+func (s *Store) stopBackfill() {
+	if s.index.cancel != nil {
+		s.index.cancel()
+	}
+	if s.index.retry != nil {
+		s.index.retry.Stop()
+	}
+}
+
+// backfill adds those of the first sections that are missing. It begins with the newest segment, but reads each
+// segment forwards. It passes over entries that can't be read now, and returns the last such error.
+func (s *Store) backfill(ctx context.Context, sections uint64) (unread error) {
+	const perSegment = segments.Length / sectionSize
+	r, p, missing := s.Reader(ctx, ReachPeers), pacer{store: s, copies: s.erasures.Segments}, false
+	var b *sectionBuilder
+	for n := (sections + perSegment - 1) / perSegment * perSegment; n > 0; n-- {
+		section := (n - 1) ^ (perSegment - 1)
+		if section >= sections || s.summaries().of(section) != nil {
 			continue
-		} else if err != nil {
-			return err
 		}
-		if !bytes.Equal(row, b.row(c)) {
-			return corruptAt("index", first, nil, "row %d of the search index does not match this entry and the next %d", c, sectionSize-1)
+		b = newSectionBuilder(section, b)
+		err := r.readSection(b, sectionSpan(section).to, nil)
+		if err == nil {
+			err = s.storeSection(b)
+		}
+		if err == nil && s.Unindexed() > segments.Length { // a few sections are done at once
+			err = p.Pace(ctx)
+		}
+		switch fault, archived := errors.AsType[*segments.ArchiveError](err); {
+		case err == nil:
+		case errors.As(err, new(*chain.LostError)):
+			missing = true
+		case !IsEntryDamage(err):
+			return err
+		case r.reach == ReachDisk && archived: // the first error says why
+		default:
+			if unread = err; archived && !fault.Wrong() {
+				r.reach = ReachDisk
+			}
 		}
 	}
-	return nil
+	if unread != nil || missing {
+		return unread
+	}
+	return s.dropOldIndex()
 }

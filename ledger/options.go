@@ -100,7 +100,7 @@ func (o Options) pebble(readOnly bool, fatal func(error), opening *atomic.Bool) 
 // keys are random, then doesn't rewrite the other indexes.
 func splitTables(startKey []byte) (pebble.SpanPolicy, []byte, error) {
 	n := 1
-	if len(startKey) > 1 && startKey[0] == stagingPrefix {
+	if len(startKey) > 1 && (startKey[0] == stagingPrefix || table(startKey[0]) == tableTile && startKey[1] < 0xff) {
 		n = 2
 	}
 	end := bytes.Clone(startKey[:min(n, len(startKey))])

@@ -16,6 +16,9 @@ type cursor struct {
 	table   table
 	value   string
 	reverse bool
+	// column and hash replace value if the table is that of the search index. The cursor then skips missing sections.
+	column column
+	hash   uint64
 	// pos is where the next fill starts. The cursor is exhausted when pos reaches end.
 	pos, end uint64
 	// seqs contains the sequences that were read but not taken yet.
@@ -29,6 +32,8 @@ func (c *cursor) exhausted() bool {
 	return c.pos >= c.end
 }
 
+func (c *cursor) hasMore() bool { return len(c.seqs) > 0 || !c.exhausted() }
+
 // skipTo drops the sequences that a scan at pos has passed.
 func (c *cursor) skipTo(pos uint64) {
 	for len(c.seqs) > 0 && c.reverse == (c.seqs[0] >= pos) {
@@ -39,6 +44,89 @@ func (c *cursor) skipTo(pos uint64) {
 	} else {
 		c.pos = max(c.pos, pos)
 	}
+}
+
+// intersect removes the places that none of some cursors has in a part of a section. It gives up, and changes no place,
+// if they have more than most.
+func (r Reader) intersect(left *places, cursors []*cursor, part span, most int) (done bool, _ error) {
+	var listed places
+	for _, c := range cursors {
+		start := part.from
+		if c.reverse {
+			start = part.to
+		}
+		for c.skipTo(start); ; {
+			for ; len(c.seqs) > 0 && part.contains(c.seqs[0]); c.seqs, most = c.seqs[1:], most-1 {
+				listed.add(int(c.seqs[0] & placeMask))
+			}
+			if most < 0 {
+				return false, nil
+			}
+			if len(c.seqs) > 0 || c.exhausted() || c.reverse && c.pos <= part.from || !c.reverse && c.pos >= part.to {
+				break
+			}
+			if err := r.fill(c); err != nil {
+				return false, err
+			}
+			c.skipTo(start)
+		}
+	}
+	left.intersect(&listed)
+	return true, nil
+}
+
+// fill moves an empty cursor on.
+func (r Reader) fill(c *cursor) error {
+	return r.reading(func() error {
+		if c.table == tableTile {
+			return r.store.fillHashed(c)
+		}
+		start := *c
+		return r.consistent(func(v viewReader) error {
+			*c = start
+			_, err := v.store.fill(c, v.view)
+			return err
+		})
+	})
+}
+
+// fillHashed reads the sequences of a hash in the next sections.
+func (s *Store) fillHashed(c *cursor) (err error) {
+	const sections = 1024
+	from, to := c.pos/sectionSize, min((c.end-1)/sectionSize+1, c.pos/sectionSize+sections)
+	if c.reverse {
+		to = (c.pos-1)/sectionSize + 1
+		from = max(c.end/sectionSize, to-min(to, sections))
+	}
+	first, rest := hashBytes(c.hash)
+	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: hashKey(c.column, first, from), UpperBound: hashKey(c.column, first, to)})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, iter.Close()) }()
+	start, step := iter.First, iter.Next
+	if c.pos = to * sectionSize; c.reverse {
+		start, step, c.pos = iter.Last, iter.Prev, from*sectionSize
+	}
+	for ok := start(); ok; ok = step() {
+		row, err := iter.ValueAndErr()
+		if err != nil {
+			return err
+		}
+		entries, n := sectionSpan(seqOf(iter.Key())), len(c.seqs)
+		if c.seqs, ok = appendHashed(c.seqs, row, rest, entries.from); !ok {
+			return corruptAt("index", entries.from, nil, "a row of column %d of the search index is malformed", c.column)
+		}
+		if c.reverse {
+			slices.Reverse(c.seqs[n:])
+			entries.to = entries.from
+		}
+		if len(c.seqs) >= cursorFill {
+			c.pos = entries.to
+			break
+		}
+	}
+	return nil
 }
 
 // fill reads the next sequences of c if it has none left, and reports whether it has any. Callers

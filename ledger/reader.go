@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // Reach says where a Reader may look for an entry.
@@ -31,6 +32,8 @@ type Reader struct {
 	reach Reach
 	// stored is set if the reader returns expired payloads that aren't erased yet.
 	stored bool
+	// inside is set if its user has entered the store.
+	inside bool
 }
 
 // Reader returns a reader for one task. It costs nothing.
@@ -69,6 +72,41 @@ func (r Reader) visible(rec chain.Record) chain.Record {
 		return rec
 	}
 	return r.store.erasures.Expiry().Hide(rec)
+}
+
+// entered returns a reader for a caller that has entered the store.
+func (r Reader) entered() Reader {
+	r.inside = true
+	return r
+}
+
+// reading is like Store.reading, unless the caller has entered the store.
+func (r Reader) reading(read func() error) error {
+	if r.inside {
+		return read()
+	}
+	return r.store.reading(read)
+}
+
+// part and records are like those of viewReader.
+func (r Reader) part(seq uint64, p segments.Part) (b []byte, err error) {
+	err = r.reading(func() error {
+		return r.consistent(func(v viewReader) (err error) {
+			b, err = v.part(seq, p)
+			return err
+		})
+	})
+	return b, err
+}
+
+func (r Reader) records(entries span, reverse bool, last segments.Part) (records []chain.Record, err error) {
+	err = r.reading(func() error {
+		return r.consistent(func(v viewReader) (err error) {
+			records, err = v.records(entries, reverse, last)
+			return err
+		})
+	})
+	return records, err
 }
 
 // header and record are like Header and Record, for callers that have entered the store.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 func firstError(scan iter.Seq2[chain.Record, error]) error {
@@ -37,6 +38,8 @@ func (p *victim) readsOf() map[string]func(Reader) error {
 		"ScanUntil": func(r Reader) error {
 			return firstError(r.ScanUntil(context.Background(), chain.Filter{Kind: h.Kind}, 30, 600, false))
 		},
+		"Search":           func(r Reader) error { return firstError(r.Search(context.Background(), seek.Query{From: 30, To: 600})) },
+		"Topic":            func(r Reader) error { _, err := r.Topic(30); return err },
 		"CountEvents":      func(r Reader) error { _, _, err := r.CountEvents(chain.Filter{TimeFrom: h.Time}, 600); return err },
 		"ReadTile":         func(r Reader) error { _, err := r.ReadTile(0, 0, chain.TileWidth); return err },
 		"RootAt":           func(r Reader) error { _, err := r.RootAt(31); return err },
@@ -68,6 +71,7 @@ func TestReaderWithHangingArchive(t *testing.T) {
 		m.expect("", 1500, false)
 		m.bucket.delay = time.Hour
 		ok(t, m.files.Reopen())
+		m.forget(t, 0) // the search index would answer some
 		for name, read := range m.readsOf() {
 			if name == "Find" { // it never needs the archive
 				ok(t, read(m.Reader(t.Context(), ReachDisk)))
@@ -100,6 +104,7 @@ func TestReaderWithHangingPeer(t *testing.T) {
 				yield(chain.Record{}, ctx.Err())
 			}
 		})
+		p.index.open = nil // it would answer some
 		for name, read := range p.readsOf() {
 			began := time.Now()
 			if err := read(p.Reader(t.Context(), ReachArchive)); !IsEntryDamage(err) || time.Since(began) > 0 {

@@ -3,12 +3,14 @@ package ledger
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"math"
 	"strings"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -19,8 +21,8 @@ const (
 	scanBytes   = 1 << 20
 	// headerScanBytes is smaller, so that a read of headers skips large payloads.
 	headerScanBytes = 32 << 10
-	// scanLooks is the number of entries that a scan examines between checks of its context.
-	scanLooks = 1024
+	// scanSections is the number of sections that a scan examines between checks of its context.
+	scanSections = 32
 	// maxIndexed is the maximum number of index values that a scan follows at once.
 	maxIndexed = 1024
 )
@@ -53,106 +55,97 @@ func (r Reader) Scan(f chain.Filter, from, to uint64, reverse bool) iter.Seq2[ch
 // ScanUntil is like Scan, but ends with an *Interrupted at the first step after limit has ended. limit doesn't end a
 // wait for the archive or a peer. So a caller that repeats the scan from Next reaches the end, however short its limit.
 func (r Reader) ScanUntil(limit context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+	return r.Search(limit, seek.Query{Filter: f, From: from, To: to, Reverse: reverse})
+}
+
+// Search is like ScanUntil, for a query. It is for use within this module.
+func (r Reader) Search(limit context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
-		sc, err := r.newScan(f, from, to, reverse)
-		for more := true; err == nil; {
+		sc, err := r.newScan(q)
+		for err == nil {
 			var batch []chain.Record
-			if batch, more, err = sc.next(); err != nil {
-				break
-			}
+			batch, err = sc.next()
 			for _, rec := range batch {
 				if !yield(r.visible(rec), nil) {
 					return
 				}
 			}
-			if !more {
+			if err == nil && len(sc.waiting) == 0 && sc.rest.from >= sc.rest.to {
 				return
 			}
-			if ended := cmp.Or(limit.Err(), r.ctx.Err()); ended != nil {
-				err = &Interrupted{Next: sc.pos, Err: ended}
+			if ended := cmp.Or(limit.Err(), r.ctx.Err()); ended != nil && err == nil {
+				err = &Interrupted{Next: sc.position(), Err: ended}
 			}
 		}
 		yield(chain.Record{}, err)
 	}
 }
 
-// scan is the state of a Scan between its steps.
+// scan is the state of a search between its steps.
 type scan struct {
-	reader  Reader
-	reverse bool
-	// pos and end delimit the remaining entries: from pos up to end or, if reverse, from pos-1 down
-	// to end.
-	pos, end uint64
-	// indexed is set if the scan uses an index. cursors has one for each index value with entries
-	// left.
-	indexed bool
-	cursors []*cursor
-	// sieve skips entries by the search index, if it has probes.
-	sieve sieve
-	// match checks the conditions that the index doesn't cover. Nil matches all entries.
-	match func(*chain.Header) bool
+	sieve
+	// waiting has the candidates that haven't been read yet.
+	waiting []candidate
+	// runs is how many runs the next step may read. It grows, so that a scan reads at most twice what its caller takes.
+	runs int
 }
 
-func (r Reader) newScan(f chain.Filter, from, to uint64, reverse bool) (sc *scan, err error) {
-	err = r.store.reading(func() (err error) {
-		sc, err = r.planScan(f, from, to, reverse)
-		return err
-	})
-	return sc, err
-}
-
-func (r Reader) planScan(f chain.Filter, from, to uint64, reverse bool) (*scan, error) {
-	f.Text, f.Where = "", ""
-	to = min(to, r.store.Meta().Head.Size)
-	from, to, sorted, err := r.within(&f, from, to)
-	if err != nil {
+func (r Reader) newScan(q seek.Query) (*scan, error) {
+	if err := r.reading(func() error { return nil }); err != nil {
 		return nil, err
 	}
-	sc := &scan{reader: r, reverse: reverse, pos: from, end: to}
-	if from >= to {
-		sc.end = sc.pos
-		return sc, nil
-	}
-	if reverse {
-		sc.pos, sc.end = to, from
-	}
-	rest, err := sc.chooseIndex(f)
-	if err != nil {
-		return nil, err
-	}
-	if sorted {
-		rest.TimeFrom, rest.TimeTo = 0, 0
-	}
-	sc.match, sc.sieve.probes = matcher(rest), probesOf(&f)
-	return sc, nil
-}
-
-// chooseIndex selects the index that leaves the fewest entries to read, as estimated from its next
-// postings. It returns the conditions of the filter that the index doesn't cover.
-func (sc *scan) chooseIndex(f chain.Filter) (rest chain.Filter, err error) {
-	if f.Kind == "*" {
+	f, size := &q.Filter, r.store.Meta().Head.Size
+	if f.Text, f.Where = "", ""; f.Kind == "*" {
 		f.Kind = ""
 	}
-	rest = f
-	prefix, isPrefix := strings.CutSuffix(f.Kind, "*")
-	kinds := []string{f.Kind}
-	if isPrefix {
-		kinds = nil
+	sc := &scan{sieve: sieve{reader: r, Query: &q, stored: r.store.summaries(), size: size, rest: span{q.From, min(q.To, size)}}, runs: 1}
+	if sc.rest.from >= sc.rest.to {
+		return sc, nil
+	}
+	for _, h := range [...]struct {
+		column column
+		hash   uint64
+		given  bool
+	}{
+		{columnCause, causeHash(f.Cause), f.HasCause},
+		{columnSubject, textHash([]byte(f.Subject)), f.Subject != ""},
+		{columnActor, textHash([]byte(f.Actor)), f.Actor != ""},
+	} {
+		if h.given {
+			c := sc.cursor(tableTile, "")
+			c.column, c.hash = h.column, h.hash
+			sc.hashed = append(sc.hashed, c)
+		}
+	}
+	return sc, sc.chooseIndex()
+}
+
+func (sc *scan) cursor(t table, value string) *cursor {
+	if sc.Reverse {
+		return &cursor{table: t, value: value, reverse: true, pos: sc.rest.to, end: sc.rest.from}
+	}
+	return &cursor{table: t, value: value, pos: sc.rest.from, end: sc.rest.to}
+}
+
+// chooseIndex selects the posting lists that leave the fewest entries, as estimated from their next postings.
+func (sc *scan) chooseIndex() (err error) {
+	f, r := sc.Filter, sc.reader
+	kinds, listed := []string{f.Kind}, f.Kind != ""
+	if prefix, family := strings.CutSuffix(f.Kind, "*"); family {
 		// Following many kinds costs more than it saves if there is another index to use.
-		if f.Source == "" && f.Principal == "" {
-			err = sc.reader.consistent(func(v viewReader) (err error) {
-				kinds, err = v.store.values(tableKind, prefix, v.view)
-				return err
+		if listed = f.Source == "" && f.Principal == ""; listed {
+			err = r.reading(func() error {
+				return r.consistent(func(v viewReader) (err error) {
+					kinds, err = v.store.values(tableKind, prefix, v.view)
+					return err
+				})
 			})
-			if err != nil {
-				return rest, err
-			}
 		}
 	}
 	without := func(change func(*chain.Filter)) chain.Filter {
-		r := f
-		change(&r)
-		return r
+		rest := f
+		change(&rest)
+		return rest
 	}
 	least := math.Inf(1)
 	for _, index := range [...]struct {
@@ -162,194 +155,81 @@ func (sc *scan) chooseIndex(f chain.Filter) (rest chain.Filter, err error) {
 		usable bool
 	}{
 		{tableSource, []string{f.Source}, without(func(r *chain.Filter) { r.Source = "" }), f.Source != ""},
-		{tableKind, kinds, without(func(r *chain.Filter) { r.Kind = "" }), f.Kind != "" && kinds != nil && len(kinds) <= maxIndexed},
+		{tableKind, kinds, without(func(r *chain.Filter) { r.Kind = "" }), listed},
 		{tablePrincipal, []string{f.Principal}, without(func(r *chain.Filter) { r.Principal = "" }), f.Principal != ""},
 		{tableWorkspace, []string{f.Workspace}, without(func(r *chain.Filter) { r.Workspace = "" }), f.Workspace != ""},
+		{tableWorkspace, sc.Workspaces, f, f.Workspace == "" && sc.Workspaces != nil},
 	} {
-		if !index.usable {
+		if !index.usable || len(index.values) > maxIndexed {
 			continue
 		}
-		cursors, density, err := sc.open(index.table, index.values)
-		if err != nil {
-			return rest, err
+		cursors, density := []*cursor{}, 0.0
+		for i := 0; i < len(index.values) && err == nil; i++ {
+			c := sc.cursor(index.table, index.values[i])
+			start := c.pos
+			if err = r.fill(c); len(c.seqs) > 0 {
+				cursors, density = append(cursors, c), density+float64(len(c.seqs))/float64(max(c.pos, start)-min(c.pos, start))
+			}
 		}
 		if density < least {
-			least, rest = density, index.rest
-			sc.cursors, sc.indexed = cursors, true
+			least, sc.listed, sc.unlisted = density, cursors, index.rest
 		}
-	}
-	return rest, nil
-}
-
-// open returns cursors for some values of an index, and roughly the fraction of entries that they
-// cover.
-func (sc *scan) open(t table, values []string) (cursors []*cursor, density float64, err error) {
-	for _, value := range values {
-		c := &cursor{table: t, value: value, reverse: sc.reverse, pos: sc.pos, end: sc.end}
-		if err := sc.fill(c); err != nil {
-			return nil, 0, err
-		}
-		if len(c.seqs) == 0 {
-			continue
-		}
-		cursors = append(cursors, c)
-		passed := max(c.pos, sc.pos) - min(c.pos, sc.pos)
-		density += float64(len(c.seqs)) / float64(passed)
-	}
-	return cursors, density, nil
-}
-
-// fill reads the next sequences of an empty cursor.
-func (sc *scan) fill(c *cursor) error {
-	var filled cursor
-	err := sc.reader.consistent(func(v viewReader) error {
-		filled = *c
-		_, err := v.store.fill(&filled, v.view)
-		return err
-	})
-	if err == nil {
-		*c = filled
 	}
 	return err
 }
 
-// matcher returns a function that checks the remaining conditions of a filter, or nil if there are
-// none.
-func matcher(f chain.Filter) func(*chain.Header) bool {
-	if f == (chain.Filter{}) {
-		return nil
+// position returns Interrupted.Next.
+func (sc *scan) position() uint64 {
+	switch {
+	case len(sc.waiting) > 0 && sc.Reverse:
+		return sc.waiting[0].seq + 1
+	case len(sc.waiting) > 0:
+		return sc.waiting[0].seq
+	case sc.Reverse:
+		return sc.rest.to
 	}
-	return f.Match
+	return sc.rest.from
 }
 
-// next returns the next matching entries, and whether there may be more. It may return no entries
-// although more follow.
-func (sc *scan) next() (batch []chain.Record, more bool, err error) {
-	err = sc.reader.store.reading(func() (err error) {
-		if sc.indexed || sc.match != nil {
-			batch, more, err = sc.look()
-		} else {
-			batch, more, err = sc.readOn()
-		}
-		return err
-	})
-	return batch, more, err
-}
+// errEnough is the cause of an interruption by Query.Enough.
+var errEnough = errors.New("the next entry is in the archive")
 
-// readOn reads one batch of a scan in which every entry matches.
-func (sc *scan) readOn() (batch []chain.Record, more bool, err error) {
-	err = sc.reader.consistent(func(v viewReader) error {
-		batch, err = sc.readRange(v)
-		return err
-	})
-	if n := len(batch); n > 0 {
-		sc.passed(batch[n-1].Sequence)
+// next takes a step, and returns the entries that it has found, also with an error. There may be none although more follow.
+func (sc *scan) next() ([]chain.Record, error) {
+	want := sc.runs
+	if sc.Tally != nil { // it must not count beyond an entry that waits
+		want = 1
 	}
-	return batch, sc.pos != sc.end, err
-}
-
-// passed moves pos past an entry.
-func (sc *scan) passed(seq uint64) {
-	sc.pos = seq
-	if !sc.reverse {
-		sc.pos++
-	}
-}
-
-// look examines entries one by one, and returns those that match.
-func (sc *scan) look() (batch []chain.Record, more bool, err error) {
-	size := 0
-	for range scanLooks {
-		seq, ok, err := sc.take()
-		if err != nil || !ok {
-			return batch, false, err
-		}
-		if sc.sieve.probes != nil {
-			// A step ends with its section, since the next one may take milliseconds to load.
-			if ok, err = sc.sift(seq); err != nil || sc.sieve.spent(sc.pos, sc.reverse) && !ok {
-				return batch, err == nil, err
-			}
-			if !ok {
-				continue
-			}
-		}
-		rec, ok, err := sc.read(seq)
-		if err != nil {
-			return nil, false, err
-		}
-		sc.passed(seq)
-		if ok {
-			batch = append(batch, rec)
-			size += recordSize(&rec)
-		}
-		if len(batch) == scanEntries || size >= scanBytes {
+	for work := 0; len(sc.waiting) < want && sc.rest.from < sc.rest.to && work < scanSections; {
+		// In a missing section, the sieve may read headers. That must not delay or fail the entries before it.
+		if len(sc.waiting) > 0 && sc.stored.of(sc.part().from/sectionSize) == nil {
 			break
 		}
-	}
-	return batch, true, nil
-}
-
-// take returns the next sequence to examine, until pos has passed it. With an index, that is the
-// smallest sequence of all cursors or, if reverse, the largest.
-func (sc *scan) take() (seq uint64, ok bool, err error) {
-	if !sc.indexed {
-		if sc.pos == sc.end {
-			return 0, false, nil
-		}
-		if sc.reverse {
-			return sc.pos - 1, true, nil
-		}
-		return sc.pos, true, nil
-	}
-	var best *cursor
-	live := sc.cursors[:0]
-	for _, c := range sc.cursors {
-		if c.skipTo(sc.pos); len(c.seqs) == 0 {
-			if err := sc.fill(c); err != nil {
-				return 0, false, err
-			}
-			if len(c.seqs) == 0 {
-				continue
-			}
-		}
-		live = append(live, c)
-		if best == nil || sc.reverse == (c.seqs[0] > best.seqs[0]) {
-			best = c
-		}
-	}
-	sc.cursors = live
-	if best == nil {
-		return 0, false, nil
-	}
-	return best.seqs[0], true, nil
-}
-
-// read returns an entry if it matches the remaining conditions of the filter.
-func (sc *scan) read(seq uint64) (rec chain.Record, ok bool, err error) {
-	if sc.match != nil {
-		b, err := sc.reader.header(seq)
+		found, worked, err := sc.sieve.next()
 		if err != nil {
-			return chain.Record{}, false, err
+			return nil, err
 		}
-		h, err := decodeHeader(seq, b)
-		if err != nil || !sc.match(&h) {
-			return chain.Record{}, false, err
+		if len(sc.waiting) == 0 {
+			sc.waiting, found = found, nil
+		}
+		if sc.waiting = append(sc.waiting, found...); worked {
+			work++
 		}
 	}
-	rec, err = sc.reader.record(seq)
-	return rec, err == nil, err
-}
-
-// readRange reads the next entries of a scan without an index.
-func (sc *scan) readRange(v viewReader) ([]chain.Record, error) {
-	entries := span{sc.pos, sc.end}
-	if sc.reverse {
-		entries = span{sc.end, sc.pos}
+	for ; len(sc.waiting) > 0 && sc.counts(sc.waiting[0]); sc.waiting = sc.waiting[1:] {
+		sc.Tally.Add(sc.waiting[0].time, 1)
 	}
-	if entries.from >= entries.to {
+	if len(sc.waiting) == 0 {
 		return nil, nil
 	}
-	return v.records(entries, sc.reverse, segments.Beside)
+	first := sc.waiting[0]
+	if sc.Enough != nil && sc.Enough() && first.matches && first.admitted && sc.tier(first.seq) == segments.Archived {
+		return nil, &Interrupted{Next: sc.position(), Err: errEnough}
+	}
+	return sc.read()
 }
+
+// counts reports whether a candidate is for the tally.
+func (sc *scan) counts(c candidate) bool { return sc.Tally != nil && c.matches && c.admitted }
 
 func recordSize(r *chain.Record) int { return len(r.Header) + len(r.Envelope) + len(r.Beside) }

@@ -277,14 +277,17 @@ func (c *scrub) rows(t table, done *uint64, check func(key, value []byte, size u
 // sections compares the search index with the headers, except where these are damaged or archived.
 func (c *scrub) sections() error {
 	s := c.store
-	var b sectionBuilder
-	for section := range min(s.indexed.Load(), c.size/sectionSize) {
-		entries := span{section * sectionSize, (section + 1) * sectionSize}
+	check := indexCheck{reader: s.Reader(c.ctx, ReachPeers), stored: s.summaries()}
+	if err := check.sumHashes(func(bytes int) error { return c.advance(0, bytes) }); err != nil {
+		return err
+	}
+	for section, sum := range check.stored {
+		entries := sectionSpan(uint64(section))
 		segment, _ := s.files.At(entries.from) // the layout is loaded
-		if _, damaged := s.damage.overlap(entries); damaged || segment.Tier == segments.Archived {
+		if _, damaged := s.damage.overlap(entries); sum == nil || entries.to > c.size || damaged || segment.Tier == segments.Archived {
 			continue
 		}
-		if err := s.reading(func() error { return s.checkSection(&b, section) }); err != nil && !IsEntryDamage(err) {
+		if err := check.section(uint64(section)); err != nil && !IsEntryDamage(err) {
 			return err
 		}
 		// A section's headers take about a MiB.

@@ -2,17 +2,26 @@ package ledger
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"fmt"
+	"iter"
+	"maps"
 	"math"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/ledger/ledgertest"
 )
 
@@ -36,6 +45,9 @@ func (c *searched) next(n int) *chain.Update {
 		e.ID = []string{fmt.Sprint(seq), fmt.Sprintf("%016x", c.rng.Uint64()), fmt.Sprint("order-", seq), strings.Repeat("x", 251) + fmt.Sprintf("%05d", seq)}[c.rng.IntN(4)]
 		if seq%11 == 2 {
 			e.Workspace, e.Kind, e.Subject = "system", "governance.permit", `default app.order "a b" `+e.Subject
+			e.Payload = fmt.Appendf(nil, `{"workspace":"tenant-%d","kind":"app.order"}`, seq%3)
+		} else if seq%2 == 0 {
+			e.Workspace = fmt.Sprint("tenant-", c.rng.IntN(300))
 		}
 		if seq%100 == 1 { // the same ID from another source
 			e.Source, e.ID = fmt.Sprint("source-", seq), "1"
@@ -64,7 +76,7 @@ func (c *searched) next(n int) *chain.Update {
 func (c *searched) filter() (f chain.Filter) {
 	h := &c.headers[c.rng.IntN(len(c.headers))]
 	for range 1 + c.rng.IntN(3) {
-		switch c.rng.IntN(9) {
+		switch c.rng.IntN(13) {
 		case 0:
 			f.Subject = []string{h.Subject, h.OperationSubject()}[c.rng.IntN(2)]
 		case 1:
@@ -83,49 +95,133 @@ func (c *searched) filter() (f chain.Filter) {
 			f.Kind = "agent.*"
 		case 8:
 			f.Actor = h.Actor()
+		case 9:
+			f.Workspace = h.Workspace
+		case 10:
+			f.TimeFrom = h.Time + c.rng.Int64N(2)
+		case 11:
+			f.TimeTo = h.Time + c.rng.Int64N(2)
+		case 12:
+			f.Principal = h.Principal
 		}
 	}
 	return f
 }
 
-// check compares random scans with a filter over all headers.
+// intervals is a tally with intervals of one length.
+type intervals struct {
+	length int64
+	counts map[int64]uint64
+}
+
+func (v intervals) Together(first, last int64) bool { return first/v.length == last/v.length }
+func (v intervals) Add(time int64, n uint64)        { v.counts[time/v.length] += n }
+
+// admits shows a third of the tenants, and the permits for them. It is unsure about some entries.
+func admits(t *seek.Topic) seek.Answer {
+	switch workspace := cmp.Or(t.Operation, t.Entry).Workspace; {
+	case !strings.HasSuffix(workspace, "1"):
+		return seek.No
+	case t.Operation.Workspace != "" && t.Sequence%7 == 0:
+		return seek.Unsure
+	}
+	return seek.Yes
+}
+
+// check compares random searches and counts with a filter over all headers.
 func (c *searched) check(t *testing.T, s *Store, scans int) {
 	t.Helper()
 	if testing.Short() {
 		scans = min(scans, 25)
 	}
-	size := s.Meta().Head.Size
-	for range scans {
-		f, from, to, reverse := c.filter(), c.rng.Uint64N(2)*c.rng.Uint64N(size), size-c.rng.Uint64N(2)*c.rng.Uint64N(size), c.rng.IntN(2) == 0
+	size, r := s.Meta().Head.Size, s.Reader(t.Context(), ReachPeers)
+	for i := range scans {
+		q := seek.Query{From: c.rng.Uint64N(2) * c.rng.Uint64N(size), To: size - c.rng.Uint64N(2)*c.rng.Uint64N(size), Reverse: c.rng.IntN(2) == 0}
+		if i%8 > 0 {
+			q.Filter = c.filter()
+		}
+		admitted := func(uint64) bool { return true }
+		if c.rng.IntN(3) == 0 {
+			q.Admits, admitted = admits, func(seq uint64) bool {
+				h := &c.headers[seq]
+				return strings.HasSuffix(h.Workspace, "1") || h.Workspace == "system" && seq%3 == 1
+			}
+		}
 		var got, want []uint64
-		for seq := from; seq < to; seq++ {
-			if f.Match(&c.headers[seq]) {
+		for seq := q.From; seq < q.To; seq++ {
+			if q.Filter.Match(&c.headers[seq]) && admitted(seq) {
 				want = append(want, seq)
 			}
 		}
-		if reverse {
+		if q.Reverse {
 			slices.Reverse(want)
 		}
-		for r, err := range s.Scan(f, from, to, reverse) {
-			ok(t, err)
-			got = append(got, r.Sequence)
+		for rec, err := range r.Search(t.Context(), q) {
+			if ok(t, err); admitted(rec.Sequence) {
+				got = append(got, rec.Sequence)
+			} else if s.summaries().of(rec.Sequence/sectionSize) != nil && s.Unindexed() == 0 && i > 0 {
+				t.Fatalf("%+v yields entry %d, which isn't admitted", q, rec.Sequence)
+			}
 		}
 		if !slices.Equal(got, want) {
-			t.Fatalf("Scan(%+v, %d, %d, %t) = %d, want %d", f, from, to, reverse, got, want)
+			t.Fatalf("%+v finds %d, want %d", q, got, want)
+		}
+
+		length := []int64{1e5, 1e7, 1 << 39, 1 << 50}[c.rng.IntN(4)]
+		counted, expected := intervals{length, map[int64]uint64{}}, intervals{length, map[int64]uint64{}}
+		q.Tally, q.EventClock = counted, c.rng.IntN(2) == 0
+		timeOf := func(seq uint64) int64 {
+			if q.EventClock {
+				return c.headers[seq].EventTime()
+			}
+			return c.headers[seq].Time
+		}
+		for _, seq := range want {
+			expected.Add(timeOf(seq), 1)
+		}
+		// Each search ends at its first entry, so the tally must not run ahead.
+		for rest, more := q, true; more; {
+			more = false
+			for rec, err := range r.Search(t.Context(), rest) {
+				if ok(t, err); admitted(rec.Sequence) {
+					counted.Add(timeOf(rec.Sequence), 1)
+				}
+				if more = rec.Sequence%50 == 0; more && q.Reverse {
+					rest.To = rec.Sequence
+					break
+				} else if more {
+					rest.From = rec.Sequence + 1
+					break
+				}
+			}
+		}
+		if !maps.Equal(counted.counts, expected.counts) {
+			t.Fatalf("%+v counts %d, want %d", q, counted.counts, expected.counts)
 		}
 	}
 }
 
-// withoutIndexer makes a store write as version 0.1 does.
+// withoutIndexer makes a store write as earlier releases do, until it is closed.
 func (s *Store) withoutIndexer() {
 	s.background.Wait()
-	s.indexing = true
+	s.index.begun = math.MaxUint64 / sectionSize
+}
+
+// forget removes sections from the search index.
+func (s *Store) forget(t *testing.T, sections ...uint64) {
+	s.background.Wait()
+	list := []*summary(slices.Clone(s.summaries()))
+	for _, section := range sections {
+		list[section] = nil
+		ok(t, s.db.Delete(summaryKey(section), pebble.NoSync))
+	}
+	s.index.stored.Store(&list)
 }
 
 func wantSections(t *testing.T, s *Store, want uint64) {
 	t.Helper()
-	if s.background.Wait(); s.indexed.Load() != want {
-		t.Fatalf("the search index has %d sections, want %d", s.indexed.Load(), want)
+	if s.background.Wait(); s.Meta().Head.Size/sectionSize-s.Unindexed()/sectionSize != want {
+		t.Fatalf("the search index lacks %d of %d entries, want %d sections", s.Unindexed(), s.Meta().Head.Size, want)
 	}
 }
 
@@ -157,60 +253,132 @@ func TestSearchIndex(t *testing.T) {
 	ok(t, err)
 	wantSections(t, s, 3)
 	c.check(t, s, 120)
+	ok(t, s.Commit(c.next(700))) // a search has read the open section, which commits continue
+	c.check(t, s, 25)
 	ok(t, s.Close(), verify(t, crashed))
+
+	s, err = Open("ledger", Options{FS: crashed})
+	ok(t, err)
+	s.forget(t, 1)
+	c.check(t, s, 60)
 }
 
-// TestActorsOfOldSections checks that a search finds and indexes the actors of sections that an earlier release indexed.
-func TestActorsOfOldSections(t *testing.T) {
+// evicted returns a member with three sections in the archive, which counts its requests, and more entries on the disk.
+func evicted(t *testing.T) (m *member, c *searched, requests *atomic.Int32) {
+	disk, b := vfs.NewCrashableMem(), &memoryBucket{objects: map[string][]string{}, locked: map[string]bool{}}
+	s, err := Create("ledger", b.options(disk))
+	ok(t, err)
+	c, requests = newSearched(), new(atomic.Int32)
+	m = (&victim{Store: s, t: t, disk: disk}).join(b)
+	t.Cleanup(func() { _ = m.Close() })
+	ok(t, s.Commit(c.next(3*sectionSize+100)))
+	m.closeSegment()
+	ok(t, s.Commit(c.next(sectionSize+100)))
+	if problems := m.sync(); problems != "" || m.Usage().Archive == nil {
+		t.Fatal(problems)
+	}
+	ok(t, m.files.Reopen())
+	b.hook = func(string) error { requests.Add(1); return nil }
+	if _, err := s.Reader(t.Context(), ReachDisk).Header(3 * sectionSize); !IsArchiveFailure(err) {
+		t.Fatalf("an entry isn't evicted: %v", err)
+	}
+	return m, c, requests
+}
+
+// TestQuestionsSpareTheArchive checks that counts and searches for local entries never ask the archive, and that the
+// backfill reads evicted sections once the archive is back.
+func TestQuestionsSpareTheArchive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, c, requests := evicted(t)
+		size, local := m.Meta().Head.Size, uint64(3*sectionSize+100)
+		spares := func(q seek.Query) {
+			t.Helper()
+			for _, err := range m.Reader(t.Context(), ReachPeers).Search(t.Context(), q) {
+				ok(t, err)
+			}
+			if requests.Load() > 0 {
+				t.Fatalf("%+v asks the archive", q)
+			}
+		}
+		for range 200 {
+			f := c.filter()
+			if f.IDPrefix == "" {
+				spares(seek.Query{Filter: f, To: size, Tally: new(total), EventClock: true, Admits: func(*seek.Topic) seek.Answer { return seek.Yes }})
+			}
+			if !slices.ContainsFunc(c.headers[:local], func(h chain.Header) bool { return f.Match(&h) }) && f.IDPrefix == "" {
+				spares(seek.Query{Filter: f, To: size})
+			}
+			f.TimeFrom = c.headers[local].Time
+			spares(seek.Query{Filter: f, To: size})
+		}
+		// A full page needn't read the next entry to know of it.
+		err := firstError(m.Reader(t.Context(), ReachPeers).Search(t.Context(), seek.Query{To: size, Reverse: true, Enough: func() bool { return true }}))
+		if i, ok := errors.AsType[*Interrupted](err); !ok || i.Next != local || requests.Load() > 0 {
+			t.Fatalf("after %d requests, the search ends with %v", requests.Load(), err)
+		}
+
+		m.forget(t, 0, 1, 2)
+		spares(seek.Query{Filter: chain.Filter{TimeFrom: c.headers[local].Time}, To: size})
+		m.bucket.hook = func(string) error { return errors.New("the archive is down") }
+		ok(t, m.Close())
+		var failed error
+		m.Store, failed = Open("ledger", m.bucket.options(m.disk))
+		ok(t, failed)
+		wantSections(t, m.Store, 1)
+		m.bucket.hook = nil
+		<-time.After(time.Minute)
+		wantSections(t, m.Store, 4)
+		c.check(t, m.Store, 10)
+	})
+}
+
+// TestSearchIndexIsChecked changes or deletes a row of each sort, in this index and in the old one.
+func TestSearchIndexIsChecked(t *testing.T) {
 	disk, c := vfs.NewMem(), newSearched()
 	s, err := Create("ledger", Options{FS: disk})
 	ok(t, err)
-	ok(t, s.Commit(c.next(2*sectionSize+100)))
-	wantSections(t, s, 2)
-	ok(t, s.db.Delete(searchKey(0, columnActor), pebble.NoSync), s.Close(), verify(t, disk))
-	var want []uint64
-	for seq := range c.headers {
-		if seq%4 == 2 && seq%9 == 7 {
-			want = append(want, uint64(seq))
-		}
-	}
-	for i, open := range []func(string, Options) (*Store, error){OpenReadOnly, Open, OpenReadOnly} {
-		s, err := open("ledger", Options{FS: disk})
-		ok(t, err)
-		for range s.Scan(chain.Filter{Actor: "7", Subject: "absent"}, 0, math.MaxUint64, false) {
-			t.Error("an entry has the absent subject")
-		}
-		if _, err := s.searchRow(0, columnActor); i < 2 && err == nil {
-			t.Error("a search read the headers of a section that its other filters exclude")
-		}
-		var got []uint64
-		for r, err := range s.Scan(chain.Filter{Actor: "7"}, 0, math.MaxUint64, false) {
-			ok(t, err)
-			got = append(got, r.Sequence)
-		}
-		if _, err := s.searchRow(0, columnActor); !slices.Equal(got, want) || (err == nil) != (i > 0) {
-			t.Errorf("search %d finds %d entries, want %d; the row: %v", i, len(got), len(want), err)
-		}
-		ok(t, s.Close(), verify(t, disk))
-	}
-}
-
-// TestSearchIndexIsChecked checks that scans use the index, and that verification finds a row that hides entries.
-func TestSearchIndexIsChecked(t *testing.T) {
-	disk := vfs.NewMem()
-	s, err := Create("ledger", Options{FS: disk})
-	ok(t, err)
-	ok(t, s.Commit(ledgertest.NewBuilder(1).NextN(sectionSize, 0)))
+	ok(t, s.Commit(c.next(sectionSize)))
 	wantSections(t, s, 1)
-	ok(t, s.db.Set(searchKey(0, columnSubject), nil, pebble.NoSync))
-	for r, err := range s.Scan(chain.Filter{Subject: "subject/1"}, 0, sectionSize, false) {
-		t.Fatalf("the scan ignores the index, and yields entry %d, %v", r.Sequence, err)
+	var old oldSection
+	b := newSectionBuilder(0, nil)
+	ok(t, s.unbounded().readSection(b, sectionSize, old.add))
+	for key, row := range old.rows(b) {
+		ok(t, s.db.Set(key, row, pebble.NoSync))
 	}
+	rows, sorts := map[string][]byte{string(hashKey(columnActor, 7, 1)): nil}, make(map[string]bool)
+	ok(t, s.eachWithPrefix("t", func(key, row []byte) error {
+		if sort := string(key[:3]); !strings.HasPrefix(sort, hashPrefix) || !sorts[sort] {
+			rows[string(key)], sorts[sort] = bytes.Clone(row), true
+		}
+		return nil
+	}))
+	if len(rows) != 2+int(columns)+5 {
+		t.Fatalf("there are %d sorts of rows", len(rows))
+	}
+	s.readOnly = true
+	check := func() error { return s.checkSearchIndex(t.Context(), s.view.Load()) }
+	for key, row := range rows {
+		changed := append(bytes.Clone(row[:max(len(row), 1)-1]), 0x55)
+		if ok(t, s.db.Set([]byte(key), changed, pebble.NoSync)); !isCorrupt(check()) {
+			t.Errorf("a change of row %q passes", key)
+		}
+		if ok(t, s.db.Delete([]byte(key), pebble.NoSync)); row == nil {
+			continue
+		}
+		if !isCorrupt(check()) {
+			t.Errorf("the loss of row %q passes", key)
+		}
+		ok(t, s.db.Set([]byte(key), row, pebble.NoSync))
+	}
+	ok(t, check())
+	s.readOnly = false
 	ok(t, s.Close())
-	s, err = OpenReadOnly("ledger", Options{FS: disk})
+
+	s, err = Open("ledger", Options{FS: disk})
 	ok(t, err)
-	if err := s.Source().CheckIndexes(t.Context()); err == nil || !strings.Contains(err.Error(), "search index does not match") {
-		t.Errorf("verification returns %v", err)
+	wantSections(t, s, 1)
+	if n, err := s.oldSections(); n != 0 || err != nil {
+		t.Errorf("the old index still has %d sections: %v", n, err)
 	}
 	ok(t, s.Close())
 }
@@ -233,37 +401,43 @@ func TestIndexerSurvivesDamage(t *testing.T) {
 // TestSearchRows pins the stored format.
 func TestSearchRows(t *testing.T) {
 	builder, verdict := ledgertest.NewBuilder(1), &chain.Verdict{Gate: "g", Decision: chain.Warn, PolicyHash: chain.Hash{1}, Profile: "thresholds/1"}
-	var b sectionBuilder
-	for seq, id := range []string{"order-2-long", "order-10", "x"} {
+	b, old := newSectionBuilder(0, nil), oldSection{}
+	for seq, id := range []string{"order-2-longer", "order-10", "x"} {
 		e := ledgertest.Event(0, 0)
 		e.ID, e.ClientTime = id, int64(3-seq)<<24
 		if seq == 2 {
 			e.Causes, builder.Verdict = []uint64{0, 1}, verdict
+			e.Workspace, e.Kind, e.Payload = "system", "governance.deny", []byte(`{"workspace":"w","kind":"k","source":"s","reason":"r"}`)
 		}
-		ok(t, b.add(uint64(seq), builder.Seal(&e).Header, &chain.Layout{}))
+		sealed := builder.Seal(&e)
+		ok(t, b.add(sealed.Header, &chain.Layout{}, func() ([]byte, error) { return sealed.Envelope, nil }))
+		old.add(&b.marks)
 	}
-	for c, want := range [columns]string{
-		columnSubject:   "\x80\xc0\xb5\x8d\x06\x01\x01",
-		columnVerdict:   "\x82\x40",
-		columnEventTime: "\x82\x20\xff\x1f\xff\x1f",
-		columnCause:     "\x02\x80\x20",
-		columnID:        "\x00\x08order-10\x00\x01" + "\x06\x022-\x00\x00" + "\x00\x01x\x00\x02",
-	} {
-		if got := b.row(column(c)); !bytes.Equal(got, []byte(want)) {
-			t.Errorf("row %d is %q, want %q", c, got, want)
+	got := fmt.Sprintf("%+v\n", *b.summary())
+	for _, rows := range []iter.Seq2[[]byte, []byte]{b.rows(), old.rows(b)} {
+		for key, row := range rows {
+			got += fmt.Sprintf("%x %q\n", key, row)
 		}
+	}
+	if want, err := os.ReadFile("testdata/search-rows.txt"); got != string(want) {
+		t.Errorf("the rows are\n%s\nwant\n%s%v", got, want, err)
 	}
 }
 
-// FuzzSearchRow checks that no row makes a probe panic, or name an entry outside its section.
+// FuzzSearchRow checks that no row makes a search panic, or name an entry outside its section.
 func FuzzSearchRow(f *testing.F) {
 	f.Add([]byte("\x00\x08order-10\x00\x01\x06\x022-\xff\xff"), "order-2")
-	f.Add([]byte("\x82\x20\xff\x1f\xff"), "")
+	f.Add([]byte("\x02\x01a\x01b\x00\x07"), "")
+	f.Add([]byte("\x00\x00\x00\x00\x00\x80\x02\xff\xff\x00\x01"), "")
 	f.Fuzz(func(t *testing.T, row []byte, prefix string) {
-		for _, p := range probesOf(&chain.Filter{IDPrefix: prefix, EventTimeFrom: 1}) {
-			if places, _ := p.places(row); len(places) > 0 && slices.Max(places) >= sectionSize {
-				t.Fatalf("places are %d", places)
-			}
+		idPlaces(row, []byte(prefix))
+		decodeTimes(row, make([]int64, 2))
+		seek.DecodeTopic(0, row)
+		if n, ok := decodeNames(row, 2); ok {
+			n.value(1)
+		}
+		if seqs, _ := appendHashed(nil, row, [restBytes]byte{}, 0); len(seqs) > 0 && slices.Max(seqs) >= sectionSize {
+			t.Fatalf("the entries are %d", seqs)
 		}
 	})
 }
@@ -328,16 +502,18 @@ func BenchmarkSearch(b *testing.B) {
 		})
 	}
 	b.Run("indexing", func(b *testing.B) {
-		index, err := s.db.EstimateDiskUsage([]byte(searchPrefix), tableEnd(mainSpace, tableTile))
+		index, err := s.db.EstimateDiskUsage([]byte(summaryPrefix), tableEnd(mainSpace, tableTile))
 		all, allErr := s.db.EstimateDiskUsage([]byte{0}, []byte{0xff})
-		sections := s.indexed.Load()
+		sections := uint64(len(s.summaries()))
 		for i := uint64(0); b.Loop() && err == nil; i++ {
-			err = s.indexSection(i % sections)
+			builder := newSectionBuilder(i%sections, nil)
+			if err = s.unbounded().readSection(builder, sectionSpan(i%sections).to, nil); err == nil {
+				err = s.storeSection(builder)
+			}
 		}
 		if err != nil || allErr != nil {
 			b.Fatal(err, allErr)
 		}
-		s.indexed.Store(sections)
 		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*sectionSize), "ns/entry")
 		b.ReportMetric(float64(index)/1e6, "index-B/entry")
 		b.ReportMetric(float64(all)/1e6, "database-B/entry")

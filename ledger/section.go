@@ -1,230 +1,272 @@
 package ledger
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/binary"
-	"hash/crc32"
-	"math"
+	"errors"
+	"iter"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
-// The search index divides the chain into sections. A section has one row per column, which names
-// the entries that may have a value. Rows aren't exact, so a scan checks the header of each
-// candidate. An entry's place is its distance from the first entry of its section.
+// The search index divides the chain into sections. A section has a summary, which stays in memory, and rows for each column.
+// Together they say which of its entries match a filter, and who may see them.
 //
-// A row of numbers has the sorted values number<<12|place, each as a uvarint with its distance from
-// the previous one. The row of IDs is sorted too. It keeps only as much of an ID as tells it from its
-// neighbours, plus one byte:
-//
-//	shared:1 length:1 bytes:length place:2
-//
-// The first bytes of an ID, as many as shared says, are those of the previous one.
-//
-// Stored rows depend on everything in this file. To change it, use another searchPrefix.
+// Stored rows depend on everything in this file and in columns.go. To change it, use other prefixes.
 
 const (
 	placeBits   = 12
 	sectionSize = 1 << placeBits
 	placeMask   = sectionSize - 1
+	// idBytes is how many bytes the index keeps of an ID, beyond those that it has in common with another one.
+	idBytes = 5
 )
+
+func sectionSpan(section uint64) span {
+	return span{section * sectionSize, (section + 1) * sectionSize}
+}
 
 type column byte
 
 const (
-	columnSubject column = iota
+	// These columns have names.
+	columnWorkspace column = iota
+	columnKind
+	columnSource
+	columnPrincipal
 	columnVerdict
+	// columnTopic has the topics that aren't plain, or unknownTopic. It is empty for all other entries.
+	columnTopic
+	// These have times. The event's time is absent if it is that of the entry.
+	columnTime
 	columnEventTime
-	columnCause
-	columnID // all other columns have numbers
-	// Earlier releases don't write columnActor, so any section may lack that row.
+	columnID
+	// These have hashes.
+	columnSubject
 	columnActor
+	columnCause
 	columns
 )
 
-// textNumber has 20 bits. A search through a million entries reads about one with another subject or actor.
-func textNumber(text []byte) uint64 { return uint64(crc32.ChecksumIEEE(text) >> 12) }
+// unknownTopic stands for the topic of an act whose payload is lost.
+const unknownTopic = "?"
 
-// timeNumber counts in steps of 17 ms.
-func timeNumber(t int64) uint64 { return uint64(max(t, 0)) >> 24 }
+// The index is in the table of the tiles of format 1, where releases that don't know it ignore it.
+const (
+	summaryPrefix = string(rune(tableTile)) + "\xfc"
+	hashPrefix    = string(rune(tableTile)) + "\xfd"
+	rowPrefix     = string(rune(tableTile)) + "\xfe"
+)
 
-// causeNumber leaves room for the place.
-func causeNumber(seq uint64) uint64 { return seq & (math.MaxUint64 >> placeBits) }
+func summaryKey(section uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte(summaryPrefix), section)
+}
 
-// sectionBuilder makes the rows of a section, or of a part of one.
+func hashKey(c column, first byte, section uint64) []byte {
+	return binary.BigEndian.AppendUint64(append([]byte(hashPrefix), byte(c), first), section)
+}
+
+func rowKey(section uint64, c column) []byte {
+	return append(binary.BigEndian.AppendUint64([]byte(rowPrefix), section), byte(c))
+}
+
+func textHash(text []byte) uint64 { return xxhash.Sum64(text) >> (64 - hashBits) }
+
+func causeHash(seq uint64) uint64 {
+	return textHash(binary.BigEndian.AppendUint64(make([]byte, 0, 8), seq))
+}
+
+// summary says when the entries of a section were committed, and when their events happened. A row has its fields in
+// order, big-endian.
+type summary struct {
+	Entries [1]period
+	// Events has several periods, so that a late event or a wrong clock doesn't make every search look at the section.
+	Events [4]period
+}
+
+// period has the first and the last of some times, and their number, which may be 0.
+type period struct{ First, Last, Count int64 }
+
+// clock returns the periods of columnTime or columnEventTime.
+func (s *summary) clock(c column) []period {
+	if c == columnTime {
+		return s.Entries[:]
+	}
+	return s.Events[:]
+}
+
+// divide divides some times at their longest pauses. It sorts them.
+func divide(times []int64, periods []period) {
+	slices.Sort(times)
+	pause := func(i int) int64 { return times[i] - times[i-1] }
+	cuts := make([]int, 0, len(periods)) // the longest first
+	for i := 1; i < len(times) && len(periods) > 1; i++ {
+		at := len(cuts)
+		for at > 0 && pause(cuts[at-1]) < pause(i) {
+			at--
+		}
+		if at < len(periods)-1 && pause(i) > 0 {
+			cuts = slices.Insert(cuts, at, i)[:min(len(cuts)+1, len(periods)-1)]
+		}
+	}
+	slices.Sort(cuts)
+	from := 0
+	for i, to := range append(cuts, len(times)) {
+		periods[i], from = period{times[from], times[to-1], int64(to - from)}, to
+	}
+}
+
+// sectionBuilder makes the rows of a section, or of its first entries. It only appends to its slices, and making rows
+// changes nothing. So a copy can make rows while the original grows.
 type sectionBuilder struct {
-	numbers [columns][]uint64
-	ids     []placedID
-	text    []byte // the bytes of ids
+	// entries are those that have been added.
+	entries span
+	names   [columnTime]namesBuilder
+	times   [2][]int64
+	ids     idsBuilder
+	cells   [columns - columnSubject][]uint64
 	marks   chain.Marks
 }
 
-// placedID is an ID in sectionBuilder.text.
-type placedID struct {
-	start uint32
-	size  uint8
-	place uint16
-}
-
-// reset empties the builder, but keeps its memory.
-func (b *sectionBuilder) reset() {
-	for c := range b.numbers {
-		b.numbers[c] = b.numbers[c][:0]
+// newSectionBuilder returns a builder with room for as much as another one has, which may be nil.
+func newSectionBuilder(section uint64, like *sectionBuilder) *sectionBuilder {
+	b := &sectionBuilder{entries: span{section * sectionSize, section * sectionSize}}
+	like = cmp.Or(like, b)
+	n := len(like.ids.ids)
+	for c := range b.names {
+		values := len(like.names[c].values)
+		b.names[c] = namesBuilder{make([]string, 0, values), make([]uint16, 0, n), make(map[string]uint16, values)}
 	}
-	b.ids, b.text = b.ids[:0], b.text[:0]
+	for c := range b.cells {
+		b.cells[c] = make([]uint64, 0, min(len(like.cells[c])*9/8, n))
+	}
+	b.times = [2][]int64{make([]int64, 0, n), make([]int64, 0, n)}
+	b.ids = idsBuilder{make([]placedID, 0, n), make([]byte, 0, len(like.ids.text)*9/8)}
+	return b
 }
 
-// add adds an entry. It doesn't keep header, whose layout may be zero.
-func (b *sectionBuilder) add(seq uint64, header []byte, layout *chain.Layout) error {
-	m, place := &b.marks, seq&placeMask
+// add adds the next entry. It doesn't keep header, whose layout may be zero. It calls envelope only for some acts. After
+// an error, the builder is useless.
+func (b *sectionBuilder) add(header []byte, layout *chain.Layout, envelope func() ([]byte, error)) error {
+	m, seq := &b.marks, b.entries.to
 	if err := m.Fill(header, layout); err != nil {
 		return corruptAt("header", seq, err, "cannot be decoded")
 	}
-	add := func(c column, number uint64) { b.numbers[c] = append(b.numbers[c], number<<placeBits|place) }
+	var topic []byte
+	if workspace, kind := b.names[columnWorkspace].add(m.Workspace), b.names[columnKind].add(m.Kind); !seek.Plain(workspace, kind) {
+		var err error
+		if topic, err = encodeTopic(seq, header, envelope); err != nil {
+			return err
+		}
+	}
+	b.names[columnTopic].add(topic)
+	b.names[columnSource].add(m.Source)
+	b.names[columnPrincipal].add(m.Principal)
+	b.names[columnVerdict].add([]byte{byte(m.Decision)})
+	own := m.EventTime
+	if own == m.Time {
+		own = 0
+	}
+	b.times[0], b.times[1] = append(b.times[0], m.Time), append(b.times[1], own)
+	b.ids.add(m.ID)
+	hash := func(c column, hash uint64) {
+		b.cells[c-columnSubject] = append(b.cells[c-columnSubject], hashCell(hash, int(seq&placeMask)))
+	}
 	if len(m.Subject) > 0 {
-		add(columnSubject, textNumber(m.Subject))
+		hash(columnSubject, textHash(m.Subject))
 	}
 	if m.Operation != "" {
-		add(columnSubject, textNumber([]byte(m.Operation)))
+		hash(columnSubject, textHash([]byte(m.Operation)))
 	}
 	if len(m.Actor) > 0 {
-		add(columnActor, textNumber(m.Actor))
+		hash(columnActor, textHash(m.Actor))
 	}
-	if m.Decision != 0 {
-		add(columnVerdict, uint64(m.Decision))
-	}
-	add(columnEventTime, timeNumber(m.EventTime))
 	for _, cause := range m.Causes {
-		add(columnCause, causeNumber(cause))
+		hash(columnCause, causeHash(cause))
 	}
-	id := m.ID[:min(len(m.ID), math.MaxUint8)]
-	b.ids = append(b.ids, placedID{uint32(len(b.text)), uint8(len(id)), uint16(place)})
-	b.text = append(b.text, id...)
+	b.entries.to++
 	return nil
 }
 
-// row returns a column's row for the entries that were added.
-func (b *sectionBuilder) row(c column) []byte {
-	if c == columnID {
-		return b.idRow()
+// encodeTopic fails only if the entry may become readable. Otherwise, searches read it, and meet its fault themselves.
+func encodeTopic(seq uint64, header []byte, envelope func() ([]byte, error)) ([]byte, error) {
+	h, err := decodeHeader(seq, header)
+	if err != nil {
+		return nil, err
 	}
-	numbers := b.numbers[c]
-	slices.Sort(numbers)
-	row, previous := make([]byte, 0, 3*len(numbers)), uint64(0)
-	for _, n := range numbers {
-		row, previous = binary.AppendUvarint(row, n-previous), n
-	}
-	return row
-}
-
-func (b *sectionBuilder) idRow() []byte {
-	text := func(id placedID) []byte { return b.text[id.start:][:id.size] }
-	slices.SortFunc(b.ids, func(x, y placedID) int {
-		if order := bytes.Compare(text(x), text(y)); order != 0 {
-			return order
-		}
-		return int(x.place) - int(y.place)
+	var unread error
+	t, err := seek.TopicOf(&h, func() (b []byte, _ error) {
+		b, unread = envelope()
+		return b, unread
 	})
-	row, shared := make([]byte, 0, 8*len(b.ids)), 0
-	for i, id := range b.ids {
-		whole, next := text(id), 0
-		if i+1 < len(b.ids) {
-			next = commonPrefix(whole, text(b.ids[i+1]))
-		}
-		rest := whole[shared:min(len(whole), max(shared, next)+2)]
-		row = append(append(row, byte(shared), byte(len(rest))), rest...)
-		row, shared = binary.BigEndian.AppendUint16(row, id.place), next
+	switch {
+	case err == nil:
+		return t.Encode(), nil
+	case unread != nil && !errors.As(unread, new(*chain.LostError)):
+		return nil, unread
 	}
-	return row
+	return []byte(unknownTopic), nil
 }
 
-func commonPrefix(a, b []byte) (n int) {
-	for n < len(a) && n < len(b) && a[n] == b[n] {
-		n++
+// row returns the row of a column that has no hashes.
+func (b *sectionBuilder) row(c column) []byte {
+	switch {
+	case c < columnTime:
+		return b.names[c].row()
+	case c < columnID:
+		return timesRow(b.times[c-columnTime])
 	}
-	return n
+	return b.ids.row(idBytes)
 }
 
-// probe is the part of a filter that one column answers.
-type probe struct {
-	column column
-	// low and high are the first and last number.
-	low, high uint64
-	prefix    []byte // for columnID
+func (b *sectionBuilder) summary() *summary {
+	var s summary
+	times := slices.Clone(b.times[0])
+	divide(times, s.Entries[:])
+	for i := range times {
+		times[i] = cmp.Or(b.times[1][i], b.times[0][i])
+	}
+	divide(times, s.Events[:])
+	return &s
 }
 
-// probesOf returns the probes of a filter, starting with those that tend to leave few entries.
-func probesOf(f *chain.Filter) (probes []probe) {
-	between := func(c column, low, high uint64) { probes = append(probes, probe{column: c, low: low, high: high}) }
-	if f.HasCause {
-		between(columnCause, causeNumber(f.Cause), causeNumber(f.Cause))
+// rows yields the keys and values of all rows but the summary's.
+func (b *sectionBuilder) rows() iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, row []byte) bool) {
+		section := b.entries.from / sectionSize
+		for c := range columnSubject {
+			if !yield(rowKey(section, c), b.row(c)) {
+				return
+			}
+		}
+		for c := columnSubject; c < columns; c++ {
+			for first, row := range hashRows(b.cells[c-columnSubject]) {
+				if !yield(hashKey(c, first, section), row) {
+					return
+				}
+			}
+		}
 	}
-	if f.Subject != "" {
-		n := textNumber([]byte(f.Subject))
-		between(columnSubject, n, n)
-	}
-	if f.IDPrefix != "" {
-		probes = append(probes, probe{column: columnID, prefix: []byte(f.IDPrefix)})
-	}
-	if f.EventTimeTo != 0 {
-		between(columnEventTime, timeNumber(f.EventTimeFrom), timeNumber(f.EventTimeTo))
-	} else if f.EventTimeFrom != 0 {
-		between(columnEventTime, timeNumber(f.EventTimeFrom), math.MaxUint64)
-	}
-	if f.Verdict != 0 {
-		between(columnVerdict, uint64(f.Verdict), uint64(f.Verdict))
-	}
-	if f.Actor != "" { // last, since a missing row must be built, perhaps from the archive
-		n := textNumber([]byte(f.Actor))
-		between(columnActor, n, n)
-	}
-	return probes
 }
 
-// places returns the sorted places of the candidates in a row. ok is false if the row is malformed.
-func (p *probe) places(row []byte) (places []uint16, ok bool) {
-	if p.column == columnID {
-		places, ok = p.idPlaces(row)
-	} else {
-		places, ok = p.numberPlaces(row)
-	}
-	slices.Sort(places)
-	return places, ok
-}
-
-func (p *probe) numberPlaces(row []byte) (places []uint16, ok bool) {
-	for value := uint64(0); len(row) > 0; {
-		distance, n := binary.Uvarint(row)
-		if n <= 0 {
-			return nil, false
+// readSection adds entries to b, up to a sequence. It passes the marks of each one to also, unless that is nil.
+func (r Reader) readSection(b *sectionBuilder, to uint64, also func(*chain.Marks)) error {
+	envelope := func() ([]byte, error) { return r.part(b.entries.to, segments.Envelope) }
+	for b.entries.to < to {
+		records, err := r.records(span{b.entries.to, to}, false, segments.Header)
+		for i := 0; i < len(records) && err == nil; i++ {
+			if err = b.add(records[i].Header, &chain.Layout{}, envelope); err == nil && also != nil {
+				also(&b.marks)
+			}
 		}
-		if value, row = value+distance, row[n:]; value>>placeBits > p.high {
-			break
-		}
-		if value>>placeBits >= p.low {
-			places = append(places, uint16(value&placeMask))
+		if err != nil {
+			return err
 		}
 	}
-	return places, true
-}
-
-func (p *probe) idPlaces(row []byte) (places []uint16, ok bool) {
-	// size is that of the previous ID. Its first bytes, as many as agree says, are those of the prefix.
-	size, agree := 0, 0
-	for len(row) > 0 {
-		if len(row) < 4 || len(row) < 4+int(row[1]) || int(row[0]) > size {
-			return nil, false
-		}
-		shared, end := int(row[0]), 2+int(row[1])
-		if shared <= agree {
-			agree = shared + commonPrefix(row[2:end], p.prefix[shared:])
-		}
-		// The row has only the beginning of an ID. If all of it agrees, the rest may agree too.
-		if size = shared + end - 2; agree == min(size, len(p.prefix)) {
-			places = append(places, binary.BigEndian.Uint16(row[end:])&placeMask)
-		}
-		row = row[end+2:]
-	}
-	return places, true
+	return nil
 }

@@ -69,8 +69,6 @@ type Store struct {
 	// marked is archive.Store.Marked.
 	marked      atomic.Uint64
 	compressing atomic.Bool
-	// rises has the results of risesFrom by epoch, since finding one may need the archive.
-	rises sync.Map
 	// syncing is set while a goroutine syncs the segments.
 	syncing atomic.Bool
 
@@ -81,14 +79,7 @@ type Store struct {
 	nextFilter *filter
 	filtered   uint64
 
-	// indexed is the number of sections in the search index. indexing is set while a goroutine adds
-	// more; guarded by mu.
-	indexed  atomic.Uint64
-	indexing bool
-	// gathering is the section that commits are filling; guarded by mu. gathered passes it to the
-	// indexer, and spare passes its memory back.
-	gathering       *gathering
-	gathered, spare atomic.Pointer[gathering]
+	index searchIndex
 
 	// moved is closed while no promoted range waits to be moved; guarded by mu.
 	moved chan struct{}
@@ -188,6 +179,9 @@ func (s *Store) Close() error {
 		close(s.stop)
 		s.damage.replace(nil)
 		s.archive.close()
+		s.mu.Lock()
+		s.stopBackfill()
+		s.mu.Unlock()
 		s.background.Wait()
 		// A write may have started more background work in the meantime. It ends when it sees
 		// closed.

@@ -3,85 +3,70 @@ package ledger
 import (
 	"sort"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// within narrows [from, to) to the entries that may match a filter's times. If sorted is true, they
-// all match. Times ascend, except after a recovery that moved the time back because a clock had
-// been ahead. If the range contains such a recovery, the scan must check the time of each entry.
-func (r Reader) within(f *chain.Filter, from, to uint64) (first, last uint64, sorted bool, err error) {
-	if f.TimeFrom == 0 && f.TimeTo == 0 || from >= to {
-		return from, to, true, nil
+// This file finds times among the entries that the search index lacks.
+
+// gapAround extends a part of a missing section over the missing sections beside it, up to some limits.
+func (list summaries) gapAround(part, limits span) span {
+	for part.from > limits.from && list.of((part.from-1)/sectionSize) == nil {
+		part.from = max(limits.from, (part.from-1)&^placeMask)
+	}
+	for part.to < limits.to && list.of(part.to/sectionSize) == nil {
+		part.to = min(limits.to, part.to&^placeMask+sectionSize)
+	}
+	return part
+}
+
+// within narrows a gap to the entries that may match a filter's times. Times ascend, except that a recovery can move them
+// back if a clock had been ahead.
+func (r Reader) within(f *chain.Filter, gap span, list summaries) (found span, err error) {
+	if f.TimeFrom == 0 && f.TimeTo == 0 {
+		return gap, nil
+	}
+	around := span{gap.from - min(gap.from, sectionSize), gap.to + sectionSize}
+	recoveries := &cursor{table: tableKind, value: catalog.KindChainRecover, pos: around.from, end: min(around.to, r.store.Meta().Head.Size)}
+	var starts []uint64
+	for ; recoveries.hasMore(); starts, recoveries.seqs = append(starts, recoveries.seqs...), nil {
+		if err := r.fill(recoveries); err != nil {
+			return found, err
+		}
 	}
 	// A lost header has no time. Leave those out only if a later entry shows that they are too old.
-	if kept := r.afterLostHeaders(to); kept > from && f.TimeFrom != 0 {
+	if kept := r.afterLostHeaders(gap.to); kept > gap.from && f.TimeFrom != 0 {
 		if h, err := r.headerAt(kept); err == nil && h.Time <= f.TimeFrom {
-			from = kept
+			gap.from = kept
 		}
 	}
-	first, last, sorted = to, from, true
-	for end := to; end > from; {
-		begin, err := r.risesFrom(end)
-		if err != nil {
-			return 0, 0, false, err
+	found = span{gap.to, gap.from}
+	for i, end := range append(starts, around.to) {
+		rising := span{around.from, end}
+		if i > 0 {
+			rising.from = starts[i-1]
 		}
-		sorted = sorted && begin <= from
-		begin = max(begin, from)
-		low, high := begin, end
+		low, high := max(rising.from, gap.from), min(rising.to, gap.to)
+		before, after := list.of(gap.from/sectionSize-1), list.of(gap.to/sectionSize)
+		if low >= high || after != nil && rising.to == around.to && gap.to%sectionSize == 0 && after.Entries[0].First <= f.TimeFrom ||
+			before != nil && i == 0 && gap.from%sectionSize == 0 && f.TimeTo != 0 && before.Entries[0].Last >= f.TimeTo {
+			continue
+		}
 		if f.TimeFrom != 0 {
-			low, err = r.seekTime(f.TimeFrom, begin, end)
+			low, err = r.seekTime(f.TimeFrom, low, high)
 		}
 		if f.TimeTo != 0 && err == nil {
-			high, err = r.seekTime(f.TimeTo, begin, end)
+			high, err = r.seekTime(f.TimeTo, low, high)
 		}
 		if err != nil {
-			return 0, 0, false, err
+			return found, err
 		}
 		if low < high {
-			first, last = min(first, low), max(last, high)
+			found = span{min(found.from, low), max(found.to, high)}
 		}
-		end = begin
 	}
-	return first, max(first, last), sorted, nil
-}
-
-// risesFrom returns the first entry from which times ascend up to end, which must be above 0. This
-// is entry 0, or the last recovery that moved the time back.
-func (r Reader) risesFrom(end uint64) (uint64, error) {
-	last, err := r.headerAt(end - 1)
-	if err != nil || last.Epoch == 0 {
-		return 0, err
-	}
-	if first, ok := r.store.rises.Load(last.Epoch); ok {
-		return first.(uint64), nil
-	}
-	first, err := r.findRise(last, end)
-	if err == nil {
-		r.store.rises.Store(last.Epoch, first)
-	}
-	return first, err
-}
-
-// findRise is risesFrom without its memory. last is the header before end.
-func (r Reader) findRise(last chain.Header, end uint64) (_ uint64, err error) {
-	kept := r.afterLostHeaders(end)
-	for err == nil && last.Epoch > 0 {
-		var begin uint64
-		begin, err = r.search(kept, end, func(h *chain.Header) bool { return h.Epoch >= last.Epoch })
-		if err != nil || begin == kept {
-			break
-		}
-		var before, recovery chain.Header
-		if before, err = r.headerAt(begin - 1); err == nil {
-			recovery, err = r.headerAt(begin)
-		}
-		if err == nil && recovery.Time <= before.Time {
-			return begin, nil
-		}
-		last = before
-	}
-	return kept, err
+	return found, nil
 }
 
 // afterLostHeaders returns the entry after the last loss of headers that ends before entry end-1, or 0.
@@ -97,12 +82,7 @@ func (r Reader) afterLostHeaders(end uint64) (kept uint64) {
 // seekTime returns the first entry of [from, to) whose time is t or later, or to if there is none.
 // Times must ascend in this range.
 func (r Reader) seekTime(t int64, from, to uint64) (uint64, error) {
-	return r.search(from, to, func(h *chain.Header) bool { return h.Time >= t })
-}
-
-// search returns the first entry of [from, to) that satisfies there. All later entries must satisfy
-// it too.
-func (r Reader) search(from, to uint64, there func(*chain.Header) bool) (uint64, error) {
+	there := func(h *chain.Header) bool { return h.Time >= t }
 	// Most searches are for recent entries, and shouldn't need the archive. So try the oldest local entry first.
 	local := from + uint64(sort.Search(int(to-from), func(i int) bool {
 		segment, _ := r.store.files.At(from + uint64(i)) // the read reports the error
@@ -132,7 +112,7 @@ func (r Reader) search(from, to uint64, there func(*chain.Header) bool) (uint64,
 }
 
 func (r Reader) headerAt(seq uint64) (chain.Header, error) {
-	b, err := r.header(seq)
+	b, err := r.part(seq, segments.Header)
 	if err != nil {
 		return chain.Header{}, err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/segments"
 	"github.com/exonode/exonode/node/acts"
@@ -63,7 +64,7 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 			Records: func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
 				// The replay may be behind the sweeps. It must pass what a lost history has erased, since the sweep that
 				// settles those payloads needs a final checkpoint.
-				return recordsOrHeaders(ctx, n.store.read(segments.AllowErased(ctx)).Stored(), chain.Filter{}, from, to, false)
+				return recordsOrHeaders(ctx, n.store.read(segments.AllowErased(ctx)).Stored(), seek.Query{From: from, To: to})
 			},
 			Recent:       n.store.recent.since,
 			RecordedFrom: n.recorded, Damaged: ledger.IsEntryDamage,

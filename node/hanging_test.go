@@ -9,6 +9,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -16,6 +17,7 @@ import (
 	"net"
 	"net/http"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +26,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/memberlist"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -84,7 +87,7 @@ var readRoutes = map[string]struct {
 	"GET /v1/entries/{sequence}/verdict": {blames, "/v1/entries/PENDING/verdict"},
 	"GET /v1/extract":                    {blames, "/v1/extract?workspace=default"},
 	"POST /v1/extract":                   {blames, `{"keep":[EVENT]}`},
-	"GET /v1/histogram":                  {blames, "/v1/histogram?to=500"},
+	"GET /v1/histogram":                  {never, "/v1/histogram?to=700&user_events=true"},
 	"GET /v1/lookup":                     {blames, "/v1/lookup?source=s&id=1"},
 	"GET /v1/watch":                      {blames, "/v1/watch?from=0"},
 	"GET /v1/calls":                      {blames, ""},
@@ -143,6 +146,9 @@ func TestRoutesWithHangingArchive(t *testing.T) {
 			n.checkRoute(route, readRoutes[route].input, readRoutes[route].use)
 		}
 		n.checkRoute("GET /tile/{level}/{index}", "/tile/entries/000", blames)
+		n.checkRoute("GET /v1/histogram", "/v1/histogram?to=500&text=x", blames)
+		n.checkRoute("GET /v1/entries", "/v1/entries?time_from=2000-01-01T00:01:00Z&limit=1000", never)
+		n.checkRoute("LedgerService/Get", `{"sequence":APPROVAL}`, never)
 		n.checkRoute("AccessService/ListPrincipals", `{"tokenUse":true}`, copes)
 
 		// An answer that does without the archive says what it lacks.
@@ -154,8 +160,9 @@ func TestRoutesWithHangingArchive(t *testing.T) {
 			t.Errorf("the list of copies: %v", a)
 		}
 
-		// A recent approval belongs to the workspace of its evicted request. A reader must not get it before that read is
-		// on record, nor a list that omits what the deadline cut off.
+		// Only the index has spared these the archive: a recent approval belongs to the workspace of its evicted request.
+		// A reader must not get it before that read is on record, nor a list that omits what the deadline cut off.
+		n.forgetFirstSection()
 		for route, input := range map[string]string{
 			"LedgerService/Get":              `{"sequence":APPROVAL}`,
 			"LedgerService/List":             `{"sequenceFrom":APPROVAL,"pageSize":1}`,
@@ -247,6 +254,7 @@ func (a answer) String() string {
 type hangingNode struct {
 	*testNode
 	t         *testing.T
+	dir       string
 	api       *pipeListener
 	bucket    *hangingBucket
 	sequences []string // pairs of a word and its value
@@ -285,8 +293,8 @@ func evictedNode(t *testing.T) *hangingNode {
 		add(&g.Tokens, gates.FirstToken{ID: who + "token", Principal: who, Hash: hex.EncodeToString(hash[:])})
 		add(&g.Keys, gates.FirstKey{Principal: who, PublicKey: hex.EncodeToString(keys[who].Public().(ed25519.PublicKey))})
 	}
-	n := &hangingNode{t: t, bucket: new(hangingBucket)}
-	cfg := config(t, clusterOf(t, open.Secret, g), t.TempDir(), "n1")
+	n := &hangingNode{t: t, dir: t.TempDir(), bucket: new(hangingBucket)}
+	cfg := config(t, clusterOf(t, open.Secret, g), n.dir, "n1")
 	cfg.Listen.Peer, cfg.API.Listen = "127.0.0.1:1", "127.0.0.1:2"
 	cfg.Storage.Tiers = node.Tiers{SegmentAge: time.Minute, Archive: t.TempDir(), Window: ledger.Window{Bytes: 1}}
 	cfg.Platform = node.Platform{
@@ -390,6 +398,20 @@ func evictedNode(t *testing.T) *hangingNode {
 	<-time.After(time.Minute) // the reads of the start have ended
 	n.bucket.release()
 	return n
+}
+
+// forgetFirstSection restarts the node with a search index that lacks the first entries.
+func (n *hangingNode) forgetFirstSection() {
+	n.stop(n.t)
+	db, err := pebble.Open(filepath.Join(n.dir, "ledger", "db"), nil)
+	if err == nil {
+		err = errors.Join(db.DeleteRange([]byte("t\xfc"), []byte("t\xfd"), pebble.Sync), db.Close())
+	}
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	n.testNode = n.again()
+	n.ready(n.t, n.t.Context())
 }
 
 // routes returns the sorted names of all RPCs and plain routes.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -33,14 +34,16 @@ func recordOrHeader(ctx context.Context, r ledger.Reader, seq uint64) (chain.Rec
 	return chain.Record{Sequence: seq, Header: header}, err
 }
 
-// recordsOrHeaders is like r.ScanUntil. A reverse scan doesn't fall back.
-func recordsOrHeaders(ctx context.Context, r ledger.Reader, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
-	if reverse || !nodeapi.HeaderFallback(ctx) {
-		return r.ScanUntil(ctx, f, from, to, reverse)
+// recordsOrHeaders is like r.Search. A reverse search doesn't fall back, nor does a count.
+func recordsOrHeaders(ctx context.Context, r ledger.Reader, q seek.Query) iter.Seq2[chain.Record, error] {
+	if q.Reverse || q.Tally != nil || !nodeapi.HeaderFallback(ctx) {
+		return r.Search(ctx, q)
 	}
 	var scan func(from, to uint64, yield func(chain.Record, error) bool) bool
 	scan = func(from, to uint64, yield func(chain.Record, error) bool) bool {
-		for rec, err := range r.ScanUntil(ctx, f, from, to, false) {
+		part := q
+		part.From, part.To = from, to
+		for rec, err := range r.Search(ctx, part) {
 			seq, ok := fallsBack(ctx, err)
 			if !ok {
 				if from = rec.Sequence + 1; !yield(rec, err) || err != nil {
@@ -54,7 +57,7 @@ func recordsOrHeaders(ctx context.Context, r ledger.Reader, f chain.Filter, from
 			}
 			if rec, err = recordOrHeader(ctx, r, seq); err == nil {
 				var h chain.Header
-				if h, err = chain.DecodeHeader(rec.Header); err == nil && !f.Match(&h) {
+				if h, err = chain.DecodeHeader(rec.Header); err == nil && !q.Filter.Match(&h) {
 					return scan(seq+1, to, yield)
 				}
 			}
@@ -62,5 +65,5 @@ func recordsOrHeaders(ctx context.Context, r ledger.Reader, f chain.Filter, from
 		}
 		return true
 	}
-	return func(yield func(chain.Record, error) bool) { scan(from, to, yield) }
+	return func(yield func(chain.Record, error) bool) { scan(q.From, q.To, yield) }
 }

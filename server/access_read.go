@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"iter"
 	"slices"
-	"strconv"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -17,7 +16,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // guarded is a node that shows each caller only what its visibility allows, and reports that to Access. The caller
@@ -33,70 +32,71 @@ type guarded struct {
 
 // itemOf returns the item of an entry.
 func (g *guarded) itemOf(ctx context.Context, r *chain.Record) (item, error) {
+	t, err := topicOf(r)
+	if err != nil {
+		return item{entry: t.Entry}, err
+	}
+	it, err := g.itemAbout(ctx, &t)
+	if err != nil || it.ended == (chain.Key{}) {
+		return it, err
+	}
+	var event struct{ ID string }
+	envelope, err := chain.DecodeEnvelope(r.Envelope)
+	if err == nil {
+		err = json.Unmarshal(envelope.Payload, &event)
+	}
+	it.ended.ID = event.ID
+	return it, err
+}
+
+func topicOf(r *chain.Record) (seek.Topic, error) {
 	h, err := chain.DecodeHeader(r.Header)
-	it, row := item{entry: gates.Scope{Workspace: h.Workspace, Kind: h.Kind, Source: h.Source}}, gates.ActOf(h.Workspace, h.Kind)
-	allows, holds := gates.IsPermit(h.Workspace, h.Kind) || row.Kind == catalog.KindChainEmergency, row.Kind == catalog.KindChainHold
-	if kind, _, ok := describe.Called(&h); ok {
-		it.event = gates.Scope{Workspace: h.Workspace, Kind: kind, Source: h.Source}
-		return it, err
+	if err != nil {
+		return seek.Topic{}, err
 	}
-	if (row.Kind == catalog.KindGovernanceStart || row.Kind == catalog.KindGovernanceForgo) && len(h.Causes) > 0 {
-		permit, err := g.itemAt(ctx, h.Causes[len(h.Causes)-1], catalog.KindGovernancePermit, catalog.KindGovernanceWarn)
-		it.operation = permit.operation
-		return it, err
+	return seek.TopicOf(&h, func() ([]byte, error) { return r.Envelope, nil }) // acts are never redacted
+}
+
+// topicAt returns the topic of an entry, if possible without reading that.
+func (g *guarded) topicAt(ctx context.Context, seq uint64) (seek.Topic, error) {
+	if index, ok := g.Node.(nodeapi.Searcher); ok {
+		return index.Topic(ctx, seq)
 	}
-	if row.Kind == catalog.KindGovernanceApprove {
-		seq, err := strconv.ParseUint(h.Subject, 10, 63) // its request
-		if err != nil {
-			return it, err
-		}
-		request, err := g.requestAt(ctx, seq)
+	r, err := g.Node.Record(ctx, seq)
+	if err != nil {
+		return seek.Topic{}, err
+	}
+	return topicOf(&r)
+}
+
+// itemAbout is like itemOf, but leaves out the ID in item.ended.
+func (g *guarded) itemAbout(ctx context.Context, t *seek.Topic) (item, error) {
+	it, row := item{entry: t.Entry, event: t.Event, operation: t.Operation}, gates.ActOf(t.Entry.Workspace, t.Entry.Kind)
+	switch {
+	case t.Held != none:
+		it.about = scopeOf(&chain.Filter{Workspace: t.Held.Workspace, Kind: t.Held.Kind})
+	case row.Kind == catalog.KindGovernanceEscalate && g.hasEnded(t.Sequence):
+		it.ended = chain.Key{Workspace: t.Event.Workspace, Source: t.Event.Source}
+	case !t.Refers:
+	case row.Kind == catalog.KindGovernanceApprove:
+		request, err := g.requestAt(ctx, t.Target)
 		it.about = request.concerns()
 		return it, err
-	}
-	if err != nil || row.Outcome == "" && !allows && !holds {
+	case !row.Ends():
+		permit, err := g.itemAt(ctx, t.Target, catalog.KindGovernancePermit, catalog.KindGovernanceWarn)
+		it.operation = permit.operation
 		return it, err
-	}
-	envelope, err := chain.DecodeEnvelope(r.Envelope) // acts are never redacted
-	if err != nil {
-		return it, err
-	}
-	if row.Ends() {
-		seq, err := row.Target(envelope.Payload)
-		if err != nil {
+	default:
+		of, err := g.topicAt(ctx, t.Target)
+		if err != nil || of.Entry.Workspace == catalog.SystemWorkspace && of.Entry.Kind != catalog.KindGovernanceEscalate {
 			return it, err
 		}
-		target, err := g.Node.Record(ctx, seq)
-		if err != nil {
-			return it, err
-		}
-		of, err := chain.DecodeHeader(target.Header)
-		if err != nil || of.Workspace == catalog.SystemWorkspace && of.Kind != catalog.KindGovernanceEscalate {
-			return it, err
-		}
-		ends, err := g.itemOf(ctx, &target)
-		if of.Workspace != catalog.SystemWorkspace { // a redaction of an event or call
+		ends, err := g.itemAbout(ctx, &of)
+		if of.Entry.Workspace != catalog.SystemWorkspace { // a redaction of an event or call
 			ends.event = ends.concerns()
 		}
 		ends.entry, ends.ended = it.entry, chain.Key{}
 		return ends, err
-	}
-	var named struct { // the act names the event or operation itself
-		gates.Scope
-		ID string
-	}
-	switch err := json.Unmarshal(envelope.Payload, &named); {
-	case err != nil:
-		return it, err
-	case allows:
-		it.operation = named.Scope
-	case !holds:
-		it = outcomeItem(it.entry, named.Scope, h.Subject)
-		if row.Kind == catalog.KindGovernanceEscalate && g.hasEnded(h.Sequence) {
-			it.ended = chain.Key{Workspace: named.Workspace, Source: named.Source, ID: named.ID}
-		}
-	case named.Workspace != "":
-		it.about = scopeOf(&chain.Filter{Workspace: named.Workspace, Kind: named.Kind})
 	}
 	return it, nil
 }
@@ -119,7 +119,7 @@ func (g *guarded) hasEnded(request uint64) bool {
 
 // sees is like visibility.sees, for the item of an entry. Only the chain says who decided a request that has ended.
 func (g *guarded) sees(ctx context.Context, v visibility, it item) (bool, error) {
-	if seen := v.sees(it); seen || it.ended == (chain.Key{}) || it.deciders != nil || !v.reads(it.entry) {
+	if seen := v.sees(it); seen || !v.needsDeciders(&it) {
 		return seen, nil
 	}
 	c, err := calls.HistoryOf(ctx, unguarded{g.Node}, it.ended)
@@ -132,16 +132,13 @@ func (g *guarded) requestAt(ctx context.Context, seq uint64) (item, error) {
 	return g.itemAt(ctx, seq, catalog.KindGovernanceEscalate)
 }
 
-// itemAt returns the item of an entry if that has one of some kinds, and otherwise an empty one.
+// itemAt is like itemAbout for an entry that has one of some kinds, and otherwise returns an empty item.
 func (g *guarded) itemAt(ctx context.Context, seq uint64, kinds ...string) (item, error) {
-	r, err := g.Node.Record(ctx, seq)
-	if err != nil {
+	t, err := g.topicAt(ctx, seq)
+	if err != nil || !slices.Contains(kinds, t.Entry.Kind) {
 		return item{}, err
 	}
-	if h, err := chain.DecodeHeader(r.Header); err != nil || !slices.Contains(kinds, h.Kind) {
-		return item{}, err
-	}
-	return g.itemOf(ctx, &r)
+	return g.itemAbout(ctx, &t)
 }
 
 // Record implements Reader.
@@ -288,11 +285,17 @@ func (g *guarded) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
 // entries that f selects, it returns an error, because an empty list would look like an answer. It checks the
 // token again, since a watch can outlive it.
 func (g *guarded) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+	return g.find(ctx, seek.Query{Filter: f, From: from, To: to, Reverse: reverse}, false)
+}
+
+// find is like Scan, for a query without Admits. If own is set, it may omit the entries that aren't users' events.
+func (g *guarded) find(ctx context.Context, q seek.Query, own bool) iter.Seq2[chain.Record, error] {
 	v := g.visibility(ctx)
-	if err := g.mayScan(ctx, v, &f); err != nil {
+	if err := g.mayScan(ctx, v, &q.Filter); err != nil {
 		return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, err) }
 	}
-	all, everything := g.Node.Scan(ctx, f, from, to, reverse), v.covers(chain.Filter{Workspace: f.Workspace})
+	everything := v.covers(chain.Filter{Workspace: q.Filter.Workspace})
+	all := g.narrowed(ctx, q, admission{guarded: g, v: v, everything: everything, own: own})
 	ctx = nodeapi.WithoutScanLimit(ctx) // the limit must not end the reads that a match needs
 	return func(yield func(chain.Record, error) bool) {
 		for r, err := range all {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 const (
@@ -48,7 +49,7 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 	filter, own, c := q.filter(), q.bool("user_events"), q.consistency()
 	list := listing{reverse: true}
 	list.from, list.to = q.sequences()
-	h := histogram{origin: firstMonday - q.offset("utc_offset"), clock: q.clock("clock"), counts: make(map[int64]uint64)}
+	h := histogram{origin: firstMonday - q.offset("utc_offset"), events: q.eventClock("clock"), counts: make(map[int64]uint64)}
 	if err := q.done(); err != nil {
 		return nil, err
 	}
@@ -61,14 +62,16 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	end, err := s.counting.take(ctx)
-	if err != nil {
-		return nil, err
+	if _, indexed := s.node.Node.(nodeapi.Searcher); !indexed || search.readsPayloads() {
+		end, err := s.counting.take(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer end()
 	}
-	defer end()
 	all, v := list.rest(list.first(size)), s.node.visibility(ctx)
 	all.from = min(all.from, all.to)
-	p := pager{search: search, count: h.add, reverse: true, due: pageDue(ctx), rest: all}
+	p := pager{search: search, count: &h, reverse: true, due: pageDue(ctx), rest: all}
 	if err := p.fill(v.fix(ctx), s.node); err != nil {
 		return nil, err
 	}
@@ -91,21 +94,21 @@ func (q *query) offset(name string) int64 {
 	return n
 }
 
-// clock returns the function for the time that a histogram counts.
-func (q *query) clock(name string) func(*chain.Header) int64 {
+// eventClock reports whether a histogram counts the times of events.
+func (q *query) eventClock(name string) bool {
 	switch text := q.text(name); text {
 	case "event":
-		return (*chain.Header).EventTime
+		return true
 	case "", "entry":
 	default:
 		q.fail(name, "is "+strconv.Quote(text), "use entry for the time of the commit, or event for the time at which the event happened")
 	}
-	return func(h *chain.Header) int64 { return h.Time }
+	return false
 }
 
 // histogram counts times in the shortest intervals that need at most maxBuckets.
 type histogram struct {
-	clock  func(*chain.Header) int64
+	events bool  // it counts the times of events, and not those of entries
 	origin int64 // the start of some bucket at every level, in Unix seconds
 	level  int   // an index of intervals
 	// counts is by the start of the bucket. first and last are its least and greatest key.
@@ -123,16 +126,23 @@ func (h *histogram) add(r *chain.Record) error {
 	if err != nil {
 		return StoreError(err)
 	}
-	h.note(time.Unix(0, h.clock(&header)).Unix())
+	if h.events {
+		header.Time = header.EventTime()
+	}
+	h.Add(header.Time, 1)
 	return nil
 }
 
-func (h *histogram) note(t int64) {
+// Together implements seek.Tally. Intervals only grow, and each divides the next.
+func (h *histogram) Together(first, last int64) bool { return h.start(first/1e9) == h.start(last/1e9) }
+
+// Add implements seek.Tally.
+func (h *histogram) Add(t int64, n uint64) {
 	if len(h.counts) == 0 {
 		h.first, h.last = math.MaxInt64, math.MinInt64
 	}
-	t = h.start(t)
-	h.counts[t]++
+	t = h.start(t / 1e9)
+	h.counts[t] += n
 	h.first, h.last = min(h.first, t), max(h.last, t)
 	for (h.last-h.first)/intervals[h.level] >= maxBuckets && h.level < len(intervals)-1 {
 		h.level++

@@ -24,7 +24,7 @@ func TestBuckets(t *testing.T) {
 		h, times := histogram{origin: firstMonday - 19800, counts: make(map[int64]uint64)}, make([]int64, 300)
 		for i := range times {
 			times[i] = 1.8e9 + random.Int64N(span)
-			h.note(times[i])
+			h.Add(times[i]*1e9, 1)
 		}
 		interval, total := intervals[h.level], uint64(0)
 		if (h.last-h.first)/interval >= maxBuckets || h.level > 0 && span/intervals[h.level-1] < maxBuckets-2 {

@@ -117,9 +117,8 @@ func (c *holdCount) run(ctx context.Context, scans []*holdScan, due time.Time) {
 func (c *holdCount) advance(ctx context.Context, s *holdScan) error {
 	if s.index != nil {
 		n, rest, err := s.index.CountEvents(ctx, s.filter, s.to)
-		if s.holds[0].Entries, s.to = s.holds[0].Entries+n, rest; !errors.Is(err, errors.ErrUnsupported) {
-			return err
-		}
+		s.holds[0].Entries, s.to = s.holds[0].Entries+n, rest
+		return err
 	}
 	for r, err := range c.node.Node.Scan(ctx, s.filter, 0, s.to, true) {
 		if i, ok := errors.AsType[*nodeapi.Interrupted](err); ok {

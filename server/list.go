@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 const (
@@ -138,11 +139,12 @@ type pager struct {
 	reverse bool
 	due     time.Time
 	// count, if set, gets the matches instead of entries. Only the time then limits the page.
-	count func(*chain.Record) error
+	count *histogram
 
 	rest    sequences // not scanned yet
 	entries []*exonodev1.Entry
 	bytes   int
+	moved   bool // an entry has been passed
 }
 
 // next returns the end of rest that the scan moves.
@@ -153,68 +155,100 @@ func (p *pager) next() *uint64 {
 	return &p.rest.from
 }
 
-// window returns the sequences to scan next, and where next stands afterwards.
-func (p *pager) window() (_ sequences, end uint64) {
-	n := min(p.rest.size(), scanWindow)
-	if p.reverse {
-		return sequences{p.rest.to - n, p.rest.to}, p.rest.to - n
+// first returns the next sequences, up to a number.
+func (p *pager) first(n uint64) sequences {
+	if n = min(n, p.rest.size()); p.reverse {
+		return sequences{p.rest.to - n, p.rest.to}
 	}
-	return sequences{p.rest.from, p.rest.from + n}, p.rest.from + n
+	return sequences{p.rest.from, p.rest.from + n}
+}
+
+// window returns the sequences to scan next, and where next stands afterwards.
+func (p *pager) window() (w sequences, end uint64) {
+	if w = p.first(scanWindow); p.reverse {
+		return w, w.from
+	}
+	return w, w.to
 }
 
 func (p *pager) late() bool { return !time.Now().Before(p.due) }
 
 // fill scans until the page is complete, its time is up, or nothing is left.
 func (p *pager) fill(ctx context.Context, node *guarded) error {
-	limited, cancel := nodeapi.WithScanLimit(ctx, windowTime)
-	defer cancel()
-	for p.rest.size() > 0 {
-		complete, err := p.scan(ctx, limited, node)
-		if i, ok := errors.AsType[*Interrupted](err); ok && ctx.Err() == nil {
-			*p.next() = i.Next
-			return nil
-		}
-		if err != nil || complete || p.late() {
-			return err
-		}
+	start, began := *p.next(), time.Now()
+	if interrupted, err := p.scanFor(ctx, node, p.rest, time.Until(p.due)); !interrupted {
+		return err
 	}
-	return nil
+	done := max(start, *p.next()) - min(start, *p.next())
+	if done > 0 && done%scanWindow == 0 {
+		return nil
+	}
+	_, err := p.scanFor(ctx, node, p.first(scanWindow-done%scanWindow), windowTime-time.Since(began))
+	return err
 }
 
-// scan scans the next window, unless the page is complete before its end. If limited ends, it finishes the entry
+// scanFor scans the next entries, and reports whether its time was up before the page was complete.
+func (p *pager) scanFor(ctx context.Context, node *guarded, entries sequences, limit time.Duration) (interrupted bool, _ error) {
+	limited, cancel := nodeapi.WithScanLimit(ctx, limit)
+	defer cancel()
+	err := p.scan(ctx, limited, node, entries)
+	i, ok := errors.AsType[*Interrupted](err)
+	if !ok || ctx.Err() != nil {
+		return false, err
+	}
+	if !p.full() { // otherwise it ends after its last entry
+		*p.next() = i.Next
+	}
+	return !p.full(), nil
+}
+
+func (p *pager) full() bool {
+	return p.count == nil && (len(p.entries) == p.limit || p.bytes > pageBytes)
+}
+
+// scan scans the next entries, unless the page is complete before their end. If limited ends, it finishes the entry
 // that it is at, so that the next page doesn't meet the same one. If ctx ends, it stops at once.
-func (p *pager) scan(ctx, limited context.Context, node *guarded) (complete bool, _ error) {
-	window, end := p.window()
-	moved := false // every page must make progress
-	for record, err := range node.Scan(limited, p.search.filter, window.from, window.to, p.reverse) {
+func (p *pager) scan(ctx, limited context.Context, node *guarded, entries sequences) error {
+	q := seek.Query{
+		Filter: p.search.filter, From: entries.from, To: entries.to, Reverse: p.reverse,
+		Payload: p.search.payloadTest(ctx, p.late), Enough: p.full,
+	}
+	if p.count != nil && !p.search.readsPayloads() {
+		q.Tally, q.EventClock = p.count, p.count.events
+	}
+	for record, err := range node.find(limited, q, p.search.own) {
 		if err != nil {
-			return false, err
+			return err
 		}
 		found, err := p.search.matches(ctx, &record)
 		if err != nil {
-			return false, err
+			return err
 		}
-		listed := found && p.count == nil
-		if listed && (len(p.entries) == p.limit || p.bytes > pageBytes) || !listed && moved && p.late() {
-			if *p.next() = record.Sequence; p.reverse {
-				*p.next()++
-			}
-			return true, nil
+		before, after := record.Sequence, record.Sequence+1
+		if p.reverse {
+			before, after = after, before
 		}
-		if moved = true; found {
+		// Every page must make progress.
+		if listed := found && p.count == nil; listed && p.full() || !listed && p.moved && p.late() {
+			*p.next() = before
+			return nil
+		}
+		if p.moved, *p.next() = true, after; found {
 			if err := p.take(node, &record); err != nil {
-				return false, err
+				return err
 			}
 		}
 	}
-	*p.next() = end
-	return false, nil
+	if *p.next() = entries.to; p.reverse {
+		*p.next() = entries.from
+	}
+	return nil
 }
 
 // take adds a match to the page.
 func (p *pager) take(node *guarded, record *chain.Record) error {
 	if p.count != nil {
-		return p.count(record)
+		return p.count.add(record)
 	}
 	entry, err := entryOf(node, *record, p.form)
 	p.entries, p.bytes = append(p.entries, entry), p.bytes+recordSize(*record)

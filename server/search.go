@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -16,8 +17,8 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/facts"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // maxSearchText is the maximum size of a filter's text, in bytes.
@@ -53,6 +54,8 @@ func searchFrom(p *exonodev1.Filter) (*search, error) {
 	return s, nil
 }
 
+func (s *search) readsPayloads() bool { return s.text != nil || s.where != nil }
+
 // entry returns a record in the given form, or nil if it doesn't match.
 func (s *search) entry(ctx context.Context, node *guarded, r chain.Record, form exonodev1.EntryForm) (*exonodev1.Entry, error) {
 	if ok, err := s.matches(ctx, &r); !ok {
@@ -70,11 +73,13 @@ func (s *search) matches(ctx context.Context, r *chain.Record) (bool, error) {
 // matchesAs is like matches, but conditions see h in place of the entry's header, unless that is nil.
 func (s *search) matchesAs(ctx context.Context, r *chain.Record, h *chain.Header) (bool, error) {
 	if s.own {
-		if ok, err := userEvent(r); !ok {
-			return false, err
+		if t, err := topicOf(r); err != nil {
+			return false, StoreError(err)
+		} else if !isUsers(&t) {
+			return false, nil
 		}
 	}
-	if s.text == nil && s.where == nil {
+	if !s.readsPayloads() {
 		return true, nil
 	}
 	for _, encoded := range [...][]byte{r.Envelope, r.Beside} {
@@ -106,25 +111,31 @@ func (s *search) matchesAs(ctx context.Context, r *chain.Record, h *chain.Header
 	return false, nil
 }
 
-// userEvent reports whether an entry is an event outside workspace system, or the request or denial of one.
-func userEvent(r *chain.Record) (bool, error) {
-	h, err := chain.DecodeHeader(r.Header)
-	if err != nil {
-		return false, StoreError(err)
+// payloadTest returns seek.Query.Payload, or nil if the search has no conditions that payloads decide alone. The test
+// passes all entries once stop returns true, so that its caller can end at the next one.
+func (s *search) payloadTest(ctx context.Context, stop func() bool) func(*chain.Record) bool {
+	payloads := search{text: s.text, where: s.where}
+	if s.where != nil && s.where.ReadsHeader() {
+		payloads.where = nil
 	}
-	if h.Workspace != catalog.SystemWorkspace || h.Kind != catalog.KindGovernanceEscalate && h.Kind != catalog.KindGovernanceDeny {
-		return h.Workspace != catalog.SystemWorkspace, nil
+	if !payloads.readsPayloads() {
+		return nil
 	}
-	envelope, err := chain.DecodeEnvelope(r.Envelope) // acts are never redacted
-	if err != nil {
-		return false, StoreError(err)
+	return func(r *chain.Record) bool {
+		if stop() {
+			return true
+		}
+		found, err := payloads.matchesAs(ctx, r, &chain.Header{})
+		return found || err != nil
 	}
-	var event gates.Scope
-	if err := json.Unmarshal(envelope.Payload, &event); err != nil {
-		return false, StoreError(err)
+}
+
+// isUsers reports whether an entry is an event outside workspace system, or the request or denial of one.
+func isUsers(t *seek.Topic) bool {
+	if t.Entry.Workspace == catalog.SystemWorkspace && (t.Entry.Kind == catalog.KindGovernanceEscalate || t.Entry.Kind == catalog.KindGovernanceDeny) {
+		return cmp.Or(t.Operation, t.Event).Workspace != catalog.SystemWorkspace
 	}
-	it := outcomeItem(none, event, h.Subject)
-	return it.concerns().Workspace != catalog.SystemWorkspace, nil
+	return t.Entry.Workspace != catalog.SystemWorkspace
 }
 
 // escapes matches a run of JSON's escapes. Some characters take two.

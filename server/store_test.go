@@ -90,10 +90,20 @@ func (hiddenMatches) Await(context.Context, Consistency) (uint64, error) {
 	return hiddenMatchesSize, nil
 }
 
-func (hiddenMatches) Scan(ctx context.Context, _ chain.Filter, from, to uint64, _ bool) iter.Seq2[chain.Record, error] {
+func (hiddenMatches) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
-		if time.Sleep(100 * time.Millisecond); ctx.Err() != nil {
-			yield(chain.Record{}, &Interrupted{Next: (from + to) / 2, Err: ctx.Err()})
+		const half = scanWindow / 2
+		for from < to {
+			next := &from
+			if time.Sleep(50 * time.Millisecond); reverse {
+				to, next = to-min(to-from, half), &to
+			} else {
+				from += min(to-from, half)
+			}
+			if ctx.Err() != nil && *next%scanWindow == half+5 {
+				yield(chain.Record{}, &Interrupted{Next: *next, Err: ctx.Err()})
+				return
+			}
 		}
 	}
 }

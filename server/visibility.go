@@ -9,6 +9,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // visibility is what a caller may see, by the rights of one moment. Its method sees decides about every entry,
@@ -75,11 +76,7 @@ var requestEntry = act(catalog.KindGovernanceEscalate, gates.SourceGovernance)
 
 // outcomeItem returns the item of an entry that says what became of an event.
 func outcomeItem(entry, event gates.Scope, subject string) item {
-	it := item{entry: entry, event: event}
-	if gates.IsPermit(event.Workspace, event.Kind) {
-		it.operation.Workspace, it.operation.Kind, it.operation.Source, _ = gates.ParsePermitSubject(subject)
-	}
-	return it
+	return item{entry: entry, event: event, operation: seek.Operation(event, subject)}
 }
 
 func requestItem(r *gates.Request) item {
@@ -126,6 +123,11 @@ func (v visibility) sees(it item) bool {
 		it.operation != none && v.holds(gates.Auditor, it.operation) ||
 		slices.Contains(it.deciders, v.who) ||
 		it.request != nil && v.decides(it.request)
+}
+
+// needsDeciders reports whether the caller may yet see an item, once that says who decided it.
+func (v visibility) needsDeciders(it *item) bool {
+	return it.ended != (chain.Key{}) && it.deciders == nil && v.reads(it.entry)
 }
 
 func (v visibility) holds(role gates.Role, s gates.Scope) bool {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -53,7 +54,7 @@ func TestRoutes(t *testing.T) {
 	})
 	params := scriptParams(t, "testdata/routes")
 	params.Cmds["crawl"], params.Cmds["fetch"], params.Cmds["shrink"] = c.crawl, fetchRoute, shrink
-	params.Cmds["reconnect"], params.Cmds["send"] = reconnect, sendRoute
+	params.Cmds["reconnect"], params.Cmds["send"], params.Cmds["agree"] = reconnect, sendRoute, agree
 	testscript.Run(t, params)
 }
 
@@ -164,6 +165,43 @@ func fetchRoute(ts *testscript.TestScript, _ bool, args []string) {
 func sendRoute(ts *testscript.TestScript, _ bool, args []string) {
 	status, text := request(ts, args[0], "POST", args[1], "Content-Type: application/json", []byte(args[2]))
 	fmt.Fprintf(ts.Stdout(), "HTTP %d\n%s\n", status, text)
+}
+
+// agree implements `agree TO PRINCIPAL…`. For each principal, it checks that lists and counts of the entries below TO have
+// those that it can get one by one. It prints their number.
+func agree(ts *testscript.TestScript, _ bool, args []string) {
+	to, err := strconv.Atoi(args[0])
+	ts.Check(err)
+	for _, who := range args[1:] {
+		var want []int
+		for seq := range to {
+			if status, _ := request(ts, who, "GET", fmt.Sprint("/v1/entries/", seq), "", nil); status == http.StatusOK {
+				want = append(want, seq)
+			}
+		}
+		for _, own := range []string{"", "&user_events=true"} {
+			var answer struct {
+				Entries []struct{ Sequence int }
+				Buckets []struct{ Count int }
+			}
+			for _, path := range []string{"/v1/entries?limit=1000&to=", "/v1/histogram?to="} {
+				_, text := request(ts, who, "GET", path+args[0]+own, "", nil)
+				ts.Check(json.Unmarshal([]byte(text), &answer))
+			}
+			var listed []int
+			for _, e := range answer.Entries {
+				listed = append(listed, e.Sequence)
+			}
+			counted := 0
+			for _, b := range answer.Buckets {
+				counted += b.Count
+			}
+			if counted != len(listed) || own == "" && !slices.Equal(listed, want) {
+				ts.Fatalf("%s%s counts %d entries, lists %d, and gets %d", who, own, counted, listed, want)
+			}
+			fmt.Fprintln(ts.Stdout(), who+own, counted)
+		}
+	}
 }
 
 // capture implements `capture NAME PATTERN`. It sets NAME to the group of the last match in the standard output.

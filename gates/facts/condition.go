@@ -64,6 +64,11 @@ type Condition struct {
 // Extended reports whether the condition needs more than the first form of the language: see Parse.
 func (c *Condition) Extended() bool { return c.extended }
 
+// ReadsHeader reports whether the condition names a field of the Header.
+func (c *Condition) ReadsHeader() bool {
+	return c.header() || slices.ContainsFunc(c.operands, (*Condition).ReadsHeader)
+}
+
 // header reports whether name is a field of the Header.
 func (c *Condition) header() bool { return c.variable == 0 && strings.HasPrefix(c.name, headerPrefix) }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // Consistency is how current a read must be.
@@ -109,8 +110,16 @@ type ContextProver interface {
 // EventCounter is a node that counts by its indexes. It isn't part of Reader, which other programs implement.
 type EventCounter interface {
 	// CountEvents counts the matching entries below to that aren't in workspace system, newest first. After an error, n
-	// covers those from rest on. If the error is errors.ErrUnsupported, use Reader.Scan.
+	// covers those from rest on.
 	CountEvents(ctx context.Context, f chain.Filter, to uint64) (n, rest uint64, err error)
+}
+
+// Searcher is a node that can pass over entries by its indexes. It isn't part of Reader, which other programs implement.
+type Searcher interface {
+	// Search is like Reader.Scan.
+	Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error]
+	// Topic returns the topic of an entry, and reads the entry only if it must.
+	Topic(ctx context.Context, seq uint64) (seek.Topic, error)
 }
 
 type scanCaller struct{}

@@ -1,0 +1,341 @@
+package ledger
+
+import (
+	"bytes"
+	"encoding/binary"
+	"iter"
+	"math/bits"
+	"slices"
+)
+
+// This file has the formats of the search index's rows. section.go says which column has which. A row describes the
+// entries of one section, and an entry's place is its distance from the first of them.
+
+// places is a set of places.
+type places [sectionSize / 64]uint64
+
+// placesOf returns the places of some entries of one section.
+func placesOf(entries span) (p places) {
+	for from, to := entries.from&placeMask, (entries.to-1)&placeMask+1; from < to; from = from&^63 + 64 {
+		p[from/64] = (1<<min(to-from, 64-from%64) - 1) << (from % 64)
+	}
+	return p
+}
+
+func (p *places) add(place int)      { p[place/64] |= 1 << (place % 64) }
+func (p *places) has(place int) bool { return p[place/64]&(1<<(place%64)) != 0 }
+func (p *places) empty() bool        { return *p == places{} }
+
+func (p *places) intersect(other *places) {
+	for i := range p {
+		p[i] &= other[i]
+	}
+}
+
+func (p *places) size() (n int) {
+	for _, word := range p {
+		n += bits.OnesCount64(word)
+	}
+	return n
+}
+
+// all yields the places in ascending order. The loop may remove the one that it is at.
+func (p *places) all() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i, word := range p {
+			for ; word != 0; word &= word - 1 {
+				if !yield(64*i + bits.TrailingZeros64(word)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// keep removes the places that fail a test.
+func (p *places) keep(test func(place int) bool) {
+	for place := range p.all() {
+		if !test(place) {
+			p[place/64] &^= 1 << (place % 64)
+		}
+	}
+}
+
+// A row of names has the distinct values of a field, and then the number of each entry's value. The numbers take no bytes
+// if there is one value, one byte for up to 256 values, and otherwise two:
+//
+//	values:uvarint  (length:uvarint bytes:length)...  number...
+
+type namesBuilder struct {
+	values  []string
+	numbers []uint16
+	known   map[string]uint16
+}
+
+// add adds the next entry's value, and returns it as a string.
+func (b *namesBuilder) add(value []byte) string {
+	var number uint16
+	if n := len(b.numbers); n > 0 && b.values[b.numbers[n-1]] == string(value) {
+		number = b.numbers[n-1]
+	} else if known, ok := b.known[string(value)]; ok {
+		number = known
+	} else {
+		number, b.values = uint16(len(b.values)), append(b.values, string(value))
+		b.known[b.values[number]] = number
+	}
+	b.numbers = append(b.numbers, number)
+	return b.values[number]
+}
+
+func numberWidth(values int) int { return (bits.Len(uint(values-1)) + 7) / 8 }
+
+func (b *namesBuilder) row() []byte {
+	width := numberWidth(len(b.values))
+	row := binary.AppendUvarint(make([]byte, 0, 16*len(b.values)+width*len(b.numbers)), uint64(len(b.values)))
+	for _, value := range b.values {
+		row = append(binary.AppendUvarint(row, uint64(len(value))), value...)
+	}
+	for _, number := range b.numbers[:min(width, 1)*len(b.numbers)] {
+		if row = append(row, byte(number)); width == 2 {
+			row = append(row, byte(number>>8))
+		}
+	}
+	return row
+}
+
+// names is a row of names.
+type names struct {
+	values  [][]byte
+	numbers []byte
+}
+
+// decodeNames decodes a row for a number of entries.
+func decodeNames(row []byte, entries int) (n names, ok bool) {
+	count, row, ok := takeUvarint(row)
+	if !ok || count == 0 || count > sectionSize {
+		return n, false
+	}
+	n.values = make([][]byte, count)
+	for i := range n.values {
+		size, rest, ok := takeUvarint(row)
+		if !ok || size > uint64(len(rest)) {
+			return n, false
+		}
+		n.values[i], row = rest[:size], rest[size:]
+	}
+	n.numbers = row
+	return n, len(row) == entries*numberWidth(len(n.values))
+}
+
+// number returns the index of an entry's value.
+func (n *names) number(place int) int {
+	switch last := len(n.values) - 1; {
+	case last == 0:
+		return 0
+	case last < 256:
+		return min(int(n.numbers[place]), last)
+	default:
+		return min(int(binary.LittleEndian.Uint16(n.numbers[2*place:])), last)
+	}
+}
+
+func (n *names) value(place int) []byte { return n.values[n.number(place)] }
+
+// A row of times has a unit in nanoseconds, and then a uvarint for each entry. That is 0 if the entry has no time, and
+// otherwise one more than the zigzag form of its distance from the previous time, in units.
+
+func timesRow(times []int64) []byte {
+	unit := int64(1e9)
+	for i := 0; i < len(times) && unit > 1; i++ {
+		for times[i]%unit != 0 {
+			unit /= 1000
+		}
+	}
+	row, previous := binary.AppendUvarint(make([]byte, 0, 4*len(times)), uint64(unit)), int64(0)
+	for _, t := range times {
+		if t == 0 {
+			row = append(row, 0)
+			continue
+		}
+		distance := t - previous
+		if previous = t; unit > 1 {
+			distance /= unit
+		}
+		row = binary.AppendUvarint(row, uint64(distance<<1^distance>>63)+1)
+	}
+	return row
+}
+
+// decodeTimes sets the times of the entries that have one, and reports whether all have.
+func decodeTimes(row []byte, times []int64) (all, ok bool) {
+	unit, row, ok := takeUvarint(row)
+	all, previous := true, int64(0)
+	for i := range times {
+		code, n := binary.Uvarint(row)
+		if n <= 0 {
+			return false, false
+		}
+		if row = row[n:]; code == 0 {
+			all = false
+			continue
+		}
+		previous += (int64((code-1)>>1) ^ -int64((code-1)&1)) * int64(unit)
+		times[i] = previous
+	}
+	return all, ok && len(row) == 0
+}
+
+// A column of hashes has a row for each first byte of a hash. Its keys sort by that byte and then by section, so a search
+// reads a 256th of the column, all in one place. The row has the other five bytes of each hash, with its places:
+//
+//	hash:5  place:2                             for one entry
+//	hash:5  0x8000+entries:2  place:2...        for several
+//
+// In a chain with a billion different values, one search in 280,000 meets another value with the same hash.
+
+const (
+	hashBits = 48
+	// restBytes is the size of a hash without its first byte.
+	restBytes = hashBits/8 - 1
+	several   = 0x8000
+)
+
+// hashCell combines a hash and a place, so that cells sort by both.
+func hashCell(hash uint64, place int) uint64 { return hash<<placeBits | uint64(place) }
+
+// hashBytes returns the first byte of a hash, and the others.
+func hashBytes(hash uint64) (first byte, rest [restBytes]byte) {
+	var b [8]byte
+	binary.BigEndian.PutUint64(b[:], hash)
+	return b[7-restBytes], [restBytes]byte(b[8-restBytes:])
+}
+
+// hashRows yields the rows that aren't empty, by their first byte. It reuses their memory.
+func hashRows(cells []uint64) iter.Seq2[byte, []byte] {
+	return func(yield func(byte, []byte) bool) {
+		cells := slices.Clone(cells)
+		slices.Sort(cells)
+		var row []byte
+		for cells = slices.Compact(cells); len(cells) > 0; {
+			hash, n := cells[0]>>placeBits, 1
+			for n < len(cells) && cells[n]>>placeBits == hash {
+				n++
+			}
+			first, rest := hashBytes(hash)
+			if row = append(row, rest[:]...); n > 1 {
+				row = binary.BigEndian.AppendUint16(row, several+uint16(n))
+			}
+			for _, cell := range cells[:n] {
+				row = binary.BigEndian.AppendUint16(row, uint16(cell&placeMask))
+			}
+			if cells = cells[n:]; len(cells) > 0 && byte(cells[0]>>(placeBits+8*restBytes)) == first {
+				continue
+			}
+			if !yield(first, row) {
+				return
+			}
+			row = row[:0]
+		}
+	}
+}
+
+// appendHashed appends the sequences that have a hash, from a row of the section that begins at an entry.
+func appendHashed(seqs []uint64, row []byte, rest [restBytes]byte, first uint64) (_ []uint64, ok bool) {
+	for len(row) >= restBytes+2 {
+		from, n := restBytes, 1
+		if count := int(binary.BigEndian.Uint16(row[restBytes:])); count >= several {
+			from, n = restBytes+2, count-several
+		}
+		if len(row) < from+2*n {
+			return seqs, false
+		}
+		if [restBytes]byte(row) == rest {
+			for i := range n {
+				seqs = append(seqs, first+uint64(binary.BigEndian.Uint16(row[from+2*i:])&placeMask))
+			}
+			return seqs, true
+		}
+		row = row[from+2*n:]
+	}
+	return seqs, len(row) == 0
+}
+
+// The row of IDs is sorted. It keeps only as much of an ID as tells it from its neighbours, and a few bytes more:
+//
+//	shared:1 length:1 bytes:length place:2
+//
+// The first bytes of an ID, as many as shared says, are those of the previous one.
+
+// idsBuilder makes a row of IDs.
+type idsBuilder struct {
+	ids  []placedID
+	text []byte // the bytes of ids
+}
+
+// placedID is an ID in idsBuilder.text.
+type placedID struct {
+	start uint32
+	size  uint8
+	place uint16
+}
+
+// add adds the next entry's ID.
+func (b *idsBuilder) add(id []byte) {
+	id = id[:min(len(id), 255)]
+	b.ids = append(b.ids, placedID{uint32(len(b.text)), uint8(len(id)), uint16(len(b.ids))})
+	b.text = append(b.text, id...)
+}
+
+// row keeps more bytes of each ID beyond those that it has in common with a neighbour.
+func (b *idsBuilder) row(more int) []byte {
+	text := func(id placedID) []byte { return b.text[id.start:][:id.size] }
+	ids := slices.Clone(b.ids)
+	slices.SortFunc(ids, func(x, y placedID) int {
+		if order := bytes.Compare(text(x), text(y)); order != 0 {
+			return order
+		}
+		return int(x.place) - int(y.place)
+	})
+	row, shared := make([]byte, 0, (7+more)*len(ids)), 0
+	for i, id := range ids {
+		whole, next := text(id), 0
+		if i+1 < len(ids) {
+			next = commonPrefix(whole, text(ids[i+1]))
+		}
+		rest := whole[shared:min(len(whole), max(shared, next)+more)]
+		row = append(append(row, byte(shared), byte(len(rest))), rest...)
+		row, shared = binary.BigEndian.AppendUint16(row, id.place), next
+	}
+	return row
+}
+
+func commonPrefix(a, b []byte) (n int) {
+	for n < len(a) && n < len(b) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+// idPlaces returns the entries whose IDs may have a prefix, and those among them for which the row proves it.
+func idPlaces(row, prefix []byte) (may, do places, ok bool) {
+	// size is that of the previous ID. Its first bytes, as many as agree says, are those of the prefix.
+	size, agree := 0, 0
+	for len(row) > 0 {
+		if len(row) < 4 || len(row) < 4+int(row[1]) || int(row[0]) > size {
+			return may, do, false
+		}
+		shared, end := int(row[0]), 2+int(row[1])
+		if shared <= agree {
+			agree = shared + commonPrefix(row[2:end], prefix[shared:])
+		}
+		// The row has only the beginning of an ID. If all of it agrees, the rest may agree too.
+		if size = shared + end - 2; agree == min(size, len(prefix)) {
+			place := int(binary.BigEndian.Uint16(row[end:]) & placeMask)
+			if may.add(place); agree == len(prefix) {
+				do.add(place)
+			}
+		}
+		row = row[end+2:]
+	}
+	return may, do, true
+}

@@ -1,0 +1,138 @@
+package ledger
+
+import (
+	"bytes"
+	"context"
+	"hash/maphash"
+	"iter"
+
+	"github.com/exonode/exonode/chain"
+)
+
+// indexCheck compares the search index with the entries. A changed row could hide entries from searches, or change counts.
+type indexCheck struct {
+	reader Reader
+	stored summaries
+	// old is the number of sections in the old index.
+	old uint64
+	// hashed has the sum of each stored section's rows of hashes. These lie far apart, so one pass reads them all.
+	hashed  []uint64
+	seed    maphash.Seed
+	builder *sectionBuilder
+}
+
+func errMismatch(section uint64) error {
+	return corruptAt("index", section*sectionSize, nil, "the search index does not match this entry and the next %d", sectionSize-1)
+}
+
+// checkSearchIndex checks all sections.
+func (s *Store) checkSearchIndex(ctx context.Context, v *view) error {
+	if err := s.loadSummaries(v); err != nil { // OpenReadOnly leaves damage to the verifier
+		return err
+	}
+	c := indexCheck{reader: s.Reader(ctx, ReachPeers).entered(), stored: s.summaries()}
+	var err error
+	if c.old, err = s.oldSections(); err == nil {
+		err = c.sumHashes(func(int) error { return ctx.Err() })
+	}
+	for section := uint64(0); section < max(c.old, uint64(len(c.stored))) && err == nil; section++ {
+		if err = ctx.Err(); err == nil {
+			err = c.section(section)
+		}
+	}
+	return err
+}
+
+func (c *indexCheck) sum(key, row []byte) uint64 {
+	return maphash.Comparable(c.seed, [...]uint64{maphash.Bytes(c.seed, key), maphash.Bytes(c.seed, row)})
+}
+
+// sumHashes sets hashed. It calls pause after each group of rows, with their size. The store may add sections meanwhile.
+func (c *indexCheck) sumHashes(pause func(bytes int) error) error {
+	s := c.reader.store
+	c.hashed, c.seed = make([]uint64, len(c.stored)), maphash.MakeSeed()
+	for group := range 256 * int(columns-columnSubject) {
+		bytes := 0
+		err := c.reader.reading(func() error {
+			return s.eachWithPrefix(hashPrefix+string([]byte{byte(columnSubject) + byte(group/256), byte(group)}), func(key, row []byte) error {
+				if len(key) != len(hashKey(0, 0, 0)) {
+					return corrupt("database", nil, "row %q is malformed", key)
+				}
+				if section := seqOf(key); c.stored.of(section) != nil {
+					c.hashed[section] += c.sum(key, row)
+				} else if s.readOnly { // it would count once the section is stored
+					return corrupt("index", nil, "row %q belongs to no section of the search index", key)
+				}
+				bytes += len(key) + len(row)
+				return nil
+			})
+		})
+		if err == nil && bytes > 0 {
+			err = pause(bytes)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// section checks a section in both indexes, as far as they have it.
+func (c *indexCheck) section(section uint64) error {
+	sum, r := c.stored.of(section), c.reader
+	var old oldSection
+	var also func(*chain.Marks)
+	if section < c.old {
+		also = old.add
+	} else if sum == nil {
+		return nil
+	}
+	b := newSectionBuilder(section, c.builder)
+	c.builder = b
+	if err := r.readSection(b, sectionSpan(section).to, also); err != nil {
+		return err
+	}
+	return r.reading(func() (err error) {
+		if also != nil {
+			_, err = c.compare(section, old.rows(b))
+		}
+		if err != nil || sum == nil {
+			return err
+		}
+		hashed, err := c.compare(section, b.rows())
+		if err == nil && (hashed != c.hashed[section] || *sum != *b.summary()) {
+			return errMismatch(section)
+		}
+		return err
+	})
+}
+
+// compare compares some rows with the stored ones. It only sums up those of hashes.
+func (c *indexCheck) compare(section uint64, rows iter.Seq2[[]byte, []byte]) (hashed uint64, _ error) {
+	topics := rowKey(section, columnTopic)
+	for key, want := range rows {
+		if bytes.HasPrefix(key, []byte(hashPrefix)) {
+			hashed += c.sum(key, want)
+			continue
+		}
+		row, ok, err := c.reader.store.get(key)
+		if err != nil {
+			return 0, readError("index", section*sectionSize, err)
+		}
+		if !ok || !bytes.Equal(row, want) && (!bytes.Equal(key, topics) || !sameTopics(row, want)) {
+			return 0, errMismatch(section)
+		}
+	}
+	return hashed, nil
+}
+
+// sameTopics reports whether two rows differ only where one has an unknown topic.
+func sameTopics(one, other []byte) bool {
+	a, ok := decodeNames(one, sectionSize)
+	b, both := decodeNames(other, sectionSize)
+	for place := 0; place < sectionSize && ok && both; place++ {
+		x, y := string(a.value(place)), string(b.value(place))
+		ok = x == y || x == unknownTopic || y == unknownTopic
+	}
+	return ok && both
+}

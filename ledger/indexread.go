@@ -1,0 +1,148 @@
+package ledger
+
+import (
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// section reads the rows of a section, and keeps what it has decoded.
+type section struct {
+	reader Reader
+	// first is its first entry.
+	first uint64
+	// summary is set if the section is stored, and open if it is in memory.
+	summary *summary
+	open    *sectionBuilder
+
+	named [columnTime]*names
+	timed [2][]int64
+}
+
+func (s *section) entries() int {
+	if s.open != nil {
+		return int(s.open.entries.to - s.first)
+	}
+	return sectionSize
+}
+
+func (s *section) malformed(c column) error {
+	return s.reader.store.failRead(corruptAt("index", s.first, nil, "row %d of the search index is missing or malformed", c))
+}
+
+func (s *section) row(c column) (row []byte, err error) {
+	if s.open != nil {
+		return s.open.row(c), nil
+	}
+	err = s.reader.reading(func() (err error) {
+		if row, _, err = s.reader.store.get(rowKey(s.first/sectionSize, c)); err != nil {
+			return readError("index", s.first, err)
+		}
+		return nil
+	})
+	if err == nil && len(row) == 0 {
+		err = s.malformed(c)
+	}
+	return row, err
+}
+
+func (s *section) names(c column) (*names, error) {
+	if s.named[c] == nil {
+		row, err := s.row(c)
+		if err != nil {
+			return nil, err
+		}
+		n, ok := decodeNames(row, s.entries())
+		if !ok {
+			return nil, s.malformed(c)
+		}
+		s.named[c] = &n
+	}
+	return s.named[c], nil
+}
+
+// times returns each entry's time in columnTime or columnEventTime. It uses the memory of buffers.
+func (s *section) times(c column, buffers *[2][]int64) ([]int64, error) {
+	i := c - columnTime
+	if s.timed[i] != nil {
+		return s.timed[i], nil
+	}
+	row, err := s.row(c)
+	if err != nil {
+		return nil, err
+	}
+	times := append(buffers[i][:0], make([]int64, s.entries())...)
+	all, ok := decodeTimes(row, times)
+	if buffers[i] = times; !ok {
+		return nil, s.malformed(c)
+	}
+	if !all && c == columnEventTime {
+		committed, err := s.times(columnTime, buffers)
+		if err != nil {
+			return nil, err
+		}
+		for place, t := range times {
+			if t == 0 {
+				times[place] = committed[place]
+			}
+		}
+	}
+	s.timed[i] = times
+	return times, nil
+}
+
+// scopeNumbers returns the numbers of an entry's workspace, kind and source.
+func (s *section) scopeNumbers(place int) (numbers [3]int, _ error) {
+	for c := range columnSource + 1 {
+		n, err := s.names(c)
+		if err != nil {
+			return numbers, err
+		}
+		numbers[c] = n.number(place)
+	}
+	return numbers, nil
+}
+
+// topic returns an entry's topic, if the index knows it.
+func (s *section) topic(place int) (t seek.Topic, known bool, err error) {
+	topics, err := s.names(columnTopic)
+	if err != nil || string(topics.value(place)) == unknownTopic {
+		return t, false, err
+	}
+	if encoded := topics.value(place); len(encoded) > 0 {
+		if t, known = seek.DecodeTopic(s.first+uint64(place), encoded); !known {
+			err = s.malformed(columnTopic)
+		}
+		return t, known, err
+	}
+	numbers, err := s.scopeNumbers(place)
+	if err != nil {
+		return t, false, err
+	}
+	name := func(c column) string { return string(s.named[c].values[numbers[c]]) }
+	return seek.Topic{Sequence: s.first + uint64(place), Entry: gates.Scope{Workspace: name(columnWorkspace), Kind: name(columnKind), Source: name(columnSource)}}, true, nil
+}
+
+// hashed returns the entries that have a hash in a column.
+func (b *sectionBuilder) hashed(c column, hash uint64) (p places) {
+	for _, cell := range b.cells[c-columnSubject] {
+		if cell>>placeBits == hash {
+			p.add(int(cell & placeMask))
+		}
+	}
+	return p
+}
+
+// Topic returns the topic of an entry. It reads the entry only if the search index lacks that. It is for use within this module.
+func (r Reader) Topic(seq uint64) (seek.Topic, error) {
+	if s := (section{reader: r, first: seq &^ placeMask, summary: r.store.summaries().of(seq / sectionSize)}); s.summary != nil {
+		if t, known, err := s.topic(int(seq & placeMask)); known || err != nil {
+			return t, err
+		}
+	}
+	h, err := r.headerAt(seq)
+	if err != nil {
+		return seek.Topic{}, err
+	}
+	return seek.TopicOf(&h, func() ([]byte, error) { return r.part(seq, segments.Envelope) })
+}

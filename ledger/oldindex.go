@@ -1,0 +1,86 @@
+package ledger
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/exonode/exonode/chain"
+)
+
+// Release a88cfd9c has another search index, which it fills in from the headers if that is missing. This build deletes
+// that index once its own is complete. It never searches it, but verifies it for those who still run that release.
+//
+// A section has five rows. The last one has IDs. The others have the sorted values number<<12|place, each as a uvarint
+// with its distance from the previous one.
+
+const oldPrefix = string(rune(tableTile)) + "\xff"
+
+// oldSection makes the rows of numbers: subjects, verdicts, event times and causes.
+type oldSection struct {
+	numbers [4][]uint64
+	place   uint64
+}
+
+func (o *oldSection) add(m *chain.Marks) {
+	add := func(c int, number uint64) { o.numbers[c] = append(o.numbers[c], number<<placeBits|o.place) }
+	for _, subject := range [...][]byte{m.Subject, []byte(m.Operation)} {
+		if len(subject) > 0 {
+			add(0, uint64(crc32.ChecksumIEEE(subject)>>12))
+		}
+	}
+	if m.Decision != 0 {
+		add(1, uint64(m.Decision))
+	}
+	add(2, uint64(max(m.EventTime, 0))>>24)
+	for _, cause := range m.Causes {
+		add(3, cause&(math.MaxUint64>>placeBits))
+	}
+	o.place++
+}
+
+// rows yields the keys and values of a section's rows. b has the same entries.
+func (o *oldSection) rows(b *sectionBuilder) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, row []byte) bool) {
+		key := func(c int) []byte {
+			return append(binary.BigEndian.AppendUint64([]byte(oldPrefix), b.entries.from/sectionSize), byte(c))
+		}
+		for c, numbers := range o.numbers {
+			slices.Sort(numbers)
+			row, previous := []byte{}, uint64(0)
+			for _, n := range numbers {
+				row, previous = binary.AppendUvarint(row, n-previous), n
+			}
+			if !yield(key(c), row) {
+				return
+			}
+		}
+		yield(key(len(o.numbers)), b.ids.row(2))
+	}
+}
+
+// oldSections returns the number of sections in the old index.
+func (s *Store) oldSections() (uint64, error) {
+	key, err := s.lastKey([]byte(oldPrefix), tableEnd(mainSpace, tableTile))
+	if err != nil || key == nil {
+		return 0, err
+	}
+	if len(key) != len(oldPrefix)+8+1 || seqOf(key[:len(key)-1]) >= s.Meta().Head.Size/sectionSize {
+		return 0, corrupt("index", nil, "row %q of the search index is malformed, or beyond the head", key)
+	}
+	return seqOf(key[:len(key)-1]) + 1, nil
+}
+
+func (s *Store) dropOldIndex() error {
+	return s.locked("delete the old search index", func() error {
+		from, to := []byte(oldPrefix), tableEnd(mainSpace, tableTile)
+		if key, err := s.lastKey(from, to); err != nil || key == nil {
+			return err
+		}
+		return s.db.DeleteRange(from, to, pebble.NoSync)
+	})
+}

@@ -1,0 +1,145 @@
+package ledger
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/ledger/segments"
+)
+
+// A scan reads its candidates in runs of adjacent entries. Most runs of a search have one entry, in a block of its own.
+// So it decodes several blocks at once, or waits for several downloads.
+
+const (
+	// maxRuns is the most runs in a step, and maxSearched the most if a query tests payloads, and so yields few.
+	maxRuns     = 32
+	maxSearched = 256
+	// downloads is the most runs that a scan reads from the archive at once.
+	downloads = 8
+)
+
+// run has adjacent candidates of which the same is known, and the result of reading them.
+type run struct {
+	candidates []candidate
+	// done is the number of those that have been read.
+	done  int
+	found []chain.Record
+	err   error
+}
+
+func (sc *scan) tier(seq uint64) segments.Tier {
+	segment, _ := sc.reader.store.files.At(seq) // the read reports the error
+	return segment.Tier
+}
+
+// plan returns the runs of a step. Either all or none are archived, so that no local entry waits for the archive.
+func (sc *scan) plan() (runs []run, workers int) {
+	tier, most, entries := sc.tier(sc.waiting[0].seq), maxRuns, scanEntries
+	if sc.Payload != nil {
+		most, entries = maxSearched, sectionSize
+	}
+	for rest := sc.waiting[:min(len(sc.waiting), entries)]; len(rest) > 0 && len(runs) < sc.runs; {
+		first, n := rest[0], 1
+		if sc.counts(first) || (sc.tier(first.seq) == segments.Archived) != (tier == segments.Archived) {
+			break
+		}
+		for ; n < min(len(rest), scanEntries); n++ {
+			c := rest[n]
+			if max(c.seq, first.seq)-min(c.seq, first.seq) != uint64(n) || c.matches != first.matches || c.admitted != first.admitted {
+				break
+			}
+		}
+		// The entries of a segment may follow archived ones.
+		for n > 1 && sc.tier(rest[n-1].seq) != sc.tier(first.seq) {
+			n--
+		}
+		runs, rest = append(runs, run{candidates: rest[:n]}), rest[n:]
+	}
+	switch sc.runs = min(2*sc.runs, most); {
+	case tier == segments.Archived:
+		workers = downloads
+	case tier != segments.Plain || sc.Payload != nil:
+		workers = runtime.GOMAXPROCS(0)
+	}
+	return runs, min(workers, len(runs), downloads)
+}
+
+// read reads the next candidates, until it has read about scanBytes, and returns those that are wanted.
+func (sc *scan) read() (batch []chain.Record, err error) {
+	runs, workers := sc.plan()
+	var taken, bytes atomic.Int64
+	work := func() {
+		for i := int(taken.Add(1)) - 1; i < len(runs); i = int(taken.Add(1)) - 1 {
+			// The first run makes progress in any case.
+			for r := &runs[i]; r.done < len(r.candidates) && (bytes.Load() < scanBytes || i+r.done == 0); {
+				n := sc.readOn(r)
+				if bytes.Add(int64(n)); r.err != nil {
+					bytes.Add(scanBytes)
+					break
+				}
+			}
+		}
+	}
+	var others sync.WaitGroup
+	for range workers - 1 {
+		others.Go(work)
+	}
+	work()
+	others.Wait()
+	for _, r := range runs {
+		if batch, sc.waiting = append(batch, r.found...), sc.waiting[r.done:]; r.done < len(r.candidates) {
+			return batch, r.err
+		}
+	}
+	return batch, nil
+}
+
+// readOn reads the next entries of a run, and returns their size.
+func (sc *scan) readOn(r *run) (bytes int) {
+	first, last := r.candidates[r.done], r.candidates[len(r.candidates)-1]
+	tested := sc.Payload != nil && first.admitted
+	if tested && first.matches && first == last { // decoding its header would take longer than the test
+		rec := chain.Record{Sequence: first.seq}
+		if rec.Envelope, r.err = sc.reader.part(first.seq, segments.Envelope); r.err == nil {
+			rec.Beside, r.err = sc.reader.part(first.seq, segments.Beside)
+		}
+		if r.err != nil {
+			return 0
+		}
+		if tested = false; !sc.Payload(&rec) {
+			r.done++
+			return recordSize(&rec)
+		}
+	}
+	parts := segments.Beside
+	if !first.matches {
+		parts = segments.Header
+	}
+	var records []chain.Record
+	records, r.err = sc.reader.records(span{min(first.seq, last.seq), max(first.seq, last.seq) + 1}, sc.Reverse, parts)
+	for _, rec := range records {
+		wanted := true
+		if !first.matches || sc.hashed != nil {
+			var h chain.Header
+			if h, r.err = decodeHeader(rec.Sequence, rec.Header); r.err != nil {
+				r.err = sc.reader.store.failRead(r.err)
+				break
+			}
+			wanted = sc.Filter.Match(&h)
+		}
+		if wanted && !first.matches {
+			if rec, r.err = sc.reader.Stored().Record(rec.Sequence); r.err != nil {
+				break
+			}
+		}
+		if wanted && (!tested || sc.Payload(&rec)) {
+			r.found = append(r.found, rec)
+		}
+		if r.done, bytes = r.done+1, bytes+recordSize(&rec); !first.matches && bytes >= scanBytes {
+			break
+		}
+	}
+	return bytes
+}
