@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 
@@ -74,82 +73,37 @@ func (e *ArchiveError) Wrong() bool {
 	return errors.Is(e.Err, fs.ErrNotExist) || errors.Is(e.Err, ErrChanged) || errors.Is(e.Err, ErrLacks)
 }
 
-// chunkBytes is how much is requested from the archive at a time: about 10,000 typical entries.
-const chunkBytes = 1 << 20
-
-// object reads an object of the archive through the cache.
-type object struct {
-	files *Files
-	pack  *pack
-	half  half
-	name  string
-	size  int64
-	table *table
-}
-
-// ReadAt implements io.ReaderAt.
-func (o *object) ReadAt(b []byte, at int64) (n int, err error) {
-	for n < len(b) {
-		if at >= o.size {
-			return n, io.EOF
-		}
-		start := at - at%chunkBytes
-		chunk, err := shared(&o.files.cache, cacheKey{o.pack, o.half, cachedChunk, start}, func() ([]byte, int, error) {
-			chunk := make([]byte, min(chunkBytes, o.size-start))
-			return chunk, len(chunk), o.files.archive.ReadAt(o.name, chunk, start)
-		})
-		if err != nil {
-			return n, err
-		}
-		copied := copy(b[n:], chunk[at-start:])
-		n, at = n+copied, at+int64(copied)
-	}
-	return n, nil
-}
-
-// openObject returns a half of an archived pack, with its own table, which only says where the blocks are.
-func (f *Files) openObject(p *pack, h half, name string) (*object, error) {
-	if f.archive == nil {
-		return nil, ErrNoArchive
-	}
-	return shared(&f.cache, cacheKey{pack: p, half: h, what: cachedTable}, func() (_ *object, size int, err error) {
-		o := &object{files: f, pack: p, half: h, name: name}
-		if o.size, err = f.archive.Size(name); err == nil {
-			o.table, size, err = readTable(o, o.size, p.Range, h)
-		}
-		return o, size, err
-	})
-}
-
-// fetchBlock returns a block of an object. check is as for readBlock.
-func (f *Files) fetchBlock(p *pack, h half, seq uint64, c Copy, check func(*block, []byte) error) (b *block, err error) {
-	name, affected := c.Object(Part(h)), p.Range
-	// The leader may have replaced the object since a piece of it was cached.
+// fetchBlock returns a block of an object. check is as for decodeBlock.
+func (f *Files) fetchBlock(p *pack, h half, seq uint64, stub *table, check func(*block, []byte) error) (b *block, err error) {
+	affected := p.Range
+	// The leader may have replaced the object since the stub was saved, or since a piece of it was cached.
 	for range 2 {
 		var o *object
-		if o, err = f.openObject(p, h, name); err == nil {
-			b, err = f.readBlock(p, h, seq, o.table, o, check)
-			if info, ok := o.table.blockOf(seq); ok {
-				affected = Range{info.first, info.first + uint64(info.Entries)}
+		if o, err = f.openObject(p, h, stub); err == nil {
+			err = errMalformed
+			if info, ok := o.list.find(seq); ok {
+				affected = info.Range
+				b, err = o.block(info, check)
 			}
 		}
 		if !errors.Is(err, errMalformed) {
 			break
 		}
+		p.moved.Store(true)
 		f.cache.drop(func(q *pack) bool { return q == p })
 	}
 	if errors.Is(err, errMalformed) {
 		err = ErrChanged
 	}
 	if err != nil && !errors.As(err, new(*ArchiveError)) {
-		err = &ArchiveError{seq, name, err, affected}
+		err = &ArchiveError{seq, stub.Copy.Object(Part(h)), err, affected}
 	}
 	return b, err
 }
 
 // archivedBlock returns a block after checking it against a stub.
 func (f *Files) archivedBlock(p *pack, h half, seq uint64, stub *table) (*block, error) {
-	return f.fetchBlock(p, h, seq, stub.Copy, func(b *block, content []byte) error {
+	return f.fetchBlock(p, h, seq, stub, func(b *block, content []byte) error {
 		if h == headers {
 			digest, at := blake3.Sum256(content), blockIndex(p.Range, b.From)*hashSize
 			if b.From != max(p.From, b.From-b.From%blockEntries) || !bytes.HasPrefix(stub.Digests[min(at, len(stub.Digests)):], digest[:]) {
@@ -212,7 +166,7 @@ func (r Reader) Unchecked(c Copy, whole, entries Range, yield func(chain.Record)
 		for h, b := range blocks {
 			if b == nil || !b.contains(seq) {
 				var err error
-				fetch := func() (*block, error) { return f.fetchBlock(p, half(h), seq, c, nil) }
+				fetch := func() (*block, error) { return f.fetchBlock(p, half(h), seq, p.unsaved, nil) }
 				if blocks[h], err = r.await(p, half(h), seq, c, fetch); err != nil {
 					return err
 				}
@@ -312,7 +266,7 @@ func (f *Files) stubOf(entries Range) (*table, error) {
 	if !found {
 		return nil, nil
 	}
-	t, err := f.table(l.stubs[i], headers)
+	t, err := f.wholeTable(l.stubs[i], headers)
 	if err != nil || t.damaged {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 	"sync"
 
 	"github.com/klauspost/compress/zstd"
@@ -15,12 +16,17 @@ import (
 // A compressed segment, or pack, has two halves: one file for the headers, and one for the envelopes. Each is a
 // series of blocks, followed by a table (table.go). A block can be read by itself:
 //
-//	entries:2  size:4  zstd frame:size  checksum:4
+//	entries:2  size:4  zstd frames:size  checksum:4
 //
 // No block crosses a multiple of 256 entries. Blocks of headers end only there, or with the segment. So all
-// nodes make the same blocks of the same headers.
+// nodes put the same headers into each block.
 //
-// In the frame, each header is
+// A block's content is cut between entries into frames, so that a read of one entry decompresses only one of them.
+// If there are several, a skippable frame comes first, which zstd ignores. For each of the others, it has
+//
+//	entries:uvarint  size:uvarint
+//
+// In the content, each header is
 //
 //	length:uvarint  place:uvarint  bytes:length
 //
@@ -50,8 +56,12 @@ func halfOf(p Part) half {
 
 const (
 	blockEntries = chain.TileWidth
-	// blockBytes is the size at which a block of envelopes ends early, so that a read of one entry stays cheap.
-	blockBytes = 256 << 10
+	// blockBytes is the size at which a block of envelopes ends early, so that an entry's two blocks stay below 256 KiB.
+	blockBytes = 192 << 10
+	// frameBytes is the size at which a frame ends with its current run. Smaller frames take more space, and slow scans down.
+	frameBytes = 12 << 10
+	// skippable begins a skippable frame. Its size follows in four bytes.
+	skippable = "\x50\x2a\x4d\x18"
 	// maxBlock keeps a forged block from exhausting memory. It is far above the limits for payloads and headers.
 	maxBlock  = 64 << 20
 	blockHead = 2 + 4
@@ -86,7 +96,20 @@ func (c zstdCodec) appendBlock(b []byte, h half, entries Range, content []byte) 
 		return nil, err
 	}
 	start := len(b)
-	b = encoder.EncodeAll(content, append(b, make([]byte, blockHead)...))
+	b = append(b, make([]byte, blockHead)...)
+	var list []byte
+	frames := 0
+	for left := entries.len(); left > 0; frames++ {
+		n, size, at := 0, 0, len(b)
+		for n < left && (size < frameBytes || n%runEntries != 0) {
+			n, size = n+1, size+len(leading(h, content[size:], 1))
+		}
+		b, content, left = encoder.EncodeAll(content[:size], b), content[size:], left-n
+		list = binary.AppendUvarint(binary.AppendUvarint(list, uint64(n)), uint64(len(b)-at))
+	}
+	if frames > 1 {
+		b = slices.Insert(b, start+blockHead, append(binary.LittleEndian.AppendUint32([]byte(skippable), uint32(len(list))), list...)...)
+	}
 	binary.LittleEndian.PutUint16(b[start:], uint16(entries.To-entries.From))
 	binary.LittleEndian.PutUint32(b[start+2:], uint32(len(b)-start-blockHead))
 	return binary.LittleEndian.AppendUint32(b, packChecksum(entries.From, h, b[start:])), nil
@@ -97,15 +120,88 @@ func blockSize(head []byte) (entries uint16, size int64) {
 	return binary.LittleEndian.Uint16(head), blockHead + int64(binary.LittleEndian.Uint32(head[2:])) + sumSize
 }
 
-// content checks a block, and decompresses it into an empty buffer.
-func (c zstdCodec) content(buffer []byte, h half, first uint64, block []byte) (content []byte, ok bool) {
+// frame is a zstd frame with its entries.
+type frame struct {
+	Range
+	stored []byte
+}
+
+// splitFrames checks a block, and returns its frames. It returns nil if the block is malformed.
+func splitFrames(h half, entries Range, block []byte) []frame {
 	end := len(block) - sumSize
+	if n, _ := blockSize(block); int(n) != entries.len() || packChecksum(entries.From, h, block[:end]) != binary.LittleEndian.Uint32(block[end:]) {
+		return nil
+	}
+	body, several := bytes.CutPrefix(block[blockHead:end], []byte(skippable))
+	if !several {
+		return []frame{{entries, body}}
+	}
+	if len(body) < 4 || uint64(binary.LittleEndian.Uint32(body)) > uint64(len(body)-4) {
+		return nil
+	}
+	frames, at := make([]frame, 0, 8), 4+int(binary.LittleEndian.Uint32(body))
+	for list, body := body[4:at], body[at:]; entries.From < entries.To || len(body) > 0; {
+		n, a := binary.Uvarint(list)
+		size, b := binary.Uvarint(list[max(a, 0):])
+		if a <= 0 || b <= 0 || n == 0 || n > uint64(entries.len()) || size > uint64(len(body)) {
+			return nil
+		}
+		frames = append(frames, frame{Range{entries.From, entries.From + n}, body[:size]})
+		list, body, entries.From = list[a+b:], body[size:], entries.From+n
+	}
+	return frames
+}
+
+// content checks a block, and returns the content of some of its entries. It uses the buffer, and may replace it.
+//
+// Each frame must have exactly the listed entries. Otherwise a forged list could show one entry to a scan, which verifies
+// it, and another to a read of that entry alone.
+func (c zstdCodec) content(buffer *[]byte, h half, entries, wanted Range, block []byte) (content []byte, ok bool) {
 	decoder, err := c.decoder()
-	if err != nil || packChecksum(first, h, block[:end]) != binary.LittleEndian.Uint32(block[end:]) {
+	frames, start, end := splitFrames(h, entries, block), 0, 0
+	if err != nil || frames == nil {
 		return nil, false
 	}
-	content, err = decoder.DecodeAll(block[blockHead:end], buffer)
-	return content, err == nil
+	for _, f := range frames {
+		if !f.Overlaps(wanted) {
+			continue
+		}
+		if content, err = decoder.DecodeAll(f.stored, (*buffer)[:end]); err != nil || len(content) > maxBlock {
+			return nil, false
+		}
+		own := content[end:]
+		if len(own) == 0 || len(leading(h, own, f.len())) != len(own) {
+			return nil, false
+		}
+		if f.From < wanted.From {
+			start = len(leading(h, own, int(wanted.From-f.From)))
+		}
+		if f.To > wanted.To {
+			own = leading(h, own, int(wanted.To-f.From))
+		}
+		*buffer, end = content, end+len(own)
+	}
+	return content[start:end], true
+}
+
+// leading returns the first n entries of a block's content, or nil if it has fewer.
+func leading(h half, content []byte, n int) []byte {
+	if h == payloads {
+		n *= 2
+	}
+	at := 0
+	for range n {
+		length, size := binary.Uvarint(content[at:])
+		if size > 0 && h == headers {
+			at += size
+			_, size = binary.Uvarint(content[at:])
+		}
+		if size <= 0 || length > uint64(len(content)-at-size) {
+			return nil
+		}
+		at += size + int(length)
+	}
+	return content[:at]
 }
 
 // runEntries is the distance between the whole headers of a block.
@@ -124,7 +220,7 @@ func appendHeader(content []byte, i uint64, header []byte, previous *chain.Hash)
 
 var headerHasher = lanes.DeriveKey(chain.ContextHeader)
 
-// splitHeaders restores the n headers of a block. It returns nil if the content is malformed.
+// splitHeaders restores n headers, of which the first begins a run. It returns nil if the content is malformed.
 func splitHeaders(content []byte, n int) [][]byte {
 	list, whole := make([][]byte, n), make([]byte, 0, len(content)+n*hashSize)
 	var places [blockEntries]uint64
@@ -165,9 +261,9 @@ func appendEnvelope(content, envelope []byte) []byte {
 	return append(binary.AppendUvarint(content, uint64(len(envelope))), envelope...)
 }
 
-// splitEnvelopes returns two envelopes for each of the n entries of a block, or nil if the content is malformed.
+// splitEnvelopes returns two envelopes for each of n entries, or nil if the content is malformed.
 func splitEnvelopes(content []byte, n int) [][]byte {
-	list := make([][]byte, 2*n)
+	list, content := make([][]byte, 2*n), bytes.Clone(content)
 	for i := range list {
 		length, size := binary.Uvarint(content)
 		if size <= 0 || length > uint64(len(content)-size) {

@@ -8,7 +8,12 @@ import (
 
 // cacheBytes bounds the memory for each sort of cached value, so that a scan displaces no tables. The cache isn't on
 // disk, where redactions would have to reach it.
-var cacheBytes = [cachedSorts]int{cachedTable: 2 << 20, cachedStub: 2 << 20, cachedBlock: 2 << 20, cachedAhead: 8 << 20, cachedChunk: 8 << 20}
+var cacheBytes = [cachedSorts]int{
+	cachedList: 2 << 20, cachedTable: 1 << 20, cachedStub: 3 << 20, cachedBlock: 2 << 20, cachedAhead: 6 << 20, cachedDownload: 8 << 20,
+}
+
+// itemBytes is roughly the memory that the cache itself needs for a value.
+const itemBytes = 384
 
 // minCached values of each sort stay whatever their size. A scan would otherwise decode a large block for each entry.
 const minCached = 2
@@ -18,16 +23,20 @@ type cacheKey struct {
 	pack *pack
 	half half
 	what byte
-	n    int64
+	// excerpt is set for a block of which only a few entries are decoded.
+	excerpt bool
+	// block is zero for a list or a table. After an object was rewritten, other bytes may have the same entries.
+	block blockInfo
 }
 
 // These are the sorts of cached values.
 const (
-	cachedTable = iota
+	cachedList = iota
+	cachedTable
 	cachedStub
 	cachedBlock
 	cachedAhead
-	cachedChunk
+	cachedDownload
 	cachedSorts
 )
 
@@ -43,7 +52,7 @@ type cache struct {
 	items map[cacheKey]*list.Element
 	order [cachedSorts]list.List // of *cacheItem, newest first
 	size  [cachedSorts]int
-	// loads has the calls of shared that are loading a value.
+	// loads has the calls of cached that are loading a value.
 	loads map[cacheKey]*sharedLoad
 }
 
@@ -54,20 +63,8 @@ type sharedLoad struct {
 	err   error
 }
 
-// cached returns the value of a key. If it is absent, load supplies it with its size.
+// cached returns the value of a key. If it is absent, load supplies it with its size. Concurrent callers wait for one call of load.
 func cached[T any](c *cache, key cacheKey, load func() (T, int, error)) (T, error) {
-	if value, ok := c.get(key).(T); ok {
-		return value, nil
-	}
-	value, size, err := load()
-	if err == nil {
-		c.put(&cacheItem{key, value, size})
-	}
-	return value, err
-}
-
-// shared is like cached, but concurrent callers wait for one call of load. It is for values from the archive.
-func shared[T any](c *cache, key cacheKey, load func() (T, int, error)) (T, error) {
 	c.mu.Lock()
 	value, found := c.use(key).(T)
 	l, joined := c.loads[key]
@@ -127,6 +124,7 @@ func (c *cache) take(key cacheKey) any {
 	return e.Value.(*cacheItem).value
 }
 
+// put adds a value, or replaces the one of its key.
 func (c *cache) put(item *cacheItem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -137,8 +135,8 @@ func (c *cache) add(item *cacheItem) {
 	if c.items == nil {
 		c.items = make(map[cacheKey]*list.Element)
 	}
-	if c.items[item.key] != nil {
-		return
+	if old := c.items[item.key]; old != nil {
+		c.remove(old)
 	}
 	sort := item.key.what
 	c.items[item.key] = c.order[sort].PushFront(item)

@@ -76,7 +76,9 @@ func (d *Draft) write(source Source) (err error) {
 		if buf, err = f.codec.appendBlock(buf[:0], h, entries, content); err != nil {
 			return err
 		}
-		tables[h].Blocks = append(tables[h].Blocks, blockInfo{Entries: uint16(entries.To - entries.From), Size: int64(len(buf))})
+		if !tables[h].Blocks.add(d.Range, uint64(entries.len()), uint64(len(buf))) {
+			return fmt.Errorf("entries %d to %d make no valid block", entries.From, entries.To-1)
+		}
 		_, err = out[h].Write(buf)
 		return err
 	}}

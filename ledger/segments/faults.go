@@ -156,7 +156,7 @@ func ignore(err, harmless error) error {
 }
 
 // Examine downloads the whole pack, and compares it with the stub. It calls step after each block. Its error says
-// nothing about the objects.
+// nothing about the objects. It notes in the stub where their blocks are.
 func (s *Stub) Examine(step func() error) (report Report, err error) {
 	f, p := s.files, s.pack
 	defer f.cache.drop(func(q *pack) bool { return q == p })
@@ -167,6 +167,11 @@ func (s *Stub) Examine(step func() error) (report Report, err error) {
 		}
 		if err == nil && (seq+1)%blockEntries == 0 {
 			err = step()
+		}
+	}
+	for h := range halves {
+		if o, ok := f.cache.get(cacheKey{pack: p, half: h, what: cachedList}).(*object); ok {
+			p.unsaved.Objects[h] = o.list
 		}
 	}
 	return report, err

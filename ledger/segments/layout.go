@@ -19,6 +19,8 @@ func (r Range) Overlaps(other Range) bool { return r.From < other.To && other.Fr
 
 func (r Range) contains(seq uint64) bool { return r.From <= seq && seq < r.To }
 
+func (r Range) len() int { return int(r.To - r.From) }
+
 // String returns the first and last sequence, as in the names of files.
 func (r Range) String() string { return fmt.Sprintf("%016d-%016d", r.From, r.To-1) }
 

@@ -21,6 +21,8 @@ type pack struct {
 	unsaved *table
 	// bytes is the size of the local files, once it is known.
 	bytes atomic.Int64
+	// moved is set once the stub's lists of blocks have failed, so that the objects' own lists are used.
+	moved atomic.Bool
 }
 
 // file returns the name of the local file that stands for a half.
@@ -33,7 +35,7 @@ func (p *pack) file(h half) string {
 
 func (p *pack) files() []string { return slices.Compact([]string{p.file(headers), p.file(payloads)}) }
 
-// block is a decoded block.
+// block has the decoded entries of a block, or some of them.
 type block struct {
 	Range
 	// parts has one header, or two envelopes, for each entry.
@@ -57,16 +59,39 @@ func (l localFile) ReadAt(b []byte, at int64) (int, error) {
 	return n, err
 }
 
-// localTable reads the table of a local file.
-func (f *Files) localTable(p *pack, h half) (*table, int, error) {
-	info, err := f.fs.Stat(f.path(p.file(h)))
+// size returns the size of the file.
+func (l localFile) size() (int64, error) {
+	info, err := l.files.fs.Stat(l.files.path(l.name))
 	if errors.Is(err, fs.ErrNotExist) || unreadable(err) {
-		return nil, 0, errMalformed
+		return 0, nil
 	} else if err != nil {
-		return nil, 0, err
+		return 0, err
 	}
-	return readTable(localFile{f, p.file(h)}, info.Size(), p.Range, h)
+	return info.Size(), nil
 }
+
+// loadTable reads the table of a local file. whole is as for readTable.
+func (f *Files) loadTable(p *pack, h half, whole bool) (*table, error) {
+	if p.archived {
+		h = headers
+	}
+	file := localFile{f, p.file(h)}
+	size, err := file.size()
+	if err != nil {
+		return nil, err
+	}
+	t, err := readTable(file, size, p.Range, h, whole)
+	if !errors.Is(err, errMalformed) {
+		return t, err
+	}
+	if t, err = (&table{damaged: true}), nil; !p.archived {
+		t.Blocks, err = walkBlocks(file, p.Range)
+	}
+	return t, err
+}
+
+// wholeTable is like table, but includes Oldest, and bypasses the cache.
+func (f *Files) wholeTable(p *pack, h half) (*table, error) { return f.loadTable(p, h, true) }
 
 // table returns what this node knows about a half, without asking the archive.
 func (f *Files) table(p *pack, h half) (*table, error) {
@@ -78,33 +103,49 @@ func (f *Files) table(p *pack, h half) (*table, error) {
 		key = cacheKey{pack: p, what: cachedStub}
 	}
 	return cached(&f.cache, key, func() (*table, int, error) {
-		t, size, err := f.localTable(p, key.half)
-		switch {
-		case !errors.Is(err, errMalformed):
-			return t, size, err
-		case p.archived:
-			return &table{damaged: true}, 0, nil
+		t, err := f.loadTable(p, h, false)
+		if err != nil {
+			return nil, 0, err
 		}
-		t, err = walkBlocks(localFile{f, p.file(h)}, p.Range)
-		return t, 8 << 10, err
+		return t, t.size(), nil
 	})
 }
 
-// block returns the block of a half that has an entry.
-func (r Reader) block(p *pack, h half, seq uint64) (*block, error) {
+// localList returns the blocks of a local half. If its table is damaged, the list may be wrong or empty.
+func (f *Files) localList(p *pack, h half) (blockList, error) {
+	return cached(&f.cache, cacheKey{pack: p, half: h, what: cachedList}, func() (list blockList, _ int, _ error) {
+		file := localFile{f, p.file(h)}
+		size, err := file.size()
+		if err == nil {
+			list, err = readList(file, size, p.Range)
+		}
+		return list, list.size(), ignore(err, errMalformed)
+	})
+}
+
+// block returns the block of a half that has an entry. If few is set, an excerpt with that entry will do.
+func (r Reader) block(p *pack, h half, seq uint64, few bool) (b *block, err error) {
 	f := r.files
-	t, err := f.table(p, h)
+	if p.archived {
+		t, err := f.table(p, h)
+		switch {
+		case err != nil:
+			return nil, err
+		case t.damaged:
+			return nil, &DamageError{seq, Part(h), p.file(h)}
+		}
+		return r.await(p, h, seq, t.Copy, func() (*block, error) { return f.archivedBlock(p, h, seq, t) })
+	}
+	list, err := f.localList(p, h)
 	if err != nil {
 		return nil, err
 	}
-	var b *block
-	switch {
-	case !p.archived:
-		b, err = f.readBlock(p, h, seq, t, localFile{f, p.file(h)}, nil)
-	case t.damaged:
-		err = errMalformed
-	default:
-		return r.await(p, h, seq, t.Copy, func() (*block, error) { return f.archivedBlock(p, h, seq, t) })
+	if b, err = f.localBlock(p, h, seq, list, few); errors.Is(err, errMalformed) {
+		if t, failed := f.table(p, h); failed != nil {
+			return nil, failed
+		} else if !slices.Equal(t.Blocks, list) { // the list is damaged, and perhaps not the block
+			b, err = f.localBlock(p, h, seq, t.Blocks, few)
+		}
 	}
 	if errors.Is(err, errMalformed) {
 		return nil, &DamageError{seq, Part(h), p.file(h)}
@@ -112,93 +153,107 @@ func (r Reader) block(p *pack, h half, seq uint64) (*block, error) {
 	return b, err
 }
 
-// readBlock is like block, for a file with a given table. check, if not nil, sees the block before it is used.
-func (f *Files) readBlock(p *pack, h half, seq uint64, t *table, file io.ReaderAt, check func(b *block, content []byte) error) (*block, error) {
-	info, ok := t.blockOf(seq)
+// localBlock is like block, for a local file with a given list.
+func (f *Files) localBlock(p *pack, h half, seq uint64, list blockList, few bool) (*block, error) {
+	info, ok := list.find(seq)
 	if !ok {
 		return nil, errMalformed
 	}
-	return cached(&f.cache, info.key(p, h, cachedBlock), func() (*block, int, error) {
-		decode, ok := f.cache.take(info.key(p, h, cachedAhead)).(decoding)
-		if !ok {
-			var err error
-			if decode, err = f.loadBlock(h, info, file, check); err != nil {
-				return nil, 0, err
-			}
+	key := info.key(p, h, cachedBlock)
+	if few && f.cache.get(key) == nil {
+		if b, err := f.excerpt(p, h, seq, info); b != nil || err != nil {
+			return b, err
 		}
-		b, err := decode()
+	}
+	return cached(&f.cache, key, func() (b *block, _ int, err error) {
+		if decode, ok := f.cache.take(info.key(p, h, cachedAhead)).(decoding); ok {
+			b, err = decode()
+		} else {
+			b, err = f.loadBlock(p, h, info, info.Range)
+		}
 		return b, b.size, err
 	})
 }
 
-// key returns the key under which a block is cached. After a rewrite, a block that begins at the same entry may end elsewhere.
-func (b blockInfo) key(p *pack, h half, what byte) cacheKey {
-	return cacheKey{p, h, what, int64(b.first-p.From)<<16 | int64(b.Entries)}
+// excerpt decodes as little of a block as an entry needs. It returns nil if the block's previous excerpt is close
+// by: the caller is probably going through the entries one by one, and is better off with all of them.
+func (f *Files) excerpt(p *pack, h half, seq uint64, info blockInfo) (*block, error) {
+	key, wanted := info.key(p, h, cachedBlock), Range{seq, seq + 1}
+	key.excerpt = true
+	switch previous, ok := f.cache.get(key).(*block); {
+	case ok && previous.contains(seq):
+		return previous, nil
+	case ok && max(seq, previous.To)-min(seq, previous.From) <= 2*runEntries:
+		return nil, nil
+	case h == headers:
+		wanted.From -= (seq - info.From) % runEntries
+	}
+	b, err := f.loadBlock(p, h, info, wanted)
+	if err == nil {
+		f.cache.put(&cacheItem{key, b, b.size})
+	}
+	return b, err
+}
+
+// scratch has buffers for blocks, and for their content.
+var scratch = sync.Pool{New: func() any { return new([]byte) }}
+
+// loadBlock reads a local block, and decodes some of its entries. The block isn't nil, even with an error.
+func (f *Files) loadBlock(p *pack, h half, info blockInfo, wanted Range) (*block, error) {
+	stored := scratch.Get().(*[]byte)
+	defer scratch.Put(stored)
+	*stored = slices.Grow((*stored)[:0], int(info.size))[:info.size]
+	if err := readFull(localFile{f, p.file(h)}, *stored, info.offset); err != nil {
+		return new(block), err
+	}
+	return f.decodeBlock(h, info, wanted, *stored, nil)
+}
+
+// decodeBlock is like loadBlock, for bytes that have been read. check, if not nil, sees the block before it is used.
+func (f *Files) decodeBlock(h half, info blockInfo, wanted Range, stored []byte, check func(b *block, content []byte) error) (*block, error) {
+	b, buffer := &block{Range: wanted}, scratch.Get().(*[]byte)
+	defer scratch.Put(buffer)
+	content, ok := f.codec.content(buffer, h, info.Range, wanted, stored)
+	if split := [halves]func([]byte, int) [][]byte{splitHeaders, splitEnvelopes}; ok {
+		b.parts, b.size = split[h](content, b.len()), len(content)+64*b.len()+itemBytes
+	}
+	switch {
+	case b.parts == nil:
+		return b, errMalformed
+	case check != nil:
+		return b, check(b, content)
+	}
+	return b, nil
 }
 
 // decoding returns a block, which it decodes at the first call. The block isn't nil, even with an error.
 type decoding func() (*block, error)
 
-// scratch has buffers for the content of blocks of headers.
-var scratch = sync.Pool{New: func() any { return new([]byte) }}
-
-// loadBlock reads a block, and leaves the decoding for later.
-func (f *Files) loadBlock(h half, info blockInfo, file io.ReaderAt, check func(*block, []byte) error) (decoding, error) {
-	stored := make([]byte, info.Size)
-	if err := readFull(file, stored, info.offset); err != nil {
-		return nil, err
-	}
-	return sync.OnceValues(func() (*block, error) {
-		b, n := &block{Range: Range{info.first, info.first + uint64(info.Entries)}}, int(info.Entries)
-		content, split := new([]byte), splitEnvelopes
-		if h == headers { // they are copied out of the content
-			content, split = scratch.Get().(*[]byte), splitHeaders
-			defer scratch.Put(content)
-		}
-		var ok bool
-		if *content, ok = f.codec.content((*content)[:0], h, info.first, stored); ok {
-			b.parts, b.size = split(*content, n), len(*content)+64*n
-		}
-		switch {
-		case b.parts == nil:
-			return b, errMalformed
-		case check != nil:
-			return b, check(b, *content)
-		}
-		return b, nil
-	}), nil
-}
-
 // aheadBlocks is the number of blocks that other cores decode ahead of a scan.
 const aheadBlocks = 3
 
-// readAhead starts to decode the blocks of a local pack that follow an entry's block, or precede it. Its goroutines
+// readAhead starts to decode the blocks of a local half that follow some entries, or precede them. Its goroutines
 // use no file, so they may outlive Close. It ignores errors, which the scan meets when it gets there.
-func (f *Files) readAhead(p *pack, seq uint64, reverse bool, last Part) {
+func (f *Files) readAhead(p *pack, h half, entries Range, reverse bool) {
+	list, _ := f.localList(p, h)
 	for range aheadBlocks {
-		if reverse {
-			seq -= blockEntries
-		} else {
-			seq += blockEntries
+		info, ok := list.beside(entries, reverse)
+		if !ok {
+			return
 		}
-		for h := headers; h <= halfOf(min(last, Beside)); h++ {
-			t, err := f.table(p, h)
-			if err != nil {
-				return
-			}
-			// Blocks that end early have large envelopes, and would take too much memory.
-			info, ok := t.blockOf(seq)
-			if !ok || info.Entries != blockEntries || f.cache.get(info.key(p, h, cachedBlock)) != nil {
-				continue
-			}
-			_, _ = cached(&f.cache, info.key(p, h, cachedAhead), func() (decoding, int, error) {
-				decode, err := f.loadBlock(h, info, localFile{f, p.file(h)}, nil)
-				if err == nil {
-					go func() { _, _ = decode() }()
-				}
-				return decode, blockBytes, err
-			})
+		// Very short blocks may have large envelopes, and would take too much memory.
+		if entries = info.Range; info.len() < runEntries || f.cache.get(info.key(p, h, cachedBlock)) != nil {
+			continue
 		}
+		_, _ = cached(&f.cache, info.key(p, h, cachedAhead), func() (decoding, int, error) {
+			stored := make([]byte, info.size)
+			if err := readFull(localFile{f, p.file(h)}, stored, info.offset); err != nil {
+				return nil, 0, err
+			}
+			decode := sync.OnceValues(func() (*block, error) { return f.decodeBlock(h, info, info.Range, stored, nil) })
+			go func() { _, _ = decode() }()
+			return decode, blockBytes, nil
+		})
 	}
 }
 
@@ -206,6 +261,8 @@ func (f *Files) readAhead(p *pack, seq uint64, reverse bool, last Part) {
 type packReader struct {
 	from Reader
 	pack *pack
+	// few is set if only one entry will be read.
+	few bool
 	// recent has the block of each half that was used last.
 	recent [halves]*block
 	// wrong has the last fault of each half, so that the next entry doesn't download the same block again.
@@ -232,10 +289,10 @@ func (r *packReader) stored(seq uint64, p Part) (_ []byte, err error) {
 		if fault := r.wrong[h]; fault != nil && fault.entries.contains(seq) {
 			return nil, &ArchiveError{seq, fault.Object, fault.Err, fault.entries}
 		}
-		if r.recent[h], err = r.from.block(r.pack, h, seq); err != nil {
+		if r.recent[h], err = r.from.block(r.pack, h, seq, r.few); err != nil {
 			r.recent[h], r.wrong[h] = nil, wrongObject(err)
 			if damage, ok := errors.AsType[*DamageError](err); ok {
-				damage.Part = p
+				err = &DamageError{damage.Sequence, p, damage.File}
 			}
 			return nil, err
 		}
@@ -275,7 +332,7 @@ func (r *packReader) tiles(seq uint64) ([]byte, error) {
 
 // readPack is Read for a pack. It stops at a multiple of blockEntries.
 func (r Reader) readPack(p *pack, entries Range, reverse bool, last Part, limit int64, yield func(uint64, *Entry)) error {
-	parts, seq := packReader{from: r, pack: p}, entries.From
+	parts, seq := packReader{from: r, pack: p, few: entries.len() == 1}, entries.From
 	if reverse {
 		seq = entries.To - 1
 	}
@@ -284,7 +341,9 @@ func (r Reader) readPack(p *pack, entries Range, reverse bool, last Part, limit 
 	// A long read up to the border of a block is probably part of a scan.
 	border := reverse && entries.From == aligned || !reverse && entries.To == aligned+blockEntries
 	if border && entries.To-entries.From >= blockEntries/4 && !p.archived {
-		r.files.readAhead(p, seq, reverse, last)
+		for h := range halfOf(min(last, Beside)) + 1 {
+			r.files.readAhead(p, h, entries, reverse)
+		}
 	}
 	found, size := make([]Entry, 0, entries.To-entries.From), 0
 	step := uint64(1)
@@ -322,7 +381,7 @@ func (r Reader) readPack(p *pack, entries Range, reverse bool, last Part, limit 
 // Reached reports whether a compressed or archived segment may have an envelope that x covers, but older doesn't.
 // older may be nil. With it, payloads under a lasting hold aren't read again after every sweep.
 func (f *Files) Reached(s Segment, x, older *chain.Expiry) (bool, error) {
-	t, err := f.table(s.pack, payloads)
+	t, err := f.wholeTable(s.pack, payloads)
 	if err != nil {
 		return false, err
 	}

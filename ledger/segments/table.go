@@ -6,9 +6,10 @@ import (
 	"io"
 	"slices"
 
-	"github.com/fxamacker/cbor/v2"
+	encoding "github.com/fxamacker/cbor/v2"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/cbor"
 )
 
 // Each half of a pack ends with its table, and a stub consists of one:
@@ -20,8 +21,8 @@ import (
 
 // table is encoded as CBOR. Each file has only the fields that it needs.
 type table struct {
-	// Blocks lists the blocks of the file.
-	Blocks []blockInfo `cbor:"1,keyasint,omitempty"`
+	// Blocks lists the blocks of the file. It comes first, so that a reader of entries needn't read the rest.
+	Blocks blockList `cbor:"1,keyasint,omitzero"`
 
 	// These describe the headers. Roots has the root of each tile of level 0 that the segment completes, and
 	// Upper the higher tiles that its last entry completes. Newest is that entry's time.
@@ -30,25 +31,18 @@ type table struct {
 	Newest int64  `cbor:"4,keyasint,omitempty"`
 
 	// These describe the envelopes. Present has two bits per entry, for Envelope and Beside. Oldest lets a
-	// sweep skip the segment.
+	// sweep skip the segment. It can take hundreds of kilobytes, so only wholeTable decodes it.
 	Present []byte   `cbor:"5,keyasint,omitempty"`
 	Oldest  []oldest `cbor:"6,keyasint,omitempty"`
 
 	// Only a stub has these. Digests has a hash of the content of each block of headers.
 	Digests []byte `cbor:"7,keyasint,omitempty"`
 	Copy    Copy   `cbor:"8,keyasint,omitzero"`
+	// Objects has the blocks that the objects had when they were examined. It only saves requests, and may be out of date.
+	Objects [halves]blockList `cbor:"9,keyasint,omitzero"`
 
 	// damaged is set if only Blocks is known, and perhaps only its beginning.
 	damaged bool
-}
-
-type blockInfo struct {
-	_       struct{} `cbor:",toarray"`
-	Entries uint16
-	Size    int64
-
-	first  uint64
-	offset int64
 }
 
 // oldest has the earliest and the latest time of the erasable envelopes of one workspace and kind.
@@ -65,7 +59,7 @@ const (
 )
 
 func (t *table) encode(first uint64, h half) ([]byte, error) {
-	b, err := cbor.Marshal(t)
+	b, err := encoding.Marshal(t)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(b)))
 	return binary.LittleEndian.AppendUint32(b, packChecksum(first, h, b)), err
 }
@@ -85,88 +79,81 @@ func readFull(r io.ReaderAt, b []byte, at int64) error {
 	return err
 }
 
-// readTable reads the table at the end of a file, and returns its size too.
-func readTable(r io.ReaderAt, size int64, entries Range, h half) (*table, int, error) {
+// findTable returns where the table of a file begins, and its size without the tail.
+func findTable(r io.ReaderAt, size int64) (at, length int64, err error) {
 	var tail [tableTail]byte
 	if size < tableTail {
-		return nil, 0, errMalformed
+		return 0, 0, errMalformed
 	}
 	if err := readFull(r, tail[:], size-tableTail); err != nil {
-		return nil, 0, err
+		return 0, 0, err
 	}
-	length := int64(binary.LittleEndian.Uint32(tail[:]))
-	if length > min(maxTable, size-tableTail) {
-		return nil, 0, errMalformed
+	if length = int64(binary.LittleEndian.Uint32(tail[:])); length > min(maxTable, size-tableTail) {
+		return 0, 0, errMalformed
 	}
-	b := make([]byte, length+4)
-	if err := readFull(r, b, size-tableTail-length); err != nil {
-		return nil, 0, err
-	}
-	t := &table{}
-	if packChecksum(entries.From, h, b) != binary.LittleEndian.Uint32(tail[4:]) || cbor.Unmarshal(b[:length], t) != nil {
-		return nil, 0, errMalformed
-	}
-	blocks := t.Blocks
-	t.Blocks = blocks[:0]
-	for _, block := range blocks {
-		if !t.addBlock(entries, block.Entries, block.Size) {
-			return nil, 0, errMalformed
-		}
-	}
-	return t, len(b) + 32*len(blocks), nil
+	return size - tableTail - length, length, nil
 }
 
-// end returns the sequence and the offset that follow the known blocks.
-func (t *table) end(entries Range) (seq uint64, offset int64) {
-	if len(t.Blocks) == 0 {
-		return entries.From, 0
+// readTable reads and checks the table at the end of a file. Unless whole is set, it leaves out Oldest.
+func readTable(r io.ReaderAt, size int64, entries Range, h half, whole bool) (*table, error) {
+	at, length, err := findTable(r, size)
+	if err != nil {
+		return nil, err
 	}
-	last := t.Blocks[len(t.Blocks)-1]
-	return last.first + uint64(last.Entries), last.offset + last.Size
+	b := make([]byte, length+tableTail)
+	if err := readFull(r, b, at); err != nil {
+		return nil, err
+	}
+	if packChecksum(entries.From, h, b[:length+4]) != binary.LittleEndian.Uint32(b[length+4:]) {
+		return nil, errMalformed
+	}
+	t, in := &table{}, cbor.NewReader(b[:length])
+	for m := in.Map(); m.Next(); {
+		t.readField(&in, m.Key(), entries, whole)
+	}
+	if in.Done() != nil {
+		return nil, errMalformed
+	}
+	return t, nil
 }
 
-// addBlock appends a block to the table of a segment, unless no such block can follow.
-func (t *table) addBlock(entries Range, n uint16, size int64) bool {
-	first, offset := t.end(entries)
-	last := first + uint64(n) - 1
-	if n == 0 || last >= entries.To || last/blockEntries != first/blockEntries || size < blockHead+sumSize || size > maxBlock {
-		return false
+// readField decodes one field. Reflection would take milliseconds just to skip Oldest.
+func (t *table) readField(in *cbor.Reader, key uint64, entries Range, whole bool) {
+	switch {
+	case key == 1:
+		t.Blocks = decodeList(in, entries)
+	case key == 2:
+		t.Roots = slices.Clone(in.Bytes())
+	case key == 3:
+		t.Upper = slices.Clone(in.Bytes())
+	case key == 4:
+		t.Newest = in.Int()
+	case key == 5:
+		t.Present = slices.Clone(in.Bytes())
+	case key == 6 && whole:
+		for n := in.Array(); n > 0 && in.Array() == 4; n-- {
+			t.Oldest = append(t.Oldest, oldest{Workspace: in.Text(), Kind: in.Text(), Time: in.Int(), Last: in.Int()})
+		}
+	case key == 7:
+		t.Digests = slices.Clone(in.Bytes())
+	case key == 8:
+		if m := in.Map(); m.Next() {
+			if t.Copy.Name = in.Text(); m.Next() {
+				t.Copy.Tags = in.Text()
+			}
+		}
+	case key == 9:
+		if in.Array() == len(t.Objects) {
+			t.Objects = [halves]blockList{decodeList(in, entries), decodeList(in, entries)}
+		}
+	default:
+		in.Skip()
 	}
-	t.Blocks = append(t.Blocks, blockInfo{Entries: n, Size: size, first: first, offset: offset})
-	return true
 }
 
-// walkBlocks returns a damaged table with the blocks that follow each other from the start of a file.
-func walkBlocks(r io.ReaderAt, entries Range) (*table, error) {
-	t := &table{damaged: true}
-	for head := make([]byte, blockHead); ; {
-		_, offset := t.end(entries)
-		if err := readFull(r, head, offset); errors.Is(err, errMalformed) {
-			return t, nil
-		} else if err != nil {
-			return nil, err
-		}
-		if n, size := blockSize(head); !t.addBlock(entries, n, size) {
-			return t, nil
-		}
-	}
-}
-
-// blockOf returns the block that has an entry.
-func (t *table) blockOf(seq uint64) (blockInfo, bool) {
-	i, found := slices.BinarySearchFunc(t.Blocks, seq, func(b blockInfo, seq uint64) int {
-		switch {
-		case seq < b.first:
-			return 1
-		case seq >= b.first+uint64(b.Entries):
-			return -1
-		}
-		return 0
-	})
-	if !found {
-		return blockInfo{}, false
-	}
-	return t.Blocks[i], true
+// size is roughly the memory that a table without Oldest takes.
+func (t *table) size() int {
+	return t.Blocks.size() + t.Objects[headers].size() + t.Objects[payloads].size() + len(t.Roots) + len(t.Upper) + len(t.Present) + len(t.Digests)
 }
 
 // presentBit returns the byte and the bit that an envelope has in Present.

@@ -1,0 +1,120 @@
+package segments
+
+import (
+	"errors"
+	"io"
+	"sort"
+
+	encoding "github.com/fxamacker/cbor/v2"
+
+	"github.com/exonode/exonode/chain/cbor"
+)
+
+// blockList says where the blocks of a file are. Unless it is empty, it has the start of each block, and then the end of the last.
+// It is encoded as an array of [entries, size].
+type blockList []border
+
+type border struct {
+	seq    uint64
+	offset int64
+}
+
+// blockInfo is the place of a block.
+type blockInfo struct {
+	Range
+	offset, size int64
+}
+
+// key returns the key under which a block is cached.
+func (b blockInfo) key(p *pack, h half, what byte) cacheKey {
+	return cacheKey{pack: p, half: h, what: what, block: b}
+}
+
+// size is roughly the memory that the list takes.
+func (l blockList) size() int { return 16*cap(l) + itemBytes }
+
+// add appends a block of n entries to the list of a segment, unless no such block can follow.
+func (l *blockList) add(entries Range, n, size uint64) bool {
+	if len(*l) == 0 {
+		*l = append(*l, border{seq: entries.From})
+	}
+	end := (*l)[len(*l)-1]
+	if n == 0 || n > min(entries.To-end.seq, blockEntries-end.seq%blockEntries) || size < blockHead+sumSize || size > maxBlock {
+		return false
+	}
+	*l = append(*l, border{end.seq + n, end.offset + int64(size)})
+	return true
+}
+
+// find returns the block that has an entry.
+func (l blockList) find(seq uint64) (blockInfo, bool) {
+	i := sort.Search(len(l), func(i int) bool { return l[i].seq > seq })
+	if i == 0 || i == len(l) {
+		return blockInfo{}, false
+	}
+	return blockInfo{Range{l[i-1].seq, l[i].seq}, l[i-1].offset, l[i].offset - l[i-1].offset}, true
+}
+
+// beside returns the block that follows some entries, or precedes them.
+func (l blockList) beside(entries Range, reverse bool) (blockInfo, bool) {
+	if reverse {
+		return l.find(entries.From - 1)
+	}
+	return l.find(entries.To)
+}
+
+// MarshalCBOR implements cbor.Marshaler.
+func (l blockList) MarshalCBOR() ([]byte, error) {
+	pairs := [][2]int64{}
+	for i := 1; i < len(l); i++ {
+		pairs = append(pairs, [2]int64{int64(l[i].seq - l[i-1].seq), l[i].offset - l[i-1].offset})
+	}
+	return encoding.Marshal(pairs)
+}
+
+func decodeList(in *cbor.Reader, entries Range) blockList {
+	n := in.Array()
+	list := make(blockList, 0, min(n, entries.len())+1)
+	for range n {
+		if in.Array() != 2 || !list.add(entries, in.Uint(), in.Uint()) {
+			in.Fail(in.Offset(), "no such block can follow")
+			return nil
+		}
+	}
+	return list
+}
+
+// readList reads only the beginning of a file's table, and so can't check it. That is safe, since a block's checksum
+// covers the numbers of its entries.
+func readList(r io.ReaderAt, size int64, entries Range) (blockList, error) {
+	at, length, err := findTable(r, size)
+	for n, more := int64(4<<10), true; err == nil && more; n, more = 4*n, n < length {
+		b := make([]byte, min(n, length))
+		err = readFull(r, b, at)
+		in := cbor.NewReader(b)
+		if m := in.Map(); err == nil && m.Next() && m.Key() == 1 {
+			if list := decodeList(&in, entries); in.Err() == nil {
+				return list, nil
+			}
+		}
+	}
+	if err == nil {
+		err = errMalformed
+	}
+	return nil, err
+}
+
+// walkBlocks returns the blocks that follow each other from the start of a file.
+func walkBlocks(r io.ReaderAt, entries Range) (list blockList, _ error) {
+	for head, offset := make([]byte, blockHead), int64(0); ; {
+		if err := readFull(r, head, offset); errors.Is(err, errMalformed) {
+			return list, nil
+		} else if err != nil {
+			return nil, err
+		}
+		n, size := blockSize(head)
+		if offset += size; !list.add(entries, uint64(n), uint64(size)) {
+			return list, nil
+		}
+	}
+}
