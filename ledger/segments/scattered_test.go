@@ -211,6 +211,24 @@ func TestExcerpts(t *testing.T) {
 	}
 }
 
+// TestPartsAreOwn overwrites what scans of several step sizes return. Later reads must not notice.
+func TestPartsAreOwn(t *testing.T) {
+	const size = 6 * blockEntries
+	list := typical(size)
+	f := compress(vfs.NewMem(), "", list)
+	for _, limit := range []int64{1 << 20, 50 << 10} {
+		must(t, f.Reopen())
+		for next := uint64(0); next < size; {
+			must(t, f.Read(next, size, false, Beside, limit, func(_ uint64, e *Entry) {
+				clear(e[Header])
+				clear(e[Envelope])
+				next++
+			}))
+		}
+		check(t, f, list, Beside, 0, 1, size)
+	}
+}
+
 // TestFrames checks that a block is a plain zstd stream, and that its list of frames can't shift entries.
 func TestFrames(t *testing.T) {
 	codec, entries := newCodec(), Range{To: blockEntries}
