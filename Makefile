@@ -334,9 +334,10 @@ guard-bench: build ## measure what exoguard's hooks add to a permitted call, in 
 bench-smoke: ## run each Go benchmark once, to check that it still works
 	$(GOTEST) -run '^$$' -bench . -benchtime 1x $$(scripts/packages.sh benchmarks)
 
-bench-peers: build $(AGAINST:%=bin/peers/%) bin/peers/etcd bin/peers/nats-server ## measure Exonode, PostgreSQL, NATS, etcd and raft alone in turns, and print Markdown (ARGS="-rounds 4"; AGAINST=HASH adds a commit)
+bench-peers: build $(AGAINST:%=bin/peers/%) bin/peers/etcd bin/peers/nats-server ## measure writes beside PostgreSQL, NATS, etcd and raft alone, then questions beside PostgreSQL, and print Markdown (ARGS="-parts writes"; AGAINST=HASH adds a commit)
 	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
-	@bin/peers/peers -exonode $(BIN) $(AGAINST:%=-against bin/peers/%) -etcd bin/peers/etcd -nats bin/peers/nats-server $(ARGS)
+	@bin/peers/peers -exonode $(BIN) $(AGAINST:%=-against bin/peers/%) -etcd bin/peers/etcd -nats bin/peers/nats-server \
+		-s3-tools "$$(scripts/s3.sh)" $(ARGS)
 
 $(AGAINST:%=bin/peers/%):
 	dir=$$(mktemp -d) && trap "rm -rf $$dir" EXIT && set -o pipefail && git archive $(AGAINST) | tar -xC $$dir && \

@@ -1,6 +1,6 @@
-// Command peers measures Exonode, PostgreSQL, NATS JetStream, etcd and raft alone in turns. It prints the
-// tables for docs/BENCHMARKS.md, and draws the chart for the README. `make bench-peers` builds the servers
-// and runs it.
+// Command peers measures Exonode, PostgreSQL, NATS JetStream, etcd and raft alone in turns, and then puts the same
+// questions to Exonode and PostgreSQL. It prints the tables for docs/BENCHMARKS.md, and draws the chart for the README.
+// `make bench-peers` builds the servers and runs it.
 //
 // It is a module of its own, so that Exonode doesn't depend on the clients of the others.
 package main
@@ -16,11 +16,14 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/exonode/exonode/bench"
 )
+
+const allParts = "writes,local,evicted"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -54,14 +57,40 @@ func run(ctx context.Context) error {
 	chart := flag.String("chart", "", "`file` for a chart of the results, as SVG")
 	save := flag.String("json", "", "`file` for the results, as JSON")
 	from := flag.String("from", "", "measure nothing, and show the results in this `file` from -json")
+	list := flag.String("parts", allParts, "`names` of the parts to measure: writes, questions about local entries, and about evicted ones")
+	var s survey
+	flag.IntVar((*int)(&s.year), "events", 10_000_000, "`number` of events that the questions are about")
+	flag.IntVar(&s.rounds, "question-rounds", 7, "measurements per question and system")
+	flag.StringVar(&s.keep, "keep", "", "`directory` that keeps the events for the questions, so that later runs needn't load them")
+	flag.StringVar(&s.s3Tools, "s3-tools", "", "`directory` with MinIO, for the part evicted")
 	if flag.Parse(); flag.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q", flag.Arg(0))
 	}
+	parts := make(map[string]bool)
+	for name := range strings.SplitSeq(*list, ",") {
+		if parts[name] = true; !slices.Contains(strings.Split(allParts, ","), name) {
+			return fmt.Errorf("-parts: %q is unknown: choose from %s", name, allParts)
+		}
+	}
+	if s.year < minEvents || s.rounds < 1 {
+		return fmt.Errorf("-events must be at least %d, and -question-rounds at least 1", minEvents)
+	}
+	if parts["writes"] || *from != "" {
+		if err := writes(ctx, &p, *from, *chart, *save); err != nil {
+			return err
+		}
+	}
+	if *from != "" || !parts["local"] && !parts["evicted"] {
+		return nil
+	}
+	return s.run(ctx, &p, parts["local"], parts["evicted"])
+}
 
+// writes measures the writes, or reads their results from a file, and shows them.
+func writes(ctx context.Context, p *plan, from, chart, save string) (err error) {
 	var contest *bench.Contest
-	var err error
-	if *from != "" {
-		contest, err = load(*from)
+	if from != "" {
+		contest, err = load(from)
 	} else {
 		contest, err = p.measure(ctx)
 	}
@@ -73,7 +102,7 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(printed, writeFile(*chart, contest.SVG), writeFile(*save, func(w io.Writer) error {
+	return errors.Join(printed, writeFile(chart, contest.SVG), writeFile(save, func(w io.Writer) error {
 		out := json.NewEncoder(w)
 		out.SetIndent("", "  ")
 		return out.Encode(contest)

@@ -162,7 +162,7 @@ func (c *postgresCluster) fillPool(ctx context.Context) error {
 // makeDir creates the cluster's directory. PostgreSQL refuses to run as root, so root gives the directory
 // to the account postgres.
 func (c *postgresCluster) makeDir(dir string) error {
-	if err := os.Mkdir(dir, 0o700); err != nil || os.Geteuid() != 0 {
+	if err := os.MkdirAll(dir, 0o700); err != nil || os.Geteuid() != 0 {
 		return err
 	}
 	account, err := user.Lookup("postgres")
@@ -200,12 +200,17 @@ func (c *postgresCluster) url(addr string) string {
 	return fmt.Sprintf("postgres://bench:%s@%s/postgres?sslmode=disable", c.password, addr)
 }
 
-func (c *postgresCluster) startPrimary(ctx context.Context, dir string) (err error) {
+// initdb creates the data of server 0.
+func (c *postgresCluster) initdb(dir string) error {
 	password := filepath.Join(dir, "password") // the directory is private, and initdb may run as postgres
 	if err := errors.Join(os.WriteFile(password, []byte(c.password), 0o600), os.Chmod(password, 0o644)); err != nil {
 		return err
 	}
-	if err := c.tool("initdb", "-D", dataDir(dir, 0), "-U", "bench", "-A", "password", "--pwfile", password, "--no-sync"); err != nil {
+	return c.tool("initdb", "-D", dataDir(dir, 0), "-U", "bench", "-A", "password", "--pwfile", password, "--no-sync")
+}
+
+func (c *postgresCluster) startPrimary(ctx context.Context, dir string) error {
+	if err := c.initdb(dir); err != nil {
 		return err
 	}
 	var standbys []string
@@ -215,7 +220,11 @@ func (c *postgresCluster) startPrimary(ctx context.Context, dir string) (err err
 	if err := c.serve(dir, 0, fmt.Sprintf("synchronous_standby_names=ANY %d (%s)", len(c.listen)/2, strings.Join(standbys, ", "))); err != nil {
 		return err
 	}
-	// The pool lasts as long as the cluster, as it would in an application.
+	return c.connect(ctx)
+}
+
+// connect waits until server 0 answers. The pool lasts as long as the cluster, as it would in an application.
+func (c *postgresCluster) connect(ctx context.Context) (err error) {
 	if c.pool, err = pgxpool.New(ctx, fmt.Sprint(c.url(c.listen[0]), "&pool_max_conns=", c.table.connections)); err != nil {
 		return err
 	}

@@ -106,7 +106,7 @@ func (p *processes) PIDs() (pids []int) {
 	return pids
 }
 
-// Close implements bench.Peer. It ends the servers at once, since their data is about to be removed.
+// Close implements bench.Peer. It ends the servers with the signal stop, and waits for them.
 func (p *processes) Close() (err error) {
 	for _, cmd := range p.cmds {
 		err = errors.Join(err, cmd.Process.Signal(cmp.Or(p.stop, os.Kill)))
