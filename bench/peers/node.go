@@ -22,9 +22,10 @@ import (
 )
 
 const (
-	// A node is idle if it uses at most idleTicks of processor time in a second. A tick is 10 ms.
-	idleTicks = 8
-	// stuckAfter is the number of idle seconds after which a node is unlikely to finish its work.
+	// A node is idle if it uses at most idleTicks of processor time in a second. A tick is 10 ms. The limit allows for
+	// the scrub after each start, which takes a tenth of a core for a long time.
+	idleTicks = 25
+	// stuckAfter is the number of idle seconds without progress after which a node is unlikely to finish its work.
 	stuckAfter = 180
 )
 
@@ -107,7 +108,7 @@ func (n *node) load(ctx context.Context, y year, count int) error {
 
 // settle waits until the node is idle, and done holds, unless that is nil.
 func (n *node) settle(ctx context.Context, done func(*api.DiskUsage) bool) (*api.DiskUsage, error) {
-	var usage *api.DiskUsage
+	var usage string
 	for idle := 0; idle < stuckAfter; idle++ {
 		before := n.ticks()
 		if !wait.For(ctx, time.Second) {
@@ -119,16 +120,17 @@ func (n *node) settle(ctx context.Context, done func(*api.DiskUsage) bool) (*api
 		case err != nil:
 			return nil, err
 		case s.Storage == nil || s.Storage.Usage == nil:
-		case busy || s.Storage.Scrubbing:
+		case busy:
 			idle = 0
 		case done == nil || done(s.Storage.Usage):
 			return s.Storage.Usage, nil
 		default:
-			usage = s.Storage.Usage
+			if text, _ := json.Marshal(s.Storage.Usage); string(text) != usage { // it can't fail
+				usage, idle = string(text), 0
+			}
 		}
 	}
-	text, _ := json.Marshal(usage) // it only adds to the error
-	return nil, fmt.Errorf("the node has stopped working before it was done: its disk has %s", text)
+	return nil, fmt.Errorf("the node has stopped working before it was done: its disk has %s", usage)
 }
 
 // ticks returns the node's processor time, or 0 if it has ended; see proc_pid_stat(5).
