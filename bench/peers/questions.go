@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/outfile"
 	"github.com/exonode/exonode/internal/plural"
 )
 
@@ -36,10 +37,12 @@ func (s *survey) run(ctx context.Context, p *plan, local, evicted bool) (err err
 	if s.db.bin, err = findPostgres(p.postgres); err != nil {
 		return err
 	}
-	if s.scratch, err = os.MkdirTemp(p.cfg.Dir, "exonode-questions-"); err != nil {
+	temp, err := outfile.NewTempDir(p.cfg.Dir, "questions")
+	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.all.Close(), s.tenth.Close(), s.db.Close(), os.RemoveAll(s.scratch)) }()
+	s.scratch = temp.Path
+	defer func() { err = errors.Join(err, s.all.Close(), s.tenth.Close(), s.db.Close(), temp.Remove()) }()
 	if s.dir = s.scratch; s.keep != "" {
 		s.dir = filepath.Join(s.keep, fmt.Sprint("questions-", s.year))
 	}
