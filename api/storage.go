@@ -54,6 +54,9 @@ type StorageStatus struct {
 	DiskFullSeconds int64 `json:"disk_full_seconds,omitempty"`
 	// Usage says what takes the space. It is nil from older builds.
 	Usage *DiskUsage `json:"usage,omitempty"`
+	// Unindexed is the number of entries that the search index has yet to reach, as after an upgrade or a rebuild.
+	// Searches over them are slower, and may need the archive.
+	Unindexed uint64 `json:"unindexed,omitempty"`
 
 	// Ephemeral says where the data directory is, such as "in memory (tmpfs)", if it won't outlast a restart or its container.
 	Ephemeral string `json:"ephemeral,omitempty"`
@@ -93,7 +96,7 @@ func StorageToProto(s *StorageStatus) *exonodev1.StorageStatus {
 		Repairs: s.Repairs, LastRepair: strings.ToValidUTF8(s.LastRepair, "\uFFFD"), LastRepairAt: stamp(s.LastRepairAt),
 		Rejoining: s.Rejoining, Forked: strings.ToValidUTF8(s.Forked, "\uFFFD"), DiskFree: s.DiskFree, DiskSize: s.DiskSize,
 		Usage: usageToProto(s.Usage), ScrubArchived: s.ScrubArchived, ScrubSkipped: s.ScrubSkipped,
-		Ephemeral: strings.ToValidUTF8(s.Ephemeral, "\uFFFD"), MemoryLimit: s.MemoryLimit,
+		Ephemeral: strings.ToValidUTF8(s.Ephemeral, "\uFFFD"), MemoryLimit: s.MemoryLimit, Unindexed: s.Unindexed,
 	}
 	for _, c := range *cmp.Or(s.Copies, new([]Copy)) {
 		p.Copies = append(p.Copies, &exonodev1.NodeCopy{NodeId: c.NodeID, SeatAddress: c.SeatAddress, Address: c.Address, Stopped: c.Stopped})
@@ -131,6 +134,6 @@ func StorageFromProto(p *exonodev1.StorageStatus) *StorageStatus {
 		Rejoining: p.GetRejoining(), Forked: p.GetForked(), Copies: copies,
 		DiskFree: p.GetDiskFree(), DiskSize: p.GetDiskSize(), DiskFullSeconds: p.GetDiskFullIn().GetSeconds(),
 		Usage: usageFromProto(p.GetUsage()), ScrubArchived: p.GetScrubArchived(), ScrubSkipped: p.GetScrubSkipped(),
-		Ephemeral: p.GetEphemeral(), MemoryLimit: p.GetMemoryLimit(),
+		Ephemeral: p.GetEphemeral(), MemoryLimit: p.GetMemoryLimit(), Unindexed: p.GetUnindexed(),
 	}
 }

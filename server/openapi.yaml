@@ -1891,6 +1891,7 @@ components:
         scanned: {$ref: '#/components/schemas/Count', description: How many of `total` entries have been searched.}
         total: {$ref: '#/components/schemas/Count'}
         partial: {type: boolean, description: The caller's rights may have narrowed the list.}
+        notice: {type: string, description: "Advice for people, if the rest of a search in payloads will take long."}
     CallPage:
       type: object
       required: [calls, chain_size]
@@ -1987,6 +1988,7 @@ components:
         chain_size: {$ref: '#/components/schemas/Count'}
         complete: {type: boolean, description: The whole range was searched.}
         partial: {type: boolean, description: The caller's rights may have narrowed the counts.}
+        notice: {type: string, description: "Advice for people, if the rest of a search in payloads will take long."}
     Bucket:
       type: object
       required: [start, count]
@@ -2331,6 +2333,7 @@ components:
         disk_full_seconds: {type: integer, format: int64, description: The time until the disk is full at the current rate.}
         ephemeral: {type: string, description: "Where the data directory is, if it won't outlast a restart or its container."}
         memory_limit_bytes: {$ref: '#/components/schemas/Count', description: "The memory limit of the node's cgroup, if there is one."}
+        unindexed: {$ref: '#/components/schemas/Count', description: The entries that the search index has yet to reach.}
         usage: {$ref: '#/components/schemas/DiskUsage'}
         copies: {type: array, description: The hosts that the node has recently found to use another's identity., items: {$ref: '#/components/schemas/Copy'}}
     Copy:

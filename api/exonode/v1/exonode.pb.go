@@ -2385,7 +2385,10 @@ type ListResponse struct {
 	Total uint64 `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"`
 	// The caller may not read every entry that could match, so some may be left
 	// out.
-	Partial       bool `protobuf:"varint,6,opt,name=partial,proto3" json:"partial,omitempty"`
+	Partial bool `protobuf:"varint,6,opt,name=partial,proto3" json:"partial,omitempty"`
+	// Set if the rest of a search in payloads will take long. It tells people
+	// about how long, and what to do instead.
+	Notice        string `protobuf:"bytes,7,opt,name=notice,proto3" json:"notice,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2460,6 +2463,13 @@ func (x *ListResponse) GetPartial() bool {
 		return x.Partial
 	}
 	return false
+}
+
+func (x *ListResponse) GetNotice() string {
+	if x != nil {
+		return x.Notice
+	}
+	return ""
 }
 
 // WatchRequest asks for entries as they are sealed. A stale node sends what it has, and
@@ -4011,7 +4021,9 @@ type StorageStatus struct {
 	// Where the data directory is, such as "in memory (tmpfs)", if it won't outlast a restart or its container.
 	Ephemeral string `protobuf:"bytes,21,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
 	// The memory limit of the node's cgroup in bytes; 0 if there is none.
-	MemoryLimit   uint64 `protobuf:"varint,22,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"`
+	MemoryLimit uint64 `protobuf:"varint,22,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"`
+	// The number of entries that the search index has yet to reach. Searches over them are slower, and may need the archive.
+	Unindexed     uint64 `protobuf:"varint,23,opt,name=unindexed,proto3" json:"unindexed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4189,6 +4201,13 @@ func (x *StorageStatus) GetEphemeral() string {
 func (x *StorageStatus) GetMemoryLimit() uint64 {
 	if x != nil {
 		return x.MemoryLimit
+	}
+	return 0
+}
+
+func (x *StorageStatus) GetUnindexed() uint64 {
+	if x != nil {
+		return x.Unindexed
 	}
 	return 0
 }
@@ -6487,7 +6506,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\n" +
 	"page_token\x18\x06 \x01(\tR\tpageToken\x129\n" +
 	"\vconsistency\x18\a \x01(\v2\x17.exonode.v1.ConsistencyR\vconsistency\x12)\n" +
-	"\x04form\x18\b \x01(\x0e2\x15.exonode.v1.EntryFormR\x04form\"\xcc\x01\n" +
+	"\x04form\x18\b \x01(\x0e2\x15.exonode.v1.EntryFormR\x04form\"\xe4\x01\n" +
 	"\fListResponse\x12+\n" +
 	"\aentries\x18\x01 \x03(\v2\x11.exonode.v1.EntryR\aentries\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1d\n" +
@@ -6495,7 +6514,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"chain_size\x18\x03 \x01(\x04R\tchainSize\x12\x18\n" +
 	"\ascanned\x18\x04 \x01(\x04R\ascanned\x12\x14\n" +
 	"\x05total\x18\x05 \x01(\x04R\x05total\x12\x18\n" +
-	"\apartial\x18\x06 \x01(\bR\apartial\"\xb1\x02\n" +
+	"\apartial\x18\x06 \x01(\bR\apartial\x12\x16\n" +
+	"\x06notice\x18\a \x01(\tR\x06notice\"\xb1\x02\n" +
 	"\fWatchRequest\x12*\n" +
 	"\x06filter\x18\x01 \x01(\v2\x12.exonode.v1.FilterR\x06filter\x12#\n" +
 	"\rsequence_from\x18\x02 \x01(\x04R\fsequenceFrom\x12\x19\n" +
@@ -6616,7 +6636,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
 	"\x06remedy\x18\x03 \x01(\tR\x06remedy\x125\n" +
-	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xf4\x06\n" +
+	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\x92\a\n" +
 	"\rStorageStatus\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x124\n" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x12*\n" +
@@ -6645,7 +6665,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\rscrub_skipped\x18\x12 \x01(\x04R\fscrubSkipped\x12,\n" +
 	"\x06copies\x18\x13 \x03(\v2\x14.exonode.v1.NodeCopyR\x06copies\x12\x1c\n" +
 	"\tephemeral\x18\x15 \x01(\tR\tephemeral\x12!\n" +
-	"\fmemory_limit\x18\x16 \x01(\x04R\vmemoryLimit\"z\n" +
+	"\fmemory_limit\x18\x16 \x01(\x04R\vmemoryLimit\x12\x1c\n" +
+	"\tunindexed\x18\x17 \x01(\x04R\tunindexed\"z\n" +
 	"\bNodeCopy\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fseat_address\x18\x02 \x01(\tR\vseatAddress\x12\x18\n" +
