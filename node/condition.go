@@ -79,7 +79,7 @@ func (c *condition) status() *api.StorageStatus {
 		ScrubArchived: b.Scrub.Archived, ScrubSkipped: b.Scrub.Skipped,
 		Unrepaired: b.Unrepaired, FirstUnrepaired: b.FirstUnrepaired,
 		Repairs: b.Repairs, LastRepair: b.LastRepair, LastRepairAt: b.LastRepairAt.UTC(),
-		Rejoining: b.Rejoining, Forked: b.Forked,
+		Rejoining: b.Rejoining, Forked: b.Forked, Unindexed: c.store.ledger.Unindexed(),
 		Ephemeral: c.cfg.Ephemeral, MemoryLimit: c.cfg.MemoryLimit,
 	}
 	if copies := c.copies(); len(copies) > 0 {

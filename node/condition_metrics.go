@@ -39,6 +39,7 @@ func (c *condition) Collect(ch chan<- prometheus.Metric) {
 	flag("exonode_rejoining", "1 if the node has set its damaged state aside, and hasn't caught up yet.", s.Rejoining)
 	flag("exonode_forked", "1 if the node's chain differs from a final checkpoint. The node then serves only its status.", s.Forked != "")
 	gauge("exonode_node_copies", "Hosts that this node has found to use another's identity, within the last ten minutes.", float64(len(c.copies())))
+	gauge("exonode_unindexed_entries", "Entries that the search index has yet to reach. Searches over them are slower.", float64(s.Unindexed))
 	left := math.Inf(1)
 	if s.DiskFullSeconds > 0 {
 		left = float64(s.DiskFullSeconds)

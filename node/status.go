@@ -232,7 +232,7 @@ func (o *operator) localStats(context.Context, struct{}) (none serverStats, err 
 		Webhook: webhookFailure(o.webhook),
 	}
 	if o.store.view().Rules() < gates.LossRules {
-		s.Storage.Ephemeral, s.Storage.MemoryLimit = "", 0 // only the node's own status has them until then
+		s.Storage.Ephemeral, s.Storage.MemoryLimit, s.Storage.Unindexed = "", 0, 0 // only the node's own status has them until then
 	}
 	if s.Storage.Forked != "" {
 		// Raft stops, or has never started. Without a term and an index, autopilot treats the node as unhealthy.

@@ -218,6 +218,7 @@ on who leads. In the output:
 - "removing" marks a node that is being removed, but still votes.
 - "storage" shows each member's free space, and its last scrub (see "exonode cluster
   scrub").
+- "index" appears while members fill in their search indexes, as after an upgrade.
 
 If all your roles have a scope, you see only whether the cluster is available, and its
 members' addresses.
@@ -305,6 +306,8 @@ func newClusterView(all []answer) *clusterView {
 		}
 		if o := own[m.ID]; o != nil && m.Storage == nil {
 			m.Storage = o.Storage
+		} else if o != nil && o.Storage != nil {
+			m.Storage.Unindexed = o.Storage.Unindexed // members tell each other only from rules version 6 on
 		}
 		if m.Size != nil {
 			most = max(most, *m.Size)
@@ -386,6 +389,7 @@ func (v *clusterView) printDetails(p *cli.Page) {
 	v.Final.print(p, v.name)
 	v.printRules(p)
 	v.printStorage(p)
+	v.printIndex(p)
 	for _, d := range v.Destinations {
 		d.print(p)
 	}

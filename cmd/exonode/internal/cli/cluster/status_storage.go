@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -33,6 +34,22 @@ func (v *clusterView) printStorage(p *cli.Page) {
 	}
 	if archive != nil {
 		p.Printf("archive  %s: %s in %s\n", cli.Visible(archive.Location), plural.Of(archive.Entries, "entry"), diskspace.Size(archive.Bytes))
+	}
+}
+
+// manyUnindexed is the backlog of the search index from which users notice slower searches.
+const manyUnindexed = 1 << 16
+
+// printIndex names the members that are filling in their search indexes.
+func (v *clusterView) printIndex(p *cli.Page) {
+	var left []string
+	for _, m := range v.Members {
+		if s := m.Storage; s != nil && s.Unindexed >= manyUnindexed {
+			left = append(left, plural.Of(s.Unindexed, "entry")+" on "+cli.Visible(v.name(m.ID)))
+		}
+	}
+	if len(left) > 0 {
+		p.Printf("index    not indexed yet: %s; searches over them are slower, and may need the archive\n", strings.Join(left, ", "))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
@@ -16,5 +17,17 @@ func TestRemovingIsShown(t *testing.T) {
 	})
 	if strings.Count(b.String(), "voter") != 2 || strings.Count(b.String(), "voter, removing") != 1 {
 		t.Errorf("%s", &b)
+	}
+}
+
+func TestIndexIsShown(t *testing.T) {
+	for unindexed, want := range map[uint64]string{
+		65535: "",
+		65536: "index    not indexed yet: 65536 entries on n2; searches over them are slower, and may need the archive\n",
+	} {
+		v := clusterView{Members: []memberView{{ID: "n1"}, {ID: "n2", Storage: &api.StorageStatus{Unindexed: unindexed}}}}
+		if got := cli.Render(v.printIndex); got != want {
+			t.Errorf("%d entries: got %q, want %q", unindexed, got, want)
+		}
 	}
 }
