@@ -66,9 +66,19 @@ func (r Reader) OnPartial(f func()) Reader {
 	return r
 }
 
-// note calls the function of OnPartial if a response is partial.
+// OnNotice returns a reader that calls f for each page of a listing that has a notice. A node adds one if the rest of a
+// search in payloads will take long. The text is for people: it says about how long, and what to do instead.
+func (r Reader) OnNotice(f func(text string)) Reader {
+	r.notice = &f
+	return r
+}
+
+// note calls the functions of OnPartial and OnNotice, if a response concerns them.
 func (r Reader) note(response any) {
 	if m, ok := response.(interface{ GetPartial() bool }); ok && m.GetPartial() && r.partial != nil {
 		(*r.partial)()
+	}
+	if m, ok := response.(*exonodev1.ListResponse); ok && m.GetNotice() != "" && r.notice != nil {
+		(*r.notice)(m.GetNotice())
 	}
 }

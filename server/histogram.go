@@ -35,6 +35,7 @@ type histogramJSON struct {
 	ChainSize uint64 `json:"chain_size"`
 	Complete  bool   `json:"complete"`
 	Partial   bool   `json:"partial,omitempty"`
+	Notice    string `json:"notice,omitempty"`
 }
 
 type bucketJSON struct {
@@ -71,13 +72,14 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 	}
 	all, v := list.rest(list.first(size)), s.node.visibility(ctx)
 	all.from = min(all.from, all.to)
+	began := time.Now()
 	p := pager{search: search, count: &h, reverse: true, due: pageDue(ctx), rest: all}
 	if err := p.fill(v.fix(ctx), s.node); err != nil {
 		return nil, err
 	}
 	return histogramJSON{
 		IntervalSeconds: intervals[h.level], Buckets: h.buckets(), From: p.rest.to, To: all.to, ChainSize: size,
-		Complete: p.rest.size() == 0, Partial: !v.covers(search.filter),
+		Complete: p.rest.size() == 0, Partial: !v.covers(search.filter), Notice: p.notice(began, all.size()),
 	}, nil
 }
 

@@ -60,12 +60,13 @@ func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, own bool
 		search: search, form: req.GetForm(), limit: min(cmp.Or(limit, defaultPage), maxPage), reverse: list.reverse,
 		due: pageDue(ctx), rest: list.rest(at),
 	}
-	v := s.node.visibility(ctx)
+	v, began := s.node.visibility(ctx), time.Now()
 	if err := p.fill(v.fix(ctx), s.node); err != nil {
 		return nil, err
 	}
 	total := list.rest(list.first(at.size)).size()
 	res := &exonodev1.ListResponse{Entries: p.entries, ChainSize: at.size, Scanned: total - p.rest.size(), Total: total, Partial: !v.covers(search.filter)}
+	res.Notice = p.notice(began, list.rest(at).size())
 	if p.rest.size() > 0 {
 		at.next = *p.next()
 		res.NextPageToken = list.token(at)

@@ -51,6 +51,7 @@ type pageJSON struct {
 	Scanned       uint64       `json:"scanned"`
 	Total         uint64       `json:"total"`
 	Partial       bool         `json:"partial,omitempty"`
+	Notice        string       `json:"notice,omitempty"`
 }
 
 func (s *service) getEntries(r *http.Request) (any, error) {
@@ -72,7 +73,10 @@ func (s *service) getEntries(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	page := pageJSON{Entries: make([]view.Entry, 0, len(res.Entries)), NextPageToken: res.NextPageToken, ChainSize: res.ChainSize, Scanned: res.Scanned, Total: res.Total, Partial: res.Partial}
+	page := pageJSON{
+		Entries: make([]view.Entry, 0, len(res.Entries)), NextPageToken: res.NextPageToken, ChainSize: res.ChainSize,
+		Scanned: res.Scanned, Total: res.Total, Partial: res.Partial, Notice: res.Notice,
+	}
 	for _, p := range res.Entries {
 		e, err := entryJSON(p)
 		if err != nil {

@@ -107,6 +107,8 @@ class Listing(Iterator[Entry]):
 
     partial: bool
     """Your rights may have hidden some entries."""
+    notice: str = ""
+    """If a search in payloads takes long, the node's latest advice: how long the rest takes, and what to do instead."""
 
     def __init__(self, transport: Transport, parse_float: Callable[[str], Any], parameters: Mapping[str, Filter],
                  limit: int | None) -> None:
@@ -118,6 +120,7 @@ class Listing(Iterator[Entry]):
         page = self._transport.retry(lambda node, limit: node.json(path, limit, "entries", parse_float=self._parse_float))
         self._page = map(entry, page["entries"])
         self._token, self.partial = page.get("next_page_token"), page.get("partial", False)
+        self.notice = page.get("notice", self.notice)
 
     def __next__(self) -> Entry:
         while self._left != 0:

@@ -122,6 +122,13 @@ class Reading(Case):
         self.assertIn("text=a%26b&limit=1000&page_token=p", seen[1].path)
         self.assertRaisesRegex(ValueError, "subject is empty", exonode.Client(address).list, subject="")
 
+    def test_the_notice_of_a_long_search_stays(self) -> None:
+        address, _ = self.serve(in_turn(
+            (200, {"entries": [], "next_page_token": "p", "notice": "long"}), (200, {"entries": []}), (200, {"entries": []})))
+        listing = exonode.Client(address).list(text="a")
+        self.assertEqual((listing.notice, list(listing), listing.notice), ("long", [], "long"))
+        self.assertEqual(exonode.Client(address).list(text="a").notice, "")
+
     def test_watch_resumes_after_the_last_whole_message(self) -> None:
         stopping = b'event: error\ndata: {"code": "not_ready", "message": "stopping"}\n\n'
         address, seen = self.serve(in_turn(

@@ -1,12 +1,16 @@
 package console
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"strings"
 	"testing"
+
+	cdppage "github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
 
 	"github.com/exonode/exonode/chaos/lab"
 )
@@ -57,4 +61,41 @@ func TestSlowSearch(t *testing.T) {
 	close(release)
 	p.until(rows + `.length == 6 && !document.querySelector(".list .end").firstChild`)
 	p.eval(nil, `reads`)
+}
+
+// longSearch answers for a search in payloads that never ends. The pages after the first don't arrive.
+const longSearch = `const real = fetch;
+const notice = "The rest of this search will take about 3 minutes, because it reads payloads. To narrow it, choose a period, " +
+	"workspace, kind, subject or actor. For questions about all payloads, run \x60exonode export --out chain.jsonl\x60, and query " +
+	"the file with DuckDB: see docs/guides/query-history.md.";
+window.fetch = (url, options) => {
+	if (!/v1\/(histogram|entries)\?.*text=/.test(url)) return real(url, options);
+	if (/[?&](to|page_token)=\w/.test(url)) return new Promise(() => {});
+	return Promise.resolve(Response.json({notice, chain_size: 9e6, entries: [], next_page_token: "p", scanned: 5e4, total: 9e6,
+		interval_seconds: 1, buckets: [], from: 9e6 - 5e4, to: 9e6, complete: false}));
+}`
+
+// TestNoticeOfLongSearch checks that the list, the histogram and a download show the node's notice beside their progress.
+func TestNoticeOfLongSearch(t *testing.T) {
+	t.Parallel()
+	c := start(t, lab.Config{Nodes: 1, Principals: true})
+	p := newPage(t)
+	p.do(chromedp.ActionFunc(func(ctx context.Context) error {
+		_, err := cdppage.AddScriptToEvaluateOnNewDocument(longSearch).Do(ctx)
+		return err
+	}))
+	p.visit(address(c.Addrs()[0], c.token("auditor"), "events?text=refund"))
+	shows := func(part string) {
+		t.Helper()
+		p.until(`document.querySelector(%s)?.innerText.includes("exonode export")`, part+" .advice code")
+	}
+	shows(".list .loading")
+	p.looks("events-long-search")
+	p.click("Stop")
+	p.sees("The search is stopped", "about 3 minutes")
+	p.click("Count the rest")
+	shows(".histogram")
+	p.click("CSV")
+	shows(".saving")
+	p.looks("events-long-count")
 }

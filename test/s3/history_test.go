@@ -82,6 +82,26 @@ func TestQueryHistory(t *testing.T) {
 	}
 }
 
+// TestQueryExport follows the same page's recipe for an export, to which the notice of a long search points.
+func TestQueryExport(t *testing.T) {
+	c, dir := startCluster(t, lab.Config{Nodes: 1}), t.TempDir()
+	query := func(recipe string) {
+		t.Helper()
+		c.says(0, "verified", "export", "--out", filepath.Join(dir, "chain.jsonl"))
+		duckdb := exec.Command(s3.Tool(t, "duckdb"), "-bail", "-csv", "-noheader", "-init", os.DevNull,
+			"-cmd", "SET autoinstall_known_extensions = false", "-c", recipe)
+		duckdb.Dir = dir
+		if out, err := duckdb.CombinedOutput(); err != nil || string(out) != "order.paid,2\n" {
+			t.Fatalf("DuckDB: %v\n%s", err, out)
+		}
+	}
+	recipe := blocks(t, "guides/query-history.md", "sql export")[0]
+	c.submit("order.paid", `{"customer":"anna"}`, `{"customer":"ben"}`, `[1]`, `{"customer":"anna"}`)
+	query(recipe)
+	c.submit("odd.shape", `"cut \ud83d"`)
+	query(strings.Replace(recipe, "columns =", "ignore_errors = true, columns =", 1))
+}
+
 // leader returns the name of the node that leads.
 func (c *cluster) leader() (name string) {
 	await(c.t, func() error {

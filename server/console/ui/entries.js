@@ -32,14 +32,15 @@ export const readers = ["reader", "auditor", "approver", "operator", "legislator
 /**
  * Yields the pages of a listing, with each entry's JSON text. They show what the node has, so they need no leader.
  * @param {Query} query @param {AbortSignal} signal
- * @returns {AsyncGenerator<{texts: string[], size: number, scanned: number, total: number, last: boolean, partial: boolean}>}
+ * @returns {AsyncGenerator<{texts: string[], size: number, scanned: number, total: number, last: boolean, partial: boolean, notice: string}>}
  */
 export async function* pages(query, signal) {
 	for (let token = ""; ;) {
 		const page = members(await getText("/v1/entries", { ...query, consistency: "stale", page_token: token }, signal));
 		const [size, scanned, total] = ["chain_size", "scanned", "total"].map((name) => Number(page.get(name)));
 		token = JSON.parse(page.get("next_page_token") ?? '""');
-		yield { texts: elements(page.get("entries") ?? "[]"), size, scanned, total, last: !token, partial: page.get("partial") === "true" };
+		const notice = JSON.parse(page.get("notice") ?? '""');
+		yield { texts: elements(page.get("entries") ?? "[]"), size, scanned, total, last: !token, partial: page.get("partial") === "true", notice };
 		if (!token) return;
 	}
 }

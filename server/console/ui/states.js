@@ -17,12 +17,19 @@ export function state(title, ...details) {
 
 /**
  * Returns words that appear after 300 ms, with a bar if total is known.
- * @param {string} words
+ * @param {string} words @param {string} notice  The node's advice about a long search.
  */
-export function loading(words = "Loading", done = 0, total = 0) {
+export function loading(words = "Loading", done = 0, total = 0, notice = "") {
 	return h("div", { class: "state loading", "aria-busy": "true" },
-		h("p", null, words), h("p", { class: "stalled" }, "This loads when a node answers again."), total > 0 && h("progress", { max: total, value: done, "aria-label": words }));
+		h("p", null, words), h("p", { class: "stalled" }, "This loads when a node answers again."), total > 0 && h("progress", { max: total, value: done, "aria-label": words }),
+		advice(notice));
 }
+
+/**
+ * Returns the node's notice of a long search, if there is one.
+ * @param {string | undefined} notice
+ */
+export const advice = (notice) => Boolean(notice) && h("p", { class: "advice" }, prose(String(notice)));
 
 /**
  * Says that the caller needs one of some roles. Check with hasRole before a call: the chain records refused ones.

@@ -1,18 +1,18 @@
 // The histogram of the Events view: the matches of the search over time. Choosing bars narrows the search to their time.
 //
-// The node counts from the newest entry back, for about a second per request. On a long chain, the chart therefore
-// covers only the newest entries, until the reader asks for more.
+// The node counts from the newest entry back, for at most about a second per request. If it must read the entries, as
+// for a search in payloads, the chart may therefore cover only the newest ones, until the reader asks for more.
 
 import { get, poll } from "../api.js";
 import { canvas, h, patch, svg } from "../dom.js";
 import { number, plural, time } from "../format.js";
 import { session } from "../session.js";
-import { failure } from "../states.js";
+import { advice, failure } from "../states.js";
 import { bounds } from "./events-period.js";
 
 /**
  * @typedef {{interval_seconds: number, buckets: {start: string, count: number}[], from: number, to: number,
- *   complete: boolean}} Counted  As GET /v1/histogram returns it.
+ *   complete: boolean, notice?: string}} Counted  As GET /v1/histogram returns it.
  */
 
 /** The lengths of bars in seconds, as in the node. Each divides the next. */
@@ -61,6 +61,8 @@ export function histogram(root, filter, clock, signal, narrow) {
 	let step = 1;
 	/** @type {unknown} */
 	let problem;
+	/** The notice of a long search, from the page that ends at low. */
+	let slow = "";
 	let keepFocus = root.contains(document.activeElement);
 	const caption = h("p");
 	const picture = svg("svg", {
@@ -90,7 +92,7 @@ export function histogram(root, filter, clock, signal, narrow) {
 	async function later() {
 		if (loaded && high >= Math.min(Number(session.status?.head?.size), Number(filter.to) || Infinity)) return;
 		const page = await count(loaded ? { from: Math.max(high, Number(filter.from ?? 0)) } : {});
-		if (!loaded || !page.complete) [counts, interval, low, complete] = [new Map(), 1, page.from, page.complete];
+		if (!loaded || !page.complete) [counts, interval, low, complete, slow] = [new Map(), 1, page.from, page.complete, page.notice ?? ""];
 		merge(page);
 		[high, loaded, problem] = [Math.max(high, page.to), true, undefined];
 		draw();
@@ -104,7 +106,7 @@ export function histogram(root, filter, clock, signal, narrow) {
 				const page = await count({ to: low });
 				if (page.to !== low) continue; // the chart has started again, or another loop was quicker
 				merge(page);
-				[low, complete] = [page.from, page.complete];
+				[low, complete, slow] = [page.from, page.complete, page.notice ?? ""];
 			}
 		} catch (error) {
 			problem = error;
@@ -221,6 +223,7 @@ export function histogram(root, filter, clock, signal, narrow) {
 			loaded && !complete && button(busy ? "Stop counting" : "Count the rest", earlier),
 			Boolean(from || to) && button("Show all times", () => narrow("", "")),
 			total > 0 && h("small", null, counts.has(pointed) ? describe(pointed) : `Each bar is ${/^\d/.test(period(interval)) ? "" : "one "}${period(interval)}`),
+			busy && advice(slow),
 			Boolean(problem) && failure(problem, "The chart is not up to date"));
 		root.classList.toggle("empty", loaded && !total);
 		redraw();

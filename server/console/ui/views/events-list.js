@@ -6,7 +6,7 @@ import { h, patch, prose } from "../dom.js";
 import { pages } from "../entries.js";
 import { number, plural, sentence } from "../format.js";
 import { session } from "../session.js";
-import { failure, loading, state } from "../states.js";
+import { advice, failure, loading, state } from "../states.js";
 import { clockOf } from "./events-period.js";
 import { rows } from "./events-row.js";
 
@@ -47,6 +47,8 @@ export function entryList(scroller, params, filter, signal, onpause, onpartial) 
 	/** The length of the chain at the last page, and whether more pages follow. */
 	let [size, searching] = [0, false];
 	let partial = false;
+	/** The last page's notice of a long search. */
+	let slow = "";
 	/** The epoch of the rows. In a later one, their sequences may belong to other entries. */
 	const epoch = Number(session.status?.head?.epoch ?? 0);
 	/** The value of high at the pause. */
@@ -99,7 +101,8 @@ export function entryList(scroller, params, filter, signal, onpause, onpartial) 
 		if (low > 0 && (searching || stopped)) {
 			const searched = `${number(size - low)} of ${plural(size, "entry")}`;
 			const onclick = () => ((stopped = !stopped), drawEnd(), load());
-			return patch(end, stopped ? state("The search is stopped", `It has covered ${searched}.`) : loading(`Searching: ${searched}`, size - low, size),
+			return patch(end,
+				stopped ? state("The search is stopped", `It has covered ${searched}.`, advice(slow)) : loading(`Searching: ${searched}`, size - low, size, slow),
 				h("button", { type: "button", onclick }, stopped ? "Continue" : "Stop"));
 		}
 		const clear = h("a", { href: "#events" }, "Clear the filter");
@@ -167,7 +170,7 @@ export function entryList(scroller, params, filter, signal, onpause, onpartial) 
 			low = reached = page.last ? 0 : top - page.scanned;
 			add(page.texts, false);
 			found += page.texts.length;
-			[size, searching] = [page.size, !page.last && found < pageRows];
+			[size, searching, slow] = [page.size, !page.last && found < pageRows, page.notice];
 			drawEnd();
 			if (stopped || !searching) return;
 		}

@@ -162,14 +162,14 @@ async function saveAll(progress, filter, format, end) {
 			download("extract.jsonl", ...await stream("/v1/extract", filter, end.signal, (response) => readExtract(response, report)));
 			return patch(progress, h("p", null, "Anyone can check the extract offline, with ", h("code", null, "exonode verify --file extract.jsonl"), "."), close("Close"));
 		}
-		for await (const { texts, scanned, total } of pages({ ...filter, limit: 1000 }, end.signal)) {
+		for await (const { texts, scanned, total, notice } of pages({ ...filter, limit: 1000 }, end.signal)) {
 			const part = texts.map(format === "csv" ? csvLine : (text) => `${text}\n`).join("");
 			parts.push(part);
 			[entries, bytes] = [entries + texts.length, bytes + part.length];
 			if (entries > maxEntries || bytes > maxBytes) {
 				return patch(progress, state("Too many entries match", `A download has at most ${number(maxEntries)} entries and ${maxBytes / 1e6} MB. Narrow the search, or use exonode list.`), close("Close"));
 			}
-			patch(progress, loading(`Collecting entries: ${number(entries)} so far`, scanned, total), close("Stop"));
+			patch(progress, loading(`Collecting entries: ${number(entries)} so far`, scanned, total, notice), close("Stop"));
 		}
 		download(`entries.${format}`, ...parts);
 		patch(progress);

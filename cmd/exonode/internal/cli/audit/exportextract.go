@@ -88,7 +88,11 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 		return f.filter.Refused(err)
 	}
 	defer body.Close()
-	r, err := saveExtract(ctx, a, result.File, body, opts)
+	bar := a.NewProgress("exporting", -1, false)
+	stop := a.SampleSearch(ctx, c.Reader, client.ListQuery{Filter: q.Filter, From: q.From, To: q.To}, bar)
+	r, err := saveExtract(ctx, bar, result.File, body, opts)
+	stop()
+	bar.Done()
 	if err != nil {
 		return exportFailed(err)
 	}
@@ -150,9 +154,8 @@ func keepsFilters(cmd *cobra.Command, was, is map[string]string) error {
 	return cli.Usagef("the previous extract has other filters: use %s, or omit --previous", cli.Visible(strings.TrimSpace(cli.Quoted(words))))
 }
 
-func saveExtract(ctx context.Context, a *cli.App, path string, body io.Reader, opts extract.Options) (r *extract.Result, _ error) {
-	bar, count := a.NewProgress("exporting", -1, false), uint64(0)
-	defer bar.Done()
+func saveExtract(ctx context.Context, bar cli.Progress, path string, body io.Reader, opts extract.Options) (r *extract.Result, _ error) {
+	var count uint64
 	opts.Each = func(*extract.Entry) error {
 		count++
 		bar.Set(count)

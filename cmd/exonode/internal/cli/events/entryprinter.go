@@ -117,6 +117,12 @@ func (p *entryPrinter) showProgress(scanned, total uint64) {
 	}
 }
 
+// aside prints something in place of the progress.
+func (p *entryPrinter) aside(print func()) {
+	p.hideProgress()
+	print()
+}
+
 func (p *entryPrinter) hideProgress() {
 	if p.progress != "" {
 		fmt.Fprint(cli.Unguarded(p.a.Stderr), "\r"+strings.Repeat(" ", len(p.progress))+"\r")

@@ -42,10 +42,11 @@ func (x erasing) call(ctx context.Context, do func(context.Context) (api.Erasure
 	return e, err
 }
 
-// erase shows what a request would erase, and then erases exactly that.
-func (x erasing) erase(ctx context.Context, r api.ErasureRequest, yes, dryRun bool) error {
+// erase shows what a request would erase, and then erases exactly that. search has the request's filters.
+func (x erasing) erase(ctx context.Context, r api.ErasureRequest, search client.ListQuery, yes, dryRun bool) error {
+	stop := x.SampleSearch(ctx, x.client.Reader, search, cli.Progress{})
 	e, err := x.call(ctx, func(ctx context.Context) (api.Erasure, error) { return x.client.PreviewErasure(ctx, r) })
-	if err != nil {
+	if stop(); err != nil {
 		return err
 	}
 	if dryRun {

@@ -23,7 +23,7 @@ func listCommand(a *cli.App) *cobra.Command {
 		Short: "List entries",
 		Long: `List the entries that match all filters, oldest first. --text and --where can be slow,
 because they read the payload of every entry that matches the other filters. Add --kind or
-a period to make them faster.
+a period to make them faster. If a search will take long, a note says how long.
 
 On a terminal, list shows your events, with their requests and denials. It leaves out the
 entries about the cluster itself, such as checkpoints. To see those, use --workspace
@@ -74,7 +74,7 @@ You can pass the output of -o json to "exonode submit".`,
 			}
 			var skipped uint64
 			partial, began := false, time.Now()
-			reader := r.of(c).OnPartial(func() { partial = true })
+			reader := a.NoteLongSearch(r.of(c), p.aside).OnPartial(func() { partial = true })
 			entries := reader.List(ctx, q)
 			if ofErasure {
 				list, err := erasureList(ctx, reader, erasure)
@@ -215,6 +215,8 @@ func tail(ctx context.Context, a *cli.App, r client.Reader, q client.WatchQuery,
 		if p.printed == 0 && last > 0 && q.Filter != (chain.Filter{}) {
 			emptySearch{r, client.ListQuery{Filter: q.Filter}, partial, time.Since(began)}.explain(ctx, a)
 		}
+	} else {
+		defer a.SampleSearch(ctx, r, client.ListQuery{Filter: q.Filter, From: q.From}, cli.Progress{})()
 	}
 	for e, err := range a.WarnOfOutages(a.Narrowed(r, "entries")).Watch(ctx, q) {
 		if err != nil {
@@ -235,6 +237,7 @@ func lastEntries(ctx context.Context, a *cli.App, r client.Reader, filter chain.
 	}
 	defer p.hideProgress()
 	var newest []client.Entry
+	r = a.NoteLongSearch(r, p.aside)
 	for e, err := range r.List(ctx, client.ListQuery{Filter: filter, To: h.Size, Reverse: true, PageSize: int(min(n, 1000)), Progress: p.showProgress}) {
 		if err != nil {
 			return 0, err

@@ -132,7 +132,9 @@ func (r *redacting) run(a *cli.App, cmd *cobra.Command, args []string) error {
 		}
 		x := erasing{a, c, r.wait}
 		if !cmd.Flags().Changed("erasure") {
-			return r.filters.Refused(x.erase(cmd.Context(), req, r.yes, r.dryRun))
+			filter, _ := r.filters.Filter(time.Now()) // request has checked it
+			search := client.ListQuery{Filter: filter, From: r.from, To: r.to}
+			return r.filters.Refused(x.erase(cmd.Context(), req, search, r.yes, r.dryRun))
 		}
 		e, err := x.get(cmd.Context(), r.erasure)
 		if err != nil {

@@ -77,6 +77,7 @@ func resumeTail(ctx context.Context, a *cli.App, r client.Reader, q client.Watch
 	if err := save(); err != nil { // a first run must know where its output begins
 		return err
 	}
+	defer a.SampleSearch(ctx, r, client.ListQuery{Filter: q.Filter, From: s.Next}, cli.Progress{})()
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	at := &client.Position{Chain: s.Chain, Epoch: s.Epoch, Next: s.Next, Delivered: s.Printed, Rights: s.Rights}

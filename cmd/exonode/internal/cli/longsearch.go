@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/wait"
+)
+
+const (
+	// sampleAfter is how long a search runs before SampleSearch asks about it. Quicker searches cost nothing more.
+	sampleAfter = 2 * time.Second
+	// samplePages is more than one, since the first page may spend its time skipping to a period.
+	samplePages = 3
+)
+
+// NoteLongSearch returns a reader that prints the first notice of a long search. aside makes room for it on the screen.
+func (a *App) NoteLongSearch(r client.Reader, aside func(print func())) client.Reader {
+	var once sync.Once
+	return r.OnNotice(func(text string) { once.Do(func() { aside(func() { a.Note("%s", text) }) }) })
+}
+
+// SampleSearch is like NoteLongSearch, for a search without pages: an extract, a watch or an erasure. Their answers
+// can't carry a notice, so it lists the first pages of the same search in the background, until stop is called.
+func (a *App) SampleSearch(ctx context.Context, r client.Reader, q client.ListQuery, bar Progress) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var sampling sync.WaitGroup
+	sampling.Go(func() {
+		if q.Text == "" && q.Where == "" || !wait.For(ctx, sampleAfter) {
+			return
+		}
+		pages := 0
+		q.PageSize, q.Progress = 1000, func(_, _ uint64) {
+			if pages++; pages == samplePages {
+				cancel()
+			}
+		}
+		for range a.NoteLongSearch(r, func(print func()) { bar.Aside(print); cancel() }).List(ctx, q) {
+			// The search itself reports errors.
+		}
+	})
+	return func() { cancel(); sampling.Wait() }
+}
