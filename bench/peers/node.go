@@ -120,7 +120,7 @@ func (n *node) settle(ctx context.Context, done func(*api.DiskUsage) bool) (*api
 		case err != nil:
 			return nil, err
 		case s.Storage == nil || s.Storage.Usage == nil:
-		case busy:
+		case busy || s.Storage.Unindexed > 0:
 			idle = 0
 		case done == nil || done(s.Storage.Usage):
 			return s.Storage.Usage, nil
