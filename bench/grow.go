@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/exonode/exonode/bench/limits"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/internal/plural"
 	"github.com/exonode/exonode/internal/wait"
@@ -28,6 +26,7 @@ type Growth struct {
 	Empty       Footprint `json:"empty"`
 	IdleNetwork float64   `json:"idle_network_bytes_per_second"`
 	Stages      []Stage   `json:"stages"`
+	Singly      *Singly   `json:"one_by_one,omitempty"`
 	Check       *Check    `json:"check,omitempty"`
 	Warnings    []string  `json:"warnings,omitempty"`
 }
@@ -68,7 +67,8 @@ const firstStage = 10_000
 const maxEvents = 1_000_000_000
 
 // Grow starts a cluster and streams events to it. It measures the cluster's costs at 10,000 events, at
-// every further power of ten, and at the end. After an error, it returns the stages that are complete.
+// every further power of ten, and at the end. It then measures the disk space of up to 65,536 events that
+// arrive one by one. After an error, it returns the stages that are complete.
 // With a cfg.Payload of 256, the events are typical ones. With other sizes, their payloads are mostly random.
 // It uses cfg.Duration for the limits, and ignores Addresses, Writers, Only and ProfileDir.
 func Grow(ctx context.Context, cfg Config, events uint64) (*Growth, error) {
@@ -85,7 +85,12 @@ func Grow(ctx context.Context, cfg Config, events uint64) (*Growth, error) {
 		stages = append(stages, n)
 	}
 	g := &grower{bench: b, result: new(Growth)}
-	err = errors.Join(g.run(ctx, append(stages, events)), b.close())
+	if err = g.run(ctx, append(stages, events)); err == nil {
+		if g.result.Singly, err = g.singly(ctx, min(events, maxSingly)); err != nil {
+			err = fmt.Errorf("with events that arrive one by one: %w", err)
+		}
+	}
+	err = errors.Join(err, b.close())
 	g.result.Setting, g.result.Warnings = b.report.Setting, b.report.Warnings
 	return g.result, err
 }
@@ -100,7 +105,7 @@ type grower struct {
 }
 
 func (g *grower) run(ctx context.Context, stages []uint64) (err error) {
-	g.total = len(stages)
+	g.total = len(stages) + 1
 	if err := g.makeDir(); err != nil {
 		return err
 	}
@@ -114,10 +119,7 @@ func (g *grower) run(ctx context.Context, stages []uint64) (err error) {
 	}
 	g.result.Disk = disk.PerSecond * block
 
-	if err := os.Mkdir(g.archiveDir(), 0o700); err != nil {
-		return err
-	}
-	if err := g.start(ctx, lab.Config{Dir: g.dir, NodeArgs: g.nodeArgs}); err != nil {
+	if err := g.startArchiving(ctx, g.dir); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, g.lab.Close()) }()
@@ -206,11 +208,7 @@ func (g *grower) submit(ctx context.Context, n uint64) (last receipt, err error)
 		last = r
 	}, func(yield func(chain.Event, error) bool) {
 		for i := range n {
-			e := events.typical
-			if g.cfg.Payload != typicalPayload {
-				e = func() chain.Event { return events.random(first+i, g.cfg.Payload) }
-			}
-			if !yield(e(), nil) {
+			if !yield(events.next(first+i, g.cfg.Payload), nil) {
 				return
 			}
 		}

@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -24,6 +25,15 @@ type LedgerUse struct {
 }
 
 func (g *grower) archiveDir() string { return filepath.Join(g.dir, "archive") }
+
+// startArchiving starts a cluster in dir, with its archive. The caller must close g.lab.
+func (g *grower) startArchiving(ctx context.Context, dir string) error {
+	g.dir = dir
+	if err := os.MkdirAll(g.archiveDir(), 0o700); err != nil {
+		return err
+	}
+	return g.start(ctx, lab.Config{Dir: dir, NodeArgs: g.nodeArgs})
+}
 
 func (g *grower) hasWindow(name string) bool {
 	return g.cfg.Nodes > 1 && name == fmt.Sprint("n", g.cfg.Nodes)
@@ -78,16 +88,20 @@ func (g *grower) ledgers(ctx context.Context, s *Stage) error {
 	return nil
 }
 
+// ledgerBytes returns the size of the files in a node's folder ledger/ that match a pattern.
+func (g *grower) ledgerBytes(name, pattern string) (sum uint64) {
+	dir := filepath.Join(g.lab.DataDir(name), "ledger")
+	files, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
+	for _, file := range files {
+		sum += fileBytes(filepath.Join(dir, file))
+	}
+	return sum
+}
+
 // awaitSmall waits until some of a node's segment files are small together. It gives up if they stop shrinking.
 func (g *grower) awaitSmall(ctx context.Context, name, pattern string, small int64) error {
 	for least, shrank := int64(-1), time.Now(); time.Since(shrank) < stuckAfter; {
-		files, _ := filepath.Glob(filepath.Join(g.lab.DataDir(name), "ledger", "entries", pattern))
-		var total int64
-		for _, file := range files {
-			if info, err := os.Stat(file); err == nil {
-				total += info.Size()
-			}
-		}
+		total := int64(g.ledgerBytes(name, "entries/"+pattern))
 		if total <= small {
 			return nil
 		}

@@ -25,6 +25,14 @@ func newGrowEvents(seed uint64) growEvents {
 	return growEvents{source, rand.New(source)}
 }
 
+// next returns event n for a value of Config.Payload.
+func (e growEvents) next(n uint64, payload int) chain.Event {
+	if payload == typicalPayload {
+		return e.typical()
+	}
+	return e.random(n, payload)
+}
+
 func (e growEvents) pick(words ...string) string { return words[e.IntN(len(words))] }
 
 // typical returns a line of a web application's audit log, with a random UUID and a payload of about 240 bytes.

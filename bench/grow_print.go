@@ -35,6 +35,10 @@ func (g *Growth) Text(w io.Writer) error {
 	row("catch-up of an empty node, s", func(s Stage) string { return seconds(s.CatchUp.Took) })
 	row("catch-up, entries/s", func(s Stage) string { return number(s.CatchUp.PerSecond) })
 	row("catch-up, peak memory, MB", func(s Stage) string { return megabytes(s.CatchUp.Memory) })
+	if s := g.Singly; s != nil {
+		p.line("\nWith %s, one by one: the ledger takes %.0f bytes per event, or %.0f with an archive, which takes %.0f.",
+			plural.Long(s.Events, "event"), s.Ledger, s.ArchivedLedger, s.Archive)
+	}
 	p.line("\nThe machine's limits for catch-up, with %d bytes per entry:\n", g.EntryBytes)
 	p.row("limit", "MB/s", "entries/s", "")
 	p.row("loopback", number(g.Loopback/1e6), number(g.Loopback/float64(g.EntryBytes)), "")

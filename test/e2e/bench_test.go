@@ -18,4 +18,8 @@ func TestBenchGrow(t *testing.T) {
 	if s := g.Stages[0]; s.PerSecond == 0 || s.Disk == 0 || s.Ledger.PerEvent <= 0 || s.ArchivedLedger.Bytes == 0 || s.Snapshot == 0 || s.SnapshotBytes == 0 || s.AfterKill == 0 || s.CatchUp.PerSecond == 0 {
 		t.Errorf("some figures are missing: %+v", s)
 	}
+	// The database's logs alone would take over 300 bytes per event.
+	if s := g.Singly; s == nil || s.Events != 500 || s.ArchivedLedger < 20 || s.Archive < 100 || s.Ledger < s.ArchivedLedger+100 || s.Ledger > 400 {
+		t.Errorf("events that arrive one by one: %+v", s)
+	}
 }

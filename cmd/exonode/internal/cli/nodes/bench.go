@@ -35,7 +35,8 @@ cluster, in the workspace bench.
 With --against, it measures this build and another one alternately, and prints the ratios.
 
 With --grow, it measures memory, disk, snapshots, restarts and catch-up as the chain
-grows. It then submits typical events, or random payloads if you change --payload.`,
+grows. It then submits typical events, or random payloads if you change --payload. It also
+measures the disk space of events that arrive one by one.`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if cfg.Nodes < 1 {
