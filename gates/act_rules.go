@@ -32,6 +32,8 @@ const (
 	HoldRules = 6
 	// LossRules adds the act chain.loss.
 	LossRules = 6
+	// LargeCommandRules lets raft's commands grow with the load, if all members report that they have the memory.
+	LargeCommandRules = 6
 	// RunRules adds the act cluster.copy. Members tell apart the processes that use one identity.
 	RunRules = 6
 	// ErasureRules adds the acts chain.erase and chain.erase.end, and lets the leader redact for them.

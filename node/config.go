@@ -46,6 +46,9 @@ type Config struct {
 	// Timing contains raft's timeouts; the zero value means LAN.
 	Timing Timing
 	Limits pipeline.Limits
+	// LargeCommands says that the node may use 500 MB under full load. Raft's commands grow with the load only
+	// while all members say so.
+	LargeCommands bool
 	// Checkpoints configures how often a leader makes a checkpoint, and how this node cosigns.
 	Checkpoints Checkpoints
 	Receivers

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/transport"
@@ -92,3 +94,13 @@ func (n *Node) StoredHeader(ctx context.Context, seq uint64) (chain.Header, erro
 
 // APIHandler returns the handler of the API.
 func (n *Node) APIHandler() http.Handler { return n.server.Handler() }
+
+// AllowsLargeCommands asks some members for their statistics, as a leader does, and returns what it concludes.
+func (n *Node) AllowsLargeCommands(ctx context.Context, answering ...*Node) bool {
+	var ids []raft.ServerID
+	for _, other := range answering {
+		ids = append(ids, other.host.id)
+	}
+	n.planner.serverStats(ctx, ids)
+	return n.planner.largeCommands.Load()
+}

@@ -178,6 +178,7 @@ func (n *Node) connect() (err error) {
 			return recordOrHeader(ctx, store.read(ctx), seq)
 		},
 		Clock: n.clocks.Time, Steady: n.clocks.Steady, Limits: n.cfg.Limits, Logger: n.log,
+		LargeCommands: func() bool { return n.planner.largeCommands.Load() },
 		Committed: func(took time.Duration) {
 			host.metrics.commits.Observe(took.Seconds())
 			host.metrics.recentCommits.Observe(time.Now(), took)

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -42,6 +43,8 @@ type planner struct {
 	clocks      *clocks.Clocks
 	// poke wakes runPlans, to plan at once.
 	poke chan struct{}
+	// largeCommands is set while this node leads, and all members took large commands when they were last asked.
+	largeCommands atomic.Bool
 
 	mu sync.Mutex // guards the fields below
 	// silent holds the peers whose heartbeats fail, and when each one last answered.
@@ -112,6 +115,7 @@ func (p *planner) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.since = time.Time{}
+	p.largeCommands.Store(false)
 }
 
 // contact returns the time since this node last heard from a server. It is negative unless this node leads.
@@ -386,11 +390,13 @@ func (p *planner) until(ctx context.Context, nodeID string, done func() bool) er
 	return nil
 }
 
-// serverStats asks servers for their replication progress, for autopilot.
+// serverStats asks the other servers for their replication progress, for autopilot. It also updates largeCommands.
+// Every member holds the leader's commands in memory, and one that doesn't answer may return with a lower limit.
 func (p *planner) serverStats(ctx context.Context, ids []raft.ServerID) map[raft.ServerID]autopilot.ServerStats {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	var mu sync.Mutex // guards out
+	var mu sync.Mutex // guards out and large
+	large := map[raft.ServerID]bool{p.host.id: p.store.takesLargeCommands()}
 	out := make(map[raft.ServerID]autopilot.ServerStats, len(ids))
 	var wg sync.WaitGroup
 	for _, id := range ids {
@@ -403,9 +409,11 @@ func (p *planner) serverStats(ctx context.Context, ids []raft.ServerID) map[raft
 			p.clocks.Heard(nodeID, time.Unix(0, s.Clock), asked)
 			mu.Lock()
 			out[id] = autopilot.ServerStats{LastContact: s.Contact, LastTerm: s.Term, LastIndex: s.Index}
+			large[id] = s.LargeCommands
 			mu.Unlock()
 		})
 	}
 	wg.Wait()
+	p.largeCommands.Store(!slices.ContainsFunc(p.members.configuration().Servers, func(s raft.Server) bool { return !large[s.ID] }))
 	return out
 }

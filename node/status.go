@@ -212,12 +212,19 @@ type serverStats struct {
 	Storage *api.StorageStatus
 	// Webhook is nil unless the node leads and its webhook fails. Older builds ignore it.
 	Webhook *nodeapi.WebhookFailure `json:",omitempty"`
+	// LargeCommands is false from builds that don't report it, since their memory limits are unknown.
+	LargeCommands bool `json:",omitempty"`
 }
 
 // copyTo adds what a member reports about itself to its status.
 func (s serverStats) copyTo(m *nodeapi.Member) {
 	m.State, m.Applied, m.Entries = s.State, s.Applied, s.Entries
 	m.Build, m.Rules, m.HoldsRules, m.Storage = s.Build, s.Rules, s.HoldsRules, s.Storage
+}
+
+// takesLargeCommands reports whether a leader may send this node large commands.
+func (s *storage) takesLargeCommands() bool {
+	return s.cfg.LargeCommands && s.view().Rules() >= gates.LargeCommandRules
 }
 
 // localStats reports this node's replication progress and clock to other members.
@@ -229,7 +236,7 @@ func (o *operator) localStats(context.Context, struct{}) (none serverStats, err 
 	s := serverStats{
 		Applied: o.store.ledger.Meta().Applied, Entries: o.store.head().Size, Clock: o.faults.Now().UnixNano(),
 		Build: o.cfg.Build, Rules: gates.NewestRules, HoldsRules: o.cfg.HoldRules, Storage: o.condition.status(),
-		Webhook: webhookFailure(o.webhook),
+		Webhook: webhookFailure(o.webhook), LargeCommands: o.store.takesLargeCommands(),
 	}
 	if o.store.view().Rules() < gates.LossRules {
 		s.Storage.Ephemeral, s.Storage.MemoryLimit, s.Storage.Unindexed = "", 0, 0 // only the node's own status has them until then

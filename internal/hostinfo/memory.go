@@ -16,6 +16,9 @@ import (
 // enoughMemory is the lowest limit without a warning. It is decimal, so that both 256M and 256Mi pass.
 const enoughMemory = 256e6
 
+// ampleMemory is what a node may use under full load, unless it has a lower limit.
+const ampleMemory = 500e6
+
 // MemoryRemedy is the remedy for a MemoryProblem.
 const MemoryRemedy = "raise the limit of its container or systemd unit to 512 MiB or more, and restart the node"
 
@@ -38,6 +41,14 @@ func KeepWithin(limit uint64) uint64 {
 	share := limit / 4 * 3 // the cgroup also counts the program's code, the kernel's buffers, and pages that wait to be written
 	debug.SetMemoryLimit(int64(share))
 	return share
+}
+
+// AmpleMemory reports whether a cgroup's limit and GOMEMLIMIT both allow 500 MB. A limit of 0 means none.
+func AmpleMemory(limit uint64) bool {
+	if os.Getenv("GOMEMLIMIT") != "" && debug.SetMemoryLimit(-1) < ampleMemory {
+		return false
+	}
+	return limit == 0 || limit >= ampleMemory
 }
 
 func memoryLimit(root fs.FS) uint64 {

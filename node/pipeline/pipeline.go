@@ -66,7 +66,7 @@ type Role struct {
 	Unfit string
 }
 
-// Config configures a Pipeline. All fields but Limits, Steady and Identify are required.
+// Config configures a Pipeline. All fields but Limits, Steady, Identify and LargeCommands are required.
 type Config struct {
 	NodeID string
 	Log    Log
@@ -96,15 +96,19 @@ type Config struct {
 	// Identify returns the caller that a token belongs to. It checks the events that peers
 	// forward. If it is nil, the peers are trusted.
 	Identify func(nodeapi.Secret) (nodeapi.Caller, error)
-	Limits   Limits
-	Logger   *slog.Logger
+	// LargeCommands reports whether every member has the memory for commands beyond Limits.CommandBytes.
+	// If it is nil, they don't.
+	LargeCommands func() bool
+	Limits        Limits
+	Logger        *slog.Logger
 }
 
 // Limits bound memory and latency. The comments give the defaults for zero fields.
 type Limits struct {
 	// QueueEvents and QueueBytes bound the queue, without emergencies: 65,536 and 64 MiB.
 	QueueEvents, QueueBytes int
-	// CommandBytes is how large a command may grow: 128 KiB. More gains little, and raft's cache grows with it.
+	// CommandBytes is the size of a full command or forwarded group: 128 KiB. With Config.LargeCommands, a long queue
+	// makes commands up to four times as large.
 	CommandBytes int
 	// InFlight is how many commands, or forwarded groups, are in flight at once: 4. One or two
 	// starve the disk or the network. As many extra groups may be forwarded if they are urgent.

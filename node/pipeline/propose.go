@@ -37,7 +37,7 @@ type command struct {
 // or if rules counted an event that turned out to be in the chain already.
 func (p *Pipeline) propose() bool {
 	p.drain()
-	items := markSent(p.queue.take(p.cfg.Limits.CommandBytes, together))
+	items := markSent(p.queue.take(p.commandBytes(), together))
 	if len(items) == 0 {
 		return false
 	}
@@ -89,6 +89,19 @@ func (p *Pipeline) propose() bool {
 		p.free(cap(p.slots))
 	}
 	return true
+}
+
+// maxGrowth is how many times Limits.CommandBytes a large command may have. Raft's cache on every node grows with it.
+const maxGrowth = 4
+
+// commandBytes returns the limit for the next command. A large one leaves half of the queue to the following
+// commands, so that their syncs and replication still overlap.
+func (p *Pipeline) commandBytes() int {
+	usual := p.cfg.Limits.CommandBytes
+	if p.cfg.LargeCommands == nil || !p.cfg.LargeCommands() {
+		return usual
+	}
+	return min(max(usual, p.queue.size()/2), maxGrowth*usual)
 }
 
 // encode encodes evaluated items as a command.

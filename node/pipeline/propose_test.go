@@ -10,6 +10,21 @@ import (
 	"github.com/exonode/exonode/fsm"
 )
 
+func TestCommandBytes(t *testing.T) {
+	for _, c := range []struct {
+		large            bool
+		queuedKiB, limit int
+	}{{false, 4096, 128}, {true, 200, 128}, {true, 600, 300}, {true, 4096, 512}} {
+		p := New(Config{LargeCommands: func() bool { return c.large }})
+		if err := p.queue.push([]*item{{size: c.queuedKiB << 10}}); err != nil {
+			t.Fatal(err)
+		}
+		if got := p.commandBytes(); got != c.limit<<10 {
+			t.Errorf("%+v: got %d bytes", c, got)
+		}
+	}
+}
+
 // TestEscalatedHint checks that the hint says what the approval of a request does.
 func TestEscalatedHint(t *testing.T) {
 	for kind, want := range map[string]string{

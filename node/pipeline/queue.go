@@ -234,6 +234,13 @@ func (q *queue) len() int {
 	return len(q.items) - q.head
 }
 
+// size returns the bytes of all items that aren't urgent.
+func (q *queue) size() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.bytes
+}
+
 // close refuses further items and returns the remaining ones.
 func (q *queue) close() []*item {
 	q.mu.Lock()

@@ -28,7 +28,7 @@ const (
 )
 
 // cacheSize is the size of raft's LogCache in entries. Without the cache, replication reads the
-// log again for every follower, at half the throughput. A command has up to 128 KiB.
+// log again for every follower, at half the throughput. A command of small events has up to 512 KiB.
 const cacheSize = 64
 
 // segmentSize is the size of a raft-wal segment in bytes. Segments are allocated and freed as a

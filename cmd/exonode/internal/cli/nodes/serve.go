@@ -341,6 +341,7 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 		Fatal:       fatal(logger, os.Exit),
 	}
 	cfg.MemoryLimit = hostinfo.MemoryLimit()
+	cfg.LargeCommands = hostinfo.AmpleMemory(cfg.MemoryLimit)
 	if !f.exitWithStdin { // the nodes of local clusters and the lab are meant to be temporary
 		cfg.Ephemeral = ephemeral(f.data)
 	}
