@@ -94,14 +94,14 @@ func (p *Pipeline) propose() bool {
 // maxGrowth is how many times Limits.CommandBytes a large command may have. Raft's cache on every node grows with it.
 const maxGrowth = 4
 
-// commandBytes returns the limit for the next command. A large one leaves half of the queue to the following
-// commands, so that their syncs and replication still overlap.
+// commandBytes returns the limit for the next command. A large one leaves enough in the queue to fill every slot with
+// a usual command. Growing sooner slows down writers that each wait for their answer.
 func (p *Pipeline) commandBytes() int {
 	usual := p.cfg.Limits.CommandBytes
 	if p.cfg.LargeCommands == nil || !p.cfg.LargeCommands() {
 		return usual
 	}
-	return min(max(usual, p.queue.size()/2), maxGrowth*usual)
+	return min(max(usual, p.queue.size()-cap(p.slots)*usual), maxGrowth*usual)
 }
 
 // encode encodes evaluated items as a command.

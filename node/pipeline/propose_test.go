@@ -14,7 +14,7 @@ func TestCommandBytes(t *testing.T) {
 	for _, c := range []struct {
 		large            bool
 		queuedKiB, limit int
-	}{{false, 4096, 128}, {true, 200, 128}, {true, 600, 300}, {true, 4096, 512}} {
+	}{{false, 4096, 128}, {true, 600, 128}, {true, 812, 300}, {true, 4096, 512}} {
 		p := New(Config{LargeCommands: func() bool { return c.large }})
 		if err := p.queue.push([]*item{{size: c.queuedKiB << 10}}); err != nil {
 			t.Fatal(err)
