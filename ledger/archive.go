@@ -46,7 +46,7 @@ type Window struct {
 	Bytes int64
 }
 
-// The search index reads a whole section from the disk.
+// The search index reads its newest section from the disk.
 const _ = uint(archive.KeepEntries - sectionSize)
 
 // Archive keeps the archive up to date, and evicts segments, until ctx ends or the store fails. It returns at

@@ -24,7 +24,10 @@
 //	o source 0 1 seq:8        ... of a source
 //	p principal 0 1 seq:8     ... of a principal
 //	r (b e) seq:8             envelope that is redacted, but may not be erased yet
-//	t 255 section:8 column:1  search index: subjects, verdicts, event times, causes, ids
+//	t 252 section:8           search index: a section's summary
+//	t 253 column:1 hash:1 section:8   ... its subjects, actors and causes
+//	t 254 section:8 column:1  ... its other columns
+//	t 255 section:8 column:1  the search index of earlier releases (see oldindex.go)
 //	w workspace 0 1 seq:8     posting list of a workspace
 //	s M, s S                  staging's own meta and folded state
 //	s r (b e) seq:8           staged redaction
@@ -41,9 +44,8 @@
 // A zero byte in a value is escaped as 0 255, so that rows of one value are
 // adjacent and values sort by their bytes.
 //
-// The search index is for values of which almost every entry has another. Posting
-// lists would cost a row for each. section.go has its format, and indexer.go says
-// when it is written.
+// The search index has all that a filter can ask. section.go has its format, and indexer.go
+// says when it is written.
 //
 // # Reads
 //
@@ -86,5 +88,6 @@
 // With the default Options, a store takes about 60 MiB under full load: 16 MiB of block cache, up to
 // three memtables of 8 MiB, 4 MiB of waiting slots, and some for compaction. The right edge of the
 // tree takes at most 64 KiB. The filter of absent keys takes 1.5 to 2.3 bytes per key: at least 1.5 MiB,
-// at most 96. Blocks of compressed and archived segments have a cache of 14 MiB.
+// at most 96. Blocks of compressed and archived segments have a cache of 22 MiB. The summaries of the search index
+// take 33 kB per million entries.
 package ledger
