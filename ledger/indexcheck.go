@@ -115,11 +115,11 @@ func (c *indexCheck) compare(section uint64, rows iter.Seq2[[]byte, []byte]) (ha
 			hashed += c.sum(key, want)
 			continue
 		}
-		row, ok, err := c.reader.store.get(key)
+		row, err := c.reader.store.indexRow(key, section)
 		if err != nil {
-			return 0, readError("index", section*sectionSize, err)
+			return 0, err
 		}
-		if !ok || !bytes.Equal(row, want) && (!bytes.Equal(key, topics) || !sameTopics(row, want)) {
+		if row == nil || !bytes.Equal(row, want) && (!bytes.Equal(key, topics) || !sameTopics(row, want)) {
 			return 0, errMismatch(section)
 		}
 	}

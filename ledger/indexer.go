@@ -30,7 +30,8 @@ type searchIndex struct {
 	// mu guards open, and serialises changes of stored.
 	mu sync.Mutex
 	// open has the first entries of a recent section, or is nil.
-	open *sectionBuilder
+	open  *sectionBuilder
+	codec rowCodec
 
 	// Store.mu guards the following fields. full has the sections that a commit has completed, and begun is the number of
 	// sections that were left to a goroutine.
@@ -175,7 +176,7 @@ func (s *Store) storeSection(b *sectionBuilder) error {
 	err := s.guard("extend the search index", func() error {
 		w := writer{batch: s.db.NewBatchWithSize(48 * sectionSize)}
 		for key, row := range b.rows() {
-			w.set(key, row)
+			w.set(key, s.index.codec.encode(key, row))
 		}
 		w.set(summaryKey(section), sum.row())
 		return w.apply(s.db, pebble.NoSync)

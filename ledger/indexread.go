@@ -30,15 +30,22 @@ func (s *section) malformed(c column) error {
 	return s.reader.store.failRead(corruptAt("index", s.first, nil, "row %d of the search index is missing or malformed", c))
 }
 
+// indexRow returns a row of a section, or nil if it is missing or malformed.
+func (s *Store) indexRow(key []byte, section uint64) ([]byte, error) {
+	row, _, err := s.get(key)
+	if err != nil {
+		return nil, readError("index", section*sectionSize, err)
+	}
+	return s.index.codec.decode(key, row), nil
+}
+
 func (s *section) row(c column) (row []byte, err error) {
 	if s.open != nil {
 		return s.open.row(c), nil
 	}
 	err = s.reader.reading(func() (err error) {
-		if row, _, err = s.reader.store.get(rowKey(s.first/sectionSize, c)); err != nil {
-			return readError("index", s.first, err)
-		}
-		return nil
+		row, err = s.reader.store.indexRow(rowKey(s.first/sectionSize, c), s.first/sectionSize)
+		return err
 	})
 	if err == nil && len(row) == 0 {
 		err = s.malformed(c)

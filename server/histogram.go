@@ -116,6 +116,9 @@ type histogram struct {
 	// counts is by the start of the bucket. first and last are its least and greatest key.
 	counts      map[int64]uint64
 	first, last int64
+	// waiting is the number of times that counts doesn't have yet. They are in the bucket that began at recent.
+	waiting uint64
+	recent  int64
 }
 
 func (h *histogram) start(t int64) int64 {
@@ -140,10 +143,27 @@ func (h *histogram) Together(first, last int64) bool { return h.start(first/1e9)
 
 // Add implements seek.Tally.
 func (h *histogram) Add(t int64, n uint64) {
+	if t /= 1e9; t < h.recent || t >= h.recent+intervals[h.level] || len(h.counts) == 0 {
+		h.flush()
+		h.note(t, n)
+		h.recent = h.start(t)
+	} else {
+		h.waiting += n
+	}
+}
+
+func (h *histogram) flush() {
+	if h.waiting > 0 {
+		h.counts[h.recent] += h.waiting
+		h.waiting = 0
+	}
+}
+
+func (h *histogram) note(t int64, n uint64) {
 	if len(h.counts) == 0 {
 		h.first, h.last = math.MaxInt64, math.MinInt64
 	}
-	t = h.start(t / 1e9)
+	t = h.start(t)
 	h.counts[t] += n
 	h.first, h.last = min(h.first, t), max(h.last, t)
 	for (h.last-h.first)/intervals[h.level] >= maxBuckets && h.level < len(intervals)-1 {
@@ -158,6 +178,7 @@ func (h *histogram) Add(t int64, n uint64) {
 
 // buckets returns those that aren't empty, oldest first.
 func (h *histogram) buckets() []bucketJSON {
+	h.flush()
 	list := []bucketJSON{}
 	for _, t := range slices.Sorted(maps.Keys(h.counts)) {
 		list = append(list, bucketJSON{view.Time(t * int64(time.Second)), h.counts[t]})

@@ -26,6 +26,7 @@ func TestBuckets(t *testing.T) {
 			times[i] = 1.8e9 + random.Int64N(span)
 			h.Add(times[i]*1e9, 1)
 		}
+		h.flush()
 		interval, total := intervals[h.level], uint64(0)
 		if (h.last-h.first)/interval >= maxBuckets || h.level > 0 && span/intervals[h.level-1] < maxBuckets-2 {
 			t.Errorf("%d s have buckets of %d s", span, interval)

@@ -81,7 +81,7 @@ func TestListInSteps(t *testing.T) {
 }
 
 // hiddenMatches is a node whose scans take a tenth of a second per window. Like the ledger's, they notice the end
-// of their context at a match, here one in the middle of each window. The caller may read none of them.
+// of their context at a match, here one in each quarter of a window. The caller may read none of them.
 type hiddenMatches struct{ stateless }
 
 const hiddenMatchesSize = 30*scanWindow + 5
@@ -92,16 +92,15 @@ func (hiddenMatches) Await(context.Context, Consistency) (uint64, error) {
 
 func (hiddenMatches) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
-		const half = scanWindow / 2
 		for from < to {
-			next := &from
-			if time.Sleep(50 * time.Millisecond); reverse {
-				to, next = to-min(to-from, half), &to
+			n, next := min(to-from, scanWindow/4), &from
+			if time.Sleep(25 * time.Millisecond); reverse {
+				to, next = to-n, &to
 			} else {
-				from += min(to-from, half)
+				from += n
 			}
-			if ctx.Err() != nil && *next%scanWindow == half+5 {
-				yield(chain.Record{}, &Interrupted{Next: *next, Err: ctx.Err()})
+			if deadline, _ := ctx.Deadline(); from < to && !time.Now().Before(deadline) {
+				yield(chain.Record{}, &Interrupted{Next: *next, Err: context.DeadlineExceeded})
 				return
 			}
 		}
