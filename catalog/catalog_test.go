@@ -234,12 +234,17 @@ func FuzzValidate(f *testing.F) {
 	f.Add([]byte(`{"a":[1,-0.5e+7,"\ud83d\ude00\u0000",{"b":null}],"a":true}`))
 	f.Add([]byte(`[[[[]]]]`))
 	f.Add([]byte(`"\ud83d"`))
+	f.Add([]byte(`1 2`))
+	f.Add([]byte(strings.Repeat("[", 99) + strings.Repeat("]", 99)))
 	k := Kind{Name: "test.any"}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		err := k.Validate("", data)
 		valid := json.Valid(data) && len(data) == len(strings.ToValidUTF8(string(data), ""))
 		if err == nil && !valid {
 			t.Fatalf("accepted %q", data)
+		}
+		if err := ValidateAny(k.Name, "", data); len(data) > 0 && (err == nil) != valid {
+			t.Fatalf("without a schema, %q gives %v", data, err)
 		}
 		var object map[string]json.RawMessage
 		if valid && json.Unmarshal(data, &object) == nil && object != nil && err != nil && !strings.Contains(err.Error(), "deep") {

@@ -256,10 +256,20 @@ func (s *scanner) str() (raw []byte, escaped bool, err error) {
 		case c < ' ':
 			return nil, false, s.fail("control character in a string")
 		default:
-			s.pos++
+			s.pos += plainBytes(s.text[s.pos:])
 		}
 	}
 	return nil, false, s.fail("")
+}
+
+// plainBytes counts the bytes before the first quote, backslash or control character.
+func plainBytes(text []byte) int {
+	for i, c := range text {
+		if c == '"' || c == '\\' || c < ' ' {
+			return i
+		}
+	}
+	return len(text)
 }
 
 // escape reads the rest of an escape sequence after the backslash.

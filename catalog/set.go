@@ -96,6 +96,12 @@ func NewSet(additions []Addition) (Set, error) {
 	return s, s.checkSize()
 }
 
+// Same reports whether two sets are copies of the same value. It takes constant time.
+func (s Set) Same(other Set) bool {
+	n := len(s.additions)
+	return s.takeovers == other.takeovers && n == len(other.additions) && (n == 0 || &s.additions[0] == &other.additions[0])
+}
+
 // Additions returns the additions sorted by kind. Callers must not change the
 // schemas.
 func (s Set) Additions() []Addition {

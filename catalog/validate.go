@@ -62,10 +62,18 @@ func (e *FieldError) Mislabelled() bool { return e.Want == wantDeclared }
 // type, and events without a payload. If the content type is JSON, the payload must be valid
 // JSON. The error is a *FieldError.
 func ValidateAny(kind, contentType string, payload []byte) error {
-	if len(payload) > 0 && IsJSON(contentType) && !(utf8.Valid(payload) && json.Valid(payload)) {
+	if len(payload) > 0 && IsJSON(contentType) && !(utf8.Valid(payload) && wellFormed(payload)) {
 		return &FieldError{Kind: kind, Want: wantDeclared, Got: "other data"}
 	}
 	return nil
+}
+
+// wellFormed is json.Valid, but several times faster for valid text that isn't nested deeply.
+func wellFormed(text []byte) bool {
+	s := scanner{text: text}
+	s.space()
+	_, err := s.value(1)
+	return err == nil && s.end() == nil || json.Valid(text)
 }
 
 // IsJSON reports whether a media type is JSON: "" (the default of an event), application/json,
