@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,8 +15,9 @@ import (
 )
 
 // batchBytes limits the size of a batch, unless a single entry is larger. entryBytes is the space
-// per entry in the batches of a short chain, which needs less.
+// per entry in the batches of a short chain, which needs less. maxBatches bounds the memory on a large machine.
 const (
+	maxBatches = 33
 	batchBytes = 1 << 20
 	entryBytes = 16 << 10
 )
@@ -31,7 +33,7 @@ type pipeline struct {
 }
 
 func newPipeline(workers int, total uint64) *pipeline {
-	n := 2*workers + 1
+	n := min(2*workers+1, maxBatches)
 	return &pipeline{
 		free: make(chan *batch, n+1), jobs: make(chan *batch, n+1), ordered: make(chan *batch, n+1),
 		unmade: n,
@@ -100,8 +102,6 @@ func (b *batch) keep(p []byte) []byte {
 	b.arena = append(b.arena, p...)
 	return b.arena[at:len(b.arena):len(b.arena)]
 }
-
-func (b *batch) leaf(i int) Hash { return Hash(b.leaves[i*hashSize:]) }
 
 // read fills batches until the source ends or fails, or ctx ends.
 func (p *pipeline) read(ctx context.Context, src Source, from, to uint64) {
@@ -173,9 +173,12 @@ func (p *pipeline) end(b *batch, err error) {
 }
 
 // work checks batches until there are no more.
-func (p *pipeline) work() {
+func (p *pipeline) work(prepare func([]Entry)) {
 	for b := range p.jobs {
 		b.check()
+		if prepare != nil && b.n > 0 && !slices.ContainsFunc(b.bad[:b.n], func(bad *BadEntryError) bool { return bad != nil }) {
+			prepare(b.entries[:b.n])
+		}
 		b.done <- struct{}{}
 	}
 }
@@ -195,8 +198,8 @@ func (b *batch) check() {
 		e.Hash = hashes.headers[lane]
 		b.bad[i] = b.checkEntry(e, i, text[:size], hashes.envelopes[lane])
 		text = text[size:]
-		leaf := LeafHash(e.Record.Header)
-		b.leaves = append(b.leaves, leaf[:]...)
+		e.Leaf, e.Prepared = LeafHash(e.Record.Header), nil
+		b.leaves = append(b.leaves, e.Leaf[:]...)
 	}
 	if b.n == TileWidth {
 		b.perfect, b.root = true, perfectRoot(b.leaves)

@@ -32,6 +32,17 @@ func HeaderHash(header []byte) Hash { return headerHasher.Sum(header) }
 // EnvelopeHash returns the hash of an encoded envelope. The entry's header contains it.
 func EnvelopeHash(envelope []byte) Hash { return envelopeHasher.Sum(envelope) }
 
+// EntryHashes returns HeaderHash and EnvelopeHash for each of n entries, several times faster than they do.
+func EntryHashes(n int, entry func(i int) (header, envelope []byte)) (headers, envelopes [][32]byte) {
+	parts, sums := make([][]byte, 2*n), make([][32]byte, 2*n)
+	for i := range n {
+		parts[i], parts[n+i] = entry(i)
+	}
+	headerHasher.SumAll(sums, parts[:n])
+	envelopeHasher.SumAll(sums[n:], parts[n:])
+	return sums[:n], sums[n:]
+}
+
 // StateDigest returns the digest of an encoded folded state. Snapshots contain it.
 func StateDigest(state []byte) Hash { return stateHasher.Sum(state) }
 

@@ -238,7 +238,9 @@ func (c *checker) extensions(exts []Extension) {
 		size += len(name)
 		switch v := exts[i].Value.(type) {
 		case string:
-			c.text("extensions."+name, v, MaxExtensionValue, false)
+			if len(v) > MaxExtensionValue || !Printable(v) { // the field's name takes an allocation
+				c.text("extensions."+name, v, MaxExtensionValue, false)
+			}
 			size += len(v)
 		case int64:
 			if v < math.MinInt32 || v > math.MaxInt32 {

@@ -92,6 +92,10 @@ type Entry struct {
 	Header Header
 	// Envelope is nil if it was redacted. Beside is nil if there is none or if it was redacted.
 	Envelope, Beside *Envelope
+	// Leaf is the LeafHash of the header. Only Verify sets it.
+	Leaf Hash
+	// Prepared is nil, unless VerifyOptions.Prepare has set it.
+	Prepared any
 }
 
 // Start is a trusted point of a chain from which Verify can continue.
@@ -121,6 +125,10 @@ type VerifyOptions struct {
 	// the entry have passed. The Entry and its byte slices are only valid during the call; its
 	// strings remain valid.
 	Check func(*Entry) error
+	// Prepare does a part of Check's work ahead of it, on several goroutines at once and in any order. It gets
+	// consecutive entries of one tile, and may only set their field Prepared. The entries are valid by themselves, but may
+	// not belong to the chain. Check may get entries that Prepare hasn't seen.
+	Prepare func([]Entry)
 	// Progress is called on the calling goroutine every few hundred entries, and at the end.
 	Progress func(Progress)
 	// Workers is the number of goroutines that decode and hash. 0 means GOMAXPROCS.

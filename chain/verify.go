@@ -13,7 +13,7 @@ import (
 // by step: encodings, links, times, epochs, envelopes, redactions, sweeps, losses, the tree, and finally the
 // indexes of an Indexed source. It may read a Growing source beyond its initial size.
 //
-// Verify uses all cores and constant memory: a few megabytes per core, and one bit per entry near
+// Verify uses all cores and constant memory: a few megabytes per core (for at most 16), and one bit per entry near
 // those that lack an envelope or must keep it. [Absences] says what else it keeps about absent envelopes.
 //
 // It stops at the first error. A [*BadEntryError] means that the chain is bad, and identifies the
@@ -55,7 +55,7 @@ func (v *verifier) run(ctx context.Context, src Source, to uint64) error {
 	var joined sync.WaitGroup
 	joined.Go(func() { p.read(ctx, src, from, to) })
 	for range workers {
-		joined.Go(p.work)
+		joined.Go(func() { p.work(v.opts.Prepare) })
 	}
 	err := v.consume(p)
 	cancel()
@@ -116,6 +116,14 @@ type verifier struct {
 	// which of the two was altered.
 	suspects *suspects
 	tileErr  error // set by the TileFunc
+	// confirmed is set if the store has the root of the next tile of level 0, and nothing else of it.
+	confirmed bool
+}
+
+// tileRoots is a TileReader that keeps only the roots of some tiles of level 0. To read such a tile, it would have to
+// hash the headers again.
+type tileRoots interface {
+	HasTileRoot(index uint64, root Hash) bool
 }
 
 // suspects are an entry with a broken link, and the previous entry.
@@ -191,13 +199,16 @@ func (v *verifier) batch(b *batch) error {
 			return err
 		}
 		if !perfect {
-			v.tree.AppendLeaf(b.leaf(i), v.tileDone)
+			v.tree.AppendLeaf(b.entries[i].Leaf, v.tileDone)
 		}
 		if v.tileErr != nil {
 			return v.tileErr
 		}
 	}
 	if perfect {
+		if roots, ok := v.opts.Tiles.(tileRoots); ok {
+			v.confirmed = roots.HasTileRoot(v.tree.Size()/TileWidth, b.root)
+		}
 		v.tree.appendPerfect(b.leaves, b.root, v.tileDone)
 		if v.tileErr != nil {
 			return v.tileErr
@@ -416,6 +427,10 @@ func (v *verifier) tileDone(level int, index uint64, tile []byte) {
 	v.lately.put(level, index, tile)
 	// If a link is broken, a header was altered, and not the tiles.
 	if v.opts.Tiles == nil || v.tileErr != nil || v.suspects != nil {
+		return
+	}
+	if level == 0 && v.confirmed {
+		v.tiles, v.confirmed = v.tiles+1, false
 		return
 	}
 	shift := TileHeight * level

@@ -14,6 +14,11 @@ import (
 // checkEntry decodes an entry from its raw bytes, and checks that they match what the node says
 // about them. The error is a [*VerifyError].
 func checkEntry(m *exonodev1.Entry, address string) (Entry, error) {
+	return checkHashed(m, address, chain.HeaderHash(m.GetHeader()), chain.EnvelopeHash(m.GetEnvelope()))
+}
+
+// checkHashed is checkEntry, given the hashes of the entry's header and envelope.
+func checkHashed(m *exonodev1.Entry, address string, header, envelope chain.Hash) (Entry, error) {
 	seq := m.GetSequence()
 	bad := func(problem string) (Entry, error) {
 		return Entry{}, &VerifyError{Address: address, Sequence: seq, Problem: problem}
@@ -27,8 +32,8 @@ func checkEntry(m *exonodev1.Entry, address string) (Entry, error) {
 	if err := setHash(&e.Hash, m.GetHash(), "the entry"); err != nil {
 		return bad(err.Error())
 	}
-	if h := chain.HeaderHash(e.Record.Header); h != e.Hash {
-		return bad(fmt.Sprintf("its header hashes to %v, but the node reported %v", h, e.Hash))
+	if header != e.Hash {
+		return bad(fmt.Sprintf("its header hashes to %v, but the node reported %v", header, e.Hash))
 	}
 	h, err := chain.DecodeHeader(e.Record.Header)
 	if err != nil {
@@ -44,8 +49,8 @@ func checkEntry(m *exonodev1.Entry, address string) (Entry, error) {
 	if e.Record.Envelope == nil {
 		return e, nil
 	}
-	if got := chain.EnvelopeHash(e.Record.Envelope); got != h.Envelope.Hash {
-		return bad(fmt.Sprintf("its envelope hashes to %v, but its header commits to %v", got, h.Envelope.Hash))
+	if envelope != h.Envelope.Hash {
+		return bad(fmt.Sprintf("its envelope hashes to %v, but its header commits to %v", envelope, h.Envelope.Hash))
 	}
 	env, err := chain.DecodeEnvelope(e.Record.Envelope)
 	if err != nil {

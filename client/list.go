@@ -330,8 +330,10 @@ func (w *watch) deliver(m *exonodev1.WatchResponse, ep *endpoint, yield func(Ent
 	if m.GetPartial() && w.r.c.cfg.identifies() {
 		w.whole = false // an identified caller may not see every entry
 	}
-	for _, me := range m.GetEntries() {
-		e, err := checkEntry(me, ep.address)
+	all := m.GetEntries()
+	headers, envelopes := chain.EntryHashes(len(all), func(i int) ([]byte, []byte) { return all[i].GetHeader(), all[i].GetEnvelope() })
+	for i, me := range all {
+		e, err := checkHashed(me, ep.address, headers[i], envelopes[i])
 		if err == nil {
 			err = checkActor(&w.q.Filter, &e, ep.address)
 		}

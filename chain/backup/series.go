@@ -34,6 +34,8 @@ type Series struct {
 	files    []File
 	redacted map[uint64]bool
 	expiry   *chain.Expiry
+	// sectionEnd is the end of the section that Scan is reading.
+	sectionEnd uint64
 }
 
 var _ chain.Source = (*Series)(nil)
@@ -53,7 +55,11 @@ func Scan(ctx context.Context, files []File, each func(*chain.Record)) (*Series,
 		if err := h.UnmarshalBinary(r.Header); err != nil {
 			return fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
-		advance(&s.End, &h, r.Header)
+		var hash chain.Hash // only that of a section's last entry is compared
+		if r.Sequence+1 == s.sectionEnd {
+			hash = chain.HeaderHash(r.Header)
+		}
+		advance(&s.End, &h, hash, chain.LeafHash(r.Header))
 		if h.Workspace == systemWorkspace {
 			if e, err := r.Decode(); err == nil { // otherwise, chain.Verify rejects the entry
 				if target, ok := e.Redacts(); ok {
@@ -78,6 +84,7 @@ func Scan(ctx context.Context, files []File, each func(*chain.Record)) (*Series,
 
 // begin checks that a section continues the previous one.
 func (s *Series) begin(info export.Info) error {
+	s.sectionEnd = info.To
 	start := chain.Start{ChainID: info.ChainID, Tree: new(chain.Tree)}
 	if info.Start != nil {
 		start = *info.Start

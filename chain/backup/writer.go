@@ -50,17 +50,21 @@ func (w *Writer) Section(to uint64, note *checkpoint.Note) (err error) {
 // Write writes the next entry of the section. No block has bytes of two entries, so a wrong checksum
 // identifies the entry.
 func (w *Writer) Write(e *chain.Entry) error {
-	advance(&w.end, &e.Header, e.Record.Header)
-	if err := w.section.Write(&e.Record); err != nil {
+	hash, leaf := e.Hash, e.Leaf
+	if leaf.IsZero() { // it isn't from chain.Verify
+		hash, leaf = chain.HeaderHash(e.Record.Header), chain.LeafHash(e.Record.Header)
+	}
+	advance(&w.end, &e.Header, hash, leaf)
+	if err := w.section.WriteEntry(e); err != nil {
 		return err
 	}
 	return w.section.Flush()
 }
 
 // advance moves a point of a chain past the next entry.
-func advance(at *chain.Start, h *chain.Header, encoded []byte) {
-	at.Tree.Append(encoded, nil)
-	at.Epoch, at.Head = h.Epoch, chain.Head{Size: at.Head.Size + 1, Hash: chain.HeaderHash(encoded), Time: h.Time}
+func advance(at *chain.Start, h *chain.Header, hash, leaf chain.Hash) {
+	at.Tree.AppendLeaf(leaf, nil)
+	at.Epoch, at.Head = h.Epoch, chain.Head{Size: at.Head.Size + 1, Hash: hash, Time: h.Time}
 }
 
 func (w *Writer) endSection() error {

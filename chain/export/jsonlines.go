@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/internal/ordered"
 )
 
 // The JSON form has one object per line: first the info, then each entry with its exact bytes in
@@ -103,43 +104,57 @@ func viewOf(r *chain.Record) ([]byte, error) {
 }
 
 type jsonDecoder struct {
-	r     *bufio.Reader
-	buf   []byte
-	again bytes.Buffer
+	r *bufio.Reader
+	// unread counts the entries whose lines are still to be read. Other cores parse the lines in ahead. ready has the
+	// results of the oldest job.
+	unread uint64
+	ahead  ordered.Queue[[]jsonResult]
+	ready  []jsonResult
 }
 
-// line reads a line into v. The line must be identical to v's own encoding. This rejects unknown
-// members, names in another case, other base64 for the same bytes, extra white space, and a last
-// line without a newline.
-func (d *jsonDecoder) line(v any) error {
-	d.buf = d.buf[:0]
+// jsonResult is what jsonDecoder.record returns for a line.
+type jsonResult struct {
+	record chain.Record
+	err    error
+}
+
+// read returns the next line, with its newline.
+func (d *jsonDecoder) read() (line []byte, _ error) {
 	for {
 		part, err := d.r.ReadSlice('\n')
-		d.buf = append(d.buf, part...)
-		if len(d.buf) > 4*MaxFrame {
-			return fmt.Errorf("%w: a line has more than %d bytes", ErrFormat, 4*MaxFrame)
+		switch line = append(line, part...); {
+		case len(line) > 4*MaxFrame:
+			return nil, fmt.Errorf("%w: a line has more than %d bytes", ErrFormat, 4*MaxFrame)
+		case err == io.EOF && len(line) > 0:
+			return nil, fmt.Errorf("%w: the last line has no newline", ErrFormat)
+		case !errors.Is(err, bufio.ErrBufferFull):
+			return line, err
 		}
-		if err == nil {
-			break
-		}
-		if errors.Is(err, bufio.ErrBufferFull) {
-			continue
-		}
-		if err == io.EOF && len(d.buf) > 0 {
-			return fmt.Errorf("%w: the last line has no newline", ErrFormat)
-		}
+	}
+}
+
+// line reads a line into v.
+func (d *jsonDecoder) line(v any) error {
+	line, err := d.read()
+	if err != nil {
 		return err
 	}
-	dec := json.NewDecoder(bytes.NewReader(d.buf))
+	return parseLine(line, v, new(bytes.Buffer))
+}
+
+// parseLine decodes a line into v. The line must be identical to v's own encoding, for which it uses buf. This rejects
+// unknown members, names in another case, other base64 for the same bytes, and extra white space.
+func parseLine(line []byte, v any, buf *bytes.Buffer) error {
+	dec := json.NewDecoder(bytes.NewReader(line))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(v); err != nil {
 		return fmt.Errorf("%w: %w", ErrFormat, unexpected(err))
 	}
-	again, err := encodeLine(&d.again, v)
+	again, err := encodeLine(buf, v)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrFormat, err)
 	}
-	if !bytes.Equal(d.buf, again) {
+	if !bytes.Equal(line, again) {
 		return fmt.Errorf("%w: a line is not in the canonical form", ErrFormat)
 	}
 	return nil
@@ -154,6 +169,7 @@ func (d *jsonDecoder) info() (Info, error) {
 		return Info{}, fmt.Errorf("%w: format is %q", ErrFormat, j.Format)
 	}
 	i := Info{ChainID: j.Chain, From: j.From, To: j.To}
+	d.unread = j.To - j.From // NewReader rejects a negative range
 	if (j.Start != nil) != (i.From > 0) {
 		return Info{}, fmt.Errorf("%w: the start point and the first entry, %d, do not match", ErrFormat, i.From)
 	}
@@ -169,12 +185,46 @@ func (d *jsonDecoder) info() (Info, error) {
 }
 
 func (d *jsonDecoder) record() (chain.Record, error) {
-	var j jsonRecord
-	if err := d.line(&j); err != nil {
-		return chain.Record{}, err
+	if len(d.ready) == 0 {
+		for d.unread > 0 && !d.ahead.Full() {
+			d.readAhead()
+		}
+		d.ready, _ = d.ahead.Next() // a Reader stops at the last entry, or at an error
 	}
-	rec := chain.Record{Sequence: j.Sequence, Header: j.Header, Envelope: j.Envelope, Beside: j.Beside}
-	return rec, checkView(&rec, j.Entry)
+	next := d.ready[0]
+	d.ready = d.ready[1:]
+	return next.record, next.err
+}
+
+// readAhead reads the next lines, and starts to parse them.
+func (d *jsonDecoder) readAhead() {
+	var lines [][]byte
+	var failed error
+	size := 0
+	for ; d.unread > 0 && len(lines) < ordered.JobItems && size < ordered.JobBytes; d.unread-- {
+		var line []byte
+		if line, failed = d.read(); failed != nil {
+			d.unread = 0
+			break
+		}
+		lines, size = append(lines, line), size+len(line)
+	}
+	d.ahead.Go(size, func() []jsonResult {
+		var buf bytes.Buffer
+		results := make([]jsonResult, len(lines), len(lines)+1)
+		for i, line := range lines {
+			var j jsonRecord
+			r := &results[i]
+			if r.err = parseLine(line, &j, &buf); r.err == nil {
+				r.record = chain.Record{Sequence: j.Sequence, Header: j.Header, Envelope: j.Envelope, Beside: j.Beside}
+				r.err = checkView(&r.record, j.Entry)
+			}
+		}
+		if failed != nil {
+			results = append(results, jsonResult{err: failed})
+		}
+		return results
+	})
 }
 
 // checkView compares the view in a line with the entry's bytes, since auditors read the view. If

@@ -24,6 +24,8 @@ type Writer struct {
 	head  chain.Head
 	err   error
 	done  bool
+	// undecoded saves Write an allocation.
+	undecoded chain.Entry
 }
 
 // File is the output of an export that can be extended beyond its initial end.
@@ -77,21 +79,32 @@ func (x *Writer) Extend(file File, to uint64) {
 // Write writes the next entry. It only verifies that the header can be decoded, which the JSON view
 // requires.
 func (x *Writer) Write(rec *chain.Record) error {
+	x.undecoded.Record = *rec
+	return x.WriteEntry(&x.undecoded)
+}
+
+// WriteEntry is like Write, but faster for an entry from chain.Verify, which is already decoded and hashed.
+func (x *Writer) WriteEntry(e *chain.Entry) error {
 	if x.err != nil {
 		return x.err
 	}
+	rec := &e.Record
 	if rec.Sequence != x.next || rec.Sequence >= x.info.To {
 		x.err = fmt.Errorf("%w: entry %d was written, but entry %d of %d is next", ErrOrder, rec.Sequence, x.next, x.info.To)
 		return x.err
 	}
-	var h chain.Header
-	if err := h.UnmarshalBinary(rec.Header); err != nil {
-		x.err = fmt.Errorf("export: entry %d: %w", rec.Sequence, err)
-		return x.err
+	hash, leaf, time := e.Hash, e.Leaf, e.Header.Time
+	if leaf.IsZero() {
+		h, err := chain.DecodeHeader(rec.Header)
+		if err != nil {
+			x.err = fmt.Errorf("export: entry %d: %w", rec.Sequence, err)
+			return x.err
+		}
+		hash, leaf, time = chain.HeaderHash(rec.Header), chain.LeafHash(rec.Header), h.Time
 	}
 	x.write(x.enc.record(rec))
-	x.tree.Append(rec.Header, nil)
-	x.head = chain.Head{Size: rec.Sequence + 1, Hash: chain.HeaderHash(rec.Header), Time: h.Time}
+	x.tree.AppendLeaf(leaf, nil)
+	x.head = chain.Head{Size: rec.Sequence + 1, Hash: hash, Time: time}
 	x.next++
 	return x.err
 }

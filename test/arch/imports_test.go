@@ -117,7 +117,7 @@ var may = map[string][]string{
 	"internal/logtime":  {"api"},
 	"api":               {"internal/wording", "chain", "internal/diskspace", "internal/plaintext"},
 	"gates":             {"chain", "catalog", "internal/codec", "internal/seqlist", "internal/yamldoc"},
-	"chain":             {"internal/eddsa", "internal/lanes", "internal/plural"},
+	"chain":             {"internal/eddsa", "internal/lanes", "internal/ordered", "internal/plural"},
 	"catalog":           nil,
 
 	"catalog/internal/gen": nil,
@@ -128,6 +128,7 @@ var may = map[string][]string{
 	"internal/bucket":    {"internal/backoff", "internal/outfile"},
 	"internal/certfile":  {"internal/reread"},
 	"internal/codec":     nil,
+	"internal/ordered":   nil,
 	"internal/seqlist":   nil,
 	"internal/conns":     nil,
 	"internal/corrupt":   {"internal/durable"},
