@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -17,6 +18,7 @@ import (
 type Audit struct {
 	*Replay
 	payloads, unknown uint64
+	outlook           atomic.Pointer[outlook]
 }
 
 // NewAudit returns an Audit that starts at entry 0.
@@ -35,6 +37,9 @@ func (a *Audit) Check(e *chain.Entry) error {
 	if err := a.Replay.Check(e); err != nil {
 		return err
 	}
+	if e.Header.Workspace == catalog.SystemWorkspace {
+		a.outlook.Store(&outlook{a.state.gates, a.state.epoch})
+	}
 	if wrong != nil {
 		a.Wrong(e.Header.Sequence, wrong)
 	}
@@ -49,16 +54,18 @@ type content struct {
 	missing                      bool // payload is redacted or withheld
 }
 
+func contentOf(e *chain.Entry) content {
+	h := &e.Header
+	return content{h.Workspace, h.Kind, h.Envelope.ContentType, h.SchemaVersion, payloadIn(e), e.Envelope == nil}
+}
+
 // admitted checks the event that an entry seals, denies or holds for approval.
 func (a *Audit) admitted(e *chain.Entry) error {
 	h := &e.Header
 	if gates.BasisOf(h.Verdict).Request != 0 {
 		return nil // it was checked when approval was requested
 	}
-	c := content{workspace: h.Workspace, kind: h.Kind, contentType: h.Envelope.ContentType, version: h.SchemaVersion, missing: true}
-	if e.Envelope != nil {
-		c.payload, c.missing = e.Envelope.Payload, false
-	}
+	c := contentOf(e)
 	if isAct(h, catalog.KindGovernanceDeny) || isAct(h, catalog.KindGovernanceEscalate) {
 		// Replay compares the entry's own payload with the one that follows from the verdict. Check
 		// the payload of the denied or pending event here.
@@ -75,7 +82,11 @@ func (a *Audit) admitted(e *chain.Entry) error {
 			c.version = kind.SchemaVersion
 		}
 	}
-	fits, err := c.check(a.state.gates)
+	var err error
+	fits, known := admittedAhead(e, &a.state.gates)
+	if !known {
+		fits, err = c.check(&a.state.gates)
+	}
 	switch {
 	case err != nil:
 		return replayError("entry %d: %w", h.Sequence, err)
@@ -88,8 +99,8 @@ func (a *Audit) admitted(e *chain.Entry) error {
 }
 
 // check returns an error if a correct leader wouldn't have proposed the event. fits reports whether
-// the payload was checked against a schema.
-func (c *content) check(s gates.State) (fits bool, err error) {
+// the payload was checked against a schema. It reads only the parts of s that sameKinds compares.
+func (c *content) check(s *gates.State) (fits bool, err error) {
 	if c.workspace != catalog.SystemWorkspace && catalog.Reserved(c.kind) && !(gates.IsCall(c.workspace, c.kind) && s.Rules() >= gates.CallRules) {
 		return false, fmt.Errorf("%w: %s in workspace %s", catalog.ErrReservedKind, c.kind, c.workspace)
 	}
@@ -112,8 +123,9 @@ func (c *content) check(s gates.State) (fits bool, err error) {
 		return false, nil
 	case builtIn && c.version < kind.SchemaVersion:
 		// Later versions only add optional fields.
-		kind.Fields = slices.DeleteFunc(slices.Clone(kind.Fields), func(f catalog.Field) bool { return f.Optional })
-		err = kind.Validate(c.contentType, c.payload)
+		older := kind // only this case allocates
+		older.Fields = slices.DeleteFunc(slices.Clone(kind.Fields), func(f catalog.Field) bool { return f.Optional })
+		err = older.Validate(c.contentType, c.payload)
 	default:
 		err = s.Catalog().For(c.workspace, c.kind).Validate(c.kind, c.contentType, c.payload)
 	}

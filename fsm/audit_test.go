@@ -1,7 +1,10 @@
 package fsm_test
 
 import (
+	"crypto/ed25519"
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/exonode/exonode/catalog"
@@ -59,16 +62,97 @@ func TestAudit(t *testing.T) {
 					t.Fatalf("event %d: %v", i, got.Err)
 				}
 			}
-			var wrong []int
-			audit := fsm.NewAudit()
-			audit.Wrong = func(seq uint64, err error) { wrong = append(wrong, int(seq)-first); t.Log(err) }
-			if _, err := chain.Verify(t.Context(), source{r.store}, chain.VerifyOptions{Check: audit.Check}); err != nil {
-				t.Fatal(err)
-			}
-			if !slices.Equal(wrong, test.wrong) {
-				t.Errorf("events %v are wrong, want %v", wrong, test.wrong)
+			// Prepare must not change the result, however far ahead it runs.
+			for ahead := -1; ahead < len(test.events); ahead++ {
+				var wrong []int
+				audit, all := fsm.NewAudit(), decodedEntries(t, r)
+				audit.Wrong = func(seq uint64, err error) { wrong = append(wrong, int(seq)-first); t.Log(err) }
+				for i := range all {
+					if ahead >= 0 && i+ahead < len(all) {
+						audit.Prepare(all[i+ahead:][:1])
+					}
+					if err := audit.Check(&all[i]); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if !slices.Equal(wrong, test.wrong) {
+					t.Errorf("%d ahead: events %v are wrong, want %v", ahead, wrong, test.wrong)
+				}
 			}
 			r.verify() // only the leader checks payloads
 		})
+	}
+}
+
+// decodedEntries verifies a replica's entries, and returns them.
+func decodedEntries(t *testing.T, r *replica) (all []chain.Entry) {
+	_, err := chain.Verify(t.Context(), source{r.store}, chain.VerifyOptions{Check: func(e *chain.Entry) error {
+		record := e.Record
+		record.Envelope, record.Beside = slices.Clone(record.Envelope), slices.Clone(record.Beside)
+		own, err := record.Decode()
+		all = append(all, own)
+		return err
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+func TestSignatureAhead(t *testing.T) {
+	r, h := governed(t, gates.Production)
+	p := h.gated(r.View(), "deploy", 0)
+	p.Principal, p.ClientKeyID = "jane", gates.KeyID([32]byte(keyOf("jane").Public().(ed25519.PublicKey)))
+	digest, err := chain.EventDigest(testID, 0, &p.Event)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.ClientSignature = ed25519.Sign(keyOf("jane"), digest[:])
+	h.judge(r.View(), &p)
+	seq := r.results(h.batch(r.View().Revision(), p))[0].Sequence
+
+	// A change after Prepare passes, which shows that Check doesn't verify the signature again.
+	for _, before := range []bool{true, false} {
+		audit, all := fsm.NewAudit(), decodedEntries(t, r)
+		audit.Wrong = func(at uint64, wrong error) {
+			if at == seq && errors.Is(wrong, fsm.ErrClientSignature) {
+				err = wrong
+			}
+		}
+		for i := range all[:seq] {
+			_ = audit.Check(&all[i])
+		}
+		signature := all[seq].Envelope.ClientSignature
+		if err = nil; before {
+			signature[0]++
+		}
+		audit.Prepare(all[seq:][:1])
+		signature[1]++
+		if failed := audit.Check(&all[seq]); failed != nil || (err != nil) != before {
+			t.Errorf("forged before Prepare: %t; got %v and %v", before, err, failed)
+		}
+	}
+}
+
+// TestGateAfterUngatedEvents checks that a replay forgets that a kind had no gate.
+func TestGateAfterUngatedEvents(t *testing.T) {
+	r, h := begun(t, gates.Development)
+	note, register := h.event("a", ""), h.event("b", "")
+	note.Kind, note.SchemaVersion, note.Payload = "app.note", 0, []byte(`1`)
+	register.Workspace, register.Source, register.Subject, register.Kind = catalog.SystemWorkspace, "exonode:test", "app.note", catalog.KindCatalogRegister
+	register.Payload = []byte(`{"kind":"app.note","schema":{},"gate":"` + catalog.GateToolExecute + `","reason":"r"}`)
+	first := r.View().Head().Size
+	for _, p := range []fsm.Proposal{note, register} {
+		h.judge(r.View(), &p)
+		r.results(h.batch(r.View().Revision(), p))
+	}
+	replay, all := fsm.NewReplay(), decodedEntries(t, r)
+	for i := range all {
+		if err := replay.Check(&all[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := replay.Check(&all[first]); err == nil || !strings.Contains(err.Error(), "has no verdict") {
+		t.Errorf("the same event after its kind got a gate: %v", err)
 	}
 }

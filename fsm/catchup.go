@@ -34,7 +34,7 @@ type Fetcher interface {
 // limits for staging grow in proportion.
 const (
 	fetchEntries = 8192
-	stageEntries = 512
+	stageEntries = 2048
 	stageBytes   = 2 << 20
 )
 
@@ -43,6 +43,9 @@ const (
 	firstPause = 100 * time.Millisecond
 	lastPause  = 5 * time.Second
 )
+
+// logEvery is the shortest time between two lines of progress in the log.
+const logEvery = 10 * time.Second
 
 // Catchup fetches the entries that a manifest names. It verifies and folds each entry as it
 // arrives, and stages it. After a restart, or with another peer, it continues where it stopped.
@@ -160,7 +163,7 @@ func (c *Catchup) Run(ctx context.Context) error {
 
 // attempt fetches entries until the newest target is staged.
 func (c *Catchup) attempt(ctx context.Context) error {
-	for {
+	for logged := time.Now(); ; {
 		to, err := c.position()
 		if errors.Is(err, errMissingEnvelopes) {
 			if err := c.findRedactions(ctx); err != nil {
@@ -178,6 +181,10 @@ func (c *Catchup) attempt(ctx context.Context) error {
 		}
 		if err != nil && !errors.Is(err, errMoved) {
 			return err
+		}
+		if time.Since(logged) >= logEvery {
+			logged = time.Now()
+			c.logger.Info("catching up", "have", c.at.Size, "want", to)
 		}
 	}
 }
@@ -280,9 +287,9 @@ func (c *Catchup) resume(staged chain.Head) error {
 // fetch fetches, checks and stages the entries before to.
 func (c *Catchup) fetch(ctx context.Context, to uint64) error {
 	chunk := newChunk(c, lazySweeps(ctx, c.fetcher))
-	for record, err := range c.fetcher.Fetch(ctx, c.at.Size, to) {
+	for record, err := range decodeAll(c.fetcher.Fetch(ctx, c.at.Size, to), to-c.at.Size) {
 		if err == nil {
-			err = chunk.add(&record)
+			err = chunk.add(record)
 		}
 		if err != nil {
 			err = fmt.Errorf("fsm: fetch entry %d: %w", chunk.head.Size, err)
@@ -291,9 +298,6 @@ func (c *Catchup) fetch(ctx context.Context, to uint64) error {
 			}
 			// The entries before the failed one are good.
 			return errors.Join(chunk.stage(), err)
-		}
-		if chunk.head.Size == to {
-			break
 		}
 		if chunk.full() {
 			if err := chunk.stage(); err != nil {
@@ -356,12 +360,11 @@ func (k *chunk) full() bool {
 }
 
 // add verifies the next entry and folds it.
-func (k *chunk) add(record *chain.Record) error {
+func (k *chunk) add(e *decodedRecord) error {
 	if len(k.update.Entries) == 0 {
 		k.update.Entries = make([]Sealing, 0, stageEntries)
 	}
-	e, err := checkRecord(record, k.c.fsm.cfg.ChainID, k.head, k.fold.state.epoch)
-	if err != nil {
+	if err := e.follows(k.c.fsm.cfg.ChainID, k.head, k.fold.state.epoch); err != nil {
 		return err
 	}
 	folded, err := k.fold.state.fold(fact{header: &e.header, hash: e.hash, payload: e.payload, earlier: k.earlier, owner: k.owner})
@@ -369,7 +372,7 @@ func (k *chunk) add(record *chain.Record) error {
 		return err
 	}
 	k.changed = k.changed || folded.changed
-	if e.lacks && k.fold.lack(record, k.laterSweeps) {
+	if e.lacks && k.fold.lack(&e.Record, k.laterSweeps) {
 		k.changed = true
 	}
 	if isAct(&e.header, chain.ExpireKind) {
@@ -380,15 +383,7 @@ func (k *chunk) add(record *chain.Record) error {
 	for _, r := range folded.redact {
 		k.changed = k.fold.redacted(r.Sequence) || k.changed
 	}
-	s := Sealing{
-		Record: chain.Record{
-			Sequence: record.Sequence,
-			Header:   slices.Clone(record.Header),
-			Envelope: slices.Clone(record.Envelope),
-			Beside:   slices.Clone(record.Beside),
-		},
-		Hash: e.hash, Time: e.header.Time, Key: e.header.Key(), Kind: e.header.Kind, Principal: e.header.Principal,
-	}
+	s := Sealing{Record: e.Record, Hash: e.hash, Time: e.header.Time, Key: e.header.Key(), Kind: e.header.Kind, Principal: e.header.Principal}
 	letIn(&k.update, s.Key, gates.BasisOf(e.header.Verdict))
 	k.update.Entries = append(k.update.Entries, s)
 	k.update.Slots = append(k.update.Slots, folded.slots...)

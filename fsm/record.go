@@ -3,10 +3,13 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/fields"
+	"github.com/exonode/exonode/internal/ordered"
 )
 
 // checkedEntry is a record that is valid by itself and follows its predecessor.
@@ -21,51 +24,126 @@ type checkedEntry struct {
 // errUnlinked means that the entry doesn't continue the chain so far.
 var errUnlinked = errors.New("it does not link to the previous entry")
 
+// decodedRecord is a record with the results of the checks that need no other entry.
+type decodedRecord struct {
+	chain.Record
+	checkedEntry
+	badHeader, badEnvelope error
+}
+
 // checkRecord checks an entry against the chain so far.
-func checkRecord(r *chain.Record, id chain.ID, prev chain.Head, epoch uint64) (e checkedEntry, err error) {
-	if r.Sequence != prev.Size {
-		return e, fmt.Errorf("got entry %d", r.Sequence)
+func checkRecord(r *chain.Record, id chain.ID, prev chain.Head, epoch uint64) (checkedEntry, error) {
+	d := decodedRecord{Record: *r}
+	d.decode(chain.HeaderHash(r.Header), chain.EnvelopeHash(r.Envelope))
+	return d.checkedEntry, d.follows(id, prev, epoch)
+}
+
+// decodeAll yields copies of at most n records, which it decodes on all cores. It reads ahead on the calling goroutine.
+// An error comes last, after the records before it.
+func decodeAll(records iter.Seq2[chain.Record, error], n uint64) iter.Seq2[*decodedRecord, error] {
+	return func(yield func(*decodedRecord, error) bool) {
+		var queue ordered.Queue[[]decodedRecord]
+		var job []decodedRecord
+		var failed error
+		size, wanted := 0, true
+		start := func(all []decodedRecord) {
+			queue.Go(size, func() []decodedRecord {
+				headers, envelopes := chain.EntryHashes(len(all), func(i int) ([]byte, []byte) { return all[i].Header, all[i].Envelope })
+				for i := range all {
+					all[i].decode(headers[i], envelopes[i])
+				}
+				return all
+			})
+		}
+		deliver := func() bool {
+			done, ok := queue.Next()
+			for i := 0; i < len(done) && wanted; i++ {
+				wanted = yield(&done[i], nil)
+			}
+			return ok && wanted
+		}
+		for r, err := range records {
+			if failed = err; err != nil {
+				break
+			}
+			r.Header, r.Envelope, r.Beside = slices.Clone(r.Header), slices.Clone(r.Envelope), slices.Clone(r.Beside)
+			job, size = append(job, decodedRecord{Record: r}), size+len(r.Header)+len(r.Envelope)+len(r.Beside)
+			if n--; n == 0 {
+				break
+			}
+			if len(job) == ordered.JobItems || size >= ordered.JobBytes {
+				start(job)
+				job, size = make([]decodedRecord, 0, len(job)), 0
+			}
+			for queue.Full() {
+				if !deliver() {
+					return
+				}
+			}
+		}
+		for start(job); deliver(); {
+		}
+		if wanted && failed != nil {
+			yield(nil, failed)
+		}
 	}
-	h := &e.header
-	if err := h.UnmarshalBinary(r.Header); err != nil {
-		return e, err
+}
+
+// decode makes the checks that need no other entry. It gets the hashes of the header and the envelope.
+func (d *decodedRecord) decode(header, envelope chain.Hash) {
+	if d.badHeader = d.header.UnmarshalBinary(d.Header); d.badHeader == nil {
+		d.hash, d.badEnvelope = header, d.decodeEnvelopes(envelope)
 	}
+}
+
+// follows checks the entry against the chain so far, and returns its first error.
+func (d *decodedRecord) follows(id chain.ID, prev chain.Head, epoch uint64) error {
+	h := &d.header
 	system := h.Workspace == catalog.SystemWorkspace
 	genesis := system && h.Kind == catalog.KindChainGenesis
 	switch {
+	case d.Sequence != prev.Size:
+		return fmt.Errorf("got entry %d", d.Sequence)
+	case d.badHeader != nil:
+		return d.badHeader
 	case h.ChainID != id:
-		return e, fmt.Errorf("belongs to chain %v", h.ChainID)
+		return fmt.Errorf("belongs to chain %v", h.ChainID)
 	case h.Sequence != prev.Size:
-		return e, fmt.Errorf("its header says entry %d", h.Sequence)
+		return fmt.Errorf("its header says entry %d", h.Sequence)
 	case h.Previous != prev.Hash:
-		return e, fmt.Errorf("%w: it names %v, the previous entry has hash %v", errUnlinked, h.Previous, prev.Hash)
+		return fmt.Errorf("%w: it names %v, the previous entry has hash %v", errUnlinked, h.Previous, prev.Hash)
 	case h.Epoch == epoch && h.Time <= prev.Time:
-		return e, fmt.Errorf("its time %d is not after %d", h.Time, prev.Time)
+		return fmt.Errorf("its time %d is not after %d", h.Time, prev.Time)
 	case genesis != (prev.Size == 0):
-		return e, fmt.Errorf("is %s", h.Kind)
+		return fmt.Errorf("is %s", h.Kind)
 	case prev.Size > 0 && (h.Epoch < epoch || (h.Epoch > epoch) != (system && h.Kind == catalog.KindChainRecover)):
-		return e, fmt.Errorf("goes from epoch %d to %d", epoch, h.Epoch)
+		return fmt.Errorf("goes from epoch %d to %d", epoch, h.Epoch)
 	}
-	e.hash = chain.HeaderHash(r.Header)
+	return d.badEnvelope
+}
+
+func (d *decodedRecord) decodeEnvelopes(hash chain.Hash) error {
+	r, h := &d.Record, &d.header
+	system := h.Workspace == catalog.SystemWorkspace
 	if r.Envelope == nil {
-		if e.lacks = true; system {
-			return e, errors.New("entries of workspace system keep their envelopes")
+		if d.lacks = true; system {
+			return errors.New("entries of workspace system keep their envelopes")
 		}
-		return e, noBeside(r)
+		return noBeside(r)
 	}
-	envelope, err := checkEnvelope(r.Envelope, h.Envelope.Hash, h.Envelope.Size)
+	envelope, err := checkHashed(r.Envelope, hash, h.Envelope.Hash, h.Envelope.Size)
 	if err != nil {
-		return e, err
+		return err
 	}
-	e.payload = envelope.Payload
+	d.payload = envelope.Payload
 	if !system || h.Kind != catalog.KindGovernanceEscalate {
-		return e, noBeside(r)
+		return noBeside(r)
 	}
 	if r.Beside == nil {
-		e.lacks = true
-		return e, nil
+		d.lacks = true
+		return nil
 	}
-	return e, checkBeside(r.Beside, e.payload)
+	return checkBeside(r.Beside, d.payload)
 }
 
 func noBeside(r *chain.Record) error {
@@ -76,7 +154,12 @@ func noBeside(r *chain.Record) error {
 }
 
 func checkEnvelope(encoded []byte, hash chain.Hash, size uint64) (chain.Envelope, error) {
-	if chain.EnvelopeHash(encoded) != hash {
+	return checkHashed(encoded, chain.EnvelopeHash(encoded), hash, size)
+}
+
+// checkHashed is checkEnvelope for an envelope whose actual hash is known.
+func checkHashed(encoded []byte, actual, hash chain.Hash, size uint64) (chain.Envelope, error) {
+	if actual != hash {
 		return chain.Envelope{}, errors.New("its envelope does not match the hash in its header")
 	}
 	e, err := chain.DecodeEnvelope(encoded)

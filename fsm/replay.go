@@ -63,8 +63,9 @@ type Replay struct {
 	revision   uint64
 	// These fields are reused to save allocations. CheckRecord decodes into entry. last is the
 	// previous event, whose strings most events share.
-	entry chain.Entry
-	last  gates.Event
+	entry   chain.Entry
+	last    gates.Event
+	ungated ungated
 	// memo and again belong to evaluatedAgain.
 	memo  gates.Memo
 	again chain.Verdict
@@ -375,6 +376,9 @@ func (r *Replay) checkVerdict(entry *chain.Entry, about subject) error {
 	h, v := &entry.Header, entry.Header.Verdict
 	e := eventOf(h, about)
 	if v == nil {
+		if h.Workspace != catalog.SystemWorkspace && r.ungated.has(&r.state.gates, h.Workspace, h.Kind) {
+			return nil
+		}
 		if gate := r.state.gates.GateOf(e); about.state != Sealed || gate != "" {
 			return replayError("entry %d has no verdict, though %s requires one from gate %s", h.Sequence, about.kind, gate)
 		}
@@ -562,8 +566,13 @@ func (r *Replay) checkSlot(h *chain.Header, about subject) error {
 	if r.Lookup == nil {
 		return nil
 	}
-	for key, want := range map[chain.Key]SlotState{h.Key(): Sealed, about.key: about.state} {
-		slot, found, err := r.Lookup(key)
+	keys := []subject{{key: h.Key(), state: Sealed}, about}
+	if about.key == h.Key() {
+		keys = keys[1:]
+	}
+	for _, k := range keys {
+		want := k.state
+		slot, found, err := r.Lookup(k.key)
 		if err != nil {
 			return fmt.Errorf("fsm: look up the key of entry %d: %w", h.Sequence, err)
 		}

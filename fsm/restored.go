@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 
 	"github.com/exonode/exonode/chain"
@@ -32,9 +33,9 @@ func (f *FSM) Import(ctx context.Context, source chain.Source, head chain.Head, 
 		progress(c.at.Size)
 		return nil
 	}
-	for record, err := range source.Records(ctx, c.at.Size, head.Size) {
+	for record, err := range decodeAll(source.Records(ctx, c.at.Size, head.Size), math.MaxUint64) {
 		if err == nil {
-			err = chunk.add(&record)
+			err = chunk.add(record)
 		}
 		switch {
 		case err != nil:

@@ -115,8 +115,9 @@ func (r *Replay) checkSigned(e *chain.Entry, about subject) error {
 	} else {
 		var event chain.Event
 		if event, err = eventIn(e, about); err == nil {
-			epoch, _ := r.state.askedIn(gates.BasisOf(h.Verdict).Request, &event)
-			_, err = signedDigest(key, h.ChainID, epoch, &event)
+			if epoch, _ := r.state.askedIn(gates.BasisOf(h.Verdict).Request, &event); !signedAhead(e, key, epoch) {
+				_, err = signedDigest(key, h.ChainID, epoch, &event)
+			}
 		}
 	}
 	if err != nil {

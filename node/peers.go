@@ -12,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/ordered"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/transport"
@@ -172,25 +173,47 @@ func (f *fetcher) Fetch(ctx context.Context, from, to uint64) iter.Seq2[chain.Re
 // stream yields entries from one peer. It returns the first sequence that the caller hasn't
 // accepted.
 func (f *fetcher) stream(ctx context.Context, peer transport.PeerRef, from, to uint64, yield func(chain.Record, error) bool) uint64 {
+	type answer struct {
+		reply []byte
+		err   error
+	}
+	var asked ordered.Queue[answer]
+	ctx, cancel := context.WithCancel(ctx)
+	defer asked.Next() // the last call ends before the stream does
+	defer cancel()
+	ask := func(from uint64) {
+		asked.Go(0, func() (a answer) {
+			a.reply, a.err = f.call(ctx, peer, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, from), to))
+			return a
+		})
+	}
+	if from < to {
+		ask(from)
+	}
+	var records []chain.Record
 	for from < to {
-		request := binary.BigEndian.AppendUint64(nil, from)
-		request = binary.BigEndian.AppendUint64(request, to)
-		reply, err := f.call(ctx, peer, request)
-		if err == nil && len(reply) == 0 {
-			err = errors.New("it does not have this entry")
+		a, _ := asked.Next()
+		if a.err == nil && len(a.reply) == 0 {
+			a.err = errors.New("it does not have this entry")
 		}
-		for err == nil && len(reply) > 0 && from < to {
+		next := from
+		for records = records[:0]; a.err == nil && len(a.reply) > 0 && next < to; next++ {
 			var r chain.Record
-			if r, reply, err = readRecord(reply, from); err != nil {
-				break
+			if r, a.reply, a.err = readRecord(a.reply, next); a.err == nil {
+				records = append(records, r)
 			}
+		}
+		if a.err == nil && next < to {
+			ask(next) // the peer reads on while the caller works
+		}
+		for _, r := range records {
 			if !yield(r, nil) {
 				return from
 			}
 			from++
 		}
-		if err != nil {
-			yield(chain.Record{}, fmt.Errorf("fetch entry %d from %s: %w", from, peer.NodeID, err))
+		if a.err != nil {
+			yield(chain.Record{}, fmt.Errorf("fetch entry %d from %s: %w", from, peer.NodeID, a.err))
 			return from
 		}
 	}
