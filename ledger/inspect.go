@@ -55,7 +55,7 @@ func Inspect(dir string, o Options, checks ...func(*Store) error) (_ *Inspection
 	}
 	in := &Inspection{Meta: s.Meta(), db: db, remedy: remedyFor(version)}
 	err = s.guardOpen(func() (err error) {
-		if err = s.checkTableFiles(o); err == nil {
+		if err = s.checkTableFiles(context.Background(), o, inspectedBytes); err == nil {
 			in.State, err = s.State()
 		}
 		for i := 0; i < len(checks) && err == nil; i++ {
@@ -101,8 +101,8 @@ func (f untouchedFS) Lock(name string) (io.Closer, error) {
 // inspectedBytes limits how much of the tables Inspect reads: all of them, up to about a million entries.
 const inspectedBytes = 32 << 20
 
-// checkTableFiles verifies the checksums of the smallest tables.
-func (s *Store) checkTableFiles(o Options) error {
+// checkTableFiles verifies the checksums of the smallest tables, up to a number of bytes.
+func (s *Store) checkTableFiles(ctx context.Context, o Options, limit uint64) error {
 	levels, err := s.db.SSTables()
 	if err != nil {
 		return err
@@ -113,8 +113,8 @@ func (s *Store) checkTableFiles(o Options) error {
 	opts.EnsureDefaults()
 	var read uint64
 	for _, t := range tables {
-		if read += t.Size; read > inspectedBytes {
-			break
+		if read += t.Size; read > limit || ctx.Err() != nil {
+			return ctx.Err()
 		}
 		path := s.fs.PathJoin(s.dir, dbDir, t.BackingSSTNum.String()+".sst")
 		if err := checkTableFile(s.fs, path, opts.MakeReaderOptions()); isSystemError(err) {

@@ -1,9 +1,12 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 	"strings"
+	"sync"
 )
 
 // This file contains the checks that verification of a stopped store makes besides those of the
@@ -17,27 +20,89 @@ const (
 	stagingTables = "MSbehikoprtw"
 )
 
+// rowCheck is a running check of a store's indexes. Its passes run concurrently.
+type rowCheck struct {
+	passes sync.WaitGroup
+	errors []error // by pass
+	// sums is set before summed is done. It stays nil if keys must be looked up one by one.
+	sums   *slotSums
+	summed sync.WaitGroup
+}
+
 // checkRows returns an error if there are rows of unknown tables, slots or postings of entries that
-// don't exist, or missing postings.
+// don't exist, missing postings, or damaged files.
 func (s *Store) checkRows(ctx context.Context, v *view) error {
-	if err := s.checkTables(); err != nil {
-		return err
-	}
-	spaces := []space{mainSpace}
+	return s.startRowCheck(ctx, v, nil).wait()
+}
+
+// startRowCheck starts the passes of checkRows. It calls progress, unless nil, from one goroutine at a time.
+func (s *Store) startRowCheck(ctx context.Context, v *view, progress func(percent int)) *rowCheck {
+	c, spaces := new(rowCheck), []space{mainSpace}
 	if v.moving {
 		spaces = append(spaces, stagingSpace)
 	}
-	for _, sp := range spaces {
-		if err := s.checkSlots(ctx, sp, v); err != nil {
-			return err
-		}
+	// A pass over the rows doesn't read the files' filters, on which lookups depend.
+	files := sync.OnceValue(func() error { return s.checkTableFiles(ctx, Options{}, math.MaxUint64) })
+	passes := []func(context.Context) error{
+		func(context.Context) error { return s.checkTables() },
+		func(ctx context.Context) error {
+			defer c.summed.Done()
+			for _, sp := range spaces {
+				sums, err := s.sumSlots(ctx, sp, v)
+				if err != nil {
+					return err
+				} else if !v.moving && files() == nil {
+					c.sums = sums
+				}
+			}
+			return nil
+		},
 	}
 	for _, index := range indexes {
-		if err := s.checkPostings(ctx, spaces, index.table, v); err != nil {
-			return err
+		passes = append(passes, func(ctx context.Context) error { return s.checkPostings(ctx, spaces, index.table, v) })
+	}
+	passes = append(passes, func(ctx context.Context) error { return s.checkSearchIndex(ctx, v) }, func(context.Context) error { return files() })
+
+	c.errors = make([]error, len(passes))
+	c.summed.Add(1)
+	count := percentage(len(passes), v.meta.Head.Size, progress)
+	for i, pass := range passes {
+		c.passes.Go(func() {
+			c.errors[i] = pass(context.WithValue(ctx, checkedKey{}, func(n uint64) { count(i, n) }))
+			count(i, math.MaxUint64)
+		})
+	}
+	return c
+}
+
+// wait returns the error of the first pass that failed, whichever failed earliest.
+func (c *rowCheck) wait() error {
+	c.passes.Wait()
+	return cmp.Or(c.errors...)
+}
+
+// percentage returns a function with which each of several passes counts the entries that it has checked.
+func percentage(passes int, size uint64, progress func(percent int)) func(pass int, n uint64) {
+	var mu sync.Mutex
+	var sum uint64
+	checked := make([]uint64, passes)
+	return func(pass int, n uint64) {
+		mu.Lock()
+		defer mu.Unlock()
+		n = min(n, size-checked[pass])
+		if checked[pass], sum = checked[pass]+n, sum+n; n > 0 && progress != nil {
+			progress(int(100 * sum / size / uint64(passes)))
 		}
 	}
-	return s.checkSearchIndex(ctx, v)
+}
+
+type checkedKey struct{}
+
+// countChecked tells the user that a pass of checkRows has checked the rows of n more entries.
+func countChecked(ctx context.Context, n uint64) {
+	if count, ok := ctx.Value(checkedKey{}).(func(uint64)); ok {
+		count(n)
+	}
 }
 
 // checkTables checks the first row of each table, and returns an error if a table is unknown.
@@ -71,17 +136,6 @@ func (s *Store) checkTables() (err error) {
 	return iter.Error()
 }
 
-// checkSlots checks that no slot points beyond the head, even those of keys without an entry.
-func (s *Store) checkSlots(ctx context.Context, sp space, v *view) error {
-	n := 0
-	return s.each(sp, tableID, func(key, value []byte) error {
-		if n++; n%filterChunk == 0 && ctx.Err() != nil {
-			return ctx.Err()
-		}
-		return checkSlotRow(key, value, v.meta.Head.Size)
-	})
-}
-
 // checkSlotRow checks a row of the ID index in a chain of size entries.
 func checkSlotRow(key, value []byte, size uint64) error {
 	slot, _, ok := decodeSlot(value)
@@ -96,9 +150,13 @@ func checkSlotRow(key, value []byte, size uint64) error {
 
 // checkPostings checks that an index has one posting per entry, and none beyond the head.
 func (s *Store) checkPostings(ctx context.Context, spaces []space, t table, v *view) error {
-	n, size := uint64(0), v.meta.Head.Size
+	n, counted, size := uint64(0), uint64(0), v.meta.Head.Size
 	for _, sp := range spaces {
 		err := s.each(sp, t, func(key, value []byte) error {
+			if n-counted >= filterChunk {
+				countChecked(ctx, n-counted)
+				counted = n
+			}
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"sync"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/ledger/segments"
@@ -99,6 +100,22 @@ func (src Source) ReadTile(level int, index uint64, _ int) ([]byte, error) {
 	return tile, nil
 }
 
+// HasTileRoot reports whether the store keeps only the root of a full tile of level 0, and that is the given one. If not,
+// ReadTile has the tile or the error.
+func (src Source) HasTileRoot(index uint64, root chain.Hash) bool {
+	s := src.store
+	if s.enter() != nil {
+		return false
+	}
+	defer s.leave()
+	var stored []byte
+	err := s.unbounded().consistent(func(v viewReader) (err error) {
+		stored, err = v.storedTile(0, index)
+		return err
+	})
+	return err == nil && segments.IsShort(stored) && segments.TileRoot(stored) == root
+}
+
 // Slot returns what the index has for a key. Unlike Store.Find, it doesn't read the entry that the slot
 // points to: the verifier has the entry already, and must compare them itself.
 func (src Source) Slot(key chain.Key) (chain.Slot, bool, error) {
@@ -118,15 +135,33 @@ func (src Source) Slot(key chain.Key) (chain.Slot, bool, error) {
 // CheckIndexes passes once over the rows of a read-only store's indexes, and looks
 // for tables that no ledger has. It does nothing in a store that others write.
 func (src Source) CheckIndexes(ctx context.Context) error {
+	_, wait := src.StartIndexCheck(ctx, nil)
+	return wait()
+}
+
+// StartIndexCheck starts CheckIndexes in the background. wait returns its result, and must be called before the store is
+// closed. progress, unless nil, is called on other goroutines until then, by one at a time.
+//
+// sealed reports whether Slot would return each of some consecutive entries as sealed, at its own sequence. It is much
+// faster than Slot, and safe for concurrent use. But false means nothing, and it confirms only all entries of a tile.
+func (src Source) StartIndexCheck(ctx context.Context, progress func(percent int)) (sealed func([]chain.Entry) bool, wait func() error) {
 	s := src.store
-	if !s.readOnly {
-		return nil
+	var err error
+	if s.readOnly {
+		err = s.enter()
 	}
-	if err := s.enter(); err != nil {
-		return err
+	if !s.readOnly || err != nil {
+		return func([]chain.Entry) bool { return false }, func() error { return err }
 	}
-	defer s.leave()
-	return badEntry(s.guardOpen(func() error { return s.checkRows(ctx, s.view.Load()) }))
+	c := s.startRowCheck(ctx, s.view.Load(), progress)
+	sealed = func(entries []chain.Entry) bool {
+		c.summed.Wait()
+		return c.sums != nil && len(entries) > 0 && c.sums.match(entries)
+	}
+	return sealed, sync.OnceValue(func() error {
+		defer s.leave()
+		return badEntry(s.guardOpen(c.wait))
+	})
 }
 
 // part converts CorruptError.Part to the verifier's name for it.

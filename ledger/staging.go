@@ -157,7 +157,7 @@ func (s *Store) stage(u *chain.Update) error {
 	}
 	s.roomInFilter()
 	w := writer{batch: s.db.NewBatchWithSize(batchSize(u)), space: stagingSpace, keys: s.keys, known: s.filterKey, buf: s.scratch}
-	w.slots(u)
+	w.sortedSlots(u)
 	w.postings(u.Entries)
 	s.scratch = w.buf
 	for _, r := range u.Redact {
@@ -170,6 +170,17 @@ func (s *Store) stage(u *chain.Update) error {
 	st.head, s.staging = headAfter(st.head, u), st
 	w.set(appendTable(nil, stagingSpace, tableMeta), encodeStagedMeta(st.from, st.head))
 	return w.apply(s.db, pebble.NoSync)
+}
+
+// sortedSlots is like slots, but follows the order of the rows. Pebble inserts many rows faster that way.
+func (w *writer) sortedSlots(u *chain.Update) {
+	slots := make(map[rowID]uint64, len(u.Entries))
+	for i, d := range w.keys.digests(len(u.Entries), func(i int) chain.Key { return u.Entries[i].Key }) {
+		w.known(d)
+		slots[rowID(d[:idSize])] = u.Entries[i].Sequence
+	}
+	w.waitingRows(ordered(slots))
+	w.slots(&chain.Update{Slots: u.Slots})
 }
 
 // Promote atomically adds the staged entries to the chain, and sets the applied index and, unless

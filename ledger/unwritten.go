@@ -125,7 +125,7 @@ func (s *Store) writeSlots() error {
 
 func (w *writer) waitingRows(rows []waitingRow) {
 	for _, r := range rows {
-		w.buf = append(appendTable(w.buf[:0], mainSpace, tableID), r.id[:]...)
+		w.buf = append(appendTable(w.buf[:0], w.space, tableID), r.id[:]...)
 		n := len(w.buf)
 		w.buf = appendSlot(w.buf, chain.Slot{State: chain.SlotSealed, Sequence: r.seq}, nil)
 		w.set(w.buf[:n], w.buf[n:])

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -31,6 +32,8 @@ func TestWaitingSlotsSurviveCrashes(t *testing.T) {
 			}
 		}
 	}
+	var tile []chain.Entry // the first one
+	allSealed := true
 	commits := 80
 	if testing.Short() {
 		commits = 30
@@ -39,10 +42,14 @@ func TestWaitingSlotsSurviveCrashes(t *testing.T) {
 		u := b.NextN(1+rng.IntN(7), 10)
 		for _, e := range u.Entries {
 			want[e.Key] = chain.Slot{State: chain.SlotSealed, Sequence: e.Sequence}
+			if decoded, _ := e.Decode(); e.Sequence < chain.TileWidth {
+				tile = append(tile, decoded)
+			}
 		}
 		if first := u.Entries[0].Sequence; first > 0 && rng.IntN(15) == 0 {
 			change := chain.SlotChange{Key: keyOf(first - 1), Slot: chain.Slot{State: chain.SlotClosed, Sequence: first}}
 			u.Slots, want[change.Key] = append(u.Slots, change), change.Slot
+			allSealed = allSealed && first > chain.TileWidth
 		}
 		must(t, s.Commit(u), s.Flush())
 		check(s)
@@ -53,6 +60,13 @@ func TestWaitingSlotsSurviveCrashes(t *testing.T) {
 		verified, err := ledger.OpenReadOnly("ledger", options(crashed))
 		must(t, err)
 		check(verified)
+		percent := 0
+		sealed, wait := verified.Source().StartIndexCheck(t.Context(), func(now int) { percent = now })
+		other := slices.Clone(tile)
+		other[0].Header.ID += "x"
+		if must(t, wait()); sealed(tile) != allSealed || sealed(other) || percent != 100 {
+			t.Fatalf("%d entries: the sums confirm them: %t, want %t; others: %t; %d%%", len(tile), sealed(tile), allSealed, sealed(other), percent)
+		}
 		must(t, verified.Source().CheckIndexes(context.Background()), verified.Close())
 		if rng.IntN(8) == 0 { // continue with what the crash left
 			must(t, s.Close())

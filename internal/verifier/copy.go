@@ -25,14 +25,14 @@ func Copy(ctx context.Context, to export.File, c Chain, progress func(chain.Prog
 	var w *export.Writer
 	var failed error // of the file, which says nothing about the entry
 	size := c.Source.Size()
-	_, err := c.read(ctx, func(e *chain.Entry) error {
+	_, err := c.read(ctx, nil, func(e *chain.Entry) error {
 		if h := &e.Header; h.Sequence == 0 {
 			w, failed = export.NewWriter(to, export.Binary, export.Info{ChainID: h.ChainID, To: size})
 		} else if h.Sequence >= size {
 			w.Extend(to, h.Sequence+1)
 		}
 		if failed == nil {
-			failed = w.Write(&e.Record)
+			failed = w.WriteEntry(e)
 		}
 		return failed
 	}, progress)

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"io"
+	"math/bits"
 	"slices"
 
 	"github.com/exonode/exonode/fsm"
@@ -19,8 +20,11 @@ import (
 // nothing about the chain. Free some space, or use another temporary directory.
 var ErrTemporary = errors.New("use a temporary file for a long chain")
 
-// idsInMemory is the number of used ids to sort in memory. They take 24 MB.
-const idsInMemory = 1 << 20
+// idsInMemory is the number of used ids to sort in memory. They take 24 MB, unless there are only fewIDs.
+const (
+	idsInMemory = 1 << 20
+	fewIDs      = 1 << 14
+)
 
 // usedIDs finds ids that two entries of a chain use, in bounded memory. It sorts the ids by their
 // hash. If there are many, it writes sorted runs to a temporary file, and merges them at the end.
@@ -43,7 +47,32 @@ type usedID struct {
 const usedIDSize = 24
 
 func compareIDs(a, b usedID) int {
-	return cmp.Or(cmp.Compare(a.hash[0], b.hash[0]), cmp.Compare(a.hash[1], b.hash[1]), cmp.Compare(a.seq, b.seq))
+	if a.hash[0] != b.hash[0] {
+		return cmp.Compare(a.hash[0], b.hash[0])
+	}
+	return cmp.Or(cmp.Compare(a.hash[1], b.hash[1]), cmp.Compare(a.seq, b.seq))
+}
+
+// sortIDs first moves the ids into groups by their first bits, which are random. That saves most comparisons.
+func sortIDs(ids []usedID) {
+	width := bits.Len(uint(len(ids) / 32))
+	group := func(i int) uint64 { return ids[i].hash[0] >> (64 - width) }
+	begins := make([]int, 1<<width+1)
+	for i := range ids {
+		begins[group(i)+1]++
+	}
+	for g := 1; g < len(begins); g++ {
+		begins[g] += begins[g-1]
+	}
+	next := slices.Clone(begins)
+	for g, end := range begins[1:] {
+		for i := next[g]; i < end; i = next[g] {
+			place := &next[group(i)]
+			ids[i], ids[*place] = ids[*place], ids[i]
+			*place++
+		}
+		slices.SortFunc(ids[begins[g]:end], compareIDs)
+	}
 }
 
 func newUsedIDs(most int) *usedIDs {
@@ -52,6 +81,9 @@ func newUsedIDs(most int) *usedIDs {
 
 // add records that an entry uses an id.
 func (u *usedIDs) add(use fsm.Use, seq uint64) error {
+	if len(u.run) == fewIDs {
+		u.run = slices.Grow(u.run, u.most-fewIDs) // at once, instead of in many copies
+	}
 	u.run = append(u.run, usedID{[2]uint64{maphash.Comparable(u.seeds[0], use), maphash.Comparable(u.seeds[1], use)}, seq})
 	if len(u.run) < u.most {
 		return nil
@@ -74,7 +106,7 @@ func (u *usedIDs) flush() (err error) {
 			return fmt.Errorf("%w: %w", ErrTemporary, err)
 		}
 	}
-	slices.SortFunc(u.run, compareIDs)
+	sortIDs(u.run)
 	w := bufio.NewWriterSize(u.file, 1<<16)
 	var b [usedIDSize]byte
 	for _, id := range u.run {
@@ -96,7 +128,7 @@ func (u *usedIDs) flush() (err error) {
 
 // runs returns readers of the sorted runs.
 func (u *usedIDs) runs() []*idRun {
-	slices.SortFunc(u.run, compareIDs)
+	sortIDs(u.run)
 	list := []*idRun{{rest: u.run}}
 	begin := int64(0)
 	size := min(1<<16, max(4096, (64<<20)/(len(u.written)+1)))
@@ -112,6 +144,7 @@ type idRun struct {
 	next usedID
 	rest []usedID
 	file *bufio.Reader
+	buf  [usedIDSize]byte
 }
 
 // read moves on to the next id. At the end it returns io.EOF.
@@ -123,7 +156,7 @@ func (r *idRun) read() error {
 		r.next, r.rest = r.rest[0], r.rest[1:]
 		return nil
 	}
-	var b [usedIDSize]byte
+	b := &r.buf
 	if _, err := io.ReadFull(r.file, b[:]); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
@@ -31,7 +32,24 @@ type Chain struct {
 	// ReadTile returns at least the first width hashes of a tile, even a partial one. With it, the entries after a loss
 	// can be checked.
 	ReadTile func(ctx context.Context, level int, index uint64, width int) ([]byte, error)
+	// IndexProgress follows the check of a store's indexes, which runs beside that of the entries. It is called on other goroutines.
+	IndexProgress func(percent int)
 }
+
+// store is a source whose indexes can be checked in the background; see ledger.Source.
+type store interface {
+	chain.Growing
+	StartIndexCheck(ctx context.Context, progress func(percent int)) (sealed func([]chain.Entry) bool, wait func() error)
+}
+
+// checking is a store whose indexes are being checked.
+type checking struct {
+	chain.Growing
+	wait func() error
+}
+
+// CheckIndexes implements chain.Indexed.
+func (c checking) CheckIndexes(context.Context) error { return c.wait() }
 
 // Observer follows a verification, and can't weaken it. Its functions may be nil. They run on the
 // calling goroutine, and an entry is only valid during the call.
@@ -64,11 +82,13 @@ func verify(ctx context.Context, c Chain, o Observer, mostIDs int) (*Result, err
 	r := &Result{source: c.Source}
 	p := newPass(o, r, mostIDs)
 	defer p.close()
-	p.audit.Lookup = c.Lookup
+	if p.index = c.Lookup; c.Lookup != nil {
+		p.audit.Lookup = p.lookup
+	}
 
 	r.From = c.From()
 	var err error
-	r.VerifyReport, err = c.read(ctx, p.entry, o.Progress)
+	r.VerifyReport, err = c.read(ctx, p.prepare, p.entry, o.Progress)
 	return r, p.finish(r.verifyRest(ctx, c, err))
 }
 
@@ -80,11 +100,26 @@ func (c Chain) From() uint64 {
 	return 0
 }
 
-// read runs the checks of package chain, and those of an export's frame. It passes each entry to check.
-func (c Chain) read(ctx context.Context, check func(*chain.Entry) error, progress func(chain.Progress)) (chain.VerifyReport, error) {
+// read runs the checks of package chain, of an export's frame and of a store's indexes. It passes each entry to check.
+// prepare, unless nil, is like chain.VerifyOptions.Prepare. sealed says whether the store's index has those entries, or is nil.
+func (c Chain) read(ctx context.Context, prepare func(entries []chain.Entry, sealed func([]chain.Entry) bool), check func(*chain.Entry) error,
+	progress func(chain.Progress),
+) (chain.VerifyReport, error) {
+	var sealed func([]chain.Entry) bool
 	options := chain.VerifyOptions{Head: c.Head, Root: c.Root, Tiles: c.Tiles, Check: check, Progress: progress, Scratch: Scratch}
-	if file, ok := c.Source.(*export.Reader); ok {
-		return export.Verify(ctx, file, options)
+	if prepare != nil {
+		options.Prepare = func(entries []chain.Entry) { prepare(entries, sealed) }
+	}
+	switch source := c.Source.(type) {
+	case *export.Reader:
+		return export.Verify(ctx, source, options)
+	case store:
+		ctx, cancel := context.WithCancel(ctx)
+		indexes := checking{Growing: source}
+		sealed, indexes.wait = source.StartIndexCheck(ctx, c.IndexProgress)
+		defer indexes.wait() // after an error in the entries, the result doesn't matter
+		defer cancel()
+		c.Source = indexes
 	}
 	return chain.Verify(ctx, c.Source, options)
 }
@@ -98,6 +133,13 @@ type pass struct {
 	erased erased
 	// failed is an error that isn't the chain's fault. chain.Verify blames the entry for any error.
 	failed error
+
+	// index is Chain.Lookup. sealed has the ranges of entries ahead that are known to be in the index: each end by its start.
+	index  func(chain.Key) (chain.Slot, bool, error)
+	sealed sync.Map
+	// current is the entry in the replay. sealedTo is the end of the newest such range that the replay has reached.
+	current  *chain.Entry
+	sealedTo uint64
 }
 
 func newPass(o Observer, r *Result, mostIDs int) *pass {
@@ -112,9 +154,31 @@ func (p *pass) close() {
 	p.erased.close()
 }
 
+// prepare does what can be done for entries out of order.
+func (p *pass) prepare(entries []chain.Entry, sealed func([]chain.Entry) bool) {
+	p.audit.Prepare(entries)
+	if sealed != nil && p.index != nil && sealed(entries) {
+		first := entries[0].Record.Sequence
+		p.sealed.Store(first, first+uint64(len(entries)))
+	}
+}
+
+// lookup implements fsm.Replay.Lookup.
+func (p *pass) lookup(key chain.Key) (chain.Slot, bool, error) {
+	if h := &p.current.Header; h.Sequence < p.sealedTo && key == h.Key() {
+		return chain.Slot{State: chain.SlotSealed, Sequence: h.Sequence}, true, nil
+	}
+	return p.index(key)
+}
+
 // entry checks an entry that has passed the checks of package chain.
 func (p *pass) entry(e *chain.Entry) error {
 	r := p.result
+	if p.current = e; e.Header.Sequence%chain.TileWidth == 0 {
+		if end, ok := p.sealed.LoadAndDelete(e.Header.Sequence); ok {
+			p.sealedTo = end.(uint64)
+		}
+	}
 	r.noteRecovery(e)
 	r.noteLosses(e)
 	own, about, err := fsm.UsesOf(e)

@@ -170,6 +170,35 @@ func TestIDOfAPendingRequest(t *testing.T) {
 	}
 }
 
+// summedStore is a store whose sums confirm all entries, or none. Its indexes have an error.
+type summedStore struct {
+	records
+	chain.Growing
+	confirms bool
+}
+
+func (s summedStore) Size() uint64 { return s.records.Size() }
+
+func (s summedStore) Records(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
+	return s.records.Records(ctx, from, to)
+}
+
+func (s summedStore) StartIndexCheck(context.Context, func(int)) (func([]chain.Entry) bool, func() error) {
+	return func([]chain.Entry) bool { return s.confirms }, func() error { return io.ErrNoProgress }
+}
+
+// TestSumsSpareLookups checks that keys are looked up unless the sums confirm them, and that a bad entry comes before an
+// error in the indexes.
+func TestSumsSpareLookups(t *testing.T) {
+	absent := func(chain.Key) (chain.Slot, bool, error) { return chain.Slot{}, false, nil }
+	for confirms, want := range map[bool]string{true: io.ErrNoProgress.Error(), false: "entry 0: the index has its key"} {
+		r, _ := Verify(t.Context(), Chain{Source: summedStore{records: sample()[:event], confirms: confirms}, Lookup: absent}, Observer{})
+		if err := r.Err(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("confirmed %t: got %v, want %s", confirms, err, want)
+		}
+	}
+}
+
 // TestSeveralProblems checks that problems are in the order of their entries, however late they are
 // found, and that the observer gets no entry after the first that is found.
 func TestSeveralProblems(t *testing.T) {
