@@ -49,7 +49,7 @@ type Input struct {
 	Dir fs.FS
 	// Checkpoint is a checkpoint of the chain, to which receipts refer. Without one, there are no receipts. FormatPeriod needs one.
 	Checkpoint *checkpoint.Note
-	// Progress may be nil.
+	// Progress may be nil. It starts again with each pass.
 	Progress func(chain.Progress)
 }
 
@@ -155,6 +155,13 @@ func (in *Input) save(out Output) error {
 		return err
 	}
 	return writeFile(out, CheckpointFile, in.Checkpoint.Bytes())
+}
+
+// passed reports the progress of a pass that verifies nothing.
+func (in *Input) passed(seq uint64) {
+	if in.Progress != nil && seq%chain.TileWidth == 0 && in.Format != FormatPeriod {
+		in.Progress(chain.Progress{Done: seq})
+	}
 }
 
 // read makes one pass over the chain.

@@ -48,6 +48,7 @@ func findPeriod(ctx context.Context, in *Input) (period, error) {
 			if err != nil {
 				return err
 			}
+			in.passed(rec.Sequence)
 			h, _ := chain.DecodeHeader(rec.Header) // what can't be decoded is found when the chain is verified
 			at := h.Time
 			if began == 0 {

@@ -57,6 +57,7 @@ func (c *collector) prove(ctx context.Context) (*proofs, error) {
 			if err != nil {
 				return err
 			}
+			c.passed(rec.Sequence)
 			if size := rec.Sequence + 1; part == nil {
 				tree.Append(rec.Header, full.keep)
 			} else if size == c.first || size == c.end || size == c.size {

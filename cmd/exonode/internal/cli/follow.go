@@ -29,7 +29,7 @@ func (codes ErrorCodes) Wrap(err error, prefix string) error {
 // FollowFrom verifies a chain against a policy and returns the newest policy. beside lists the checkpoints
 // that came with the chain.
 func (a *App) FollowFrom(ctx context.Context, open func() (chain.Source, func(), error), policy *checkpoint.Policy, beside []*checkpoint.Note) (*checkpoints.Followed, error) {
-	bar := a.NewProgress("following", 0, false)
+	bar := a.LongProgress("following", 0)
 	f, err := checkpoints.Follow(ctx, open, policy, beside, func(p chain.Progress) { bar.Set(p.Done) })
 	bar.Done()
 	if err = followCodes.Wrap(err, ""); Is[*Failure](err) {

@@ -8,8 +8,12 @@ import (
 	"github.com/schollz/progressbar/v3"
 )
 
-// Progress is a progress bar. Without a terminal, its methods do nothing.
-type Progress struct{ bar *progressbar.ProgressBar }
+// Progress is a progress bar. Without a terminal, its methods do nothing, unless it is from LongProgress.
+type Progress struct {
+	bar   *progressbar.ProgressBar
+	what  string // set by LongProgress
+	lines *progressLines
+}
 
 // NewProgress starts a bar on standard error, if that is a terminal. A negative
 // total means that the total is unknown.
@@ -30,7 +34,7 @@ func (a *App) NewProgress(what string, total int64, inBytes bool) Progress {
 	if !inBytes { // a bar of bytes already shows its rate
 		options = append(options, progressbar.OptionShowIts(), progressbar.OptionSetItsString("entries"))
 	}
-	return Progress{progressbar.NewOptions64(total, options...)}
+	return Progress{bar: progressbar.NewOptions64(total, options...)}
 }
 
 // Percentage starts a bar from 0 to 100 on standard error, if that is a terminal.
@@ -38,15 +42,24 @@ func (a *App) Percentage(what string) Progress {
 	if !IsTerminal(a.Stderr) || os.Getenv("TERM") == "dumb" {
 		return Progress{}
 	}
-	return Progress{progressbar.NewOptions(100, progressbar.OptionSetWriter(Unguarded(a.Stderr)), progressbar.OptionSetDescription(what),
+	return Progress{bar: progressbar.NewOptions(100, progressbar.OptionSetWriter(Unguarded(a.Stderr)), progressbar.OptionSetDescription(what),
 		progressbar.OptionSetWidth(30), progressbar.OptionClearOnFinish())}
 }
 
 // Set moves the bar. It ignores write errors, which must not fail the command.
 func (p Progress) Set(n uint64) {
 	if p.bar != nil {
+		if p.what != "" && n == uint64(p.bar.GetMax64()) {
+			n-- // a full bar disappears, but the indexes may take longer
+		}
 		_ = p.bar.Set64(int64(n))
 	}
+	p.lines.update(func(l *progressLines) {
+		if n < l.done {
+			l.pass++
+		}
+		l.done = n
+	})
 }
 
 // Aside prints something above the bar.

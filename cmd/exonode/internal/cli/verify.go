@@ -110,7 +110,8 @@ func (v *Verification) IsBad() bool { return v.Bad != nil }
 // The result is never nil, and has the problems that were found until then.
 func (a *App) Verify(ctx context.Context, t *Target) (*Verification, error) {
 	began := time.Now()
-	bar := a.NewProgress("verifying "+t.Name, int64(t.Source.Size()), false)
+	bar := a.LongProgress("verifying "+t.Name, t.Source.Size())
+	t.IndexProgress = bar.Indexes
 	r, err := verifier.Verify(ctx, t.Chain, verifier.Observer{Progress: func(p chain.Progress) { bar.Set(p.Done) }})
 	bar.Done()
 	v := &Verification{

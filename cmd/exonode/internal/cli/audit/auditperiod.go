@@ -57,7 +57,7 @@ func readPeriod(ctx context.Context, a *cli.App, s *cli.Target, note *checkpoint
 	if in.Checkpoint = note; note.Checkpoint.Size > s.Source.Size() {
 		return fmt.Errorf("%w: it covers %d entries, the chain has %d", evidence.ErrCheckpoint, note.Checkpoint.Size, s.Source.Size())
 	}
-	bar := a.NewProgress("reading the period from "+s.Name, 0, false)
+	bar := a.LongProgress("reading the period from "+s.Name, 0)
 	defer bar.Done()
 	src, done, err := indexed(ctx, s)
 	if err != nil {

@@ -163,7 +163,7 @@ func writeReport(ctx context.Context, a *cli.App, r *reporting, p evidence.Param
 		if err != nil {
 			return err
 		}
-		bar := a.NewProgress("computing the report", 0, false)
+		bar := a.LongProgress("computing the report", 0)
 		defer bar.Done()
 		in.Progress = func(p chain.Progress) { bar.Set(p.Done) }
 		report, err = evidence.Write(ctx, in, directory(dir))
@@ -257,7 +257,8 @@ func saveChain(ctx context.Context, a *cli.App, r *reporting, dir string) (*chec
 		return nil, err
 	}
 	defer s.Close()
-	bar := a.NewProgress("copying "+s.Name, int64(s.Source.Size()), false)
+	bar := a.LongProgress("copying "+s.Name, s.Source.Size())
+	s.IndexProgress = bar.Indexes
 	err = outfile.Write(ctx, filepath.Join(dir, evidence.ChainFile), 0o600, func(f *os.File) error {
 		return verifier.Copy(ctx, f, s.Chain, func(p chain.Progress) { bar.Set(p.Done) })
 	})

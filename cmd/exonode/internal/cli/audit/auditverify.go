@@ -109,7 +109,7 @@ func verifyReport(ctx context.Context, a *cli.App, dir string, policy *checkpoin
 		v.files = []string{evidence.EntriesFile, evidence.PermitsFile}
 	}
 	comparison := evidence.NewComparison(folder)
-	bar := a.NewProgress("computing the report again", 0, false)
+	bar := a.LongProgress("computing the report again", 0)
 	in.Progress = func(p chain.Progress) { bar.Set(p.Done) }
 	report, err := evidence.Write(ctx, *in, comparison)
 	bar.Done()

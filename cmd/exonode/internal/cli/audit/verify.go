@@ -51,6 +51,9 @@ entry is in the extract's checkpoint, whose signatures --trust checks. Only an u
 range also proves that nothing was left out. With --previous, the command checks that the
 log has only grown, and that no entry of the previous extract has disappeared.
 
+A long run shows its progress on standard error. Without a terminal, it prints a line now
+and then, except with -o json.
+
 The exit status is 1 if anything is wrong. The output names up to 1,000 wrong verdicts,
 and counts the others. Verification stops at an unrecoverable error, such as a broken
 link.`,

@@ -290,7 +290,7 @@ func (b *backingUp) write(ctx context.Context, w io.Writer) (err error) {
 	if err := b.out.Section(b.end.Size, b.note); err != nil {
 		return err
 	}
-	bar := b.app.NewProgress("backing up "+b.name, int64(b.end.Size-b.start.Head.Size), false)
+	bar := b.app.LongProgress("backing up "+b.name, b.end.Size-b.start.Head.Size)
 	defer bar.Done()
 	end, root := b.end, b.root
 	var failed error // a full disk says nothing about the entry

@@ -65,7 +65,13 @@ func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []strin
 	if in.piped {
 		v, unfinished = a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: read, Head: &read.head}})
 	} else {
-		read.series, read.err = backup.Open(read.ctx, in.files)
+		bar := a.LongProgress("reading "+name, 0)
+		read.series, read.err = backup.Scan(read.ctx, in.files, func(r *chain.Record) {
+			if r.Sequence%chain.TileWidth == 0 {
+				bar.Set(r.Sequence)
+			}
+		})
+		bar.Done()
 	}
 	s := read.series
 	if read.err != nil {

@@ -130,7 +130,7 @@ func restore(ctx context.Context, a *cli.App, cfg node.RestoreConfig, dirs []str
 	}
 	nodes := make([]node.Restored, len(dirs))
 	for i, cfg := range configs {
-		bar := a.NewProgress("restoring "+cfg.DataDir, int64(cfg.Head.Size), false)
+		bar := a.LongProgress("restoring "+cfg.DataDir, cfg.Head.Size)
 		cfg.Progress = bar.Set
 		nodes[i], err = node.Restore(ctx, cfg)
 		bar.Done()

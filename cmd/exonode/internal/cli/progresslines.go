@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/internal/hostinfo"
+	"github.com/exonode/exonode/internal/plural"
+)
+
+// The pause before each line of progress is twice the previous one, from firstLine up to lastLine. A command that
+// waits for a few entries prints none.
+const (
+	firstLine   = 2 * time.Second
+	lastLine    = 30 * time.Second
+	fewestLined = 1000
+)
+
+// progressLines is the progress of a command whose standard error is a log.
+type progressLines struct {
+	app  *App
+	what string
+
+	mu          sync.Mutex
+	done, total uint64
+	pass        int
+	indexes     string
+	pause       time.Duration
+	next        time.Time
+}
+
+// ballast makes the garbage collector run less often. Reading a chain makes much garbage, and keeps little. The bytes are
+// never touched, so they take no memory themselves.
+var ballast = sync.OnceValue(func() []byte {
+	limit := min(uint64(debug.SetMemoryLimit(-1)), cmp.Or(hostinfo.MemoryLimit(), math.MaxUint64))
+	return make([]byte, min(32<<20, limit/16))
+})
+
+// LongProgress is NewProgress for a command that may read entries for hours. Without a terminal, it prints a line now
+// and then. It doesn't with -o json, since programs then read errors from standard error. total is 0 if it is unknown.
+func (a *App) LongProgress(what string, total uint64) Progress {
+	ballast()
+	if int64(total) <= 0 { // a stream has the largest size until its end
+		total = 0
+	}
+	p := a.NewProgress(what, cmp.Or(int64(total), -1), false)
+	if p.what = what; p.bar == nil && a.Output != "json" {
+		p.lines = &progressLines{app: a, what: what, total: total, pass: 1, pause: firstLine, next: time.Now().Add(firstLine)}
+	}
+	return p
+}
+
+// Indexes shows how far the check of a store's indexes has come. It is safe for concurrent use, also with Set.
+func (p Progress) Indexes(percent int) {
+	text := fmt.Sprintf(", indexes %d%%", percent)
+	if p.bar != nil {
+		p.bar.Describe(p.what + text)
+	}
+	p.lines.update(func(l *progressLines) { l.indexes = text })
+}
+
+// update makes a change, and prints a line if one is due. l may be nil.
+func (l *progressLines) update(change func(*progressLines)) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if change(l); max(l.done, l.total) < fewestLined || time.Now().Before(l.next) {
+		return
+	}
+	l.pause = min(2*l.pause, lastLine)
+	l.next = time.Now().Add(l.pause)
+	text := plural.Of(l.done, "entry")
+	if l.done <= l.total {
+		text = fmt.Sprintf("%d of %d entries (%d%%)", l.done, l.total, 100*l.done/l.total)
+	}
+	if l.pass > 1 {
+		text = fmt.Sprintf("pass %d, %s", l.pass, text)
+	}
+	l.app.Note("%s: %s%s", l.what, text, l.indexes)
+}
