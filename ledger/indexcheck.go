@@ -2,11 +2,14 @@ package ledger
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"hash/maphash"
 	"iter"
+	"runtime"
 
-	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/ordered"
+	"github.com/exonode/exonode/ledger/segments"
 )
 
 // indexCheck compares the search index with the entries. A changed row could hide entries from searches, or change counts.
@@ -16,9 +19,8 @@ type indexCheck struct {
 	// old is the number of sections in the old index.
 	old uint64
 	// hashed has the sum of each stored section's rows of hashes. These lie far apart, so one pass reads them all.
-	hashed  []uint64
-	seed    maphash.Seed
-	builder *sectionBuilder
+	hashed []uint64
+	seed   maphash.Seed
 }
 
 func errMismatch(section uint64) error {
@@ -35,9 +37,17 @@ func (s *Store) checkSearchIndex(ctx context.Context, v *view) error {
 	if c.old, err = s.oldSections(); err == nil {
 		err = c.sumHashes(func(int) error { return ctx.Err() })
 	}
-	for section := uint64(0); section < max(c.old, uint64(len(c.stored))) && err == nil; section++ {
-		if err = ctx.Err(); err == nil {
-			err = c.section(section)
+	// The verifier's other work needs about three quarters of the cores.
+	const perJob = segments.Length / sectionSize
+	var jobs ordered.Queue[error]
+	for from, running, end := uint64(0), 0, max(c.old, uint64(len(c.stored))); running > 0 || from < end && err == nil; {
+		if from < end && err == nil && running <= runtime.GOMAXPROCS(0)/4 {
+			first := from
+			jobs.Go(0, func() error { return c.sections(first, min(end, first+perJob)) })
+			from, running = from+perJob, running+1
+		} else {
+			failed, _ := jobs.Next()
+			err, running = cmp.Or(err, failed), running-1
 		}
 	}
 	return err
@@ -77,30 +87,35 @@ func (c *indexCheck) sumHashes(pause func(bytes int) error) error {
 	return nil
 }
 
-// section checks a section in both indexes, as far as they have it.
-func (c *indexCheck) section(section uint64) error {
-	sum, r := c.stored.of(section), c.reader
+// sections checks some sections in both indexes, as far as those have them.
+func (c *indexCheck) sections(from, to uint64) (err error) {
 	var old oldSection
-	var also func(*chain.Marks)
-	if section < c.old {
-		also = old.add
-	} else if sum == nil {
-		return nil
+	var b *sectionBuilder
+	for section, r := from, c.reader; section < to && err == nil; section++ {
+		if err = r.ctx.Err(); err == nil && section < c.old {
+			old.reset()
+			if err = r.eachHeader(sectionSpan(section), old.add); err == nil {
+				_, err = c.compare(section, old.rows(section))
+			}
+		}
+		if err == nil && c.stored.of(section) != nil {
+			b = newSectionBuilder(section, b)
+			err = c.section(b)
+		}
+		countChecked(r.ctx, sectionSize)
 	}
-	b := newSectionBuilder(section, c.builder)
-	c.builder = b
-	if err := r.readSection(b, sectionSpan(section).to, also); err != nil {
+	return err
+}
+
+// section fills an empty builder, and compares it with the stored section.
+func (c *indexCheck) section(b *sectionBuilder) error {
+	section := b.entries.from / sectionSize
+	if err := c.reader.readSection(b, sectionSpan(section).to); err != nil {
 		return err
 	}
-	return r.reading(func() (err error) {
-		if also != nil {
-			_, err = c.compare(section, old.rows(b))
-		}
-		if err != nil || sum == nil {
-			return err
-		}
+	return c.reader.reading(func() error {
 		hashed, err := c.compare(section, b.rows())
-		if err == nil && (hashed != c.hashed[section] || *sum != *b.summary()) {
+		if err == nil && (hashed != c.hashed[section] || *c.stored[section] != *b.summary()) {
 			return errMismatch(section)
 		}
 		return err

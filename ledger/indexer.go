@@ -140,7 +140,7 @@ func (r Reader) openSection(to uint64) *sectionBuilder {
 		return b
 	}
 	b, r.reach = newSectionBuilder(entries.from/sectionSize, nil), ReachDisk
-	if r.readSection(b, min(entries.to, r.store.Meta().Head.Size), nil) != nil {
+	if r.readSection(b, min(entries.to, r.store.Meta().Head.Size)) != nil {
 		return nil
 	}
 	x.mu.Lock()
@@ -264,7 +264,7 @@ func (s *Store) backfill(ctx context.Context, sections uint64) (unread error) {
 			continue
 		}
 		b = newSectionBuilder(section, b)
-		err := r.readSection(b, sectionSpan(section).to, nil)
+		err := r.readSection(b, sectionSpan(section).to)
 		if err == nil {
 			err = s.storeSection(b)
 		}

@@ -20,14 +20,31 @@ import (
 
 const oldPrefix = string(rune(tableTile)) + "\xff"
 
-// oldSection makes the rows of numbers: subjects, verdicts, event times and causes.
+// oldSection makes the rows of a section.
 type oldSection struct {
+	// numbers has subjects, verdicts, event times and causes.
 	numbers [4][]uint64
-	place   uint64
+	ids     idsBuilder
+	marks   chain.Marks
 }
 
-func (o *oldSection) add(m *chain.Marks) {
-	add := func(c int, number uint64) { o.numbers[c] = append(o.numbers[c], number<<placeBits|o.place) }
+// reset empties the section, but keeps its memory.
+func (o *oldSection) reset() {
+	for c := range o.numbers {
+		o.numbers[c] = o.numbers[c][:0]
+	}
+	o.ids = idsBuilder{o.ids.ids[:0], o.ids.text[:0]}
+}
+
+// add adds the next entry.
+func (o *oldSection) add(e *chain.Record) error {
+	m := &o.marks
+	if err := m.Read(e.Header); err != nil {
+		return corruptAt("header", e.Sequence, err, "cannot be decoded")
+	}
+	add := func(c int, number uint64) {
+		o.numbers[c] = append(o.numbers[c], number<<placeBits|e.Sequence&placeMask)
+	}
 	for _, subject := range [...][]byte{m.Subject, []byte(m.Operation)} {
 		if len(subject) > 0 {
 			add(0, uint64(crc32.ChecksumIEEE(subject)>>12))
@@ -40,14 +57,15 @@ func (o *oldSection) add(m *chain.Marks) {
 	for _, cause := range m.Causes {
 		add(3, cause&(math.MaxUint64>>placeBits))
 	}
-	o.place++
+	o.ids.add(m.ID)
+	return nil
 }
 
-// rows yields the keys and values of a section's rows. b has the same entries.
-func (o *oldSection) rows(b *sectionBuilder) iter.Seq2[[]byte, []byte] {
+// rows yields the keys and values of a section's rows.
+func (o *oldSection) rows(section uint64) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, row []byte) bool) {
 		key := func(c int) []byte {
-			return append(binary.BigEndian.AppendUint64([]byte(oldPrefix), b.entries.from/sectionSize), byte(c))
+			return append(binary.BigEndian.AppendUint64([]byte(oldPrefix), section), byte(c))
 		}
 		for c, numbers := range o.numbers {
 			slices.Sort(numbers)
@@ -59,7 +77,7 @@ func (o *oldSection) rows(b *sectionBuilder) iter.Seq2[[]byte, []byte] {
 				return
 			}
 		}
-		yield(key(len(o.numbers)), b.ids.row(2))
+		yield(key(len(o.numbers)), o.ids.row(2))
 	}
 }
 

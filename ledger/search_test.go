@@ -340,9 +340,8 @@ func TestSearchIndexIsChecked(t *testing.T) {
 	ok(t, s.Commit(c.next(sectionSize)))
 	wantSections(t, s, 1)
 	var old oldSection
-	b := newSectionBuilder(0, nil)
-	ok(t, s.unbounded().readSection(b, sectionSize, old.add))
-	for key, row := range old.rows(b) {
+	ok(t, s.unbounded().eachHeader(sectionSpan(0), old.add))
+	for key, row := range old.rows(0) {
 		ok(t, s.db.Set(key, row, pebble.NoSync))
 	}
 	rows, sorts := map[string][]byte{string(hashKey(columnActor, 7, 1)): nil}, make(map[string]bool)
@@ -411,10 +410,10 @@ func TestSearchRows(t *testing.T) {
 		}
 		sealed := builder.Seal(&e)
 		ok(t, b.add(sealed.Header, &chain.Layout{}, func() ([]byte, error) { return sealed.Envelope, nil }))
-		old.add(&b.marks)
+		ok(t, old.add(&sealed.Record))
 	}
 	got := fmt.Sprintf("%+v\n", *b.summary())
-	for _, rows := range []iter.Seq2[[]byte, []byte]{b.rows(), old.rows(b)} {
+	for _, rows := range []iter.Seq2[[]byte, []byte]{b.rows(), old.rows(0)} {
 		for key, row := range rows {
 			got += fmt.Sprintf("%x %q\n", key, row)
 		}
@@ -507,7 +506,7 @@ func BenchmarkSearch(b *testing.B) {
 		sections := uint64(len(s.summaries()))
 		for i := uint64(0); b.Loop() && err == nil; i++ {
 			builder := newSectionBuilder(i%sections, nil)
-			if err = s.unbounded().readSection(builder, sectionSpan(i%sections).to, nil); err == nil {
+			if err = s.unbounded().readSection(builder, sectionSpan(i%sections).to); err == nil {
 				err = s.storeSection(builder)
 			}
 		}

@@ -254,17 +254,20 @@ func (b *sectionBuilder) rows() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// readSection adds entries to b, up to a sequence. It passes the marks of each one to also, unless that is nil.
-func (r Reader) readSection(b *sectionBuilder, to uint64, also func(*chain.Marks)) error {
+// readSection adds entries to b, up to a sequence.
+func (r Reader) readSection(b *sectionBuilder, to uint64) error {
 	envelope := func() ([]byte, error) { return r.part(b.entries.to, segments.Envelope) }
-	for b.entries.to < to {
-		records, err := r.records(span{b.entries.to, to}, false, segments.Header)
+	return r.eachHeader(span{b.entries.to, to}, func(e *chain.Record) error { return b.add(e.Header, &chain.Layout{}, envelope) })
+}
+
+// eachHeader passes some entries to a function, with only their headers, until that fails.
+func (r Reader) eachHeader(entries span, use func(*chain.Record) error) error {
+	for entries.from < entries.to {
+		records, err := r.records(entries, false, segments.Header)
 		for i := 0; i < len(records) && err == nil; i++ {
-			if err = b.add(records[i].Header, &chain.Layout{}, envelope); err == nil && also != nil {
-				also(&b.marks)
-			}
+			err = use(&records[i])
 		}
-		if err != nil {
+		if entries.from += uint64(len(records)); err != nil {
 			return err
 		}
 	}

@@ -179,7 +179,7 @@ func (w *writer) sortedSlots(u *chain.Update) {
 		w.known(d)
 		slots[rowID(d[:idSize])] = u.Entries[i].Sequence
 	}
-	w.waitingRows(ordered(slots))
+	w.waitingRows(inOrder(slots))
 	w.slots(&chain.Update{Slots: u.Slots})
 }
 

@@ -79,7 +79,7 @@ func (s *Store) commitSlots(w *writer, update *chain.Update) error {
 	defer u.mu.Unlock()
 	if len(u.newer) >= u.generation && len(u.rows) == 0 {
 		clear(u.older)
-		u.newer, u.older, u.rows = u.older, u.newer, ordered(u.newer)
+		u.newer, u.older, u.rows = u.older, u.newer, inOrder(u.newer)
 	}
 	if u.newer == nil {
 		u.newer = make(map[rowID]uint64)
@@ -107,7 +107,7 @@ func (s *Store) writeSlots() error {
 	if len(u.newer) == 0 { // then older is empty too
 		return nil
 	}
-	for rows := slices.Concat(u.rows, ordered(u.newer)); len(rows) > 0; {
+	for rows := slices.Concat(u.rows, inOrder(u.newer)); len(rows) > 0; {
 		w, n := writer{batch: s.db.NewBatch()}, min(len(rows), slotsPerBatch)
 		w.waitingRows(rows[:n])
 		if rows = rows[n:]; len(rows) == 0 {
@@ -132,9 +132,9 @@ func (w *writer) waitingRows(rows []waitingRow) {
 	}
 }
 
-// ordered returns slots, sorted by their first bits. These bits have about as many values as there are
+// inOrder returns slots, sorted by their first bits. These bits have about as many values as there are
 // slots, so the result is nearly in the order of the rows, at a fraction of the cost.
-func ordered(slots map[rowID]uint64) []waitingRow {
+func inOrder(slots map[rowID]uint64) []waitingRow {
 	width := bits.Len(uint(len(slots)))
 	bucket := func(id rowID) uint64 { return binary.BigEndian.Uint64(id[:]) >> (64 - width) }
 	next := make([]uint32, 1<<width+1)

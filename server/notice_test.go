@@ -19,9 +19,15 @@ func (slowPayloads) Await(context.Context, Consistency) (uint64, error) {
 	return 1000 * scanWindow, nil
 }
 
-func (slowPayloads) Scan(_ context.Context, _ chain.Filter, from, to uint64, _ bool) iter.Seq2[chain.Record, error] {
-	return func(func(chain.Record, error) bool) {
-		time.Sleep(time.Duration(to-from) * 1250 * time.Millisecond / scanWindow)
+func (slowPayloads) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+	return func(yield func(chain.Record, error) bool) {
+		next := from + scanWindow
+		if time.Sleep(1250 * time.Millisecond); reverse {
+			next = to - scanWindow
+		}
+		if to-from > scanWindow {
+			yield(chain.Record{}, &Interrupted{Next: next, Err: ctx.Err()})
+		}
 	}
 }
 
