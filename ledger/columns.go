@@ -264,7 +264,10 @@ func appendHashed(seqs []uint64, row []byte, rest [restBytes]byte, first uint64)
 //
 //	shared:1 length:1 bytes:length place:2
 //
-// The first bytes of an ID, as many as shared says, are those of the previous one.
+// The first bytes of an ID, as many as shared says, are those of the previous one. place has the bit wholeID if nothing
+// of the ID is left out.
+
+const wholeID = 0x8000
 
 // idsBuilder makes a row of IDs.
 type idsBuilder struct {
@@ -286,8 +289,8 @@ func (b *idsBuilder) add(id []byte) {
 	b.text = append(b.text, id...)
 }
 
-// row keeps more bytes of each ID beyond those that it has in common with a neighbour.
-func (b *idsBuilder) row(more int) []byte {
+// row returns the row. That of the old index keeps less of each ID, and doesn't mark whole ones.
+func (b *idsBuilder) row(old bool) []byte {
 	text := func(id placedID) []byte { return b.text[id.start:][:id.size] }
 	ids := slices.Clone(b.ids)
 	slices.SortFunc(ids, func(x, y placedID) int {
@@ -296,13 +299,25 @@ func (b *idsBuilder) row(more int) []byte {
 		}
 		return int(x.place) - int(y.place)
 	})
-	row, shared := make([]byte, 0, (7+more)*len(ids)), 0
+	row, shared := make([]byte, 0, 12*len(ids)), 0
 	for i, id := range ids {
 		whole, next := text(id), 0
 		if i+1 < len(ids) {
 			next = commonPrefix(whole, text(ids[i+1]))
 		}
-		rest := whole[shared:min(len(whole), max(shared, next)+more)]
+		end := max(shared, next)
+		switch {
+		case old:
+			end += 2
+		case end < 2: // nothing shows where such IDs begin to differ
+			end = 40
+		default:
+			end += 5
+		}
+		if !old && end >= len(whole) && len(whole) < 255 {
+			id.place |= wholeID
+		}
+		rest := whole[shared:min(len(whole), end)]
 		row = append(append(row, byte(shared), byte(len(rest))), rest...)
 		row, shared = binary.BigEndian.AppendUint16(row, id.place), next
 	}
@@ -329,11 +344,12 @@ func idPlaces(row, prefix []byte) (may, do places, ok bool) {
 			agree = shared + commonPrefix(row[2:end], prefix[shared:])
 		}
 		// The row has only the beginning of an ID. If all of it agrees, the rest may agree too.
-		if size = shared + end - 2; agree == min(size, len(prefix)) {
-			place := int(binary.BigEndian.Uint16(row[end:]) & placeMask)
-			if may.add(place); agree == len(prefix) {
-				do.add(place)
-			}
+		size = shared + end - 2
+		if place := int(binary.BigEndian.Uint16(row[end:])); agree == len(prefix) {
+			may.add(place & placeMask)
+			do.add(place & placeMask)
+		} else if agree == size && place&wholeID == 0 {
+			may.add(place & placeMask)
 		}
 		row = row[end+2:]
 	}

@@ -18,12 +18,7 @@ func (t *total) Add(_ int64, n uint64)  { *t += total(n) }
 // entry back: after an error, n covers the entries from rest on. The end of the reader's context is such an error.
 func (r Reader) CountEvents(f chain.Filter, to uint64) (n, rest uint64, err error) {
 	var sum total
-	admits := func(t *seek.Topic) seek.Answer {
-		if t.Entry.Workspace == catalog.SystemWorkspace {
-			return seek.No
-		}
-		return seek.Yes
-	}
+	admits := seek.Only(func(t *seek.Topic) bool { return t.Entry.Workspace != catalog.SystemWorkspace })
 	rest = to
 	for rec, err := range r.Search(r.ctx, seek.Query{Filter: f, To: to, Reverse: true, Admits: admits, AdmitsEvents: true, Tally: &sum}) {
 		if i, ok := errors.AsType[*Interrupted](err); ok {

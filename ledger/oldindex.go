@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"encoding/binary"
 	"hash/crc32"
 	"iter"
@@ -12,13 +13,59 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// Release a88cfd9c has another search index, which it fills in from the headers if that is missing. This build deletes
-// that index once its own is complete. It never searches it, but verifies it for those who still run that release.
+// Release a88cfd9c has another search index, which it fills in from the headers if that is missing. This build never
+// extends that index. It searches it where its own lacks a section, and deletes it once its own is complete.
 //
 // A section has five rows. The last one has IDs. The others have the sorted values number<<12|place, each as a uvarint
 // with its distance from the previous one.
 
 const oldPrefix = string(rune(tableTile)) + "\xff"
+
+func oldKey(section uint64, c int) []byte {
+	return append(binary.BigEndian.AppendUint64([]byte(oldPrefix), section), byte(c))
+}
+
+func oldSubject(text []byte) uint64 { return uint64(crc32.ChecksumIEEE(text) >> 12) }
+func oldTime(t int64) uint64        { return uint64(max(t, 0)) >> 24 }
+func oldCause(seq uint64) uint64    { return seq & (math.MaxUint64 >> placeBits) }
+
+// siftByOldIndex removes the entries of a section that the old index rules out, if it has that section.
+func (r Reader) siftByOldIndex(left *places, section uint64, f *chain.Filter) error {
+	subject := oldSubject([]byte(f.Subject))
+	for c, probe := range [...]struct {
+		given     bool
+		low, high uint64
+	}{
+		{f.Subject != "", subject, subject},
+		{f.Verdict != 0, uint64(f.Verdict), uint64(f.Verdict)},
+		{f.EventTimeFrom != 0 || f.EventTimeTo != 0, oldTime(f.EventTimeFrom), oldTime(cmp.Or(f.EventTimeTo, math.MaxInt64))},
+		{f.HasCause, oldCause(f.Cause), oldCause(f.Cause)},
+		{given: f.IDPrefix != ""},
+	} {
+		var row []byte
+		var found bool
+		if probe.given {
+			if err := r.reading(func() (err error) { row, found, err = r.store.get(oldKey(section, c)); return err }); err != nil {
+				return err
+			}
+		}
+		var may places
+		if c == 4 && found {
+			may, _, found = idPlaces(row, []byte(f.IDPrefix))
+		}
+		for value := uint64(0); c < 4 && found && len(row) > 0; {
+			var distance uint64
+			distance, row, found = takeUvarint(row)
+			if value += distance; probe.low <= value>>placeBits && value>>placeBits <= probe.high {
+				may.add(int(value & placeMask))
+			}
+		}
+		if found { // a malformed row rules out nothing
+			left.intersect(&may)
+		}
+	}
+	return nil
+}
 
 // oldSection makes the rows of a section.
 type oldSection struct {
@@ -47,15 +94,15 @@ func (o *oldSection) add(e *chain.Record) error {
 	}
 	for _, subject := range [...][]byte{m.Subject, []byte(m.Operation)} {
 		if len(subject) > 0 {
-			add(0, uint64(crc32.ChecksumIEEE(subject)>>12))
+			add(0, oldSubject(subject))
 		}
 	}
 	if m.Decision != 0 {
 		add(1, uint64(m.Decision))
 	}
-	add(2, uint64(max(m.EventTime, 0))>>24)
+	add(2, oldTime(m.EventTime))
 	for _, cause := range m.Causes {
-		add(3, cause&(math.MaxUint64>>placeBits))
+		add(3, oldCause(cause))
 	}
 	o.ids.add(m.ID)
 	return nil
@@ -64,20 +111,17 @@ func (o *oldSection) add(e *chain.Record) error {
 // rows yields the keys and values of a section's rows.
 func (o *oldSection) rows(section uint64) iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, row []byte) bool) {
-		key := func(c int) []byte {
-			return append(binary.BigEndian.AppendUint64([]byte(oldPrefix), section), byte(c))
-		}
 		for c, numbers := range o.numbers {
 			slices.Sort(numbers)
 			row, previous := []byte{}, uint64(0)
 			for _, n := range numbers {
 				row, previous = binary.AppendUvarint(row, n-previous), n
 			}
-			if !yield(key(c), row) {
+			if !yield(oldKey(section, c), row) {
 				return
 			}
 		}
-		yield(key(len(o.numbers)), o.ids.row(2))
+		yield(oldKey(section, len(o.numbers)), o.ids.row(true))
 	}
 }
 

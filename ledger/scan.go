@@ -3,7 +3,6 @@ package ledger
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"math"
@@ -110,6 +109,8 @@ func (r Reader) newScan(q seek.Query) (*scan, error) {
 		{columnCause, causeHash(f.Cause), f.HasCause},
 		{columnSubject, textHash([]byte(f.Subject)), f.Subject != ""},
 		{columnActor, textHash([]byte(f.Actor)), f.Actor != ""},
+		{columnCalled, textHash([]byte(q.Call.Subject)), q.Call.Subject != ""},
+		{columnSession, textHash([]byte(q.Call.Session)), q.Call.Session != ""},
 	} {
 		if h.given {
 			c := sc.cursor(tableTile, "")
@@ -191,9 +192,6 @@ func (sc *scan) position() uint64 {
 	return sc.rest.from
 }
 
-// errEnough is the cause of an interruption by Query.Enough.
-var errEnough = errors.New("the next entry is in the archive")
-
 // next takes a step, and returns the entries that it has found, also with an error. There may be none although more follow.
 func (sc *scan) next() ([]chain.Record, error) {
 	want := sc.runs
@@ -224,7 +222,7 @@ func (sc *scan) next() ([]chain.Record, error) {
 	}
 	first := sc.waiting[0]
 	if sc.Enough != nil && sc.Enough() && first.matches && first.admitted && sc.tier(first.seq) == segments.Archived {
-		return nil, &Interrupted{Next: sc.position(), Err: errEnough}
+		return nil, &Interrupted{Next: sc.position(), Err: seek.ErrEnough}
 	}
 	return sc.read()
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/ledger/ledgertest"
 )
@@ -46,6 +47,8 @@ func (c *searched) next(n int) *chain.Update {
 		if seq%11 == 2 {
 			e.Workspace, e.Kind, e.Subject = "system", "governance.permit", `default app.order "a b" `+e.Subject
 			e.Payload = fmt.Appendf(nil, `{"workspace":"tenant-%d","kind":"app.order"}`, seq%3)
+		} else if seq%11 == 3 { // it only looks like a permit
+			e.Subject = `default app.order "a b" ` + e.Subject
 		} else if seq%2 == 0 {
 			e.Workspace = fmt.Sprint("tenant-", c.rng.IntN(300))
 		}
@@ -57,6 +60,10 @@ func (c *searched) next(n int) *chain.Update {
 		}
 		if actor := []any{nil, fmt.Sprint("user/", seq%50), int64(seq % 9), seq%8 == 3}[seq%4]; actor != nil {
 			e.Extensions = []chain.Extension{{Name: "a", Value: "user/1"}, {Name: chain.ActorExtension, Value: actor}, {Name: "region", Value: true}}
+		}
+		if seq%110 == 4 {
+			e.Kind, e.Subject = "governance.call", gates.CallSubject("agent.tool", fmt.Sprint("tool-", seq/sectionSize))
+			e.Extensions = []chain.Extension{{Name: "session", Value: fmt.Sprint("session-", seq/sectionSize)}}
 		}
 		c.Verdict = nil
 		if seq%7 > 3 {
@@ -78,7 +85,7 @@ func (c *searched) filter() (f chain.Filter) {
 	for range 1 + c.rng.IntN(3) {
 		switch c.rng.IntN(13) {
 		case 0:
-			f.Subject = []string{h.Subject, h.OperationSubject()}[c.rng.IntN(2)]
+			f.Subject = []string{h.Subject, h.OperationSubject(), "common"}[c.rng.IntN(3)]
 		case 1:
 			f.IDPrefix = h.ID[:len(h.ID)-c.rng.IntN(min(len(h.ID), 15))]
 		case 2:
@@ -302,14 +309,24 @@ func TestQuestionsSpareTheArchive(t *testing.T) {
 		}
 		for range 200 {
 			f := c.filter()
-			if f.IDPrefix == "" {
+			if len(f.IDPrefix) <= 5 || strings.HasPrefix(f.IDPrefix, "order-") { // the index has only a part of long IDs
 				spares(seek.Query{Filter: f, To: size, Tally: new(total), EventClock: true, Admits: func(*seek.Topic) seek.Answer { return seek.Yes }})
 			}
-			if !slices.ContainsFunc(c.headers[:local], func(h chain.Header) bool { return f.Match(&h) }) && f.IDPrefix == "" {
+			if !slices.ContainsFunc(c.headers[:local], func(h chain.Header) bool { return f.Match(&h) }) {
 				spares(seek.Query{Filter: f, To: size})
 			}
 			f.TimeFrom = c.headers[local].Time
 			spares(seek.Query{Filter: f, To: size})
+		}
+		for _, call := range []seek.Call{{Subject: "tool-4"}, {Session: "session-4"}} {
+			var found []uint64
+			for rec, err := range m.Reader(t.Context(), ReachDisk).Search(t.Context(), seek.Query{To: size, Call: call}) {
+				ok(t, err)
+				found = append(found, rec.Sequence)
+			}
+			if !slices.Equal(found, []uint64{16394, 16504}) {
+				t.Errorf("the calls with %+v are %d", call, found)
+			}
 		}
 		// A full page needn't read the next entry to know of it.
 		err := firstError(m.Reader(t.Context(), ReachPeers).Search(t.Context(), seek.Query{To: size, Reverse: true, Enough: func() bool { return true }}))
@@ -317,7 +334,20 @@ func TestQuestionsSpareTheArchive(t *testing.T) {
 			t.Fatalf("after %d requests, the search ends with %v", requests.Load(), err)
 		}
 
+		// After an upgrade, the old index narrows searches.
+		for section := range uint64(3) {
+			var old oldSection
+			ok(t, m.unbounded().eachHeader(sectionSpan(section), old.add))
+			for key, row := range old.rows(section) {
+				ok(t, m.db.Set(key, row, pebble.NoSync))
+			}
+		}
 		m.forget(t, 0, 1, 2)
+		c.check(t, m.Store, 25)
+		ok(t, m.files.Reopen())
+		requests.Store(0)
+		spares(seek.Query{Filter: chain.Filter{Subject: "absent"}, To: size})
+		spares(seek.Query{Filter: chain.Filter{Cause: size - 10, HasCause: true}, To: size})
 		spares(seek.Query{Filter: chain.Filter{TimeFrom: c.headers[local].Time}, To: size})
 		m.bucket.hook = func(string) error { return errors.New("the archive is down") }
 		ok(t, m.Close())

@@ -23,8 +23,6 @@ const (
 	placeBits   = 12
 	sectionSize = 1 << placeBits
 	placeMask   = sectionSize - 1
-	// idBytes is how many bytes the index keeps of an ID, beyond those that it has in common with another one.
-	idBytes = 5
 )
 
 func sectionSpan(section uint64) span {
@@ -50,6 +48,8 @@ const (
 	columnSubject
 	columnActor
 	columnCause
+	columnCalled // the subject of a guarded call
+	columnSession
 	columns
 )
 
@@ -157,11 +157,27 @@ func (b *sectionBuilder) add(header []byte, layout *chain.Layout, envelope func(
 	if err := m.Fill(header, layout); err != nil {
 		return corruptAt("header", seq, err, "cannot be decoded")
 	}
+	hash := func(c column, hash uint64) {
+		b.cells[c-columnSubject] = append(b.cells[c-columnSubject], hashCell(hash, int(seq&placeMask)))
+	}
 	var topic []byte
 	if workspace, kind := b.names[columnWorkspace].add(m.Workspace), b.names[columnKind].add(m.Kind); !seek.Plain(workspace, kind) {
-		var err error
-		if topic, err = encodeTopic(seq, header, envelope); err != nil {
+		h, err := decodeHeader(seq, header)
+		if err == nil {
+			topic, err = encodeTopic(&h, envelope)
+		}
+		if err != nil {
 			return err
+		}
+		if subject := h.OperationSubject(); subject != h.Subject && subject != "" {
+			hash(columnSubject, textHash([]byte(subject)))
+		}
+		call := seek.CallOf(&h)
+		if call.Subject != "" {
+			hash(columnCalled, textHash([]byte(call.Subject)))
+		}
+		if call.Session != "" {
+			hash(columnSession, textHash([]byte(call.Session)))
 		}
 	}
 	b.names[columnTopic].add(topic)
@@ -174,14 +190,8 @@ func (b *sectionBuilder) add(header []byte, layout *chain.Layout, envelope func(
 	}
 	b.times[0], b.times[1] = append(b.times[0], m.Time), append(b.times[1], own)
 	b.ids.add(m.ID)
-	hash := func(c column, hash uint64) {
-		b.cells[c-columnSubject] = append(b.cells[c-columnSubject], hashCell(hash, int(seq&placeMask)))
-	}
 	if len(m.Subject) > 0 {
 		hash(columnSubject, textHash(m.Subject))
-	}
-	if m.Operation != "" {
-		hash(columnSubject, textHash([]byte(m.Operation)))
 	}
 	if len(m.Actor) > 0 {
 		hash(columnActor, textHash(m.Actor))
@@ -194,13 +204,9 @@ func (b *sectionBuilder) add(header []byte, layout *chain.Layout, envelope func(
 }
 
 // encodeTopic fails only if the entry may become readable. Otherwise, searches read it, and meet its fault themselves.
-func encodeTopic(seq uint64, header []byte, envelope func() ([]byte, error)) ([]byte, error) {
-	h, err := decodeHeader(seq, header)
-	if err != nil {
-		return nil, err
-	}
+func encodeTopic(h *chain.Header, envelope func() ([]byte, error)) ([]byte, error) {
 	var unread error
-	t, err := seek.TopicOf(&h, func() (b []byte, _ error) {
+	t, err := seek.TopicOf(h, func() (b []byte, _ error) {
 		b, unread = envelope()
 		return b, unread
 	})
@@ -221,7 +227,7 @@ func (b *sectionBuilder) row(c column) []byte {
 	case c < columnID:
 		return timesRow(b.times[c-columnTime])
 	}
-	return b.ids.row(idBytes)
+	return b.ids.row(false)
 }
 
 func (b *sectionBuilder) summary() *summary {

@@ -131,7 +131,7 @@ func (v *sieve) sift(f *finding, part span) (worked bool, err error) {
 		}
 	}
 	if f.summary == nil {
-		if rest == (chain.Filter{}) && v.Admits == nil && v.Tally == nil {
+		if rest == (chain.Filter{}) && v.Admits == nil && v.Tally == nil && v.hashed == nil {
 			return true, nil
 		}
 		// For a few entries, the headers are faster.
@@ -156,7 +156,7 @@ func (v *sieve) sift(f *finding, part span) (worked bool, err error) {
 
 // guess is sift for a section that the index lacks.
 func (v *sieve) guess(f *finding, part span, rest chain.Filter) error {
-	if rest != (chain.Filter{}) || v.Tally != nil {
+	if rest != (chain.Filter{}) || v.Tally != nil || v.hashed != nil {
 		f.matching = places{}
 	}
 	if v.Admits != nil {
@@ -169,8 +169,10 @@ func (v *sieve) guess(f *finding, part span, rest chain.Filter) error {
 			return err
 		}
 	}
-	f.left.keep(func(place int) bool { return v.period.contains(f.first + uint64(place)) })
-	return nil
+	if f.left.keep(func(place int) bool { return v.period.contains(f.first + uint64(place)) }); f.left.empty() {
+		return nil
+	}
+	return v.reader.siftByOldIndex(&f.left, f.first/sectionSize, &v.Filter)
 }
 
 func (v *sieve) siftNames(f *finding, rest *chain.Filter) error {

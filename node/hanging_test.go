@@ -103,7 +103,7 @@ var readRoutes = map[string]struct {
 	"GET /v1/head":                       {never, ""},
 	"GET /v1/status":                     {never, ""},
 	"GET /v1/health":                     {never, ""},
-	"GET /v1/activity":                   {blames, ""},
+	"GET /v1/activity":                   {never, ""},
 	"GET /v1/hooks":                      {never, ""},
 	"POST /v1/debug":                     {copes, `{}`},
 	"GET /metrics":                       {copes, ""},
@@ -149,6 +149,7 @@ func TestRoutesWithHangingArchive(t *testing.T) {
 		n.checkRoute("GET /v1/histogram", "/v1/histogram?to=500&text=x", blames)
 		n.checkRoute("GET /v1/entries", "/v1/entries?time_from=2000-01-01T00:01:00Z&limit=1000", never)
 		n.checkRoute("LedgerService/Get", `{"sequence":APPROVAL}`, never)
+		n.checkRoute("GET /v1/calls", "/v1/calls?session=two", never)
 		n.checkRoute("AccessService/ListPrincipals", `{"tokenUse":true}`, copes)
 
 		// An answer that does without the archive says what it lacks.

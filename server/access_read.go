@@ -285,17 +285,17 @@ func (g *guarded) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
 // entries that f selects, it returns an error, because an empty list would look like an answer. It checks the
 // token again, since a watch can outlive it.
 func (g *guarded) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
-	return g.find(ctx, seek.Query{Filter: f, From: from, To: to, Reverse: reverse}, false)
+	return g.find(ctx, seek.Query{Filter: f, From: from, To: to, Reverse: reverse})
 }
 
-// find is like Scan, for a query without Admits. If own is set, it may omit the entries that aren't users' events.
-func (g *guarded) find(ctx context.Context, q seek.Query, own bool) iter.Seq2[chain.Record, error] {
+// find is like Scan, for a query. Its Admits must not be Unsure.
+func (g *guarded) find(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
 	v := g.visibility(ctx)
 	if err := g.mayScan(ctx, v, &q.Filter); err != nil {
 		return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, err) }
 	}
 	everything := v.covers(chain.Filter{Workspace: q.Filter.Workspace})
-	all := g.narrowed(ctx, q, admission{guarded: g, v: v, everything: everything, own: own})
+	all := g.narrowed(ctx, q, admission{guarded: g, v: v, everything: everything})
 	ctx = nodeapi.WithoutScanLimit(ctx) // the limit must not end the reads that a match needs
 	return func(yield func(chain.Record, error) bool) {
 		for r, err := range all {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
 
@@ -15,8 +16,10 @@ import (
 type admission struct {
 	*guarded
 	v visibility
-	// everything is set if the caller sees all entries that the query selects, and own if it wants only users' events.
-	everything, own bool
+	// everything is set if the caller sees all entries that the query selects.
+	everything bool
+	// wants is the query's own Admits, or nil.
+	wants func(*seek.Topic) seek.Answer
 	// log is set if entries that are never yielded must count as read. logged has the workspaces that it has been told.
 	log    searchLog
 	logged map[string]bool
@@ -27,32 +30,50 @@ type searchLog interface {
 	Searched(principal, workspace string)
 }
 
-// narrowed runs a query, by the node's index if it has one.
+// runQuery runs a query for any caller, by the node's index if it has one.
+func runQuery(ctx context.Context, node Node, q seek.Query) iter.Seq2[chain.Record, error] {
+	if index, ok := node.(nodeapi.Searcher); ok {
+		return index.Search(ctx, q)
+	}
+	return node.Scan(ctx, q.Filter, q.From, q.To, q.Reverse)
+}
+
+// firstMatch returns the sequence of the first entry that a query selects, and spares the archive if it can.
+func firstMatch(ctx context.Context, node Node, q seek.Query) (seq uint64, found bool, _ error) {
+	q.Enough = func() bool { return true }
+	for r, err := range runQuery(ctx, node, q) {
+		if i, ok := errors.AsType[*Interrupted](err); ok && errors.Is(i.Err, seek.ErrEnough) {
+			if q.Reverse {
+				i.Next--
+			}
+			return i.Next, true, nil
+		}
+		return r.Sequence, err == nil, err
+	}
+	return 0, false, nil
+}
+
+// narrowed is like runQuery, but lets the index omit what the caller may not see.
 func (g *guarded) narrowed(ctx context.Context, q seek.Query, a admission) iter.Seq2[chain.Record, error] {
-	index, indexed := g.Node.(nodeapi.Searcher)
 	if policy := g.View().Gates().Policy(); policy != nil && len(policy.ReadLogging) > 0 && (q.Tally != nil || q.Payload != nil) {
-		a.log, _ = g.access.(searchLog)
-		a.logged, indexed = make(map[string]bool), indexed && a.log != nil
+		if a.log, _ = g.access.(searchLog); a.log == nil {
+			q.Tally, q.Payload = nil, nil
+		}
+		a.logged = make(map[string]bool)
 	}
-	if !indexed {
-		return g.Node.Scan(ctx, q.Filter, q.From, q.To, q.Reverse)
-	}
-	if !a.everything || a.own || a.log != nil {
+	if !a.everything || a.log != nil {
 		waiting := nodeapi.WithoutScanLimit(ctx)
-		q.Admits, q.AdmitsEvents = func(t *seek.Topic) seek.Answer { return a.admits(waiting, t) }, a.everything && a.log == nil
+		a.wants, q.Admits, q.AdmitsEvents = q.Admits, func(t *seek.Topic) seek.Answer { return a.admits(waiting, t) }, false
 	}
 	if !a.everything {
 		q.Workspaces = a.v.workspaces()
 	}
-	return index.Search(ctx, q)
+	return runQuery(ctx, g.Node, q)
 }
 
 func (a *admission) admits(ctx context.Context, t *seek.Topic) seek.Answer {
-	if a.own && !isUsers(t) {
+	if a.wants != nil && a.wants(t) == seek.No {
 		return seek.No
-	}
-	if a.everything && a.log == nil {
-		return seek.Yes
 	}
 	it, err := a.itemAbout(ctx, t)
 	switch seen := a.everything || a.v.sees(it); {

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/calls"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server/describe"
 )
 
@@ -99,8 +100,9 @@ func (s *service) getCalls(r *http.Request) (any, error) {
 	// Only the page token uses Text: scans ignore it.
 	list := listing{filter: chain.Filter{Text: q.text("session")}, from: q.uint("from", math.MaxUint64), to: q.uint("to", math.MaxUint64), reverse: q.bool("reverse")}
 	limit, calls, policies := int(cmp.Or(q.uint("limit", maxPage), defaultPage)), []callJSON{}, make(policies)
-	page, err := s.scanCalls(r.Context(), q, list, func(ctx context.Context, call *chain.Entry) (bool, error) {
-		if len(calls) == limit {
+	full := func() bool { return len(calls) == limit }
+	page, err := s.scanCalls(r.Context(), q, list, full, func(ctx context.Context, call *chain.Entry) (bool, error) {
+		if full() {
 			return false, nil
 		}
 		c, err := s.describeCall(ctx, call, policies)
@@ -116,7 +118,7 @@ func (s *service) getSessions(r *http.Request) (any, error) {
 	limit, sessions, calls := int(cmp.Or(q.uint("limit", maxPage), defaultPage)), []sessionJSON{}, 0
 	index := make(map[[2]string]int) // any caller can claim a session's name, so it counts together with the principal
 	var waiting map[string]bool
-	page, err := s.scanCalls(r.Context(), q, listing{reverse: true}, func(ctx context.Context, call *chain.Entry) (bool, error) {
+	page, err := s.scanCalls(r.Context(), q, listing{reverse: true}, nil, func(ctx context.Context, call *chain.Entry) (bool, error) {
 		h := &call.Header
 		key := [2]string{h.Principal, describe.Session(h)}
 		i, known := index[key]
@@ -146,8 +148,9 @@ func (s *service) getSessions(r *http.Request) (any, error) {
 }
 
 // scanCalls reads the remaining parameters of q, and passes the calls of one page to take, if the caller may see them.
-// take returns false if the page is full without the call. Pages end where those of entries do: see pager.
-func (s *service) scanCalls(ctx context.Context, q *query, list listing, take func(context.Context, *chain.Entry) (bool, error)) (out callPage, _ error) {
+// take returns false if the page is full without the call. full is as seek.Query.Enough.
+// Pages end where those of entries do: see pager.
+func (s *service) scanCalls(ctx context.Context, q *query, list listing, full func() bool, take func(context.Context, *chain.Entry) (bool, error)) (out callPage, _ error) {
 	f := &list.filter
 	f.Kind, f.Workspace, f.Principal = catalog.KindGovernanceCall, q.text("workspace"), q.text("principal")
 	token, c := q.text("page_token"), q.consistency()
@@ -174,9 +177,12 @@ func (s *service) scanCalls(ctx context.Context, q *query, list listing, take fu
 	for complete := false; !complete && p.rest.size() > 0; complete = complete || p.late() {
 		window, end := p.window()
 		moved := false // every page must make progress
-		for record, err := range s.node.Node.Scan(limited, *f, window.from, window.to, p.reverse) {
+		calls := seek.Query{Filter: *f, From: window.from, To: window.to, Reverse: p.reverse, Call: seek.Call{Session: f.Text}, Enough: full}
+		for record, err := range runQuery(limited, s.node.Node, calls) {
 			if i, ok := errors.AsType[*Interrupted](err); ok && ctx.Err() == nil {
-				end, complete = i.Next, true
+				if end, complete = i.Next, true; errors.Is(i.Err, seek.ErrEnough) { // that call may be hidden
+					end = *p.next()
+				}
 				break
 			} else if err != nil {
 				return out, err
@@ -199,7 +205,9 @@ func (s *service) scanCalls(ctx context.Context, q *query, list listing, take fu
 				}
 				break
 			}
-			moved = true
+			if moved, *p.next() = true, record.Sequence; !p.reverse {
+				*p.next()++
+			}
 			if err := s.node.tell(ctx, record.Header); err != nil {
 				return out, err
 			}

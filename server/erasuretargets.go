@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/internal/seqlist"
 )
 
@@ -73,8 +75,9 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 // selected returns the entries that match a search, in order. It adds those that stand for an event that would match: a
 // rejected request has its event's payload, and a denied call has its arguments, but their headers have other names.
 func (s *service) selected(ctx context.Context, search *search, within sequences, payloads bool) (all []uint64, _ error) {
-	collect := func(ctx context.Context, f chain.Filter, matches func(context.Context, *chain.Record) (bool, error)) error {
-		for r, err := range s.node.Scan(ctx, f, within.from, within.to, false) {
+	collect := func(ctx context.Context, q seek.Query, matches func(context.Context, *chain.Record) (bool, error)) error {
+		q.From, q.To = within.from, within.to
+		for r, err := range s.node.find(ctx, q) {
 			found := false
 			if err == nil {
 				found, err = matches(ctx, &r)
@@ -98,7 +101,7 @@ func (s *service) selected(ctx context.Context, search *search, within sequences
 	if !payloads {
 		events = nodeapi.WithHeaderFallback(ctx)
 	}
-	if err := collect(events, f, search.matches); err != nil {
+	if err := collect(events, seek.Query{Filter: f}, search.matches); err != nil {
 		return nil, err
 	}
 	var others []chain.Filter
@@ -113,16 +116,23 @@ func (s *service) selected(ctx context.Context, search *search, within sequences
 		}
 	}
 	for _, f := range others {
-		reading := events
-		if f.Kind != catalog.KindGovernanceCall { // only the payload names its event
-			reading = ctx
+		reading, q := ctx, seek.Query{Filter: f, Admits: seek.Only(search.mayMatchEvent)} // only an act's payload names its event
+		if f.Kind == catalog.KindGovernanceCall {
+			reading, q.Call.Subject = events, search.filter.Subject
 		}
-		if err := collect(reading, f, search.matchesEvent); err != nil {
+		if err := collect(reading, q, search.matchesEvent); err != nil {
 			return nil, err
 		}
 	}
 	slices.Sort(all)
 	return slices.Compact(all), nil
+}
+
+// mayMatchEvent returns false only if matchesEvent would.
+func (s *search) mayMatchEvent(t *seek.Topic) bool {
+	e, f := cmp.Or(t.Operation, t.Event), &s.filter
+	return e.Workspace == "" || e.Kind == "" || e.Workspace != catalog.SystemWorkspace && f.MatchKind(e.Kind) &&
+		(f.Workspace == "" || f.Workspace == e.Workspace) && (f.Source == "" || e.Source == "" || f.Source == e.Source)
 }
 
 // matchesEvent reports whether a call, request, denial or permit is about a user's event that the search would match.

@@ -217,7 +217,10 @@ func (p *pager) scan(ctx, limited context.Context, node *guarded, entries sequen
 	if p.count != nil && !p.search.readsPayloads() {
 		q.Tally, q.EventClock = p.count, p.count.events
 	}
-	for record, err := range node.find(limited, q, p.search.own) {
+	if p.search.own {
+		q.Admits, q.AdmitsEvents = seek.Only(isUsers), true
+	}
+	for record, err := range node.find(limited, q) {
 		if err != nil {
 			return err
 		}

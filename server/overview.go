@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/latency"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // These limit the answers that POST /v1/health evaluates. The work grows with the cube of the number of nodes.
@@ -110,13 +111,11 @@ func (s *service) getActivity(r *http.Request) (any, error) {
 	var next uint64 // the first entry of the slot, or of a later one
 	for i, first := int64(0), latency.Slot(node.Now())-latency.Slots; i <= latency.Slots; i++ {
 		start, previous := (first+i)*int64(latency.Step), next
-		next = size
-		for record, err := range node.Scan(ctx, chain.Filter{TimeFrom: start}, previous, size, false) {
-			if err != nil {
-				return nil, err
-			}
-			next = record.Sequence
-			break
+		var found bool
+		if next, found, err = firstMatch(ctx, node, seek.Query{Filter: chain.Filter{TimeFrom: start}, From: previous, To: size}); err != nil {
+			return nil, err
+		} else if !found {
+			next = size
 		}
 		if i > 0 {
 			intervals = append(intervals, interval{time.Unix(0, start).Add(-latency.Step).UTC(), next - previous, p99[first+i-1].Seconds()})

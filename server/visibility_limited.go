@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // This file says what a limited caller sees of the policy, people, kinds and nodes. All workspaces share them.
@@ -108,10 +109,8 @@ func (g *guarded) usesKinds(ctx context.Context) func(*catalog.Kind) bool {
 				return true
 			}
 			f := chain.Filter{Workspace: s.Workspace, Kind: k.Name, Source: s.Source}
-			for _, err := range g.Node.Scan(ctx, f, 0, view.Head().Size, true) {
-				return err == nil
-			}
-			return false
+			_, found, _ := firstMatch(ctx, g.Node, seek.Query{Filter: f, To: view.Head().Size, Reverse: true})
+			return found
 		})
 	}
 }

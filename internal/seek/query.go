@@ -1,7 +1,11 @@
 // Package seek describes the searches that a server asks of a ledger's index.
 package seek
 
-import "github.com/exonode/exonode/chain"
+import (
+	"errors"
+
+	"github.com/exonode/exonode/chain"
+)
 
 // Query selects the entries of [From, To) that match a filter. Its functions spare the ledger from reading entries that
 // the caller would drop. The ledger may yield an entry without asking them, so the caller must check each one again.
@@ -10,6 +14,8 @@ type Query struct {
 	Filter   chain.Filter
 	From, To uint64
 	Reverse  bool
+	// Call selects guarded calls by those of its fields that are set. It can't be used with Tally.
+	Call Call
 
 	// Admits judges the entries that match the filter. Nil admits all. It is asked once for entries that have the same
 	// topic, unless they are acts or calls. If AdmitsEvents is set, it is asked only about acts and calls.
@@ -31,6 +37,9 @@ type Query struct {
 	Enough func() bool
 }
 
+// ErrEnough is the cause of an interruption by Query.Enough.
+var ErrEnough = errors.New("the next entry is in the archive")
+
 // Answer says whether an entry is admitted.
 type Answer byte
 
@@ -40,6 +49,16 @@ const (
 	No
 	Yes
 )
+
+// Only returns a Query.Admits that is sure of a test.
+func Only(test func(*Topic) bool) func(*Topic) Answer {
+	return func(t *Topic) Answer {
+		if test(t) {
+			return Yes
+		}
+		return No
+	}
+}
 
 // Tally counts times in intervals. Times are in Unix nanoseconds.
 type Tally interface {

@@ -83,6 +83,28 @@ func TopicOf(h *chain.Header, envelope func() ([]byte, error)) (Topic, error) {
 	return t, nil
 }
 
+// Call has the fields by which guarded calls can be found, besides those of a filter.
+type Call struct{ Subject, Session string }
+
+// CallOf returns the fields of an entry that holds a call's arguments, and nothing for other entries.
+func CallOf(h *chain.Header) (c Call) {
+	if gates.IsCall(h.Workspace, h.Kind) {
+		_, c.Subject = gates.ParseCallSubject(h.Subject)
+		c.Session = Session(h)
+	}
+	return c
+}
+
+// Session returns the session that an entry names, or "".
+func Session(h *chain.Header) string {
+	for _, x := range h.Extensions {
+		if text, ok := x.Value.(string); ok && x.Name == "session" {
+			return text
+		}
+	}
+	return ""
+}
+
 // Operation returns what an event asks to be allowed, if it is a permit with that subject.
 func Operation(event gates.Scope, subject string) (s gates.Scope) {
 	if gates.IsPermit(event.Workspace, event.Kind) {

@@ -6,6 +6,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/calls"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // Called returns the kind and subject of a guarded call, if an entry holds the arguments of one.
@@ -15,14 +16,7 @@ func Called(h *chain.Header) (kind, subject string, ok bool) {
 }
 
 // Session returns the session of a call's entry, or "".
-func Session(h *chain.Header) string {
-	for _, x := range h.Extensions {
-		if text, ok := x.Value.(string); ok && x.Name == "session" {
-			return text
-		}
-	}
-	return ""
-}
+func Session(h *chain.Header) string { return seek.Session(h) }
 
 // Linked returns the entry that a permit names as holding its arguments. Check that entry with Belongs.
 func Linked(e *chain.Event) (seq uint64, ok bool) { return calls.Linked(e) }
