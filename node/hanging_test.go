@@ -149,6 +149,7 @@ func TestRoutesWithHangingArchive(t *testing.T) {
 		n.checkRoute("GET /v1/histogram", "/v1/histogram?to=500&text=x", blames)
 		n.checkRoute("GET /v1/entries", "/v1/entries?time_from=2000-01-01T00:01:00Z&limit=1000", never)
 		n.checkRoute("LedgerService/Get", `{"sequence":APPROVAL}`, never)
+		n.checkRoute("GET /v1/entries", "/v1/entries?kind=governance.approve&reverse&limit=1", never) // the next one is archived
 		n.checkRoute("GET /v1/calls", "/v1/calls?session=two", never)
 		n.checkRoute("AccessService/ListPrincipals", `{"tokenUse":true}`, copes)
 
@@ -401,10 +402,14 @@ func evictedNode(t *testing.T) *hangingNode {
 	return n
 }
 
+type quiet struct{ pebble.Logger }
+
+func (quiet) Infof(string, ...any) {}
+
 // forgetFirstSection restarts the node with a search index that lacks the first entries.
 func (n *hangingNode) forgetFirstSection() {
 	n.stop(n.t)
-	db, err := pebble.Open(filepath.Join(n.dir, "ledger", "db"), nil)
+	db, err := pebble.Open(filepath.Join(n.dir, "ledger", "db"), &pebble.Options{Logger: quiet{pebble.DefaultLogger}})
 	if err == nil {
 		err = errors.Join(db.DeleteRange([]byte("t\xfc"), []byte("t\xfd"), pebble.Sync), db.Close())
 	}

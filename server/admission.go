@@ -62,8 +62,10 @@ func (g *guarded) narrowed(ctx context.Context, q seek.Query, a admission) iter.
 		a.logged = make(map[string]bool)
 	}
 	if !a.everything || a.log != nil {
-		waiting := nodeapi.WithoutScanLimit(ctx)
-		a.wants, q.Admits, q.AdmitsEvents = q.Admits, func(t *seek.Topic) seek.Answer { return a.admits(waiting, t) }, false
+		// If another entry decides and isn't at hand, the answer is Unsure. The caller then waits for it, and gets the error.
+		ended, cancel := context.WithCancel(ctx)
+		cancel()
+		a.wants, q.Admits, q.AdmitsEvents = q.Admits, func(t *seek.Topic) seek.Answer { return a.admits(ended, t) }, false
 	}
 	if !a.everything {
 		q.Workspaces = a.v.workspaces()

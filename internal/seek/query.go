@@ -2,7 +2,8 @@
 package seek
 
 import (
-	"errors"
+	"context"
+	"fmt"
 
 	"github.com/exonode/exonode/chain"
 )
@@ -38,7 +39,7 @@ type Query struct {
 }
 
 // ErrEnough is the cause of an interruption by Query.Enough.
-var ErrEnough = errors.New("the next entry is in the archive")
+var ErrEnough = fmt.Errorf("the next entry is in the archive: %w", context.Canceled)
 
 // Answer says whether an entry is admitted.
 type Answer byte

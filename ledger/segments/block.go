@@ -56,7 +56,7 @@ func halfOf(p Part) half {
 
 const (
 	blockEntries = chain.TileWidth
-	// blockBytes is the size at which a block of envelopes ends early, so that an entry's two blocks stay below 256 KiB.
+	// blockBytes limits a block of several envelopes, so that an entry's two blocks stay below 256 KiB unless it is large itself.
 	blockBytes = 192 << 10
 	// frameBytes is the size at which a frame ends with its current run. Smaller frames take more space, and slow scans down.
 	frameBytes = 12 << 10

@@ -86,6 +86,11 @@ func (b *builder) add(seq uint64, e Entry) error {
 		return fmt.Errorf("entry %d does not link to the previous one", seq)
 	}
 	b.last = chain.HeaderHash(e[Header])
+	if seq > b.first[payloads] && len(b.content[payloads])+len(e[Envelope])+len(e[Beside]) > blockBytes {
+		if err := b.endBlock(payloads, seq); err != nil {
+			return err
+		}
+	}
 	for _, p := range [...]Part{Envelope, Beside} {
 		if b.content[payloads] = appendEnvelope(b.content[payloads], e[p]); len(e[p]) > 0 {
 			i, bit := presentBit(b.Range, Place{seq, p})
@@ -106,9 +111,6 @@ func (b *builder) add(seq uint64, e Entry) error {
 		digest := blake3.Sum256(b.content[headers])
 		b.table.Digests = append(b.table.Digests, digest[:]...)
 		return cmp.Or(b.endBlock(headers, seq+1), b.endBlock(payloads, seq+1))
-	}
-	if len(b.content[payloads]) >= blockBytes {
-		return b.endBlock(payloads, seq+1)
 	}
 	return nil
 }
