@@ -23,6 +23,7 @@ func placesOf(entries span) (p places) {
 }
 
 func (p *places) add(place int)      { p[place/64] |= 1 << (place % 64) }
+func (p *places) remove(place int)   { p[place/64] &^= 1 << (place % 64) }
 func (p *places) has(place int) bool { return p[place/64]&(1<<(place%64)) != 0 }
 func (p *places) empty() bool        { return *p == places{} }
 
@@ -56,7 +57,7 @@ func (p *places) all() iter.Seq[int] {
 func (p *places) keep(test func(place int) bool) {
 	for place := range p.all() {
 		if !test(place) {
-			p[place/64] &^= 1 << (place % 64)
+			p.remove(place)
 		}
 	}
 }
@@ -140,6 +141,20 @@ func (n *names) number(place int) int {
 }
 
 func (n *names) value(place int) []byte { return n.values[n.number(place)] }
+
+// having returns those of the row's entries whose value passes a test.
+func (n *names) having(test func(value []byte) bool, entries int) (p places) {
+	passes, some := make([]uint64, len(n.values)), false
+	for i, value := range n.values {
+		if test(value) {
+			passes[i], some = 1, true
+		}
+	}
+	for place := 0; place < entries && some; place++ {
+		p[place/64] |= passes[n.number(place)] << (place % 64)
+	}
+	return p
+}
 
 // A row of times has a unit in nanoseconds, and then a uvarint for each entry. That is 0 if the entry has no time, and
 // otherwise one more than the zigzag form of its distance from the previous time, in units.

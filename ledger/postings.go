@@ -34,6 +34,19 @@ func (c *cursor) exhausted() bool {
 
 func (c *cursor) hasMore() bool { return len(c.seqs) > 0 || !c.exhausted() }
 
+// mayHave reports whether the cursor may have a sequence in a span that a scan hasn't passed. It reads nothing.
+func (c *cursor) mayHave(part span) bool {
+	switch {
+	case len(c.seqs) > 0 && c.reverse:
+		return c.seqs[0] >= part.from
+	case len(c.seqs) > 0:
+		return c.seqs[0] < part.to
+	case c.reverse:
+		return c.pos > part.from
+	}
+	return c.pos < part.to
+}
+
 // skipTo drops the sequences that a scan at pos has passed.
 func (c *cursor) skipTo(pos uint64) {
 	for len(c.seqs) > 0 && c.reverse == (c.seqs[0] >= pos) {
@@ -62,7 +75,7 @@ func (r Reader) intersect(left *places, cursors []*cursor, part span, most int) 
 			if most < 0 {
 				return false, nil
 			}
-			if len(c.seqs) > 0 || c.exhausted() || c.reverse && c.pos <= part.from || !c.reverse && c.pos >= part.to {
+			if c.exhausted() || !c.mayHave(part) {
 				break
 			}
 			if err := r.fill(c); err != nil {

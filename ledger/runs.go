@@ -15,7 +15,7 @@ import (
 const (
 	// maxRuns is the most runs in a step, and maxSearched the most if a query tests payloads, and so yields few.
 	maxRuns     = 32
-	maxSearched = 256
+	maxSearched = 512
 	// downloads is the most runs that a scan reads from the archive at once.
 	downloads = 8
 )
@@ -57,7 +57,11 @@ func (sc *scan) plan() (runs []run, workers int) {
 		}
 		runs, rest = append(runs, run{candidates: rest[:n]}), rest[n:]
 	}
-	switch sc.runs = min(2*sc.runs, most); {
+	growth := 2
+	if tier != segments.Archived { // reading too much costs little, and each step wakes the other cores
+		growth = 4
+	}
+	switch sc.runs = min(growth*sc.runs, most); {
 	case tier == segments.Archived:
 		workers = downloads
 	case tier != segments.Plain || sc.Payload != nil:

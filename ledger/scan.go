@@ -21,7 +21,7 @@ const (
 	// headerScanBytes is smaller, so that a read of headers skips large payloads.
 	headerScanBytes = 32 << 10
 	// scanSections is the number of sections that a scan examines between checks of its context.
-	scanSections = 32
+	scanSections = 128
 	// maxIndexed is the maximum number of index values that a scan follows at once.
 	maxIndexed = 1024
 )
@@ -85,7 +85,7 @@ type scan struct {
 	sieve
 	// waiting has the candidates that haven't been read yet.
 	waiting []candidate
-	// runs is how many runs the next step may read. It grows, so that a scan reads at most twice what its caller takes.
+	// runs is how many runs the next step may read. It grows, so that a scan doesn't read far more than its caller takes.
 	runs int
 }
 

@@ -49,7 +49,7 @@ var allPlaces = placesOf(span{0, sectionSize})
 // is false if the section took next to no time.
 func (v *sieve) next() (found []candidate, worked bool, err error) {
 	part := v.part()
-	if sum := v.stored.of(part.from / sectionSize); sum == nil || v.during(sum, columnTime) != seek.No && v.during(sum, columnEventTime) != seek.No {
+	if sum := v.stored.of(part.from / sectionSize); v.mayHave(part, sum) {
 		f := finding{section: section{reader: v.reader, first: part.from &^ placeMask, summary: sum}, left: placesOf(part), matching: allPlaces, admitted: allPlaces}
 		if worked, err = v.sift(&f, part); worked && err == nil {
 			found, err = v.candidates(&f)
@@ -62,6 +62,15 @@ func (v *sieve) next() (found []candidate, worked bool, err error) {
 		v.rest.from, v.rest.to = v.after(v.rest)
 	}
 	return found, worked, nil
+}
+
+// mayHave reports whether a part of a section needs a closer look. sum is nil if the section is missing.
+func (v *sieve) mayHave(part span, sum *summary) bool {
+	if v.listed != nil && !slices.ContainsFunc(v.listed, func(c *cursor) bool { return c.mayHave(part) }) {
+		return false
+	}
+	return sum == nil || !slices.ContainsFunc(v.hashed, func(c *cursor) bool { return !c.mayHave(part) }) &&
+		v.during(sum, columnTime) != seek.No && v.during(sum, columnEventTime) != seek.No
 }
 
 // part returns the entries that are left in the next section.
@@ -188,15 +197,10 @@ func (v *sieve) siftNames(f *finding, rest *chain.Filter) error {
 		if err != nil {
 			return err
 		}
-		var fit places // by the number of the value
-		for i, value := range n.values {
-			if string(value) == want || column(c) == columnKind && rest.MatchKind(string(value)) {
-				fit.add(i)
-			}
-		}
-		if fit.size() < len(n.values) {
-			f.left.keep(func(place int) bool { return fit.has(n.number(place)) })
-		}
+		fit := n.having(func(value []byte) bool {
+			return string(value) == want || column(c) == columnKind && rest.MatchKind(string(value))
+		}, f.entries())
+		f.left.intersect(&fit)
 	}
 	return nil
 }
@@ -240,31 +244,34 @@ func (v *sieve) siftTopics(f *finding, _ *chain.Filter) error {
 	if err != nil {
 		return err
 	}
-	f.admitted = places{}
+	judged := f.left
+	if v.AdmitsEvents {
+		own := topics.having(func(value []byte) bool { return len(value) > 0 }, f.entries())
+		judged.intersect(&own)
+	}
 	plain := make(map[[3]int]seek.Answer)
-	f.left.keep(func(place int) bool {
-		answer := seek.Yes
-		switch own := len(topics.value(place)) > 0; {
-		case err != nil:
-		case own:
+	for place := range judged.all() {
+		var answer seek.Answer
+		var numbers [3]int
+		var known bool
+		if len(topics.value(place)) > 0 {
 			answer, err = v.judge(f, place)
-		case !v.AdmitsEvents:
-			var numbers [3]int
-			var known bool
-			if numbers, err = f.scopeNumbers(place); err != nil {
-				break
-			}
+		} else if numbers, err = f.scopeNumbers(place); err == nil {
 			if answer, known = plain[numbers]; !known {
 				answer, err = v.judge(f, place)
 				plain[numbers] = answer
 			}
 		}
-		if answer == seek.Yes {
-			f.admitted.add(place)
+		if err != nil {
+			return err
 		}
-		return answer != seek.No
-	})
-	return err
+		if answer == seek.No {
+			f.left.remove(place)
+		} else if answer == seek.Unsure {
+			f.admitted.remove(place)
+		}
+	}
+	return nil
 }
 
 func (v *sieve) judge(f *finding, place int) (seek.Answer, error) {
