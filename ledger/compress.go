@@ -47,6 +47,9 @@ func (s *Store) Compress(ctx context.Context, c Compression) error {
 		err := k.pass(ctx)
 		if ctx.Err() != nil || errors.Is(err, ErrClosed) {
 			break
+		} else if errors.Is(err, segments.ErrOvertaken) { // staged entries were dropped
+			wait.For(ctx, 100*time.Millisecond)
+			continue
 		}
 		if err != nil && err.Error() != text(s.erasures.Segments.Obstacle()) {
 			s.log.Warn("failed to compress a segment; will retry", "error", err)
@@ -110,8 +113,8 @@ func (k *compressor) pass(ctx context.Context) error {
 		if due && err == nil {
 			err = k.rewrite(ctx, segment)
 		}
-		if ctx.Err() != nil {
-			return ctx.Err()
+		if ctx.Err() != nil || errors.Is(err, segments.ErrOvertaken) { // the list is out of date then
+			return cmp.Or(ctx.Err(), err)
 		}
 		if failure = cmp.Or(failure, err); err == nil && segment.Tier != segments.Archived && expiry != nil {
 			now, _ := s.files.At(segment.From) // the layout is loaded
@@ -207,6 +210,11 @@ func (k *compressor) rewrite(ctx context.Context, segment segments.Segment) erro
 	if err := s.Flush(); err != nil {
 		return err
 	}
+	if segment.To > s.files.Closed() {
+		return segments.ErrOvertaken
+	}
+	s.files.SetHurry(segment.From >= s.Meta().Head.Size) // a catch-up waits in AwaitRoom
+	defer s.files.SetHurry(false)
 	err := s.withDraft(segment.Range, k.pacer.Source(ctx), func(d *segments.Draft) error {
 		if segment.Tier == segments.Compressed && d.Dropped == 0 {
 			return nil

@@ -1,6 +1,8 @@
 package segments
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -42,10 +44,18 @@ func (f *Files) Hold(entries Range) (release func()) { return f.newDraft(entries
 func (f *Files) Draft(entries Range, source Source) (*Draft, error) {
 	d := f.newDraft(entries)
 	if err := d.write(source); err != nil {
+		f.writing.Lock()
+		if f.cuts != d.cuts { // the entries may be gone, which is no damage
+			err = ErrOvertaken
+		}
+		f.writing.Unlock()
 		return nil, errors.Join(err, d.Discard())
 	}
 	return d, nil
 }
+
+// SetHurry says whether later drafts use a second core.
+func (f *Files) SetHurry(hurry bool) { f.hurry.Store(hurry) }
 
 func (f *Files) newDraft(entries Range) *Draft {
 	f.writing.Lock()
@@ -72,7 +82,7 @@ func (d *Draft) write(source Source) (err error) {
 	}
 	var tables [halves]table
 	var buf []byte
-	b := builder{Range: d.Range, gone: f.gone, losses: f.losses(), emit: func(h half, entries Range, content []byte) (err error) {
+	emit := func(h half, entries Range, content []byte) (err error) {
 		if buf, err = f.codec.appendBlock(buf[:0], h, entries, content); err != nil {
 			return err
 		}
@@ -81,8 +91,13 @@ func (d *Draft) write(source Source) (err error) {
 		}
 		_, err = out[h].Write(buf)
 		return err
-	}}
-	if err := b.run(source); err != nil {
+	}
+	b := builder{Range: d.Range, gone: f.gone, losses: f.losses(), emit: emit}
+	finish := func() error { return nil }
+	if f.hurry.Load() {
+		b.emit, finish = emitBeside(emit)
+	}
+	if err := cmp.Or(b.run(source), finish()); err != nil {
 		return err
 	}
 	d.Last, d.Dropped, d.digests = b.last, b.dropped, string(b.table.Digests)
@@ -97,6 +112,27 @@ func (d *Draft) write(source Source) (err error) {
 		}
 	}
 	return nil
+}
+
+// emitBeside returns a function that makes the calls of emit on another goroutine, in order. finish waits for them, and
+// returns the first error.
+func emitBeside(emit func(half, Range, []byte) error) (_ func(half, Range, []byte) error, finish func() error) {
+	calls, done := make(chan func() error, halves), make(chan error)
+	go func() {
+		var err error
+		for call := range calls {
+			if err == nil {
+				err = call()
+			}
+		}
+		done <- err
+	}()
+	queue := func(h half, entries Range, content []byte) error {
+		own := bytes.Clone(content)
+		calls <- func() error { return emit(h, entries, own) }
+		return nil
+	}
+	return queue, func() error { close(calls); return <-done }
 }
 
 // Send calls send with the content of the draft's file of headers, or of payloads.

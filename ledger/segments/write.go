@@ -33,6 +33,7 @@ type Files struct {
 	readers readers
 	current atomic.Pointer[layout]
 
+	hurry   atomic.Bool
 	codec   zstdCodec
 	cache   cache
 	archive Archive
