@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"iter"
 	"math/bits"
@@ -304,21 +305,39 @@ func (b *idsBuilder) add(id []byte) {
 	b.text = append(b.text, id...)
 }
 
+func (b *idsBuilder) of(id placedID) []byte { return b.text[id.start:][:id.size] }
+
+// sorted returns the IDs in order, and equal ones by place. It first sorts numbers with the bytes at which the IDs begin to
+// differ, which is much faster.
+func (b *idsBuilder) sorted() []placedID {
+	common, keys, ids := 255, make([]uint64, len(b.ids)), make([]placedID, len(b.ids))
+	for _, id := range b.ids {
+		common = commonPrefix(b.of(id)[:min(common, int(id.size))], b.of(b.ids[0]))
+	}
+	for i, id := range b.ids {
+		var first [8]byte
+		copy(first[:], b.of(id)[common:])
+		keys[i] = binary.BigEndian.Uint64(first[:])&^placeMask | uint64(i)
+	}
+	slices.Sort(keys)
+	from := 0
+	for i, key := range keys {
+		if ids[i] = b.ids[key&placeMask]; i+1 == len(keys) || keys[i+1]^key > placeMask {
+			slices.SortFunc(ids[from:i+1], func(x, y placedID) int { return cmp.Or(bytes.Compare(b.of(x), b.of(y)), int(x.place)-int(y.place)) })
+			from = i + 1
+		}
+	}
+	return ids
+}
+
 // row returns the row. That of the old index keeps less of each ID, and doesn't mark whole ones.
 func (b *idsBuilder) row(old bool) []byte {
-	text := func(id placedID) []byte { return b.text[id.start:][:id.size] }
-	ids := slices.Clone(b.ids)
-	slices.SortFunc(ids, func(x, y placedID) int {
-		if order := bytes.Compare(text(x), text(y)); order != 0 {
-			return order
-		}
-		return int(x.place) - int(y.place)
-	})
+	ids := b.sorted()
 	row, shared := make([]byte, 0, 12*len(ids)), 0
 	for i, id := range ids {
-		whole, next := text(id), 0
+		whole, next := b.of(id), 0
 		if i+1 < len(ids) {
-			next = commonPrefix(whole, text(ids[i+1]))
+			next = commonPrefix(whole, b.of(ids[i+1]))
 		}
 		end := max(shared, next)
 		switch {

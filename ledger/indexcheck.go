@@ -7,8 +7,10 @@ import (
 	"hash/maphash"
 	"iter"
 	"runtime"
+	"sync"
+	"sync/atomic"
 
-	"github.com/exonode/exonode/internal/ordered"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -21,36 +23,61 @@ type indexCheck struct {
 	// hashed has the sum of each stored section's rows of hashes. These lie far apart, so one pass reads them all.
 	hashed []uint64
 	seed   maphash.Seed
+	// like is a builder that is full.
+	like atomic.Pointer[sectionBuilder]
 }
+
+// maxSectionChecks bounds the memory on a large machine.
+const maxSectionChecks = 8
+
+// headerSource is a function like Reader.eachHeader.
+type headerSource func(entries span, use func(*chain.Record) error) error
 
 func errMismatch(section uint64) error {
 	return corruptAt("index", section*sectionSize, nil, "the search index does not match this entry and the next %d", sectionSize-1)
 }
 
-// checkSearchIndex checks all sections.
-func (s *Store) checkSearchIndex(ctx context.Context, v *view) error {
-	if err := s.loadSummaries(v); err != nil { // OpenReadOnly leaves damage to the verifier
-		return err
-	}
+// checkSearchIndex checks the sections that are seen, and then reads and checks the others.
+func (s *Store) checkSearchIndex(ctx context.Context, v *view, seen iter.Seq[*seenSection]) error {
+	err := s.loadSummaries(v) // OpenReadOnly leaves damage to the verifier
 	c := indexCheck{reader: s.Reader(ctx, ReachPeers).entered(), stored: s.summaries()}
-	var err error
-	if c.old, err = s.oldSections(); err == nil {
+	if err == nil {
+		c.old, err = s.oldSections()
+	}
+	if err == nil {
 		err = c.sumHashes(func(int) error { return ctx.Err() })
 	}
-	// The verifier's other work needs about three quarters of the cores.
-	const perJob = segments.Length / sectionSize
-	var jobs ordered.Queue[error]
-	for from, running, end := uint64(0), 0, max(c.old, uint64(len(c.stored))); running > 0 || from < end && err == nil; {
-		if from < end && err == nil && running <= runtime.GOMAXPROCS(0)/4 {
-			first := from
-			jobs.Go(0, func() error { return c.sections(first, min(end, first+perJob)) })
-			from, running = from+perJob, running+1
-		} else {
-			failed, _ := jobs.Next()
-			err, running = cmp.Or(err, failed), running-1
+	if err != nil {
+		for range seen { // the verifier must not wait
+		}
+		return err
+	}
+	end := max(c.old, uint64(len(c.stored)))
+	begun, errs, turns := make([]bool, end), make([]error, end), make(chan struct{}, min(runtime.GOMAXPROCS(0), maxSectionChecks))
+	var jobs sync.WaitGroup
+	var failed atomic.Bool
+	begin := func(section uint64, each headerSource) {
+		turns <- struct{}{}
+		begun[section] = true
+		jobs.Go(func() {
+			if errs[section] = c.both(section, each); errs[section] != nil {
+				failed.Store(true)
+			}
+			<-turns
+		})
+	}
+	for section := range seen {
+		if section.number < end {
+			begin(section.number, section.each)
 		}
 	}
-	return err
+	for section := uint64(0); section < end && !failed.Load(); section++ {
+		if !begun[section] {
+			begin(section, c.reader.eachHeader)
+		}
+	}
+	jobs.Wait()
+	return cmp.Or(errs...)
 }
 
 func (c *indexCheck) sum(key, row []byte) uint64 {
@@ -87,32 +114,34 @@ func (c *indexCheck) sumHashes(pause func(bytes int) error) error {
 	return nil
 }
 
-// sections checks some sections in both indexes, as far as those have them.
-func (c *indexCheck) sections(from, to uint64) (err error) {
-	var old oldSection
-	var b *sectionBuilder
-	for section, r := from, c.reader; section < to && err == nil; section++ {
-		if err = r.ctx.Err(); err == nil && section < c.old {
-			old.reset()
-			if err = r.eachHeader(sectionSpan(section), old.add); err == nil {
-				_, err = c.compare(section, old.rows(section))
-			}
+// both checks a section in both indexes, as far as those have it.
+func (c *indexCheck) both(section uint64, each headerSource) error {
+	defer countChecked(c.reader.ctx, sectionSize)
+	err := c.reader.ctx.Err()
+	if err == nil && section < c.old {
+		old := newOldSection()
+		if err = each(sectionSpan(section), old.add); err == nil {
+			_, err = c.compare(section, old.rows(section))
 		}
-		if err == nil && c.stored.of(section) != nil {
-			b = newSectionBuilder(section, b)
-			err = c.section(b)
-		}
-		countChecked(r.ctx, sectionSize)
+	}
+	if err == nil && c.stored.of(section) != nil {
+		err = c.section(section, each)
 	}
 	return err
 }
 
-// section fills an empty builder, and compares it with the stored section.
-func (c *indexCheck) section(b *sectionBuilder) error {
-	section := b.entries.from / sectionSize
-	if err := c.reader.readSection(b, sectionSpan(section).to); err != nil {
+// section builds a section, and compares it with the stored one.
+func (c *indexCheck) section(section uint64, each headerSource) error {
+	b := newSectionBuilder(section, c.like.Load())
+	envelope := func() ([]byte, error) { return c.reader.part(b.entries.to, segments.Envelope) }
+	var layout chain.Layout
+	if err := each(sectionSpan(section), func(e *chain.Record) error {
+		layout = chain.Layout{}
+		return b.add(e.Header, &layout, envelope)
+	}); err != nil {
 		return err
 	}
+	c.like.Store(b)
 	return c.reader.reading(func() error {
 		hashed, err := c.compare(section, b.rows())
 		if err == nil && (hashed != c.hashed[section] || *c.stored[section] != *b.summary()) {

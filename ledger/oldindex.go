@@ -75,12 +75,13 @@ type oldSection struct {
 	marks   chain.Marks
 }
 
-// reset empties the section, but keeps its memory.
-func (o *oldSection) reset() {
-	for c := range o.numbers {
-		o.numbers[c] = o.numbers[c][:0]
+// newOldSection returns an empty section with room for typical entries.
+func newOldSection() *oldSection {
+	o := &oldSection{ids: idsBuilder{make([]placedID, 0, sectionSize), make([]byte, 0, 40*sectionSize)}}
+	for c := range o.numbers[:3] {
+		o.numbers[c] = make([]uint64, 0, sectionSize)
 	}
-	o.ids = idsBuilder{o.ids.ids[:0], o.ids.text[:0]}
+	return o
 }
 
 // add adds the next entry.

@@ -27,6 +27,7 @@ type rowCheck struct {
 	// sums is set before summed is done. It stays nil if keys must be looked up one by one.
 	sums   *slotSums
 	summed sync.WaitGroup
+	seen   seenSections
 }
 
 // checkRows returns an error if there are rows of unknown tables, slots or postings of entries that
@@ -38,6 +39,7 @@ func (s *Store) checkRows(ctx context.Context, v *view) error {
 // startRowCheck starts the passes of checkRows. It calls progress, unless nil, from one goroutine at a time.
 func (s *Store) startRowCheck(ctx context.Context, v *view, progress func(percent int)) *rowCheck {
 	c, spaces := new(rowCheck), []space{mainSpace}
+	c.seen = seenSections{open: make(map[uint64]*seenSection), full: make(chan *seenSection), ended: make(chan struct{})}
 	if v.moving {
 		spaces = append(spaces, stagingSpace)
 	}
@@ -61,7 +63,8 @@ func (s *Store) startRowCheck(ctx context.Context, v *view, progress func(percen
 	for _, index := range indexes {
 		passes = append(passes, func(ctx context.Context) error { return s.checkPostings(ctx, spaces, index.table, v) })
 	}
-	passes = append(passes, func(ctx context.Context) error { return s.checkSearchIndex(ctx, v) }, func(context.Context) error { return files() })
+	passes = append(passes, func(ctx context.Context) error { return s.checkSearchIndex(ctx, v, c.seen.all) })
+	passes = append(passes, func(context.Context) error { return files() })
 
 	c.errors = make([]error, len(passes))
 	c.summed.Add(1)
@@ -75,8 +78,9 @@ func (s *Store) startRowCheck(ctx context.Context, v *view, progress func(percen
 	return c
 }
 
-// wait returns the error of the first pass that failed, whichever failed earliest.
+// wait returns the error of the first pass that failed, whichever failed earliest. Call it once.
 func (c *rowCheck) wait() error {
+	close(c.seen.ended)
 	c.passes.Wait()
 	return cmp.Or(c.errors...)
 }

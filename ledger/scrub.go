@@ -287,7 +287,7 @@ func (c *scrub) sections() error {
 		if _, damaged := s.damage.overlap(entries); sum == nil || entries.to > c.size || damaged || segment.Tier == segments.Archived {
 			continue
 		}
-		if err := check.section(newSectionBuilder(uint64(section), nil)); err != nil && !IsEntryDamage(err) {
+		if err := check.section(uint64(section), check.reader.eachHeader); err != nil && !IsEntryDamage(err) {
 			return err
 		}
 		// A section's headers take about a MiB.

@@ -385,7 +385,7 @@ func TestSearchIndexIsChecked(t *testing.T) {
 		t.Fatalf("there are %d sorts of rows", len(rows))
 	}
 	s.readOnly = true
-	check := func() error { return s.checkSearchIndex(t.Context(), s.view.Load()) }
+	check := func() error { return s.checkSearchIndex(t.Context(), s.view.Load(), func(func(*seenSection) bool) {}) }
 	for key, row := range rows {
 		changed := append(bytes.Clone(row[:max(len(row), 1)-1]), 0x55)
 		if ok(t, s.db.Set([]byte(key), changed, pebble.NoSync)); !isCorrupt(check()) {
@@ -547,4 +547,47 @@ func BenchmarkSearch(b *testing.B) {
 		b.ReportMetric(float64(index)/1e6, "index-B/entry")
 		b.ReportMetric(float64(all)/1e6, "database-B/entry")
 	})
+}
+
+func TestIDsAreSorted(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	for _, prefix := range []string{"", "order-", strings.Repeat("x", 250)} {
+		var b idsBuilder
+		for range sectionSize {
+			id := []byte(prefix)
+			for range rng.IntN(12) {
+				id = append(id, "\x00\x01\xff"[rng.IntN(3)])
+			}
+			b.add(id)
+		}
+		want := slices.Clone(b.ids)
+		if slices.SortStableFunc(want, func(x, y placedID) int { return bytes.Compare(b.of(x), b.of(y)) }); !slices.Equal(b.sorted(), want) {
+			t.Errorf("IDs that begin with %q are out of order", prefix)
+		}
+	}
+}
+
+// TestSeenHeadersAreChecked checks that the index is compared with the headers that a verifier passes, in any order.
+func TestSeenHeadersAreChecked(t *testing.T) {
+	s, err := Create("ledger", Options{FS: vfs.NewMem()})
+	ok(t, err)
+	u := newSearched().next(sectionSize)
+	ok(t, s.Commit(u))
+	wantSections(t, s, 1)
+	s.readOnly = true
+	for _, swapped := range []bool{false, true} {
+		see, wait := s.Source().StartIndexCheck(t.Context(), false, nil)
+		for seq := range slices.Backward(u.Entries) {
+			r := u.Entries[seq].Record
+			if swapped && seq == 100 {
+				r.Header = u.Entries[101].Header
+			}
+			see([]chain.Entry{{Record: r}})
+		}
+		if err := wait(); (err != nil) != swapped {
+			t.Errorf("swapped %t: got %v", swapped, err)
+		}
+	}
+	s.readOnly = false
+	ok(t, s.Close())
 }

@@ -135,16 +135,17 @@ func (src Source) Slot(key chain.Key) (chain.Slot, bool, error) {
 // CheckIndexes passes once over the rows of a read-only store's indexes, and looks
 // for tables that no ledger has. It does nothing in a store that others write.
 func (src Source) CheckIndexes(ctx context.Context) error {
-	_, wait := src.StartIndexCheck(ctx, nil)
+	_, wait := src.StartIndexCheck(ctx, false, nil)
 	return wait()
 }
 
 // StartIndexCheck starts CheckIndexes in the background. wait returns its result, and must be called before the store is
 // closed. progress, unless nil, is called on other goroutines until then, by one at a time.
 //
-// sealed reports whether Slot would return each of some consecutive entries as sealed, at its own sequence. It is much
-// faster than Slot, and safe for concurrent use. But false means nothing, and it confirms only all entries of a tile.
-func (src Source) StartIndexCheck(ctx context.Context, progress func(percent int)) (sealed func([]chain.Entry) bool, wait func() error) {
+// see takes some consecutive entries of one tile that the caller has read, so that the check needn't read them again. Pass
+// each entry at most once. If slots is set, see reports whether Slot would return each as sealed, at its own sequence. That is
+// much faster than Slot. But false means nothing, and it confirms only all entries of a tile. see is safe for concurrent use.
+func (src Source) StartIndexCheck(ctx context.Context, slots bool, progress func(percent int)) (see func([]chain.Entry) bool, wait func() error) {
 	s := src.store
 	var err error
 	if s.readOnly {
@@ -154,11 +155,14 @@ func (src Source) StartIndexCheck(ctx context.Context, progress func(percent int
 		return func([]chain.Entry) bool { return false }, func() error { return err }
 	}
 	c := s.startRowCheck(ctx, s.view.Load(), progress)
-	sealed = func(entries []chain.Entry) bool {
+	see = func(entries []chain.Entry) bool {
+		if c.seen.add(entries); !slots {
+			return false
+		}
 		c.summed.Wait()
-		return c.sums != nil && len(entries) > 0 && c.sums.match(entries)
+		return c.sums != nil && c.sums.match(entries)
 	}
-	return sealed, sync.OnceValue(func() error {
+	return see, sync.OnceValue(func() error {
 		defer s.leave()
 		return badEntry(s.guardOpen(c.wait))
 	})

@@ -61,7 +61,7 @@ func TestWaitingSlotsSurviveCrashes(t *testing.T) {
 		must(t, err)
 		check(verified)
 		percent := 0
-		sealed, wait := verified.Source().StartIndexCheck(t.Context(), func(now int) { percent = now })
+		sealed, wait := verified.Source().StartIndexCheck(t.Context(), true, func(now int) { percent = now })
 		other := slices.Clone(tile)
 		other[0].Header.ID += "x"
 		if must(t, wait()); sealed(tile) != allSealed || sealed(other) || percent != 100 {

@@ -27,7 +27,7 @@ type Chain struct {
 	Root *chain.Hash
 	// Tiles are the stored tiles.
 	Tiles chain.TileReader
-	// Lookup is the stored index of keys, with which each entry is compared.
+	// Lookup is the stored index of keys, with which each entry is compared. For a store, it must be safe for concurrent use.
 	Lookup func(chain.Key) (chain.Slot, bool, error)
 	// ReadTile returns at least the first width hashes of a tile, even a partial one. With it, the entries after a loss
 	// can be checked.
@@ -39,7 +39,7 @@ type Chain struct {
 // store is a source whose indexes can be checked in the background; see ledger.Source.
 type store interface {
 	chain.Growing
-	StartIndexCheck(ctx context.Context, progress func(percent int)) (sealed func([]chain.Entry) bool, wait func() error)
+	StartIndexCheck(ctx context.Context, slots bool, progress func(percent int)) (see func([]chain.Entry) bool, wait func() error)
 }
 
 // checking is a store whose indexes are being checked.
@@ -101,14 +101,17 @@ func (c Chain) From() uint64 {
 }
 
 // read runs the checks of package chain, of an export's frame and of a store's indexes. It passes each entry to check.
-// prepare, unless nil, is like chain.VerifyOptions.Prepare. sealed says whether the store's index has those entries, or is nil.
-func (c Chain) read(ctx context.Context, prepare func(entries []chain.Entry, sealed func([]chain.Entry) bool), check func(*chain.Entry) error,
+// prepare, unless nil, is like chain.VerifyOptions.Prepare. sealed says whether c.Lookup is known to have those entries.
+func (c Chain) read(ctx context.Context, prepare func(entries []chain.Entry, sealed bool), check func(*chain.Entry) error,
 	progress func(chain.Progress),
 ) (chain.VerifyReport, error) {
-	var sealed func([]chain.Entry) bool
+	var see func([]chain.Entry) bool
 	options := chain.VerifyOptions{Head: c.Head, Root: c.Root, Tiles: c.Tiles, Check: check, Progress: progress, Scratch: Scratch}
-	if prepare != nil {
-		options.Prepare = func(entries []chain.Entry) { prepare(entries, sealed) }
+	options.Prepare = func(entries []chain.Entry) {
+		if sealed := see != nil && see(entries); prepare != nil {
+			// Large entries come in parts of a tile, which see can't confirm. At least their lookups use all cores.
+			prepare(entries, sealed || see != nil && len(entries) < chain.TileWidth && c.areSealed(entries))
+		}
 	}
 	switch source := c.Source.(type) {
 	case *export.Reader:
@@ -116,12 +119,23 @@ func (c Chain) read(ctx context.Context, prepare func(entries []chain.Entry, sea
 	case store:
 		ctx, cancel := context.WithCancel(ctx)
 		indexes := checking{Growing: source}
-		sealed, indexes.wait = source.StartIndexCheck(ctx, c.IndexProgress)
+		see, indexes.wait = source.StartIndexCheck(ctx, prepare != nil && c.Lookup != nil, c.IndexProgress)
 		defer indexes.wait() // after an error in the entries, the result doesn't matter
 		defer cancel()
 		c.Source = indexes
 	}
 	return chain.Verify(ctx, c.Source, options)
+}
+
+// areSealed reports whether Lookup has each of some entries as sealed.
+func (c Chain) areSealed(entries []chain.Entry) bool {
+	for i := 0; i < len(entries) && c.Lookup != nil; i++ {
+		h := &entries[i].Header
+		if slot, ok, _ := c.Lookup(h.Key()); !ok || slot != (chain.Slot{State: chain.SlotSealed, Sequence: h.Sequence}) {
+			return false
+		}
+	}
+	return c.Lookup != nil
 }
 
 // pass is a verification in progress.
@@ -155,9 +169,9 @@ func (p *pass) close() {
 }
 
 // prepare does what can be done for entries out of order.
-func (p *pass) prepare(entries []chain.Entry, sealed func([]chain.Entry) bool) {
+func (p *pass) prepare(entries []chain.Entry, sealed bool) {
 	p.audit.Prepare(entries)
-	if sealed != nil && p.index != nil && sealed(entries) {
+	if sealed {
 		first := entries[0].Record.Sequence
 		p.sealed.Store(first, first+uint64(len(entries)))
 	}
@@ -174,7 +188,7 @@ func (p *pass) lookup(key chain.Key) (chain.Slot, bool, error) {
 // entry checks an entry that has passed the checks of package chain.
 func (p *pass) entry(e *chain.Entry) error {
 	r := p.result
-	if p.current = e; e.Header.Sequence%chain.TileWidth == 0 {
+	if p.current = e; p.index != nil && e.Header.Sequence >= p.sealedTo {
 		if end, ok := p.sealed.LoadAndDelete(e.Header.Sequence); ok {
 			p.sealedTo = end.(uint64)
 		}

@@ -183,7 +183,7 @@ func (s summedStore) Records(ctx context.Context, from, to uint64) iter.Seq2[cha
 	return s.records.Records(ctx, from, to)
 }
 
-func (s summedStore) StartIndexCheck(context.Context, func(int)) (func([]chain.Entry) bool, func() error) {
+func (s summedStore) StartIndexCheck(context.Context, bool, func(int)) (func([]chain.Entry) bool, func() error) {
 	return func([]chain.Entry) bool { return s.confirms }, func() error { return io.ErrNoProgress }
 }
 
