@@ -14,8 +14,8 @@ package catalog
 import (
 	"encoding/json"
 	"slices"
-	"sort"
 	"strings"
+	"sync"
 )
 
 //go:generate go run ./internal/gen
@@ -93,9 +93,18 @@ func Lookup(kind string) (Kind, bool) {
 	return kinds[i], true
 }
 
-// findKind is a binary search. Unlike package slices, it doesn't copy a Kind at each step.
+// kindPlaces has the index of each built-in kind.
+var kindPlaces = sync.OnceValue(func() map[string]int {
+	places := make(map[string]int, len(kinds))
+	for i := range kinds {
+		places[kinds[i].Name] = i
+	}
+	return places
+})
+
 func findKind(name string) (int, bool) {
-	return sort.Find(len(kinds), func(i int) int { return strings.Compare(name, kinds[i].Name) })
+	i, ok := kindPlaces()[name]
+	return i, ok
 }
 
 // Kinds returns the built-in kinds, sorted by name.

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"iter"
+	"sort"
 	"strings"
 )
 
@@ -42,7 +43,8 @@ func covering(name string, exempt func(string) bool) iter.Seq[string] {
 // would mislead, since it doesn't apply to that kind.
 func BuiltInUnder(pattern string) string {
 	if prefix, ok := strings.CutSuffix(pattern, "*"); ok {
-		if i, _ := findKind(prefix); i < len(kinds) && strings.HasPrefix(kinds[i].Name, prefix) {
+		i := sort.Search(len(kinds), func(i int) bool { return kinds[i].Name >= prefix })
+		if i < len(kinds) && strings.HasPrefix(kinds[i].Name, prefix) {
 			return kinds[i].Name
 		}
 	}

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"crypto/ed25519"
-	"strings"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -73,7 +72,9 @@ func sameKinds(a, b *gates.State) bool {
 // ungated remembers the workspaces and kinds whose events pass no gate in a state.
 type ungated struct {
 	state gates.State
-	known map[[2]string]struct{}
+	// known has a workspace, a space and a kind. Neither name can contain a space. key is a buffer for that.
+	known map[string]struct{}
+	key   []byte
 }
 
 const maxUngated = 1 << 14
@@ -81,11 +82,12 @@ const maxUngated = 1 << 14
 // has reports whether a kind has no gate in a workspace other than system.
 func (u *ungated) has(s *gates.State, workspace, kind string) bool {
 	if u.known == nil || len(u.known) == maxUngated || !sameKinds(&u.state, s) {
-		u.state, u.known = *s, make(map[[2]string]struct{})
+		u.state, u.known = *s, make(map[string]struct{})
 	}
-	_, found := u.known[[2]string{workspace, kind}]
+	u.key = append(append(append(u.key[:0], workspace...), ' '), kind...)
+	_, found := u.known[string(u.key)]
 	if !found && s.GateIn(workspace, kind) == "" {
-		u.known[[2]string{strings.Clone(workspace), strings.Clone(kind)}], found = struct{}{}, true
+		u.known[string(u.key)], found = struct{}{}, true
 	}
 	return found
 }

@@ -374,11 +374,11 @@ func (r *Replay) checkSubmitter(h *chain.Header, about subject) error {
 // have been stale.
 func (r *Replay) checkVerdict(entry *chain.Entry, about subject) error {
 	h, v := &entry.Header, entry.Header.Verdict
+	if v == nil && h.Workspace != catalog.SystemWorkspace && r.ungated.has(&r.state.gates, h.Workspace, h.Kind) {
+		return nil
+	}
 	e := eventOf(h, about)
 	if v == nil {
-		if h.Workspace != catalog.SystemWorkspace && r.ungated.has(&r.state.gates, h.Workspace, h.Kind) {
-			return nil
-		}
 		if gate := r.state.gates.GateOf(e); about.state != Sealed || gate != "" {
 			return replayError("entry %d has no verdict, though %s requires one from gate %s", h.Sequence, about.kind, gate)
 		}
