@@ -43,7 +43,7 @@ func ReadHeritage(ctx context.Context, source chain.Source, size uint64) (*Herit
 	out := new(Heritage)
 	for rec, err := range source.Records(ctx, 0, size) {
 		if err == nil {
-			err = out.add(&rec)
+			err = out.Add(&rec)
 		}
 		if err != nil {
 			return nil, err
@@ -52,7 +52,8 @@ func ReadHeritage(ctx context.Context, source chain.Source, size uint64) (*Herit
 	return out, nil
 }
 
-func (h *Heritage) add(rec *chain.Record) error {
+// Add takes the next entry of a chain, which must be verified.
+func (h *Heritage) Add(rec *chain.Record) error {
 	if rec.Sequence == 0 {
 		var first catalog.ChainGenesis
 		err := decodePayload(rec, &first)

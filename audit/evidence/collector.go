@@ -50,6 +50,9 @@ type collector struct {
 	withheld bool
 	// others counts the applications' payloads outside the period.
 	others uint64
+	// leaves and tree are those of a whole chain.
+	leaves tiles
+	tree   *chain.Tree
 }
 
 type deleted struct {
@@ -94,7 +97,13 @@ func (c *collector) collect(ctx context.Context) error {
 			}
 			result = part.Verify(ctx, c.first, c.end, o)
 		} else {
+			c.leaves = make(tiles)
+			o.After = func(e *chain.Entry, state verifier.State) error {
+				c.leaves.add(e)
+				return c.entry(e, state)
+			}
 			result, _ = verifier.Verify(ctx, verifier.Chain{Source: r}, o)
+			c.tree = result.Tree
 		}
 		c.last = result.Head
 		return result.Err()

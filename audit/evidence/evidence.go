@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"strings"
 	"time"
 
@@ -157,10 +158,20 @@ func (in *Input) save(out Output) error {
 	return writeFile(out, CheckpointFile, in.Checkpoint.Bytes())
 }
 
-// passed reports the progress of a pass that verifies nothing.
-func (in *Input) passed(seq uint64) {
-	if in.Progress != nil && seq%chain.TileWidth == 0 && in.Format != FormatPeriod {
-		in.Progress(chain.Progress{Done: seq})
+// records yields a source's first entries for a pass that verifies nothing, and reports the progress.
+func (in *Input) records(ctx context.Context, r chain.Source, to uint64) iter.Seq2[chain.Record, error] {
+	return func(yield func(chain.Record, error) bool) {
+		p := chain.Progress{Total: to}
+		if in.Format == FormatPeriod { // it has only some of them
+			p.Total = 0
+		}
+		r.Records(ctx, 0, to)(func(rec chain.Record, err error) bool {
+			if in.Progress != nil && p.Done%chain.TileWidth == 0 {
+				in.Progress(p)
+			}
+			p.Done++
+			return yield(rec, err)
+		})
 	}
 }
 

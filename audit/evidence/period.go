@@ -44,11 +44,10 @@ func findPeriod(ctx context.Context, in *Input) (period, error) {
 	err := in.read(func(r chain.Source) error {
 		p.size = r.Size()
 		p.first, p.end = p.size, p.size
-		for rec, err := range r.Records(ctx, 0, p.size) {
+		for rec, err := range in.records(ctx, r, p.size) {
 			if err != nil {
 				return err
 			}
-			in.passed(rec.Sequence)
 			h, _ := chain.DecodeHeader(rec.Header) // what can't be decoded is found when the chain is verified
 			at := h.Time
 			if began == 0 {

@@ -36,9 +36,9 @@ func (p *proofs) receipt(r *chain.Record, note *checkpoint.Note) (*receipt.Recei
 	return receipt.Make(p.tiles, r.Header, r.Envelope, note)
 }
 
-// prove reads the chain once more, for the samples and the proofs.
+// prove reads the chain once more if it needs samples, or the proofs of a part.
 func (c *collector) prove(ctx context.Context) (*proofs, error) {
-	out, full := &proofs{records: make(map[uint64]*chain.Record), withheld: make(map[uint64]bool)}, tiles{}
+	out := &proofs{records: make(map[uint64]*chain.Record), withheld: make(map[uint64]bool)}
 	for _, x := range c.draws {
 		for _, t := range x.best {
 			for _, seq := range c.shown(&t) {
@@ -46,21 +46,22 @@ func (c *collector) prove(ctx context.Context) (*proofs, error) {
 			}
 		}
 	}
-	var tree chain.Tree
+	if c.tree != nil {
+		if out.tiles = c.tree.Reader(c.leaves); len(out.records) == 0 {
+			return out, nil
+		}
+	}
 	err := c.read(func(r chain.Source) error {
 		part, _ := r.(*verifier.Part)
 		if part != nil {
 			part.Prove(maps.Keys(out.records))
 			out.paths, out.roots = part.Paths, map[uint64]chain.Hash{0: part.Root()}
 		}
-		for rec, err := range r.Records(ctx, 0, c.size) {
+		for rec, err := range c.records(ctx, r, c.size) {
 			if err != nil {
 				return err
 			}
-			c.passed(rec.Sequence)
-			if size := rec.Sequence + 1; part == nil {
-				tree.Append(rec.Header, full.keep)
-			} else if size == c.first || size == c.end || size == c.size {
+			if size := rec.Sequence + 1; part != nil && (size == c.first || size == c.end || size == c.size) {
 				out.roots[size] = part.Root()
 			}
 			if _, shown := out.records[rec.Sequence]; shown {
@@ -72,7 +73,6 @@ func (c *collector) prove(ctx context.Context) (*proofs, error) {
 		}
 		return nil
 	})
-	out.tiles = tree.Reader(full)
 	return out, err
 }
 
@@ -88,13 +88,30 @@ func (c *collector) shown(t *ticket) []uint64 {
 	return slices.Compact(all)
 }
 
-// tiles are the tree's complete tiles: 32 bytes per entry.
+// tiles are the tree's tiles by level and index: 32 bytes per entry.
 type tiles map[[2]uint64][]byte
 
-// ReadTile implements chain.TileReader.
-func (t tiles) ReadTile(level int, index uint64, _ int) ([]byte, error) {
-	return t[[2]uint64{uint64(level), index}], nil
+// add adds the next entry's leaf.
+func (t tiles) add(e *chain.Entry) {
+	key := [2]uint64{0, e.Header.Sequence / chain.TileWidth}
+	tile := t[key]
+	t[key] = append(slices.Grow(tile, chain.TileSize-len(tile)), e.Leaf[:]...)
 }
 
-// keep implements chain.TileFunc.
-func (t tiles) keep(level int, index uint64, full []byte) { t[[2]uint64{uint64(level), index}] = full }
+// ReadTile implements chain.TileReader for full tiles. It computes those above the leaves when they are first needed.
+func (t tiles) ReadTile(level int, index uint64, _ int) ([]byte, error) {
+	key := [2]uint64{uint64(level), index}
+	for level > 0 && len(t[key]) < chain.TileSize {
+		below, err := t.ReadTile(level-1, index*chain.TileWidth+uint64(len(t[key])/len(chain.Hash{})), chain.TileWidth)
+		if err != nil {
+			return nil, err
+		}
+		var tree chain.Tree
+		for hash := range slices.Chunk(below, len(chain.Hash{})) {
+			tree.AppendLeaf(chain.Hash(hash), nil)
+		}
+		root := tree.Root()
+		t[key] = append(t[key], root[:]...)
+	}
+	return t[key], nil
+}

@@ -48,6 +48,11 @@ func Sort(ctx context.Context, files []File) error {
 // End returns the point at which a series of one or more files continues. It reads the newest file,
 // and only the start of the others. That reveals a missing file, but not damage further in.
 func End(ctx context.Context, files []File) (chain.Start, error) {
+	return ScanEnd(ctx, files, func(*chain.Record) {})
+}
+
+// ScanEnd is like End, and passes each record that it reads to each, as Scan does.
+func ScanEnd(ctx context.Context, files []File, each func(*chain.Record)) (chain.Start, error) {
 	all, err := skim(ctx, files)
 	if err != nil {
 		return chain.Start{}, err
@@ -60,11 +65,11 @@ func End(ctx context.Context, files []File) (chain.Start, error) {
 			continue
 		}
 		// The entries in between may be in further sections.
-		if _, err := Open(ctx, []File{all[i].File, next.File}); err != nil {
+		if _, err := Scan(ctx, []File{all[i].File, next.File}, each); err != nil {
 			return chain.Start{}, err
 		}
 	}
-	s, err := Open(ctx, []File{all[len(all)-1].File})
+	s, err := Scan(ctx, []File{all[len(all)-1].File}, each)
 	if err != nil {
 		return chain.Start{}, err
 	}

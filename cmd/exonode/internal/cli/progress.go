@@ -52,6 +52,9 @@ func (p Progress) Set(n uint64) {
 		if p.what != "" && n == uint64(p.bar.GetMax64()) {
 			n-- // a full bar disappears, but the indexes may take longer
 		}
+		if p.what != "" && float64(n) < p.bar.State().CurrentBytes {
+			p.bar.Reset() // the rate of the new pass would be negative
+		}
 		_ = p.bar.Set64(int64(n))
 	}
 	p.lines.update(func(l *progressLines) {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/hostinfo"
 	"github.com/exonode/exonode/internal/plural"
 )
@@ -52,6 +53,28 @@ func (a *App) LongProgress(what string, total uint64) Progress {
 		p.lines = &progressLines{app: a, what: what, total: total, pass: 1, pause: firstLine, next: time.Now().Add(firstLine)}
 	}
 	return p
+}
+
+// Follow is like Set, but also takes a total that isn't 0.
+func (p Progress) Follow(at chain.Progress) {
+	if at.Total > 0 {
+		if p.bar != nil && p.bar.State().Max != int64(at.Total) {
+			p.bar.Reset()
+			p.bar.ChangeMax64(int64(at.Total))
+		}
+		p.lines.update(func(l *progressLines) { l.total = at.Total })
+	}
+	p.Set(at.Done)
+}
+
+// Counter returns a function that counts the entries that it is called with.
+func (p Progress) Counter() func(*chain.Record) {
+	var n uint64
+	return func(*chain.Record) {
+		if n++; n%chain.TileWidth == 0 {
+			p.Set(n)
+		}
+	}
 }
 
 // Indexes shows how far the check of a store's indexes has come. It is safe for concurrent use, also with Set.

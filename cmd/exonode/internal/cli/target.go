@@ -79,6 +79,8 @@ type Target struct {
 	// Store is the ledger of a stopped node, or nil.
 	Store *ledger.Store
 	Close func()
+	// Each, unless nil, gets the entries that App.Verify accepts, like verifier.Observer.After.
+	Each func(*chain.Entry) error
 }
 
 // ExtractError is the error of OpenTarget for a file that is an extract. It has the open file, since a pipe can be read only once.
@@ -98,7 +100,7 @@ func (e *ExtractError) Error() string {
 func (a *App) OpenTarget(ctx context.Context, t *TargetFlags) (*Target, error) {
 	switch {
 	case t.Data != "":
-		return openData(t.Data)
+		return awaitData(ctx, t.Data)
 	case t.File != "":
 		f := io.NopCloser(a.Stdin)
 		if t.File != "-" {
@@ -176,6 +178,29 @@ func openData(dir string) (*Target, error) {
 		return nil, err
 	}
 	return t, nil
+}
+
+// awaitData is openData until ctx ends. Opening a ledger may read the archive, and takes no context.
+func awaitData(ctx context.Context, dir string) (*Target, error) {
+	var t *Target
+	opened := make(chan error)
+	go func() {
+		var err error
+		t, err = openData(dir)
+		select {
+		case opened <- err:
+		case <-ctx.Done():
+			if err == nil {
+				t.Close()
+			}
+		}
+	}()
+	select {
+	case err := <-opened:
+		return t, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // checkGenesis compares entry 0 with the genesis that the data directory was created for. The verifier

@@ -112,7 +112,11 @@ func (a *App) Verify(ctx context.Context, t *Target) (*Verification, error) {
 	began := time.Now()
 	bar := a.LongProgress("verifying "+t.Name, t.Source.Size())
 	t.IndexProgress = bar.Indexes
-	r, err := verifier.Verify(ctx, t.Chain, verifier.Observer{Progress: func(p chain.Progress) { bar.Set(p.Done) }})
+	o := verifier.Observer{Progress: func(p chain.Progress) { bar.Set(p.Done) }}
+	if t.Each != nil {
+		o.After = func(e *chain.Entry, _ verifier.State) error { return t.Each(e) }
+	}
+	r, err := verifier.Verify(ctx, t.Chain, o)
 	bar.Done()
 	v := &Verification{
 		Source: t.Name, Chain: r.ChainID, Epoch: r.Epoch, From: r.From, Bytes: r.Bytes, Seconds: time.Since(began).Seconds(),

@@ -68,7 +68,7 @@ func load(t testing.TB, path string) *recorded {
 func (c *recorded) index(t testing.TB, from chain.Source) {
 	file := must(verifier.Scratch())
 	t.Cleanup(func() { file.Close() })
-	c.src = must(OfExport(t.Context(), from, file))
+	c.src = must(OfExport(from.Records(t.Context(), 0, from.Size()), file))
 }
 
 // find returns the first entry of a kind after another.

@@ -120,11 +120,11 @@ type copied struct {
 }
 
 // OfExport copies a chain that can only be read in order to an empty temporary file. It needs 40 bytes of memory per entry.
-func OfExport(ctx context.Context, from chain.Source, file chain.Scratch) (Source, error) {
+func OfExport(records iter.Seq2[chain.Record, error], file chain.Scratch) (Source, error) {
 	c := &copied{file, []int64{0}, make(map[string][]uint64), make(map[uint64][]uint64), make(map[uint64]uint64), make(map[[2]uint64][]byte)}
 	var tree chain.Tree
 	var b []byte
-	for r, err := range from.Records(ctx, 0, from.Size()) {
+	for r, err := range records {
 		if err != nil {
 			return Source{}, err
 		}

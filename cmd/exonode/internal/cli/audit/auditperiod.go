@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"path/filepath"
 	"time"
@@ -59,11 +60,16 @@ func readPeriod(ctx context.Context, a *cli.App, s *cli.Target, note *checkpoint
 	}
 	bar := a.LongProgress("reading the period from "+s.Name, 0)
 	defer bar.Done()
-	src, done, err := indexed(ctx, s)
+	count := bar.Counter()
+	src, done, err := indexed(ctx, s, count)
 	if err != nil {
 		return err
 	}
 	defer done()
+	scan := src.Scan
+	src.Scan = func(ctx context.Context, f chain.Filter, from, to uint64, page int) iter.Seq2[chain.Record, error] {
+		return withCount(scan(ctx, f, from, to, page), count)
+	}
 	p, err := period.Find(ctx, src, note, in.From, in.To)
 	if err != nil {
 		return err
@@ -85,7 +91,9 @@ func readPeriod(ctx context.Context, a *cli.App, s *cli.Target, note *checkpoint
 		return err
 	}
 	// The draw needs only headers, and tells which payloads to add.
-	draft, err := evidence.Write(ctx, *in, nowhere{})
+	drawing := *in
+	drawing.Progress = func(p chain.Progress) { bar.Set(p.Done) }
+	draft, err := evidence.Write(ctx, drawing, nowhere{})
 	if err != nil {
 		return err
 	}
@@ -97,8 +105,15 @@ func readPeriod(ctx context.Context, a *cli.App, s *cli.Target, note *checkpoint
 	return write()
 }
 
+// withCount calls count before it yields a record.
+func withCount(records iter.Seq2[chain.Record, error], count func(*chain.Record)) iter.Seq2[chain.Record, error] {
+	return func(yield func(chain.Record, error) bool) {
+		records(func(r chain.Record, err error) bool { count(&r); return yield(r, err) })
+	}
+}
+
 // indexed returns a target's chain with its indexes. Call done after the last use.
-func indexed(ctx context.Context, s *cli.Target) (_ period.Source, done func(), err error) {
+func indexed(ctx context.Context, s *cli.Target, count func(*chain.Record)) (_ period.Source, done func(), err error) {
 	if node, live := s.Source.(livechain.Source); live {
 		for _, err = range node.Records(ctx, node.End-1, node.End) { // it waits for the checkpoint's last entry
 		}
@@ -112,7 +127,7 @@ func indexed(ctx context.Context, s *cli.Target) (_ period.Source, done func(), 
 		return period.Source{}, nil, err
 	}
 	done = func() { _ = file.Close() } // nothing in it is needed any more
-	src, err := period.OfExport(ctx, s.Source, file)
+	src, err := period.OfExport(withCount(s.Source.Records(ctx, 0, s.Source.Size()), count), file)
 	if err != nil {
 		done()
 	}

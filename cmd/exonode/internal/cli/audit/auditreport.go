@@ -165,7 +165,7 @@ func writeReport(ctx context.Context, a *cli.App, r *reporting, p evidence.Param
 		}
 		bar := a.LongProgress("computing the report", 0)
 		defer bar.Done()
-		in.Progress = func(p chain.Progress) { bar.Set(p.Done) }
+		in.Progress = bar.Follow
 		report, err = evidence.Write(ctx, in, directory(dir))
 		return reportFailed(err)
 	})

@@ -110,7 +110,7 @@ func verifyReport(ctx context.Context, a *cli.App, dir string, policy *checkpoin
 	}
 	comparison := evidence.NewComparison(folder)
 	bar := a.LongProgress("computing the report again", 0)
-	in.Progress = func(p chain.Progress) { bar.Set(p.Done) }
+	in.Progress = bar.Follow
 	report, err := evidence.Write(ctx, *in, comparison)
 	bar.Done()
 	if v.differs(err) {

@@ -137,7 +137,9 @@ func (b *backingUp) findStart(ctx context.Context, series, after string) error {
 		if len(parts) == 0 {
 			return err
 		}
-		if b.start, err = backup.End(ctx, parts); errors.Is(err, backup.ErrSeries) || errors.Is(err, backup.ErrDamaged) {
+		bar := b.app.LongProgress("reading the end of "+series, 0)
+		defer bar.Done()
+		if b.start, err = backup.ScanEnd(ctx, parts, bar.Counter()); errors.Is(err, backup.ErrSeries) || errors.Is(err, backup.ErrDamaged) {
 			return cli.Failf("", "a restore needs every file of a series: repair it from a copy, or begin a new one in another directory", "%w", err)
 		}
 		return err
@@ -194,7 +196,7 @@ func (b *backingUp) mayReplace(ctx context.Context, path string) error {
 	} else if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	old, err := backup.Open(ctx, []backup.File{file})
+	old, err := scanBackup(ctx, b.app, path, []backup.File{file})
 	if errors.Is(err, backup.ErrDamaged) {
 		return nil // no backup that could be restored
 	} else if err != nil {

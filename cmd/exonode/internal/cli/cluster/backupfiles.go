@@ -91,7 +91,14 @@ func (in *backupInput) open(ctx context.Context, a *cli.App, args []string) (*ba
 	if err := in.find(ctx, a, args); err != nil {
 		return nil, err
 	}
-	return backup.Open(patiently(ctx, a), in.files)
+	return scanBackup(patiently(ctx, a), a, cli.FileName(args[len(args)-1]), in.files)
+}
+
+// scanBackup is backup.Open, and shows its progress.
+func scanBackup(ctx context.Context, a *cli.App, name string, files []backup.File) (*backup.Series, error) {
+	bar := a.LongProgress("reading "+name, 0)
+	defer bar.Done()
+	return backup.Scan(ctx, files, bar.Counter())
 }
 
 func (in *backupInput) close() {

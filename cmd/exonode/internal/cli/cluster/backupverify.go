@@ -39,7 +39,7 @@ so it first copies a pipe to a temporary file.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := &backupInput{once: policy == ""}
 			defer in.close()
-			_, v, err := verifyBackup(cmd.Context(), a, in, args, policy)
+			_, v, err := verifyBackup(cmd.Context(), a, in, args, policy, nil)
 			if err != nil {
 				return err
 			}
@@ -50,8 +50,9 @@ so it first copies a pipe to a temporary file.`,
 	return cmd
 }
 
-// verifyBackup opens a backup, and verifies its chain. It prints the report only if the chain is bad.
-func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []string, policyFile string) (*backup.Series, *cli.Verification, error) {
+// verifyBackup opens a backup, and verifies its chain. It prints the report only if the chain is bad. each is as in cli.Target.
+func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []string, policyFile string, each func(*chain.Entry) error,
+) (*backup.Series, *cli.Verification, error) {
 	if err := in.find(ctx, a, args); err != nil {
 		return nil, nil, err
 	}
@@ -63,15 +64,9 @@ func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []strin
 	var unfinished error
 	read := &backupScan{ctx: patiently(ctx, a), files: in.files}
 	if in.piped {
-		v, unfinished = a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: read, Head: &read.head}})
+		v, unfinished = a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: read, Head: &read.head}, Each: each})
 	} else {
-		bar := a.LongProgress("reading "+name, 0)
-		read.series, read.err = backup.Scan(read.ctx, in.files, func(r *chain.Record) {
-			if r.Sequence%chain.TileWidth == 0 {
-				bar.Set(r.Sequence)
-			}
-		})
-		bar.Done()
+		read.series, read.err = scanBackup(read.ctx, a, name, in.files)
 	}
 	s := read.series
 	if read.err != nil {
@@ -84,7 +79,7 @@ func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []strin
 		return nil, nil, err
 	}
 	if !in.piped {
-		v, unfinished = a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: s, Head: &s.End.Head}})
+		v, unfinished = a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: s, Head: &s.End.Head}, Each: each})
 	}
 	if v.OK && policy != nil {
 		var notes []*checkpoint.Note

@@ -63,7 +63,8 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 			}
 			in := &backupInput{spare: []string{preflight.Existing(dirs[0]), preflight.Existing(filepath.Dir(filepath.Clean(dirs[0])))}}
 			defer in.close()
-			s, verified, err := verifyBackup(cmd.Context(), a, in, args, policy)
+			cfg.Heritage = new(node.Heritage)
+			s, verified, err := verifyBackup(cmd.Context(), a, in, args, policy, func(e *chain.Entry) error { return cfg.Heritage.Add(&e.Record) })
 			if err != nil {
 				return err
 			}
@@ -72,9 +73,6 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 			v := restoreView{Chain: s.End.ChainID, Entries: cfg.Head.Size, Hash: cfg.Head.Hash, Time: view.Time(cfg.Head.Time), Newer: verified.Newer}
 			v.Lost = verified.Lost
 			v.age = max(time.Since(time.Unix(0, cfg.Head.Time)), 0).Round(time.Second)
-			if cfg.Heritage, err = node.ReadHeritage(cmd.Context(), cfg.Source, cfg.Head.Size); err != nil {
-				return err
-			}
 			if v.File, err = chooseClusterFile(&cfg, file, dirs[0]); err != nil {
 				return err
 			}
