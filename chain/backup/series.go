@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"sync"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
@@ -52,7 +51,6 @@ func Open(ctx context.Context, files []File) (*Series, error) {
 func Scan(ctx context.Context, files []File, each func(*chain.Record)) (*Series, error) {
 	s := &Series{files: files, redacted: make(map[uint64]bool)}
 	var h chain.Header
-	var leaves appender
 	p := pass{begin: s.begin, end: s.end, entry: func(r *chain.Record) error {
 		if err := h.UnmarshalBinary(r.Header); err != nil {
 			return fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -62,7 +60,7 @@ func Scan(ctx context.Context, files []File, each func(*chain.Record)) (*Series,
 			hash = chain.HeaderHash(r.Header)
 		}
 		s.End.Epoch, s.End.Head = h.Epoch, chain.Head{Size: s.End.Head.Size + 1, Hash: hash, Time: h.Time}
-		leaves.add(s.End.Tree, r.Header, r.Sequence+1 == s.sectionEnd)
+		s.End.Tree.Append(r.Header, nil)
 		if h.Workspace == systemWorkspace {
 			if e, err := r.Decode(); err == nil { // otherwise, chain.Verify rejects the entry
 				if target, ok := e.Redacts(); ok {
@@ -83,35 +81,6 @@ func Scan(ctx context.Context, files []File, each func(*chain.Record)) (*Series,
 		return nil, fmt.Errorf("%w: it has no entries", ErrDamaged)
 	}
 	return s, nil
-}
-
-// appender appends headers to a tree on another core.
-type appender struct {
-	waiting, running struct {
-		bytes   []byte
-		headers [][]byte
-	}
-	job sync.WaitGroup
-}
-
-// add copies a header. The tree may only be used after a call for the last one.
-func (a *appender) add(tree *chain.Tree, header []byte, last bool) {
-	w := &a.waiting
-	w.bytes = append(w.bytes, header...)
-	if w.headers = append(w.headers, w.bytes[len(w.bytes)-len(header):]); len(w.bytes) < 256<<10 && !last {
-		return
-	}
-	a.job.Wait()
-	a.running, *w = *w, a.running
-	w.bytes, w.headers = w.bytes[:0], w.headers[:0]
-	a.job.Go(func() {
-		for _, header := range a.running.headers {
-			tree.Append(header, nil)
-		}
-	})
-	if last {
-		a.job.Wait()
-	}
 }
 
 // begin checks that a section continues the previous one.
