@@ -349,13 +349,19 @@ func TestQuestionsSpareTheArchive(t *testing.T) {
 		spares(seek.Query{Filter: chain.Filter{Subject: "absent"}, To: size})
 		spares(seek.Query{Filter: chain.Filter{Cause: size - 10, HasCause: true}, To: size})
 		spares(seek.Query{Filter: chain.Filter{TimeFrom: c.headers[local].Time}, To: size})
-		m.bucket.hook = func(string) error { return errors.New("the archive is down") }
+		var up atomic.Bool
+		m.bucket.hook = func(string) error {
+			if up.Load() {
+				return nil
+			}
+			return errors.New("the archive is down")
+		}
 		ok(t, m.Close())
 		var failed error
 		m.Store, failed = Open("ledger", m.bucket.options(m.disk))
 		ok(t, failed)
 		wantSections(t, m.Store, 1)
-		m.bucket.hook = nil
+		up.Store(true)
 		<-time.After(time.Minute)
 		wantSections(t, m.Store, 4)
 		c.check(t, m.Store, 10)
