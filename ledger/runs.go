@@ -93,6 +93,9 @@ func (sc *scan) read() (batch []chain.Record, err error) {
 	work()
 	others.Wait()
 	for _, r := range runs {
+		if batch == nil {
+			batch, r.found = r.found, nil
+		}
 		if batch, sc.waiting = append(batch, r.found...), sc.waiting[r.done:]; r.done < len(r.candidates) {
 			return batch, r.err
 		}
@@ -123,6 +126,9 @@ func (sc *scan) readOn(r *run) (bytes int) {
 	}
 	var records []chain.Record
 	records, r.err = sc.reader.records(span{min(first.seq, last.seq), max(first.seq, last.seq) + 1}, sc.Reverse, parts)
+	if r.found == nil {
+		r.found = records[:0]
+	}
 	for _, rec := range records {
 		wanted := true
 		if !first.matches || sc.hashed != nil {
