@@ -226,7 +226,8 @@ func (s *Store) startBackfill() {
 			err = s.backfill(ctx, sections)
 			s.mu.Lock()
 		}
-		if s.stopBackfill(); !IsEntryDamage(err) {
+		done := err == nil || ctx.Err() != nil || s.Err() != nil
+		if s.stopBackfill(); done {
 			x.cancel, x.delays = nil, backoff.Delays{}
 			return
 		}
