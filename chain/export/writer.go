@@ -24,8 +24,6 @@ type Writer struct {
 	head  chain.Head
 	err   error
 	done  bool
-	// undecoded saves Write an allocation.
-	undecoded chain.Entry
 }
 
 // File is the output of an export that can be extended beyond its initial end.
@@ -79,8 +77,7 @@ func (x *Writer) Extend(file File, to uint64) {
 // Write writes the next entry. It only verifies that the header can be decoded, which the JSON view
 // requires.
 func (x *Writer) Write(rec *chain.Record) error {
-	x.undecoded.Record = *rec
-	return x.WriteEntry(&x.undecoded)
+	return x.WriteEntry(&chain.Entry{Record: *rec})
 }
 
 // WriteEntry is like Write, but faster for an entry from chain.Verify, which is already decoded and hashed.
