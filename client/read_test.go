@@ -441,6 +441,7 @@ func TestSearchAtOlderNode(t *testing.T) {
 		wantRefusal(t, c, chain.Filter{Subject: "order/4711"}, "runs version 0.1")
 
 		// This node searches, but knows no actors.
+		synctest.Wait() // for the handler of the first watch
 		cl.nodes[address(0)].onWatch = func(m *exonodev1.WatchResponse) { m.Searches = true }
 		cl.nodes[address(0)].total = 4
 		wantRefusal(t, c, chain.Filter{Actor: "u7"}, "too old to filter by actor")

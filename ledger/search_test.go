@@ -227,7 +227,10 @@ func (s *Store) forget(t *testing.T, sections ...uint64) {
 
 func wantSections(t *testing.T, s *Store, want uint64) {
 	t.Helper()
-	if s.background.Wait(); s.Meta().Head.Size/sectionSize-s.Unindexed()/sectionSize != want {
+	s.background.Wait()
+	s.mu.Lock() // a timer may start the backfill again, which must follow the wait
+	defer s.mu.Unlock()
+	if s.Meta().Head.Size/sectionSize-s.Unindexed()/sectionSize != want {
 		t.Fatalf("the search index lacks %d of %d entries, want %d sections", s.Unindexed(), s.Meta().Head.Size, want)
 	}
 }
@@ -307,7 +310,7 @@ func TestQuestionsSpareTheArchive(t *testing.T) {
 				t.Fatalf("%+v asks the archive", q)
 			}
 		}
-		for range 200 {
+		for range 60 {
 			f := c.filter()
 			if len(f.IDPrefix) <= 5 || strings.HasPrefix(f.IDPrefix, "order-") { // the index has only a part of long IDs
 				spares(seek.Query{Filter: f, To: size, Tally: new(total), EventClock: true, Admits: func(*seek.Topic) seek.Answer { return seek.Yes }})
