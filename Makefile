@@ -78,7 +78,7 @@ RACE = CGO_ENABLED=1 $(GOTEST) -race -cpu 1
 RACE_LONG := AppendDecided|ArchiveCrash|Compress|Crash.*|Damaged(Database|State)|Do|FilterKnowsAllKeys|FlipAnywhere|HealsAnyDamage
 RACE_LONG := $(RACE_LONG)|LargeStateInSnapshot|MigrationCrashes|OpenFindsDisagreement|OtherFilesAreNamed|ProposerResumes
 RACE_LONG := $(RACE_LONG)|ReportsReplay|ScanTimes|ScrubFindsDamagedDatabase|SearchIndex|StoreConforms|VerdictsAfterAModel
-RACE_LONG := $(RACE_LONG)|WaitingSlotsSurviveCrashes
+RACE_LONG := $(RACE_LONG)|WaitingSlotsSurviveCrashes|QuestionsSpareTheArchive|SearchIndexIsChecked
 
 # Checks run in the order in which they are listed, and Go already uses all cores.
 .NOTPARALLEL:
