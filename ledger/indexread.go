@@ -130,7 +130,7 @@ func (s *section) topic(place int) (t seek.Topic, known bool, err error) {
 	return seek.Topic{Sequence: s.first + uint64(place), Entry: gates.Scope{Workspace: name(columnWorkspace), Kind: name(columnKind), Source: name(columnSource)}}, true, nil
 }
 
-// hashed returns the entries that have a hash in a column.
+// hashed returns the entries whose value in a column has the given hash.
 func (b *sectionBuilder) hashed(c column, hash uint64) (p places) {
 	for _, cell := range b.cells[c-columnSubject] {
 		if cell>>placeBits == hash {

@@ -34,7 +34,7 @@ func (c *cursor) exhausted() bool {
 
 func (c *cursor) hasMore() bool { return len(c.seqs) > 0 || !c.exhausted() }
 
-// mayHave reports whether the cursor may have a sequence in a span that a scan hasn't passed. It reads nothing.
+// mayHave reports whether any of the cursor's remaining sequences may lie in part. It doesn't read the database.
 func (c *cursor) mayHave(part span) bool {
 	switch {
 	case len(c.seqs) > 0 && c.reverse:
