@@ -171,7 +171,7 @@ audit: build ## list changes of state in Exonode that can succeed without a reco
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -run TestAuditRun ./cmd/exonode
 
 ##@ More tests
-.PHONY: race race-build race-long e2e e2e-limits e2e-repeats e2e-kills e2e-long manual-test proxy-test console-test signin chaostest example properties fuzz
+.PHONY: race race-build race-long e2e advice e2e-limits e2e-repeats e2e-kills e2e-long manual-test proxy-test console-test signin chaostest example properties fuzz
 
 race: ## run the race detector on the short tests of the node and the client; it does not cover the commands and their processes
 	$(INMEM) $(RACE) -short -p 4 -skip '^Test($(RACE_LONG))$$' $$(scripts/packages.sh race)
@@ -185,7 +185,10 @@ race-long: ## run the race detector on the full tests of all packages that start
 
 e2e: build ## run the long scripts, and test clusters of processes that are killed, paused and damaged
 	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E|TestThirteenMonths' -skip 'TestScriptsE2E/^interrupted$$' ./cmd/exonode
-	$(INMEM) $(GOTEST) -count=1 -timeout 20m -skip '^($(E2E_LIMITS)|$(E2E_REPEATS))$$' ./test/e2e -args -binary="$(CURDIR)/$(BIN)"
+	$(INMEM) $(GOTEST) -count=1 -timeout 20m -skip '^($(E2E_LIMITS)|$(E2E_REPEATS)|TestAdvice.*)$$' ./test/e2e -args -binary="$(CURDIR)/$(BIN)"
+
+advice: build ## cause each problem that exonode status reports, and follow its advice (ARGS="-run TestAdviceNodeDown")
+	$(INMEM) $(GOTEST) -count=1 -timeout 40m -run '^TestAdvice' $(ARGS) ./test/e2e -args -binary="$(CURDIR)/$(BIN)"
 
 e2e-limits: ## run the process tests that limit pauses and rates; a busy machine can fail them
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m -run '^($(E2E_LIMITS))$$' ./test/e2e

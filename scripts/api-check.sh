@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-BASELINE=a88cfd9ce56e8cf0b5419631abdfd764378fe480
+BASELINE=4c3aa11275cfb8dc4a3ef91c7bbb2c1d30b0fe84
 APIDIFF=v0.0.0-20261211212107-2c960c75c82f
 
 module=$(go list -m)

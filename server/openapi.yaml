@@ -2419,8 +2419,9 @@ components:
         nodes: {type: array, items: {$ref: '#/components/schemas/NodeHealth'}}
     HealthProblem:
       type: object
-      required: [severity, problem]
+      required: [code, severity, problem]
       properties:
+        code: {type: string, description: "The stable name of the cause, such as `node_down`. docs/TROUBLESHOOTING.md lists all codes."}
         severity: {type: string, enum: [failure, warning, notice]}
         node: {type: string, description: Absent if the problem concerns the whole cluster.}
         problem: {type: string}

@@ -13,25 +13,32 @@ const exportAdvice = "Objects of another history may be the only copy of acknowl
 	"(`exonode export --archive LOCATION --object NAME --out FILE`)."
 
 // archiveProblems says what each kind of problem means, and what to do.
-var archiveProblems = map[string]struct{ what, remedy string }{
+var archiveProblems = map[string]struct {
+	code         Code
+	what, remedy string
+}{
 	api.ArchiveUnavailable: {
+		CodeArchiveUnavailable,
 		"the archive is unavailable",
 		"Check the bucket, its free space, and the nodes' credentials and network. New events are still accepted. " +
 			"Until the archive is back, the disks fill faster, and reads and retries of entries that are only there fail.",
 	},
-	api.ArchiveObject: {what: "an object in the archive is missing or changed, so eviction has stopped"}, // see faultRemedy
+	api.ArchiveObject: {code: CodeArchiveObject, what: "an object in the archive is missing or changed, so eviction has stopped"}, // see faultRemedy
 	api.ArchiveHistory: {
+		CodeArchiveHistory,
 		"another history of this chain uses the archive, so nothing is archived or erased there, and eviction has stopped",
 		"If this cluster is a clone, stop it. If a clone of it has used the archive, stop that, and take the archive back " +
 			"(`exonode cluster take-archive LOCATION`). If this cluster went back to a snapshot, first begin a new epoch (`exonode cluster recover`). " +
 			`Keep the other history's objects, which may be the only copy of acknowledged events. See "Clones and snapshots" in docs/guides/archive.md.`,
 	},
 	api.ArchiveErasure: {
+		CodeArchiveErasure,
 		"redacted or expired payloads are still in the archive",
 		"Allow the nodes to delete objects and their old versions, and keep locks and the bucket's default retention off the payloads. " +
 			"The leader retries automatically. " + exportAdvice + " Then move them somewhere safe, since redactions don't reach them.",
 	},
 	api.ArchiveOwner: {
+		CodeArchiveOwner,
 		"the archive belongs to another epoch, so nothing is archived or erased there",
 		"If the cluster that wrote it still runs, give this one another --archive. If this cluster replaces it, hand the archive over (`exonode cluster take-archive LOCATION`).",
 	},
@@ -56,7 +63,7 @@ func archives(c *cluster) (out []Problem) {
 			texts[kind], known.remedy = texts[kind]+describeFaults(faults), faultRemedy(faults)
 		}
 		out = append(out, Problem{
-			Warning, nodes[kind][0],
+			cmp.Or(known.code, CodeArchiveProblem), Warning, nodes[kind][0],
 			fmt.Sprintf("%s (seen by %s): %s", cmp.Or(known.what, "the archive has a problem"), strings.Join(nodes[kind], ", "), texts[kind]),
 			cmp.Or(known.remedy, "Check the node's log."),
 		})
@@ -71,7 +78,7 @@ func withoutArchive(c *cluster) (out []Problem) {
 	for _, s := range c.stores {
 		if i >= 0 && s.GetUsage() != nil && s.GetUsage().GetArchive() == nil {
 			out = append(out, Problem{
-				Warning, s.title,
+				CodeArchiveNotSet, Warning, s.title,
 				fmt.Sprintf("%s has no archive, but %s has one: while %[1]s leads, nothing is archived or erased there", s.title, c.stores[i].title),
 				"Restart it with the same --archive as the other nodes.",
 			})
@@ -85,7 +92,7 @@ func compression(c *cluster) (out []Problem) {
 	for _, s := range c.stores {
 		if why := s.GetUsage().GetProblem(); why != "" {
 			out = append(out, Problem{
-				Warning, s.title, fmt.Sprintf("%s can't compress its entries, or erase payloads from compressed ones: %s", s.title, why),
+				CodeCompressionFailing, Warning, s.title, fmt.Sprintf("%s can't compress its entries, or erase payloads from compressed ones: %s", s.title, why),
 				"Check the disk with its data directory, and its free space. The node retries automatically.",
 			})
 		}

@@ -36,7 +36,7 @@ func builds(c *cluster) (out []Problem) {
 			who += " at " + addr
 		}
 		p := Problem{
-			Warning, n.title(), fmt.Sprintf("%s %s: %s", who, wording.IncompatibleBuild, c.builds[id]),
+			CodeIncompatibleBuild, Warning, n.title(), fmt.Sprintf("%s %s: %s", who, wording.IncompatibleBuild, c.builds[id]),
 			"Start it with the build that the other nodes run.",
 		}
 		switch {

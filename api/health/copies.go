@@ -18,10 +18,11 @@ func copies(c *cluster) (out []Problem) {
 				}
 			}
 			p := Problem{
-				Failure, title, fmt.Sprintf("two hosts have the same identity, %s: %s and %s run on copies of one data directory", title, seat, addr),
+				CodeCopyRunning, Failure, title, fmt.Sprintf("two hosts have the same identity, %s: %s and %s run on copies of one data directory", title, seat, addr),
 				"Stop the clone, move its data directory away, and start it again. If it has accepted events, keep that directory, which has their only copy.",
 			}
 			if found.GetStopped() {
+				p.Code = CodeCopyStopped
 				p.Severity = Warning
 				p.Text = fmt.Sprintf("two hosts had the same identity: %s at %s keeps its seat, and a copy at %s has stopped", title, seat, addr)
 				p.Remedy = "To add that host as a new node, move its data directory away, and give it a name of its own. " +

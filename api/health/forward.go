@@ -20,17 +20,18 @@ func forwarding(c *cluster) (out []Problem) {
 	}
 	if all := c.view.GetDestinations(); c.leader.own == nil && len(all) > 0 {
 		return []Problem{{
-			Notice, c.leader.title(), fmt.Sprintf("the lag, errors and omitted payloads of %s are unknown, since the leader's API was not reached", plural.Of(len(all), "destination")),
+			CodeForwardUnknown, Notice, c.leader.title(), fmt.Sprintf("the lag, errors and omitted payloads of %s are unknown, since the leader's API was not reached", plural.Of(len(all), "destination")),
 			fmt.Sprintf("Run `exonode status` on the machine of %s, or add its API address to --addr.", c.leader.title()),
 		}}
 	}
 	for _, d := range c.leader.own.GetDestinations() {
 		lag := d.GetLag().AsDuration()
 		p := Problem{
-			Notice, c.leader.title(), fmt.Sprintf("destination %s is %s (%v) behind", d.GetName(), plural.Of(d.GetBehind(), "entry"), lag.Round(time.Second)),
+			CodeForwardLagging, Notice, c.leader.title(), fmt.Sprintf("destination %s is %s (%v) behind", d.GetName(), plural.Of(d.GetBehind(), "entry"), lag.Round(time.Second)),
 			"If the lag doesn't shrink, raise the destination's setting batch, narrow its filter or speed up its receiver.",
 		}
 		if d.GetProblem() != "" {
+			p.Code = CodeForwardFailing
 			p.Text += ": " + d.GetProblem()
 			p.Remedy = fmt.Sprintf("Check that %s accepts entries from %s. The leader keeps trying, and skips nothing.", d.GetTarget(), c.leader.title())
 			if lag >= forwardLag {
@@ -59,7 +60,7 @@ func tooLarge(c *cluster, d *exonodev1.Destination) []Problem {
 		return nil
 	}
 	return []Problem{{
-		Notice, "", fmt.Sprintf("destination %s got no payload for %s above its max-size", d.GetName(), plural.Of(count, "entry")),
+		CodeForwardTooLarge, Notice, "", fmt.Sprintf("destination %s got no payload for %s above its max-size", d.GetName(), plural.Of(count, "entry")),
 		fmt.Sprintf("Raise the receiver's limit, then set max-size to at least %d. To send all entries again, also rename the destination.", size),
 	}}
 }
@@ -69,7 +70,7 @@ func framings(c *cluster) (out []Problem) {
 	for _, d := range c.view.GetDestinations() {
 		if d.GetFramingUnset() {
 			out = append(out, Problem{
-				Notice, "", fmt.Sprintf("destination %s has no framing, so a receiver that splits at line feeds drops its entries in silence", d.GetName()),
+				CodeForwardFraming, Notice, "", fmt.Sprintf("destination %s has no framing, so a receiver that splits at line feeds drops its entries in silence", d.GetName()),
 				"If entries arrive, set `framing: octets`. If not, set `framing: lines`, and rename the destination to send all entries again.",
 			})
 		}
@@ -82,7 +83,7 @@ func unusableFiles(c *cluster) (out []Problem) {
 	for _, n := range c.nodes {
 		for _, flag := range n.own.GetUnusableFiles() {
 			out = append(out, Problem{
-				Notice, n.title(), fmt.Sprintf("%s can't use the change in its %s file, and keeps the old settings", n.title(), flag),
+				CodeFileUnusable, Notice, n.title(), fmt.Sprintf("%s can't use the change in its %s file, and keeps the old settings", n.title(), flag),
 				"Its log has the reason, after \"failed to use a replaced file\". Correct the file before the node's next start, which can fail otherwise.",
 			})
 		}
@@ -103,7 +104,7 @@ func destinations(c *cluster) (out []Problem) {
 		names := slices.Concat(unmatched(ours, n.own.GetDestinations()), unmatched(n.own.GetDestinations(), ours))
 		if slices.Sort(names); len(names) > 0 {
 			out = append(out, Problem{
-				Warning, n.title(), fmt.Sprintf("%s and the leader, %s, differ in what they forward to %s", n.title(), c.leader.title(), strings.Join(slices.Compact(names), ", ")),
+				CodeForwardDiffers, Warning, n.title(), fmt.Sprintf("%s and the leader, %s, differ in what they forward to %s", n.title(), c.leader.title(), strings.Join(slices.Compact(names), ", ")),
 				"Only the leader's settings apply. Give all nodes the same --forward file. If they have it, look in their logs for why one can't use it.",
 			})
 		}

@@ -2,7 +2,7 @@
 // operator should know about, and says what to do about each.
 //
 // [Judge] is a pure function, for the command line, consoles and monitoring. To report another
-// problem, add a rule to rules.go.
+// problem, add a code to codes.go, and a rule to rules.go.
 package health
 
 import (
@@ -51,6 +51,7 @@ const (
 
 // Problem is a problem that an operator should know about, with its remedy.
 type Problem struct {
+	Code     Code     `json:"code"`
 	Severity Severity `json:"severity"`
 	// Node is the name or ID of the affected node. It is empty if the problem concerns the whole
 	// cluster.

@@ -31,7 +31,7 @@ func crashes(c *cluster) (out []Problem) {
 		}
 		if n.member() && count >= 2 {
 			out = append(out, Problem{
-				Notice, n.title(), fmt.Sprintf("%s has crashed or was killed at least %d times in the last hour", n.title(), count),
+				CodeNodeCrashing, Notice, n.title(), fmt.Sprintf("%s has crashed or was killed at least %d times in the last hour", n.title(), count),
 				"Check its log. If that names no cause, check its memory limit, and whether its supervisor kills it.",
 			})
 		}
@@ -42,15 +42,15 @@ func crashes(c *cluster) (out []Problem) {
 // hosts reports data directories that won't last, and memory limits that are too low.
 func hosts(c *cluster) (out []Problem) {
 	for _, n := range c.nodes {
-		notice := func(problem, remedy string) {
-			out = append(out, Problem{Notice, n.title(), "on " + n.title() + ", " + problem, strings.ToUpper(remedy[:1]) + remedy[1:] + "."})
+		notice := func(code Code, problem, remedy string) {
+			out = append(out, Problem{code, Notice, n.title(), "on " + n.title() + ", " + problem, strings.ToUpper(remedy[:1]) + remedy[1:] + "."})
 		}
 		s := cmp.Or(n.own.GetStorage(), n.GetStorage()) // older builds drop these fields from the reports that they pass on
 		if place := s.GetEphemeral(); place != "" {
-			notice(hostinfo.EphemeralProblem(place), hostinfo.EphemeralRemedy)
+			notice(CodeDataEphemeral, hostinfo.EphemeralProblem(place), hostinfo.EphemeralRemedy)
 		}
 		if problem := hostinfo.MemoryProblem(s.GetMemoryLimit()); problem != "" {
-			notice(problem, hostinfo.MemoryRemedy)
+			notice(CodeMemoryLow, problem, hostinfo.MemoryRemedy)
 		}
 	}
 	return out

@@ -36,3 +36,16 @@ func warningParts(s *exonodev1.StatusResponse) (why map[string]string, rest stri
 	}
 	return why, rest
 }
+
+// oldWarningCode returns the code of a warning that came without one. Nodes up to release 4c3aa112 send only its text.
+func oldWarningCode(text string) Code {
+	switch {
+	case strings.HasPrefix(text, "the cluster was recovered or restored twice"):
+		return CodeRecoveredTwice
+	case strings.HasPrefix(text, "a second cluster runs with this cluster file"):
+		return CodeTwoClusters
+	case strings.HasPrefix(text, "nothing has become final"):
+		return CodeFinalityStalled
+	}
+	return CodeNodeWarning
+}

@@ -25,7 +25,7 @@ func unformed(c *cluster) (out []Problem) {
 	for _, a := range c.answers {
 		if s := a.Status; s != nil {
 			out = append(out, Problem{
-				Failure, s.GetNodeId(), cmp.Or(s.GetNotReady(), "the node belongs to no cluster yet"),
+				CodeNotFormed, Failure, s.GetNodeId(), cmp.Or(s.GetNotReady(), "the node belongs to no cluster yet"),
 				"Start the other nodes with the same cluster file, and check that they find each other (--seeds or --mdns).",
 			})
 		}
@@ -41,9 +41,9 @@ func leaderless(c *cluster) []Problem {
 	case c.forked(c.view.GetNodeId()):
 		return nil // a forked node knows no leader, even if there is one
 	case c.together < quorum(c.voters):
-		return []Problem{{Failure, "", "the voters don't reach each other", c.advertiseRemedy(c.nodes...) + "Check the network between their peer addresses, firewalls included."}}
+		return []Problem{{CodeVotersDisconnected, Failure, "", "the voters don't reach each other", c.advertiseRemedy(c.nodes...) + "Check the network between their peer addresses, firewalls included."}}
 	}
-	return []Problem{{Failure, "", "the cluster has no leader", "An election takes a few seconds. If there is still no leader after that, check the nodes' logs and the network between their peer addresses."}}
+	return []Problem{{CodeNoLeader, Failure, "", "the cluster has no leader", "An election takes a few seconds. If there is still no leader after that, check the nodes' logs and the network between their peer addresses."}}
 }
 
 // rivals reports a second cluster that was formed from the same cluster file.
@@ -58,7 +58,7 @@ func rivals(c *cluster) []Problem {
 		}
 		if other := assemble([]Answer{a}); other.leader != nil && !slices.ContainsFunc(other.nodes, ours) {
 			return []Problem{{
-				Failure, other.leader.title(), fmt.Sprintf("%s and %s lead two clusters that were formed from the same cluster file and have separate chains", c.leader.title(), other.leader.title()),
+				CodeTwoClusters, Failure, other.leader.title(), fmt.Sprintf("%s and %s lead two clusters that were formed from the same cluster file and have separate chains", c.leader.title(), other.leader.title()),
 				"Decide which chain to keep. Export the other one (`exonode export`), stop its nodes, and let them join with empty data directories.",
 			}}
 		}
@@ -72,21 +72,24 @@ func missing(c *cluster) (out []Problem) {
 		if !n.member() || n.running || c.incompatible(n.GetNodeId()) {
 			continue
 		}
-		p := Problem{Warning, n.title(), fmt.Sprintf("%s does not answer", n.title()), "Start it, or restore its connection. If it keeps restarting, check its log and its memory limit. "}
+		p := Problem{CodeNodeDown, Warning, n.title(), fmt.Sprintf("%s does not answer", n.title()), "Start it, or restore its connection. If it keeps restarting, check its log and its memory limit. "}
 		if addr := n.GetPeerAddr(); addr != "" {
 			p.Text += " at " + addr
 		}
 		next := c.replacement(n)
 		switch {
 		case c.leader == nil:
+			p.Code = CodeQuorumLost
 			p.Severity = Failure
 			p.Remedy += "If half of the voters or more are lost for good, recover the cluster from a stopped survivor (`exonode cluster recover`)."
 		case next == nil:
 			p.Remedy += fmt.Sprintf("If its machine or disk is lost, start a new node with the same name and an empty data directory, which replaces it. If you don't want a replacement, remove it (`exonode cluster remove %s`).", n.GetNodeId())
 		case next.votes():
+			p.Code = CodeNodeReplaced
 			p.Remedy = fmt.Sprintf("If %s (%s) replaces it, wait: the cluster removes the old node within a minute. Otherwise, start the old node, or remove it (`exonode cluster remove %s`).",
 				next.title(), next.GetNodeId(), n.GetNodeId())
 		default:
+			p.Code = CodeNodeReplaced
 			p.Remedy = fmt.Sprintf("Its replacement, %s (%s), is joining. Wait until it votes.", next.title(), next.GetNodeId())
 		}
 		p.Remedy = c.keepData(n.GetNodeId()) + p.Remedy
@@ -119,7 +122,7 @@ func cutOff(c *cluster) (out []Problem) {
 	for _, n := range c.nodes {
 		if n.member() && n.running && !n.working && !c.forked(n.GetNodeId()) && !c.incompatible(n.GetNodeId()) {
 			out = append(out, Problem{
-				Warning, n.title(), fmt.Sprintf("%s runs, but is cut off from the leader %s", n.title(), c.leader.title()),
+				CodeNodeCutOff, Warning, n.title(), fmt.Sprintf("%s runs, but is cut off from the leader %s", n.title(), c.leader.title()),
 				c.advertiseRemedy(n, c.leader) + fmt.Sprintf("Check the network between %s and %s, in both directions.", cmp.Or(n.GetPeerAddr(), n.title()), cmp.Or(c.leader.GetPeerAddr(), c.leader.title())),
 			})
 		}
@@ -133,7 +136,7 @@ func warnings(c *cluster) (out []Problem) {
 	for _, a := range c.answers {
 		if _, text := warningParts(a.Status); text != "" && !seen[text] {
 			seen[text] = true
-			out = append(out, Problem{Severity: Warning, Node: c.find(a.Status.GetNodeId()).title(), Text: text})
+			out = append(out, Problem{Code: oldWarningCode(text), Severity: Warning, Node: c.find(a.Status.GetNodeId()).title(), Text: text})
 		}
 	}
 	return out
@@ -145,7 +148,7 @@ func snapshots(c *cluster) (out []Problem) {
 		if why := a.Status.GetSnapshotProblem(); why != "" {
 			name := c.find(a.Status.GetNodeId()).title()
 			out = append(out, Problem{
-				Warning, name, fmt.Sprintf("%s can't take a snapshot, so its log grows and keeps redacted payloads: %s", name, why),
+				CodeSnapshotFailing, Warning, name, fmt.Sprintf("%s can't take a snapshot, so its log grows and keeps redacted payloads: %s", name, why),
 				"Check the disk with its data directory. The node retries automatically.",
 			})
 		}
@@ -166,7 +169,7 @@ func clocks(c *cluster) (out []Problem) {
 		}
 		node := c.find(a.Status.GetNodeId()).title()
 		out = append(out, Problem{
-			Warning, node, fmt.Sprintf("the clock of %s is %v %s those of the other voters", node, ahead.Abs().Round(100*time.Millisecond), side),
+			CodeClockSkew, Warning, node, fmt.Sprintf("the clock of %s is %v %s those of the other voters", node, ahead.Abs().Round(100*time.Millisecond), side),
 			"Set up time synchronisation (NTP) on its machine. A node whose clock is more than 10 s off does not lead.",
 		})
 	}
@@ -185,7 +188,7 @@ func expiry(c *cluster) []Problem {
 		text = fmt.Sprintf("expiry is paused, since the cluster was restored or recovered at entry %d", jump.GetSequence())
 	}
 	return []Problem{{
-		Warning, "", text,
+		CodeExpiryPaused, Warning, "", text,
 		"Check that the nodes' clocks are right, and that no legal hold or amendment was lost. Then run `exonode expiry resume` (docs/guides/expire.md).",
 	}}
 }
@@ -202,7 +205,7 @@ func strangers(c *cluster) (out []Problem) {
 				text += ": " + why
 			}
 			out = append(out, Problem{
-				Notice, c.find(s.GetNodeId()).title(), text,
+				CodeNotAMember, Notice, c.find(s.GetNodeId()).title(), text,
 				c.keepData(s.GetNodeId()) + "A new node becomes a member once it has fetched the chain. A node that was removed can join again with an empty data directory.",
 			})
 		}
@@ -217,7 +220,7 @@ func unreachable(c *cluster) (out []Problem) {
 		if a.Status != nil || c.view == nil {
 			continue
 		}
-		p := Problem{Notice, "", fmt.Sprintf("no status from %s: %s", a.Address, a.Err), "If a node belongs there, start it. Otherwise, remove the address from --addr or EXONODE_ADDR."}
+		p := Problem{CodeAddressSilent, Notice, "", fmt.Sprintf("no status from %s: %s", a.Address, a.Err), "If a node belongs there, start it. Otherwise, remove the address from --addr or EXONODE_ADDR."}
 		// Containers on different hosts may announce the same address.
 		i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.GetApiAddr() == a.Address && n.own == nil })
 		if i < 0 {
@@ -227,6 +230,7 @@ func unreachable(c *cluster) (out []Problem) {
 			continue // missing reports these
 		}
 		if i >= 0 {
+			p.Code = CodeAPIUnreachable
 			p.Node = c.nodes[i].title()
 			p.Text = fmt.Sprintf("%s is running, but returns no status at %s: %s", p.Node, a.Address, a.Err)
 			p.Remedy = cmp.Or(strings.TrimSpace(c.advertiseRemedy(c.nodes[i])),
@@ -245,12 +249,12 @@ func catchingUp(c *cluster) (out []Problem) {
 	for _, n := range c.nodes {
 		if p := n.own.GetCatchUp(); p != nil {
 			out = append(out, Problem{
-				Notice, n.title(), fmt.Sprintf("%s is catching up: it has %d of %d entries", n.title(), p.GetHave(), p.GetWant()),
+				CodeCatchingUp, Notice, n.title(), fmt.Sprintf("%s is catching up: it has %d of %d entries", n.title(), p.GetHave(), p.GetWant()),
 				"Wait until it has all of them before you stop another node.",
 			})
 		} else if n.working && n.staysBehind() {
 			out = append(out, Problem{
-				Notice, n.title(), fmt.Sprintf("%s is far behind: it has only %s", n.title(), plural.Of(n.GetEntries(), "entry")),
+				CodeNodeBehind, Notice, n.title(), fmt.Sprintf("%s is far behind: it has only %s", n.title(), plural.Of(n.GetEntries(), "entry")),
 				"Wait until it has caught up before you stop another node. If it stays behind, check its memory, disk and network.",
 			})
 		}
@@ -264,7 +268,7 @@ func checkpoints(c *cluster) []Problem {
 	if text == "" || c.leader == nil || strings.Contains(c.view.GetWarning(), text) { // if it lasts, it is already a warning
 		return nil
 	}
-	return []Problem{{Notice, "", "no newer checkpoint becomes final: " + text, "Events are accepted, but there are no receipts for them yet."}}
+	return []Problem{{CodeFinalityDelayed, Notice, "", "no newer checkpoint becomes final: " + text, "Events are accepted, but there are no receipts for them yet."}}
 }
 
 // small reports a cluster that is too small to survive a failure. Two voters need attention, since
@@ -276,7 +280,7 @@ func small(c *cluster) []Problem {
 	few := fmt.Sprintf("the cluster has only %s", plural.Of(c.voters, "voter"))
 	for _, n := range c.nodes {
 		if n.working && !n.votes() {
-			return []Problem{{Notice, n.title(), few, fmt.Sprintf("Wait: %s has joined, and becomes a voter automatically.", n.title())}}
+			return []Problem{{CodeVoterPending, Notice, n.title(), few, fmt.Sprintf("Wait: %s has joined, and becomes a voter automatically.", n.title())}}
 		}
 	}
 	severity := Notice
@@ -285,7 +289,7 @@ func small(c *cluster) []Problem {
 		few += ", and stops if either fails"
 	}
 	return []Problem{{
-		severity, "", few,
+		CodeFewVoters, severity, "", few,
 		fmt.Sprintf("To survive the failure of a node, add %s. On each new machine, copy the cluster file and run `exonode cluster join --seeds %s`, which prints the command that starts the node. "+
 			"If this node runs in a container or behind NAT, first start it with `--advertise`.",
 			plural.Of(3-c.voters, "node"), cmp.Or(c.leader.GetPeerAddr(), "HOST:7480")),
@@ -298,7 +302,7 @@ func open(c *cluster) []Problem {
 	for _, a := range c.answers {
 		if a.Status.GetOpen() {
 			return []Problem{{
-				Notice, c.find(a.Status.GetNodeId()).title(), "the cluster is open: it has no principals, so anyone who can reach its API can do everything",
+				CodeClusterOpen, Notice, c.find(a.Status.GetNodeId()).title(), "the cluster is open: it has no principals, so anyone who can reach its API can do everything",
 				"Restrict access to the API (with a firewall, or `--api-listen 127.0.0.1:7482`), or create a new cluster with `exonode init --principals`.",
 			}}
 		}
@@ -316,7 +320,7 @@ func forgotten(c *cluster) []Problem {
 		return nil
 	}
 	return []Problem{{
-		Notice, "", fmt.Sprintf("%s without expiry went unused for 90 days: %s", plural.Of(len(names), "token"), strings.Join(names, ", ")),
+		CodeTokensUnused, Notice, "", fmt.Sprintf("%s without expiry went unused for 90 days: %s", plural.Of(len(names), "token"), strings.Join(names, ", ")),
 		"Run `exonode token revoke ID` for each that is no longer needed. `exonode token list` shows the last use.",
 	}}
 }

@@ -61,31 +61,12 @@ func stores(answers []Answer) (out []store) {
 	return out
 }
 
-// forked reports whether a node's chain differs from a final checkpoint.
-func (c *cluster) forked(id string) bool {
-	return slices.ContainsFunc(c.stores, func(s store) bool { return s.id == id && s.GetForked() != "" })
-}
-
-// forks reports nodes whose chain differs from a final checkpoint.
-func forks(c *cluster) (out []Problem) {
-	for _, s := range c.stores {
-		if s.GetForked() != "" {
-			out = append(out, Problem{
-				Failure, s.title, fmt.Sprintf("%s has stopped serving because its chain has forked: %s", s.title, s.GetForked()),
-				"Keep its data directory: it is evidence, and may hold the only copy of some events. " +
-					"Stop the node, and move the directory to a safe place. Then let the machine join as a new node, with the same name and an empty data directory.",
-			})
-		}
-	}
-	return out
-}
-
 // unrepaired reports damaged entries that no peer has supplied.
 func unrepaired(c *cluster) (out []Problem) {
 	for _, s := range c.stores {
 		if n := s.GetUnrepaired(); n > 0 {
 			out = append(out, Problem{
-				Warning, s.title, fmt.Sprintf("%s has %s that no other node has supplied yet, starting at sequence %d", s.title, plural.Of(n, "damaged entry"), s.GetFirstUnrepaired()),
+				CodeDamagedEntries, Warning, s.title, fmt.Sprintf("%s has %s that no other node has supplied yet, starting at sequence %d", s.title, plural.Of(n, "damaged entry"), s.GetFirstUnrepaired()),
 				"Start the other nodes, so that it can fetch their copies. If no node has an intact copy, restore a backup (`exonode restore`).",
 			})
 		}
@@ -99,7 +80,7 @@ func disks(c *cluster) (out []Problem) {
 		free, size := s.GetDiskFree(), s.GetDiskSize()
 		left, shrinks := s.GetDiskFullIn().AsDuration(), s.GetDiskFullIn() != nil
 		p := Problem{
-			Node: s.title, Text: fmt.Sprintf("the disk of %s has %s of %s left", s.title, diskspace.Size(free), diskspace.Size(size)),
+			Code: CodeDiskLow, Node: s.title, Text: fmt.Sprintf("the disk of %s has %s of %s left", s.title, diskspace.Size(free), diskspace.Size(size)),
 			Remedy: "Enlarge the disk, or remove other files from it. A node stops when its disk is full. Never remove files from its data directory.",
 		}
 		switch {
@@ -128,7 +109,7 @@ func rejoining(c *cluster) (out []Problem) {
 	for _, s := range c.stores {
 		if s.GetRejoining() {
 			out = append(out, Problem{
-				Notice, s.title, fmt.Sprintf("%s has set its damaged files aside, and is joining again under a new ID", s.title),
+				CodeRejoining, Notice, s.title, fmt.Sprintf("%s has set its damaged files aside, and is joining again under a new ID", s.title),
 				"Wait until it has caught up and votes before you stop another node.",
 			})
 		}
@@ -142,7 +123,7 @@ func repairs(c *cluster) (out []Problem) {
 		age := s.GetAt().AsTime().Sub(s.GetLastRepairAt().AsTime())
 		if s.GetLastRepairAt() != nil && age < repairShown {
 			out = append(out, Problem{
-				Notice, s.title, fmt.Sprintf("%s repaired damaged files %s ago: %s", s.title, diskspace.Roughly(max(age, 0)), s.GetLastRepair()),
+				CodeFilesRepaired, Notice, s.title, fmt.Sprintf("%s repaired damaged files %s ago: %s", s.title, diskspace.Roughly(max(age, 0)), s.GetLastRepair()),
 				"Unless you know the cause, check its disk, which may be failing. The chain records every repair (`exonode list --workspace system --kind cluster.repair`).",
 			})
 		}

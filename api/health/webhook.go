@@ -15,7 +15,7 @@ func webhook(c *cluster) []Problem {
 		return nil
 	}
 	p := Problem{
-		Notice, c.leader.title(), fmt.Sprintf("the webhook at %s fails, so approvers are not notified: %s", f.GetOrigin(), f.GetCause()),
+		CodeWebhookFailing, Notice, c.leader.title(), fmt.Sprintf("the webhook at %s fails, so approvers are not notified: %s", f.GetOrigin(), f.GetCause()),
 		f.GetRemedy() + " The leader retries at least once a minute; `exonode request list` shows what waits.",
 	}
 	if f.GetDuration().AsDuration() >= webhookPatience {

@@ -338,7 +338,7 @@ func (v *clusterView) name(id string) string {
 func (v *clusterView) print(p *cli.Page) {
 	p.Printf("%s\n", cli.Visible(v.Health.Summary))
 	for _, problem := range v.Health.Problems {
-		p.Printf("\n%s: %s\n", problem.Severity, cli.Visible(problem.Text))
+		p.Printf("\n%s: %s [%s]\n", problem.Severity, cli.Visible(problem.Text), problem.Code)
 		if problem.Remedy != "" {
 			p.Printf("  %s\n", cli.Visible(problem.Remedy))
 		}

@@ -1,0 +1,119 @@
+package health
+
+// Code names the cause of a problem. It never changes its meaning, so programs can rely on it. Newer releases add codes.
+//
+// A new code needs a row in docs/TROUBLESHOOTING.md, and a test in test/e2e that follows its advice.
+type Code string
+
+// The chain and its copies.
+const (
+	CodeForked         Code = "forked"
+	CodeCopyRunning    Code = "copy_running"
+	CodeCopyStopped    Code = "copy_stopped"
+	CodeTwoClusters    Code = "two_clusters"
+	CodeRecoveredTwice Code = "recovered_twice"
+)
+
+// The quorum and the members.
+const (
+	CodeNotFormed          Code = "not_formed"
+	CodeNoLeader           Code = "no_leader"
+	CodeVotersDisconnected Code = "voters_disconnected"
+	CodeQuorumLost         Code = "quorum_lost"
+	CodeNodeDown           Code = "node_down"
+	CodeNodeReplaced       Code = "node_replaced"
+	CodeNodeCutOff         Code = "node_cut_off"
+	CodeNodeCrashing       Code = "node_crashing"
+	CodeNodeBehind         Code = "node_behind"
+	CodeCatchingUp         Code = "catching_up"
+	CodeIncompatibleBuild  Code = "incompatible_build"
+	CodeClockSkew          Code = "clock_skew"
+	CodeFewVoters          Code = "few_voters"
+	CodeVoterPending       Code = "voter_pending"
+	CodeNotAMember         Code = "not_a_member"
+	CodeNodeWarning        Code = "node_warning"
+)
+
+// Checkpoints.
+const (
+	CodeFinalityDelayed Code = "finality_delayed"
+	CodeFinalityStalled Code = "finality_stalled"
+)
+
+// A node's files and host.
+const (
+	CodeDamagedEntries     Code = "damaged_entries"
+	CodeFilesRepaired      Code = "files_repaired"
+	CodeRejoining          Code = "rejoining"
+	CodeDiskLow            Code = "disk_low"
+	CodeSnapshotFailing    Code = "snapshot_failing"
+	CodeCompressionFailing Code = "compression_failing"
+	CodeDataEphemeral      Code = "data_ephemeral"
+	CodeMemoryLow          Code = "memory_low"
+)
+
+// The archive and expiry.
+const (
+	CodeArchiveUnavailable Code = "archive_unavailable"
+	CodeArchiveObject      Code = "archive_object"
+	CodeArchiveHistory     Code = "archive_history"
+	CodeArchiveErasure     Code = "archive_erasure"
+	CodeArchiveOwner       Code = "archive_owner"
+	CodeArchiveNotSet      Code = "archive_not_set"
+	CodeArchiveProblem     Code = "archive_problem"
+	CodeExpiryPaused       Code = "expiry_paused"
+)
+
+// Destinations, sources and the webhook.
+const (
+	CodeForwardFailing   Code = "forward_failing"
+	CodeForwardLagging   Code = "forward_lagging"
+	CodeForwardTooLarge  Code = "forward_too_large"
+	CodeForwardFraming   Code = "forward_framing"
+	CodeForwardDiffers   Code = "forward_differs"
+	CodeForwardUnknown   Code = "forward_unknown"
+	CodeFileUnusable     Code = "file_unusable"
+	CodeSourceUnreadable Code = "source_unreadable"
+	CodeWebhookFailing   Code = "webhook_failing"
+)
+
+// Access.
+const (
+	CodeAddressSilent  Code = "address_silent"
+	CodeAPIUnreachable Code = "api_unreachable"
+	CodeClusterOpen    Code = "cluster_open"
+	CodeTokensUnused   Code = "tokens_unused"
+)
+
+// Only the alerts in deploy/monitoring have these codes, since they need a history of metrics.
+const (
+	CodeLeaderFlapping      Code = "leader_flapping"
+	CodeSlowCommits         Code = "slow_commits"
+	CodeSlowDisk            Code = "slow_disk"
+	CodeLedgerReplaced      Code = "ledger_replaced"
+	CodeChainShrunk         Code = "chain_shrunk"
+	CodeBackupOverdue       Code = "backup_overdue"
+	CodeScrubOverdue        Code = "scrub_overdue"
+	CodeCertificateExpiring Code = "certificate_expiring"
+	CodeMixedBuilds         Code = "mixed_builds"
+)
+
+// Codes returns all codes.
+func Codes() []Code {
+	return []Code{
+		CodeForked, CodeCopyRunning, CodeCopyStopped, CodeTwoClusters, CodeRecoveredTwice,
+		CodeNotFormed, CodeNoLeader, CodeVotersDisconnected, CodeQuorumLost, CodeNodeDown, CodeNodeReplaced,
+		CodeNodeCutOff, CodeNodeCrashing, CodeNodeBehind, CodeCatchingUp, CodeIncompatibleBuild, CodeClockSkew,
+		CodeFewVoters, CodeVoterPending, CodeNotAMember, CodeNodeWarning,
+		CodeFinalityDelayed, CodeFinalityStalled,
+		CodeDamagedEntries, CodeFilesRepaired, CodeRejoining, CodeDiskLow, CodeSnapshotFailing, CodeCompressionFailing,
+		CodeDataEphemeral, CodeMemoryLow,
+		CodeArchiveUnavailable, CodeArchiveObject, CodeArchiveHistory, CodeArchiveErasure, CodeArchiveOwner, CodeArchiveNotSet,
+		CodeArchiveProblem, CodeExpiryPaused,
+		CodeForwardFailing, CodeForwardLagging, CodeForwardTooLarge, CodeForwardFraming, CodeForwardDiffers, CodeForwardUnknown,
+		CodeFileUnusable, CodeSourceUnreadable, CodeWebhookFailing,
+		CodeAddressSilent, CodeAPIUnreachable, CodeClusterOpen, CodeTokensUnused,
+		CodeLeaderFlapping, CodeSlowCommits, CodeSlowDisk, CodeLedgerReplaced, CodeChainShrunk, CodeBackupOverdue,
+		CodeScrubOverdue, CodeCertificateExpiring, CodeMixedBuilds,
+	}
+}
