@@ -91,7 +91,7 @@ func TestStatusShows(t *testing.T) {
 	v := newClusterView([]answer{cut, leader})
 	v.print(&b)
 	lines := strings.Split(b.String(), "\n")
-	if lines[0] != "The cluster works but needs attention: it stops if another node fails." || lines[2] != "warning: c runs, but is cut off from the leader a" {
+	if lines[0] != "The cluster works but needs attention: it stops if another node fails." || lines[2] != "warning: c runs, but is cut off from the leader a [node_cut_off]" {
 		t.Errorf("%s", &b)
 	}
 	if v.Node != "a" || !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, "n3 ") && strings.Contains(l, "Candidate") }) {
