@@ -38,6 +38,9 @@ const NodeStale Reason = "node_stale"
 // StaleHeader is "true" in the response to a watch, or with a checkpoint, a tile or the trust policy, if the node is in that state.
 const StaleHeader = "Exonode-Stale"
 
+// Rehearsal is a reason of NotReady: the node runs with --rehearsal, and accepts no events. Continue at another address.
+const Rehearsal Reason = "rehearsal"
+
 // NotUTF8 is a reason of Malformed: convert the text to UTF-8.
 const NotUTF8 Reason = "not_utf8"
 

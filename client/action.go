@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"connectrpc.com/connect"
+
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog/args"
@@ -125,7 +127,14 @@ func (c *Client) authorize(ctx context.Context, a Action, call string) (Permit, 
 		Arguments: string(a.Arguments), Effect: api.EffectToProto(a.Effect), TtlSeconds: int64(a.TTL / time.Second),
 	}
 	// This can be repeated: the same call gets the same permit.
-	res, err := invoke(ctx, c.Reader, idempotent, (*endpoint).Authorize, req)
+	res, err := try(ctx, c.Reader, idempotent, func(ctx context.Context, ep *endpoint) (*exonodev1.AuthorizeResponse, error) {
+		ctx, info := connect.NewClientContext(ctx)
+		res, err := ep.Authorize(ctx, req)
+		if err == nil {
+			c.acknowledgedCall(ep, info.ResponseHeader(), res.GetSequence())
+		}
+		return res, err
+	})
 	if err != nil {
 		return Permit{}, err
 	}

@@ -43,6 +43,7 @@ type batchStream struct {
 	// Receive owns these: the encoded events without an answer, and the size of a call, which a proxy may lower.
 	pending []byte
 	limit   int
+	history api.History // of the last response
 }
 
 // Send implements appendStream.
@@ -84,6 +85,7 @@ func (s *batchStream) Receive(acks []framed.Ack) ([]framed.Ack, error) {
 			return nil, fmt.Errorf("%s acknowledged %d of %d events", s.ep.address, len(res.Msg.GetAcks()), events)
 		default:
 			s.pending = s.pending[size:]
+			s.history = historyIn(res.Header())
 			return appendAcks(acks, res.Msg.GetAcks())
 		}
 	}
@@ -100,6 +102,9 @@ func (s *batchStream) next() (size, events int) {
 	}
 	return size, events
 }
+
+// History implements appendStream.
+func (s *batchStream) History() api.History { return s.history }
 
 // CloseRequest implements appendStream.
 func (s *batchStream) CloseRequest() error { return nil }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -22,9 +23,10 @@ func (c *Client) Ask(ctx context.Context, call api.Call, wait time.Duration) (ap
 	call.Workspace, call.Source = cmp.Or(call.Workspace, c.cfg.Workspace), cmp.Or(call.Source, c.cfg.Source)
 	call.Attempt = cmp.Or(call.Attempt, newID(c.cfg.Rand))
 	until := time.Now().Add(wait)
+	permitted := func(p api.CallPermit, ep *endpoint, header http.Header) { c.acknowledgedCall(ep, header, p.Permit) }
 	var waiting error
 	for {
-		permit, err := postAs[api.CallPermit](ctx, c, idempotent, api.PermitsPath, func(attempt context.Context) any {
+		permit, err := postThen(ctx, c, idempotent, api.PermitsPath, func(attempt context.Context) any {
 			left := min(time.Until(until), api.MaxCallWait)
 			if deadline, ok := attempt.Deadline(); ok {
 				left = min(left, time.Until(deadline)/2) // the answer must arrive in time
@@ -33,7 +35,7 @@ func (c *Client) Ask(ctx context.Context, call api.Call, wait time.Duration) (ap
 				call.WaitSeconds = int64(max(left.Round(time.Second), 0) / time.Second)
 			}
 			return call
-		})
+		}, permitted)
 		// If the wait has ended without a node's answer, the request may have been decided.
 		if err != nil && waiting != nil && ctx.Err() != nil && time.Since(until) < time.Second {
 			return permit, waiting
@@ -51,5 +53,6 @@ func (c *Client) Ask(ctx context.Context, call api.Call, wait time.Duration) (ap
 // Tell reports the outcome of a call that Ask has permitted. Repeating a report has no effect. A report that
 // contradicts the chain fails with api.Conflict.
 func (c *Client) Tell(ctx context.Context, permit uint64, report api.CallReport) (api.CallReported, error) {
-	return postAs[api.CallReported](ctx, c, idempotent, fmt.Sprintf("%s/%d/outcome", api.PermitsPath, permit), func(context.Context) any { return report })
+	reported := func(r api.CallReported, ep *endpoint, header http.Header) { c.acknowledgedCall(ep, header, r.Sequence) }
+	return postThen(ctx, c, idempotent, fmt.Sprintf("%s/%d/outcome", api.PermitsPath, permit), func(context.Context) any { return report }, reported)
 }

@@ -35,6 +35,7 @@ type Client struct {
 	audited   bool       // `exonode audit run` started this process
 	away      bool       // and keeps the node from answering
 	calls     sync.Pool  // of *call
+	histories histories
 
 	// current is the index of the endpoint that unary calls try first.
 	current atomic.Uint32

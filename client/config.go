@@ -76,6 +76,10 @@ type Config struct {
 	// Logger gets failovers (Info) and retries (Debug). If it is nil, they are discarded. Payloads
 	// are never logged.
 	Logger *slog.Logger
+	// OnHistoryChange is called if acknowledgements begin to come from another chain or epoch, but at most once per
+	// minute for each history. It must be safe for concurrent use, and must neither block nor wait for this client.
+	// If it is nil, the client writes a warning to Logger, or to standard error if that is nil too.
+	OnHistoryChange func(HistoryChange)
 	// Observer is called for events on the streams. Its fields may be nil.
 	Observer Observer
 	// Rand generates ids and the jitter of retries. If it is nil, the client uses the runtime's
@@ -145,6 +149,9 @@ func (cfg Config) withDefaults() (Config, []*url.URL, error) {
 	cfg.MaxInFlight = cmp.Or(cfg.MaxInFlight, defaultMaxInFlight)
 	if cfg.Consistency > Stale {
 		return cfg, nil, fmt.Errorf("client: unknown consistency %d", cfg.Consistency)
+	}
+	if cfg.OnHistoryChange == nil {
+		cfg.OnHistoryChange = logHistoryChanges(cfg.Logger)
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

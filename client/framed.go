@@ -33,6 +33,8 @@ type appendStream interface {
 	Send(*rawRequest) error
 	// Receive appends the acknowledgements of one message to acks.
 	Receive(acks []framed.Ack) ([]framed.Ack, error)
+	// History returns the history that the node named for the last message, or the zero value. Only the receiver calls it.
+	History() api.History
 	CloseRequest() error
 	CloseResponse() error
 }
@@ -46,12 +48,12 @@ var errNoUpgrade = errors.New("the upgrade was declined")
 func (c *Client) openStream(ctx context.Context, ep *endpoint) (appendStream, error) {
 	declined := false
 	if silent := ep.silent.Load(); c.ownHTTP != nil && (silent == nil || time.Since(*silent) > avoidUpgrade) {
-		conn, err := c.upgrade(ctx, ep)
+		stream, err := c.upgrade(ctx, ep)
 		if err == nil {
-			context.AfterFunc(ctx, conn.Close)
-			c.wg.Go(conn.KeepAlive)
+			context.AfterFunc(ctx, stream.conn.Close)
+			c.wg.Go(stream.conn.KeepAlive)
 			c.screen.reached.Store(true)
-			return framedStream{conn}, nil
+			return stream, nil
 		}
 		if declined = errors.Is(err, errNoUpgrade); !declined {
 			return nil, err
@@ -66,7 +68,7 @@ func (c *Client) openStream(ctx context.Context, ep *endpoint) (appendStream, er
 }
 
 // upgrade opens a connection with the framed protocol.
-func (c *Client) upgrade(ctx context.Context, ep *endpoint) (*framed.Conn, error) {
+func (c *Client) upgrade(ctx context.Context, ep *endpoint) (*framedStream, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, ep.base+framed.Path, nil)
 	if err != nil || !c.ownHTTP.direct(req) {
 		return nil, errNoUpgrade
@@ -83,7 +85,7 @@ func (c *Client) upgrade(ctx context.Context, ep *endpoint) (*framed.Conn, error
 	ctx, cancel := context.WithTimeout(ctx, framed.Patience)
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	conn, ok := handshake(raw, req, c.tlsConfig())
+	stream, ok := handshake(raw, req, c.tlsConfig())
 	if !stop() {
 		// Probably the node has stopped, so the next address is a better choice than the RPC. But it
 		// may be a proxy that ignores HTTP/1.1.
@@ -94,11 +96,11 @@ func (c *Client) upgrade(ctx context.Context, ep *endpoint) (*framed.Conn, error
 		raw.Close()
 		return nil, errNoUpgrade // if the address is wrong, the RPC says why
 	}
-	return conn, nil
+	return stream, nil
 }
 
 // handshake sends the request for an upgrade, and reports whether it was accepted.
-func handshake(conn net.Conn, req *http.Request, cfg *tls.Config) (*framed.Conn, bool) {
+func handshake(conn net.Conn, req *http.Request, cfg *tls.Config) (*framedStream, bool) {
 	if req.URL.Scheme == "https" {
 		if cfg = cfg.Clone(); cfg == nil {
 			cfg = new(tls.Config)
@@ -121,11 +123,14 @@ func handshake(conn net.Conn, req *http.Request, cfg *tls.Config) (*framed.Conn,
 	if err != nil || res.StatusCode != http.StatusSwitchingProtocols || !strings.EqualFold(res.Header.Get("Upgrade"), framed.Protocol) {
 		return nil, false
 	}
-	return framed.New(conn, in, framed.Patience), true
+	return &framedStream{conn: framed.New(conn, in, framed.Patience), history: historyIn(res.Header)}, true
 }
 
 // framedStream is an appendStream in the framed protocol.
-type framedStream struct{ conn *framed.Conn }
+type framedStream struct {
+	conn    *framed.Conn
+	history api.History
+}
 
 // Send implements appendStream.
 func (s framedStream) Send(req *rawRequest) error {
@@ -151,6 +156,9 @@ func (s framedStream) Receive(acks []framed.Ack) ([]framed.Ack, error) {
 	return framed.ReadAcks(acks, payload)
 }
 
+// History implements appendStream.
+func (s framedStream) History() api.History { return s.history }
+
 // CloseRequest implements appendStream.
 func (s framedStream) CloseRequest() error { s.conn.Close(); return nil }
 
@@ -170,6 +178,9 @@ func (s rpcStream) Receive(acks []framed.Ack) ([]framed.Ack, error) {
 	}
 	return appendAcks(acks, res.GetAcks())
 }
+
+// History implements appendStream.
+func (s rpcStream) History() api.History { return historyIn(s.ResponseHeader()) }
 
 // appendAcks converts the acknowledgements of an RPC.
 func appendAcks(acks []framed.Ack, messages []*exonodev1.Ack) ([]framed.Ack, error) {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/server/servertest"
@@ -42,7 +43,7 @@ func TestFramedOrRPC(t *testing.T) {
 		"a proxy that never answers": {intercept: func(_ http.ResponseWriter, r *http.Request) bool { <-r.Context().Done(); return true }, want: []string{upgrade, rpc}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, err := server.New(server.Config{Node: servertest.New()})
+			s, err := server.New(server.Config{Node: servertest.New(), History: func() api.History { return production }})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -349,7 +349,7 @@ func (l *lane) ended(ep *endpoint, err error, tried []Attempt, opened, served bo
 	unauthorized := api.CodeOf(err) == api.Unauthorized
 	lost := misdirected(tried, len(l.c.endpoints))
 	refused := lost || classifyWrite(err) == determinate && !(unauthorized && served)
-	read := opened && !isDial(err) && !unauthorized
+	read := opened && !isDial(err) && !unauthorized && api.ReasonOf(err) != api.Rehearsal
 	l.mu.Lock()
 	unanswered := l.inflight.takeAll()
 	for _, k := range unanswered {

@@ -50,6 +50,11 @@ func post[A any](ctx context.Context, c *Client, path string, request any) (A, e
 // postAs is post in any mode. It calls request for each attempt, with the attempt's context. If request is nil, it
 // sends a GET instead.
 func postAs[A any](ctx context.Context, c *Client, m mode, path string, request func(context.Context) any) (A, error) {
+	return postThen(ctx, c, m, path, request, func(A, *endpoint, http.Header) {})
+}
+
+// postThen is like postAs. It also passes a successful answer to then, with its origin and its header.
+func postThen[A any](ctx context.Context, c *Client, m mode, path string, request func(context.Context) any, then func(A, *endpoint, http.Header)) (A, error) {
 	return try(ctx, c.Reader, m, func(ctx context.Context, ep *endpoint) (answer A, err error) {
 		var body bytes.Buffer
 		encoder := json.NewEncoder(&body)
@@ -81,7 +86,10 @@ func postAs[A any](ctx context.Context, c *Client, m mode, path string, request 
 		if res.StatusCode != http.StatusOK {
 			return answer, refusal(res, b)
 		}
-		err = json.Unmarshal(b, &answer)
-		return answer, err
+		if err := json.Unmarshal(b, &answer); err != nil {
+			return answer, err
+		}
+		then(answer, ep, res.Header)
+		return answer, nil
 	})
 }

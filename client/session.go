@@ -29,7 +29,7 @@ func (l *lane) session(ctx context.Context, ep *endpoint, used *Credential) (ope
 	}
 	received := make(chan error, 1)
 	go func() {
-		received <- l.receive(stream, ep)
+		received <- l.receive(ctx, stream, ep)
 		cancel(errReceiver)
 	}()
 
@@ -109,7 +109,8 @@ func (l *lane) send(ctx context.Context, stream appendStream, ep *endpoint, msg 
 }
 
 // receive is the receiving half of session.
-func (l *lane) receive(stream appendStream, ep *endpoint) error {
+func (l *lane) receive(ctx context.Context, stream appendStream, ep *endpoint) error {
+	history := streamHistory{c: l.c, ep: ep}
 	var settled []*call
 	var acks []framed.Ack
 	for {
@@ -122,6 +123,7 @@ func (l *lane) receive(stream appendStream, ep *endpoint) error {
 			return err
 		}
 		settled, err = l.answer(settled[:0], acks, ep)
+		history.count(ctx, settled, stream.History())
 		for _, k := range settled {
 			k.done <- struct{}{}
 		}

@@ -38,6 +38,9 @@ type Config struct {
 	Version, Build string
 	// HoldRules keeps the leader from raising the rules version while this node is a member.
 	HoldRules bool
+	// Rehearsal makes the node refuse applications' events. It also ignores Receivers, outside witnesses, and the
+	// settings of the archive.
+	Rehearsal bool
 
 	Listen    Listen
 	Discovery Discovery
@@ -190,6 +193,9 @@ type Repair struct {
 }
 
 func (c *Config) setDefaults() {
+	if c.Rehearsal {
+		c.isolate()
+	}
 	c.Storage.Repair.ScrubInterval = cmp.Or(c.Storage.Repair.ScrubInterval, 7*24*time.Hour)
 	c.Storage.WriteTimeout = cmp.Or(c.Storage.WriteTimeout, 10*time.Second)
 	c.Storage.ApplyTimeout = cmp.Or(c.Storage.ApplyTimeout, 30*time.Second)
@@ -293,7 +299,8 @@ func (c *Config) hash() (string, error) {
 		Webhook     bool                   `json:",omitempty"`
 		HoldRules   bool                   `json:",omitempty"`
 		Forward     []*forward.Destination `json:",omitempty"`
-	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules, c.Forward})
+		Rehearsal   bool                   `json:",omitempty"`
+	}{c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits, c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules, c.Forward, c.Rehearsal})
 	if err != nil {
 		return "", err
 	}

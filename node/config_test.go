@@ -39,6 +39,7 @@ func TestConfigHash(t *testing.T) {
 		"no cosigning":  func(c *Config) { c.Checkpoints.Off = true },
 		"witnesses":     func(c *Config) { c.Checkpoints.Witnesses = &checkpoint.Policy{Quorum: checkpoint.NoQuorum} },
 		"witnessed log": func(c *Config) { c.Checkpoints.WitnessLogs = []checkpoint.Key{{Name: "other"}} },
+		"rehearsal":     func(c *Config) { c.Rehearsal = true },
 		"chaos":         func(c *Config) { c.Chaos = true },
 	} {
 		c := Config{Cluster: new(ClusterFile)}

@@ -233,6 +233,7 @@ func (n *Node) connect() (err error) {
 		TLS: n.cfg.API.TLS, Log: n.log, Registry: registry, Tracer: n.cfg.API.Tracer,
 		Maintenance: newMaintenance(n.operator, registry), Lab: n.cfg.API.Lab, Forked: n.board.Forked(),
 		Hooks: n.cfg.API.Hooks, HookFile: n.cfg.API.HookFile, Latency: clusterLatency(n.operator, &host.metrics.recentCommits),
+		History: n.history, Rehearsal: n.cfg.Rehearsal,
 	}))
 	return err
 }

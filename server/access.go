@@ -75,6 +75,8 @@ type need struct {
 	// acts marks calls that change something. The node decides which of them a suspended principal may
 	// make. All other calls are refused while the caller is suspended from everything.
 	acts bool
+	// records marks the calls with which applications add entries. Server.recording has their rules.
+	records bool
 }
 
 // Common needs.
@@ -82,7 +84,7 @@ var (
 	anybody  = need{roles: append(gates.Roles(), gates.AnyTeam)}
 	changes  = need{roles: anybody.roles, acts: true}
 	own      = need{roleless: true, acts: true}
-	submits  = need{roles: []gates.Role{gates.Submitter}, acts: true}
+	submits  = need{roles: []gates.Role{gates.Submitter}, acts: true, records: true}
 	reads    = need{roles: append([]gates.Role{gates.Reader}, gates.SystemReaders()...)}
 	operates = need{roles: []gates.Role{gates.Operator}, everywhere: true, acts: true}
 	audits   = need{roles: []gates.Role{gates.Auditor}, everywhere: true}
@@ -141,7 +143,7 @@ var needs = map[string]need{
 	"/exonode.v1.GovernanceService/Veto":             {roles: []gates.Role{gates.Judge}, acts: true},
 	"/exonode.v1.GovernanceService/Authorize":        submits,
 	"/exonode.v1.GovernanceService/ListPermits":      anybody,
-	"/exonode.v1.GovernanceService/DeclareEmergency": {roles: []gates.Role{gates.Responder}, acts: true},
+	"/exonode.v1.GovernanceService/DeclareEmergency": {roles: []gates.Role{gates.Responder}, acts: true, records: true},
 	"/exonode.v1.GovernanceService/ListReviews":      anybody,
 	"/exonode.v1.GovernanceService/CloseReview":      {roles: []gates.Role{gates.Judge}, acts: true},
 
@@ -189,9 +191,9 @@ var needs = map[string]need{
 	"POST /v1/lab/actions": operates,
 	"POST /v1/lab/probes":  operates,
 
-	framedRoute:                          {public: true}, // it checks the need of AppendStream after the upgrade
+	framedRoute:                          {public: true, records: true}, // it checks the need of AppendStream after the upgrade
 	verifyHookRoute:                      {public: true},
-	hookRoute:                            {public: true},
+	hookRoute:                            {public: true, records: true},
 	"POST " + otlp.Path:                  submits,
 	otlp.Procedure:                       submits,
 	"POST /v1/events":                    submits,

@@ -23,8 +23,16 @@ const (
 	framedRoute     = "POST " + framed.Path
 	framedProcedure = exonodev1connect.LedgerServiceAppendStreamProcedure
 
-	switching = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + framed.Protocol + "\r\n\r\n"
+	switching = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + framed.Protocol + "\r\n"
 )
+
+// switchingResponse returns the response that accepts an upgrade. history is the value of api.HistoryHeader, or "".
+func switchingResponse(history string) string {
+	if history == "" {
+		return switching + "\r\n"
+	}
+	return switching + api.HistoryHeader + ": " + history + "\r\n\r\n"
+}
 
 // postFramed upgrades a connection, and serves a stream of appends on it. A caller that isn't authorized gets
 // the refusal as the stream's only frame. So a client knows that any HTTP error means "use the RPC", even if
@@ -42,6 +50,7 @@ func (s *service) postFramed(w http.ResponseWriter, r *http.Request) error {
 	if !expected || !strings.EqualFold(r.Header.Get("Upgrade"), framed.Protocol) || r.ContentLength != 0 {
 		return noUpgrade
 	}
+	response := switchingResponse(w.Header().Get(api.HistoryHeader))
 	raw, ahead, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		return noUpgrade
@@ -51,7 +60,7 @@ func (s *service) postFramed(w http.ResponseWriter, r *http.Request) error {
 	err = s.upgraded.start(func() {
 		defer conn.Close()
 		defer context.AfterFunc(s.closing, conn.Close)()
-		if _, err := io.WriteString(raw, switching); err != nil {
+		if _, err := io.WriteString(raw, response); err != nil {
 			return
 		}
 		if refusal == nil {

@@ -19,7 +19,8 @@ import (
 
 // healthChecker answers /readyz and grpc.health.v1.
 type healthChecker struct {
-	node Operator
+	node      Operator
+	rehearsal bool
 	// voteless is when a check last found the node without a vote, or nil.
 	voteless atomic.Pointer[time.Time]
 }
@@ -71,6 +72,8 @@ func (h *healthChecker) ready(ctx context.Context) error {
 		return &api.Error{Code: api.NotReady, Message: "the node is new and is not a voter yet"}
 	case dead && status.Joined && time.Since(since) < replacementLimit:
 		return &api.Error{Code: api.NotReady, Message: "the node is new and waits for the removal of dead voters"}
+	case h.rehearsal: // last, so that this error also means that the node is otherwise ready
+		return errRehearsal
 	}
 	return nil
 }

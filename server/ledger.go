@@ -77,6 +77,9 @@ func recordSize(r chain.Record) int { return len(r.Header) + len(r.Envelope) + l
 
 // Head implements exonodev1connect.LedgerServiceHandler.
 func (s *service) Head(ctx context.Context, req *exonodev1.HeadRequest) (*exonodev1.HeadResponse, error) {
+	if req.Epoch != nil && s.cfg.Rehearsal { // a writer would conclude that its cluster has lost events
+		return nil, errRehearsal
+	}
 	if _, err := await(ctx, s.node, req.GetConsistency()); err != nil {
 		return nil, err
 	}

@@ -75,7 +75,7 @@ func (s *Server) routes() http.Handler {
 	public := &muxer{ServeMux: http.NewServeMux()}
 	private.Handle("/", s.metrics.route("/", rpc.plain(noRoute(public, private))))
 
-	probes := &healthChecker{node: s.cfg.Node}
+	probes := &healthChecker{node: s.cfg.Node, rehearsal: s.cfg.Rehearsal}
 	public.Handle(grpchealth.NewHandler(probes))
 	public.Handle("GET /metrics", promhttp.HandlerFor(s.cfg.Registry, promhttp.HandlerOpts{}))
 	public.Handle("GET /livez", probe(func(context.Context) error { return nil }))
@@ -87,7 +87,7 @@ func (s *Server) routes() http.Handler {
 	origins.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		Refuse(w, r, &api.Error{Code: api.Unauthorized, Message: "the request comes from a web page of another origin", Hint: "send it from a program, or from a page of this origin"})
 	}))
-	public.Handle("/", origins.Handler(knownMethods(s.authorize(private.ServeMux))))
+	public.Handle("/", origins.Handler(knownMethods(s.recording(private.ServeMux, s.authorize(private.ServeMux)))))
 	s.guarded, s.public = private.patterns, public.patterns
 	return s.recovered(s.fence(received.limited(present.mark(public))))
 }

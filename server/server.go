@@ -53,6 +53,11 @@ type Config struct {
 	// Forked, if not nil, is closed when the node's chain turns out to differ from a final checkpoint. The server
 	// then ends all requests, and serves only status, metrics, liveness and diagnostics.
 	Forked <-chan struct{}
+	// History, if not nil, returns the history in which the node acknowledges events, or the zero value if it doesn't
+	// know that yet. Once known, it must not change.
+	History func() api.History
+	// Rehearsal refuses applications' events, and fails the checks of load balancers.
+	Rehearsal bool
 	// Lab serves the routes under /v1/lab. If it is nil, they are unimplemented.
 	Lab Lab
 	// Latency, if not nil, returns the cluster's 99th percentile of commit time by latency.Slot.
@@ -124,6 +129,9 @@ func New(cfg Config) (*Server, error) {
 	}
 	if cfg.Access == nil {
 		cfg.Access = open{}
+	}
+	if cfg.History == nil {
+		cfg.History = func() api.History { return api.History{} }
 	}
 	cfg.MaxRequest = cmp.Or(cfg.MaxRequest, DefaultMaxRequest)
 	cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, 30*time.Second)

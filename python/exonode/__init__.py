@@ -11,12 +11,13 @@ from ._entries import Entry, Listing, Watch
 from ._errors import (BatchError, Conflict, Denied, EncodingError, Error, InvalidReceipt, NotFound, Pending, Queued,
                       Refused, SettingsError, Taken, Unauthorized, Unavailable)
 from ._events import Ack, Event
+from ._history import Acknowledged, HistoryChange
 from ._receipts import Receipt, verify_receipt
 
 __all__ = [
-    "Ack", "BatchError", "Client", "Conflict", "Denied", "EncodingError", "Entry", "Error", "Event", "InvalidReceipt",
-    "Listing", "NotFound", "Pending", "Queued", "Receipt", "Refused", "SettingsError", "Taken", "Unauthorized",
-    "Unavailable", "Watch", "verify_receipt",
+    "Ack", "Acknowledged", "BatchError", "Client", "Conflict", "Denied", "EncodingError", "Entry", "Error", "Event",
+    "HistoryChange", "InvalidReceipt", "Listing", "NotFound", "Pending", "Queued", "Receipt", "Refused",
+    "SettingsError", "Taken", "Unauthorized", "Unavailable", "Watch", "verify_receipt",
 ]
 
 for _name in __all__:  # tracebacks and pickles then have the public names

@@ -21,7 +21,7 @@ _MAX_DOUBTS = 1024
 def report(transport: Transport, permit: int, outcome: str, result: object) -> int:
     said = {"outcome": outcome} if result is None else {"outcome": outcome, "result": _json.encode(result, "result")}
     path, body = f"/v1/permits/{permit:d}/outcome", checked(_json.encode(said))
-    return int(transport.retry(lambda node, limit: node.json(path, limit, "sequence", body))["sequence"])
+    return transport.retry(lambda node, limit: transport.record(node, path, limit, "sequence", body))
 
 
 class Doubts:
@@ -88,7 +88,7 @@ class Call:
     def _send(self, node: Node, limit: float) -> int:
         self._unanswered += 1
         try:
-            return int(node.json("/v1/permits", limit, "permit", self._body)["permit"])
+            return self._transport.record(node, "/v1/permits", limit, "permit", self._body)
         except Error as error:
             self._stale = self._stale + 1 if error.reason == "node_stale" else 0
             if self._stale == len(self._transport.nodes) + 1:  # a load balancer had a second chance

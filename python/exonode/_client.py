@@ -15,6 +15,7 @@ from ._entries import Entry, Filter, Listing, Watch
 from ._errors import BatchError, Error, Pending, Unavailable
 from ._events import Ack, Event
 from ._guard import Guard, Label
+from ._history import Acknowledged, Histories, HistoryChange
 from ._settings import File, variable
 from ._transport import Node, Transport, failure
 
@@ -50,18 +51,22 @@ class Client:
         They don't narrow list, watch or erase: pass those the filter workspace.
     timeout: seconds for a request, including its retries. Default: 30.
     parse_float: reads the fractions in entries' data. Pass Decimal to keep them exact.
+    on_history_change: is called if acknowledgements begin to come from another chain or epoch, but at most once per
+        minute for each history. Default: log a warning.
     """
 
     def __init__(self, addr: str | Sequence[str] | None = None, *, token: str | None = None,
                  token_file: File | None = None, tls_ca: File | None = None, client_cert: File | None = None,
                  client_key: File | None = None, workspace: str | None = None, source: str | None = None,
-                 timeout: float | None = None, parse_float: Callable[[str], Any] = float) -> None:
+                 timeout: float | None = None, parse_float: Callable[[str], Any] = float,
+                 on_history_change: Callable[[HistoryChange], object] | None = None) -> None:
         files = [variable(name) if given is None else given
                  for name, given in (("TLS_CA", tls_ca), ("CLIENT_CERT", client_cert), ("CLIENT_KEY", client_key))]
         addresses = _settings.addresses(addr, any(files))
         tls = _settings.tls(*files) if any(files) or any(a.scheme == "https" for a in addresses) else None
         bearer = _settings.token(token, token_file)
-        self._transport = Transport([Node(a, bearer, tls) for a in addresses], _settings.timeout(timeout))
+        self._transport = Transport([Node(a, bearer, tls) for a in addresses], _settings.timeout(timeout),
+                                    Histories(on_history_change))
         self._doubts, self._parse_float = _calls.Doubts(), parse_float
         self.workspace: str = workspace or variable("WORKSPACE") or "default"
         # With the host's name in the source, a restarted container wouldn't find its IDs and requests.
@@ -77,6 +82,10 @@ class Client:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def histories(self) -> builtins.list[Acknowledged]:
+        """Returns what each history has acknowledged to this client, in the order in which they first did."""
+        return self._transport.histories.totals()
 
     def submit(self, kind: str, data: Any = None, *, id: str | None = None, subject: str | None = None,
                causes: Sequence[int] = (), time: datetime | None = None,

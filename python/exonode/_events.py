@@ -87,7 +87,8 @@ def submit(transport: Transport, events: Sequence[Event], workspace: str, source
     def send(node: Node, limit: float) -> None:
         todo = [i for i in batch if i not in results]
         body = checked("[%s]" % ",".join(texts[i] for i in todo))
-        answers = node.json("/v1/events", limit, "results", body, "application/cloudevents-batch+json")["results"]
+        response, history = node.write("/v1/events", limit, "results", body, "application/cloudevents-batch+json")
+        answers = response["results"]
         if len(answers) != len(todo):
             raise Misdirected(f"it answered {len(todo)} events with {len(answers)} results")
         transient = None
@@ -97,6 +98,8 @@ def submit(transport: Transport, events: Sequence[Event], workspace: str, source
                 transient = result
             else:
                 results[i] = result
+        sequences = [said["sequence"] for said in answers if "error" not in said]
+        transport.histories.add(history, str(node.address), sequences)
         if transient:
             raise transient
 

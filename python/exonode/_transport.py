@@ -18,6 +18,7 @@ from typing import Any, Callable, TypeVar
 
 from . import _json
 from ._errors import Error, Refused, Unavailable, from_json
+from ._history import Histories
 from ._settings import Address, log
 
 T = TypeVar("T")
@@ -113,11 +114,22 @@ class Node:
              parse_float: Callable[[str], Any] = float) -> dict[str, Any]:
         """Returns the answer, which must be a JSON object with the member. Raises the node's error otherwise."""
         response, answer = self.request(path, limit, body, media)
-        said = _object(answer, parse_float)
-        # A batch has its results under any status. An error can have a sequence too.
-        if member in said and "code" not in said and (response.status in (200, 201) or member == "results"):
-            return said
-        raise failure(response, answer)
+        return _expect(response, answer, member, parse_float)
+
+    def write(self, path: str, limit: float, member: str, body: bytes,
+              media: str = "application/json") -> tuple[dict[str, Any], str]:
+        """Is like json, but also returns the history that the node names, or "". Pass that to Histories.add."""
+        response, answer = self.request(path, limit, body, media)
+        return _expect(response, answer, member), response.getheader("Exonode-History", "")
+
+
+def _expect(response: http.client.HTTPResponse, answer: bytes, member: str,
+            parse_float: Callable[[str], Any] = float) -> dict[str, Any]:
+    said = _object(answer, parse_float)
+    # A batch has its results under any status. An error can have a sequence too.
+    if member in said and "code" not in said and (response.status in (200, 201) or member == "results"):
+        return said
+    raise failure(response, answer)
 
 
 def read(response: http.client.HTTPResponse) -> bytes:
@@ -171,13 +183,21 @@ def pauses(first: float, longest: float) -> Iterator[float]:
 class Transport:
     """Fails over between nodes. Safe for concurrent use."""
 
-    def __init__(self, nodes: Sequence[Node], timeout: float) -> None:
+    def __init__(self, nodes: Sequence[Node], timeout: float, histories: Histories) -> None:
         self.nodes, self.timeout = nodes, timeout
+        self.histories = histories
         self._current = 0
 
     def leave(self, node: Node) -> None:
         """Makes the next request start at another node."""
         self._current = self.nodes.index(node) + 1
+
+    def record(self, node: Node, path: str, limit: float, member: str, body: bytes) -> int:
+        """Asks a node for a permit, or reports an outcome. Returns the entry's sequence, which is in the member."""
+        said, history = node.write(path, limit, member, body)
+        sequence = int(said[member])
+        self.histories.add(history, str(node.address), [sequence])
+        return sequence
 
     def retry(self, attempt: Callable[[Node, float], T]) -> T:
         """Calls attempt with a node and a time limit, until it gets an answer that isn't a transient failure."""

@@ -3,6 +3,16 @@ production
 refund saved
 exonode backup --series /var/backups/exonode
 refund lost
+
+# The rehearsal runs beside the real cluster, on this host.
+cp tls.crt tls.key /etc/exonode
+run 'exonode restore /var/backups/exonode --data-dir /var/lib/exonode/rehearsal'
+start rehearsal --rehearsal
+run 'ready --addr localhost'
+refund passed --addr "localhost:7482,$EXONODE_ADDR"
+has passed
+stop rehearsal
+
 for host in host1 host2 host3; do
 	lose $host
 done

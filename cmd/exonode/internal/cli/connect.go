@@ -50,6 +50,9 @@ func (a *App) NewClient(cfg client.Config) (*client.Client, error) {
 	if err := a.Authenticate(&cfg); err != nil {
 		return nil, err
 	}
+	if cfg.Logger == nil && cfg.OnHistoryChange == nil {
+		cfg.OnHistoryChange = func(change client.HistoryChange) { a.Note("warning: %v", change) }
+	}
 	c, err := client.New(cfg)
 	if err != nil {
 		return nil, Misuse("", "", err)

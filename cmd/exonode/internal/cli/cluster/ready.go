@@ -32,7 +32,8 @@ addresses, all of those nodes must be ready.
 
 A node is ready if it serves requests and is a voter. A node that replaces another one is
 ready only once the old node has been removed. Wait for that before you replace the next
-node.
+node. A node that runs with --rehearsal passes this check too, although its /readyz fails,
+so that load balancers avoid it.
 
 With --to-stop, the command checks instead that the other voters would keep a quorum
 without this node. This check also passes if waiting wouldn't help. That is the case if
@@ -64,6 +65,9 @@ the node uses TLS, and accepts any certificate.`,
 			if p.toStop {
 				return a.Say(map[string]bool{"may_stop": true}, "the node may stop\n")
 			}
+			if p.rehearsal {
+				return a.Say(map[string]bool{"ready": true, "rehearsal": true}, "ready, as a rehearsal that accepts no events\n")
+			}
 			return a.Say(map[string]bool{"ready": true}, "ready\n")
 		},
 	}
@@ -79,10 +83,12 @@ type readiness struct {
 	toStop, wait bool
 	tls          *tls.Config // nil without the flags for TLS
 	proxy        func(*http.Request) (*url.URL, error)
+	// rehearsal is set once a node has said that it is one.
+	rehearsal bool
 }
 
 // await checks one node, repeatedly with --wait.
-func (p readiness) await(ctx context.Context, addr string) error {
+func (p *readiness) await(ctx context.Context, addr string) error {
 	var last error
 	for {
 		again, err := p.check(ctx, addr)
@@ -98,7 +104,7 @@ func (p readiness) await(ctx context.Context, addr string) error {
 
 // check asks a node once. again reports whether waiting can help. A node that doesn't answer may become ready, but
 // it is no reason to delay its stop.
-func (p readiness) check(ctx context.Context, addr string) (again bool, err error) {
+func (p *readiness) check(ctx context.Context, addr string) (again bool, err error) {
 	status, body, err := p.ask(ctx, addr)
 	var reason api.ErrorJSON
 	switch {
@@ -110,12 +116,15 @@ func (p readiness) check(ctx context.Context, addr string) (again bool, err erro
 		return false, cli.Failf("", "check `exonode status` instead", "%s runs a build without --to-stop", addr)
 	case json.Unmarshal([]byte(body), &reason) != nil || reason.Code == "":
 		return !p.toStop, cli.Failf("", "check that --addr is a node's API address; for TLS, begin it with https://", "%s answers with HTTP status %d, and not as a node does", addr, status)
+	case reason.Reason == api.Rehearsal:
+		p.rehearsal = true
+		return false, nil
 	}
 	return !p.toStop || status == http.StatusConflict, &api.Error{Code: reason.Code, Message: addr + ": " + reason.Message, Hint: reason.Hint}
 }
 
 // ask returns a node's answer.
-func (p readiness) ask(ctx context.Context, addr string) (status int, body string, err error) {
+func (p *readiness) ask(ctx context.Context, addr string) (status int, body string, err error) {
 	base, bare := addr, !strings.Contains(addr, "://")
 	if bare && p.tls != nil {
 		base = "https://" + addr
@@ -144,7 +153,7 @@ func (p readiness) ask(ctx context.Context, addr string) (status int, body strin
 // answerTimeout limits one request, so that a node that hangs doesn't use up a long --timeout.
 const answerTimeout = 30 * time.Second
 
-func (p readiness) get(ctx context.Context, u *url.URL, cfg *tls.Config) (status int, body string, err error) {
+func (p *readiness) get(ctx context.Context, u *url.URL, cfg *tls.Config) (status int, body string, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
 		return 0, "", err

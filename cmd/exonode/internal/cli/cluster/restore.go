@@ -49,6 +49,9 @@ command checks that file. Otherwise, it writes a cluster file with a new secret,
 you have lost yours. That file goes to --cluster, or by default to cluster.json in the
 founder's directory.
 
+To rehearse a restore while the real cluster runs, start the restored nodes with
+"exonode serve --rehearsal". They then accept no events from applications.
+
 Never copy a restored directory to several nodes. If the command is interrupted, run it
 again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 		Example: `  exonode restore /backup/exonode --data-dir /var/lib/exonode
@@ -175,5 +178,6 @@ func (v restoreView) print(p *cli.Page) {
 	v.File.advise(p, v.Nodes[0])
 	if v.Nodes[0].Epoch != 0 {
 		p.Printf("\nThe log has a new key, so verifiers need a new trust file (exonode trust export).\nRepeat the redactions, legal holds and revocations that were made after the backup.\n")
+		p.Printf("\nIf this is only a rehearsal, start the nodes with --rehearsal: they then accept no events.\n")
 	}
 }

@@ -33,7 +33,8 @@ accepts events. To read entries, use the address of a node.
 If the cluster answers within --wait, the program gets that answer. Otherwise, it gets the
 code "queued" (HTTP status 202). The event is then on disk and will be delivered, but it
 is not in the chain yet. If the cluster later refuses the event, the relay writes it to
-dead.jsonl in --data-dir.
+dead.jsonl in --data-dir. If another chain or epoch begins to acknowledge the events, as
+after a restore, the relay logs a warning and continues.
 
 The user and the group that run the relay can use the socket. All events are recorded
 under the relay's own principal. You can replace the relay's token or certificate while it

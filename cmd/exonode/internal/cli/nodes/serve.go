@@ -45,6 +45,7 @@ type serveFlags struct {
 	insecure, open                 bool
 	withoutToken                   string
 	holdRules, noRepair            bool
+	rehearsal                      bool
 	scrubInterval                  time.Duration
 	publicLog                      bool
 	kubernetesAccount              string
@@ -110,6 +111,10 @@ docs/guides/deploy.md.`,
 			fitHost(cfg)
 			for _, w := range cli.OpenSecrets(cmd) {
 				logger.Warn(w)
+			}
+			if cfg.Rehearsal {
+				logger.Warn("this is a rehearsal: the node accepts no events, and ignores the settings for forwarding, the webhook, witnesses and the archive",
+					"hint", "to serve applications, restart it without --rehearsal")
 			}
 			if cfg.Exposed() {
 				logger.Warn("this cluster is open: it has no principals, and anyone who reaches its API may do everything", "api", f.api,
@@ -178,6 +183,7 @@ func (f *serveFlags) register(cmd *cobra.Command) {
 	flags.BoolVar(&f.insecure, "api-insecure", false, "allow the API without TLS on addresses other than loopback; this exposes data and tokens")
 	flags.BoolVar(&f.open, "api-open", false, "let a cluster without principals accept calls from other machines; every caller may then do everything")
 	flags.BoolVar(&f.holdRules, "hold-rules", false, "don't switch the cluster to a newer build's formats and behaviour, so that you can undo an upgrade; one node with this flag is enough")
+	flags.BoolVar(&f.rehearsal, "rehearsal", false, "rehearse a restore: refuse applications' events, fail /readyz, and ignore the settings for forwarding, the webhook, witnesses and the archive")
 	flags.BoolVar(&f.noRepair, "no-repair", false, "don't repair damaged files; the node exits instead, unless the damage is only in old entries")
 	flags.DurationVar(&f.scrubInterval, "scrub-interval", 7*24*time.Hour, "time between the background passes that check all files")
 	flags.StringVar(&f.kubernetesAccount, "kubernetes-account", "", "`directory` with a service account's token and ca.crt; the node uses them to fetch Kubernetes' signing keys when a pod signs in")
@@ -337,6 +343,7 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 		Checkpoints: node.Checkpoints{Off: f.noCheckpoints, Interval: f.checkpoints, MLDSA: f.mldsa, WitnessName: f.witnessName},
 		Limits:      pipeline.Limits{QueueEvents: f.queueEvents, QueueBytes: f.queueBytes, Payload: f.maxPayload},
 		HoldRules:   f.holdRules,
+		Rehearsal:   f.rehearsal,
 		Logger:      logger,
 		Fatal:       fatal(logger, os.Exit),
 	}

@@ -137,6 +137,8 @@ type linesResult struct {
 	Resumed    uint64  `json:"resumed_after,omitempty"`
 	Unfinished uint64  `json:"unfinished_line,omitempty"`
 	Seconds    float64 `json:"seconds"`
+	// Histories is set if more than one has acknowledged events.
+	Histories []historyView `json:"histories,omitempty"`
 	covered
 }
 
@@ -185,6 +187,7 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 		return err
 	}
 	defer r.c.Close()
+	defer r.noteHistories()
 	if r.sign, err = newSigner(ctx, a, r.c, f.sign); err != nil {
 		return err
 	}
@@ -281,6 +284,7 @@ func (r *linesRun) summary(s linesResult) error {
 		defer r.a.Note("%s came in another form, with other settings or from another principal before: the entries stay as they are", plural.Of(s.OtherForms, "duplicate"))
 	}
 	if r.a.Output == "json" {
+		s.Histories = r.histories()
 		return r.a.EmitLine(s)
 	}
 	total := s.Sealed + s.Duplicates + s.Refused + s.Queued + s.Unreadable

@@ -99,6 +99,10 @@ record has the event's other fields. They take a path (.request.id), or a text w
 in braces ('{.type}:{.id}'). An entry can't be corrected, so try them with --preview
 first. See docs/guides/import.md.
 
+If another chain or epoch begins to acknowledge the events, as after a restore, the command
+warns and continues. At its end, it says which events each one has acknowledged. With
+--resume, it stops if the chain lacks events that it counts as done.
+
 The answer "sealed as entry 7" means that the event is committed, as entry 7 of the chain.
 If an event needs approval, the command fails, and prints the number of the request. The
 event is still committed once that request is approved. To wait for the decision, pass
