@@ -286,6 +286,7 @@ func TestDeadServers(t *testing.T) {
 			p.change(func() { p.in.Gossip = nil })
 			gossip("n2", GossipDead)
 			p.change(func() { p.in.Full = map[string]int{"n2": 3} })
+			p.change(func() { p.in.Noted = map[string]PeerState{"n2": PeerFailed} })
 			pass(time.Hour)
 			p.raft.want(t) // dead, but only two are left
 			p.raft.mu.Lock()

@@ -385,13 +385,18 @@ func confirmable(in PlanInput) bool {
 // MayPromote reports whether a stable non-voter may become a voter. It must be able to sign at
 // once, and no voter may be in doubt: the non-voter may be there to replace that voter. If it
 // were promoted first, there would be one more voter at the time of the failure, and so one
-// more healthy voter would be needed before the failed one is removed.
+// more healthy voter would be needed before the failed one is removed. For the same reason,
+// a voter's failure must be recorded first.
 func MayPromote(in PlanInput, serverID string) bool {
 	s, ok := in.find(func(s Server) bool { return s.ServerID == serverID })
 	if !ok || !confirmable(in) || len(in.Confirming) > 0 && !slices.Contains(in.Keyed, s.NodeID) {
 		return false
 	}
-	return !slices.ContainsFunc(in.Servers, func(s Server) bool { return s.Voter && stateOf(in, s) == peerDoubtful })
+	return !slices.ContainsFunc(in.Servers, func(s Server) bool {
+		state := stateOf(in, s)
+		unrecorded := state == PeerFailed && in.Noted[s.NodeID] != PeerFailed
+		return s.Voter && (state == peerDoubtful || unrecorded)
+	})
 }
 
 // MayRemoveDead decides whether to record the removal of a failed server that autopilot wants

@@ -248,7 +248,7 @@ func TestConfirmable(t *testing.T) {
 	} {
 		in := PlanInput{
 			Now: now, Self: "s0", LeaderSince: now.Add(-time.Hour), GossipSince: now.Add(-time.Hour), Policy: DefaultPolicy(),
-			Full: map[string]int{"n3": 3}, Confirming: tc.confirming, Keyed: tc.keyed, Stuck: tc.stuck,
+			Full: map[string]int{"n3": 3}, Noted: map[string]PeerState{"n3": PeerFailed}, Confirming: tc.confirming, Keyed: tc.keyed, Stuck: tc.stuck,
 		}
 		for i := range 5 {
 			in.Servers = append(in.Servers, Server{ServerID: "s" + string(rune('0'+i)), NodeID: "n" + string(rune('0'+i)), Voter: i < 4})

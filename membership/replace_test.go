@@ -25,6 +25,7 @@ func TestReplacement(t *testing.T) {
 	moved.PeerAddr = "elsewhere:1"
 	renamed := back
 	renamed.Name = "c2"
+	three := map[string]int{"n3": 3}
 	for _, tc := range []struct {
 		name    string
 		servers []Server
@@ -38,15 +39,16 @@ func TestReplacement(t *testing.T) {
 	}{
 		{name: "just lost", servers: []Server{a, b, silent(c, justNow), joined(back, false)}, gossip: time.Second, state: peerDoubtful},
 		{name: "gossip still believes in it", servers: []Server{a, b, silent(c, 10*time.Second), joined(back, false)}, state: peerDoubtful},
-		{name: "replaced, and failed early", servers: []Server{a, b, silent(c, 6*time.Second), joined(back, false)}, gossip: 6 * time.Second, state: PeerFailed, promotes: true},
-		{name: "same name elsewhere", servers: []Server{a, b, silent(c, 6*time.Second), joined(moved, false)}, gossip: 6 * time.Second, state: PeerFailed, promotes: true},
-		{name: "same address, other name", servers: []Server{a, b, silent(c, 6*time.Second), joined(renamed, false)}, gossip: 6 * time.Second, state: PeerFailed, promotes: true},
+		{name: "replaced, and failed early", servers: []Server{a, b, silent(c, 6*time.Second), joined(back, false)}, gossip: 6 * time.Second, full: three, state: PeerFailed, promotes: true},
+		{name: "same name elsewhere", servers: []Server{a, b, silent(c, 6*time.Second), joined(moved, false)}, gossip: 6 * time.Second, full: three, state: PeerFailed, promotes: true},
+		{name: "same address, other name", servers: []Server{a, b, silent(c, 6*time.Second), joined(renamed, false)}, gossip: 6 * time.Second, full: three, state: PeerFailed, promotes: true},
 		{name: "another node joins", servers: []Server{a, b, silent(c, 6*time.Second), joined(other, false)}, gossip: 6 * time.Second, state: peerDoubtful},
-		{name: "another node joined, and the period is over", servers: []Server{a, b, silent(c, gone), joined(other, false)}, gossip: gone, state: PeerFailed, promotes: true},
-		{name: "the successor votes", servers: []Server{a, b, silent(c, gone), joined(back, true)}, gossip: gone, full: map[string]int{"n3": 3}, state: PeerFailed, removes: true},
+		{name: "another node joined, and the period is over", servers: []Server{a, b, silent(c, gone), joined(other, false)}, gossip: gone, full: three, state: PeerFailed, promotes: true},
+		{name: "another node joined, and the failure isn't recorded yet", servers: []Server{a, b, silent(c, gone), joined(other, false)}, gossip: gone, state: PeerFailed},
+		{name: "the successor votes", servers: []Server{a, b, silent(c, gone), joined(back, true)}, gossip: gone, full: three, state: PeerFailed, removes: true},
 		{name: "the successor voted before n3 was noted as failed", servers: []Server{a, b, silent(c, gone), joined(back, true)}, gossip: gone, full: map[string]int{"n3": 4}, state: PeerFailed, removes: true},
 		{name: "the successor votes, and another voter was removed", servers: []Server{a, b, silent(c, gone), joined(back, true)}, gossip: gone, full: map[string]int{"n3": 5}, state: PeerFailed, removes: true},
-		{name: "a new leader, before its first heartbeat fails", servers: []Server{a, b, c, joined(back, true)}, gossip: gone, led: time.Second, full: map[string]int{"n3": 3}, state: peerDoubtful},
+		{name: "a new leader, before its first heartbeat fails", servers: []Server{a, b, c, joined(back, true)}, gossip: gone, led: time.Second, full: three, state: peerDoubtful},
 		{name: "one of two lost ones is replaced", servers: []Server{a, b, silent(c, gone), silent(voter("6", "d"), gone), voter("7", "e"), joined(back, true)},
 			gossip: gone, full: map[string]int{"n3": 5}, state: PeerFailed, promotes: true, removes: true},
 		{name: "one of two lost ones, the other is replaced", servers: []Server{a, b, silent(c, gone), silent(voter("6", "d"), gone), voter("7", "e"), joined(voter("4", "d"), true)},
