@@ -72,6 +72,8 @@ type Config struct {
 	started func(*life)
 	// unseated, if not nil, is called for each node that is taken for a copy or an older disk. Otherwise, that is a problem.
 	unseated func(*machine, error)
+	// amend, if not nil, changes the history before it is checked.
+	amend func(*history.History)
 }
 
 // Bug is a planted bug that a simulation must find.
@@ -115,10 +117,11 @@ type cluster struct {
 	dir    string
 	file   *node.ClusterFile
 	timing node.Timing
-	// rec is set once the cluster serves.
-	rec   *history.Recorder
-	net   *network
-	began time.Time
+	// rec is set once the cluster serves. Its times count from recordedFrom.
+	rec          *history.Recorder
+	recordedFrom time.Duration
+	net          *network
+	began        time.Time
 	// lives tracks the nodes' goroutines.
 	lives sync.WaitGroup
 	// still is full while a call of quiet waits for the bubble to become idle.
@@ -164,6 +167,9 @@ func Run(t *testing.T, cfg Config) *Outcome {
 		}
 	})
 	if out.History != nil {
+		if cfg.amend != nil {
+			cfg.amend(out.History)
+		}
 		out.verdicts(cfg.limits())
 		if cfg.unseated == nil && out.recordsCopy() {
 			out.Problems = append(out.Problems, "false alarm: no node was copied, but the chain records a copy")
@@ -268,9 +274,10 @@ func timing() node.Timing {
 func (c *cluster) addMachine() *machine {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	host, at := c.net.add()
 	m := &machine{
-		c: c, booting: make(chan struct{}, 1), name: fmt.Sprintf("n%d", len(c.machines)+1), host: c.net.add(), at: len(c.machines),
-		disk: newDisk(newSource(c.cfg.Seed, 100+uint64(len(c.machines))), c.cfg.Bug),
+		c: c, booting: make(chan struct{}, 1), name: fmt.Sprintf("n%d", len(c.machines)+1), host: host, at: at,
+		disk: newDisk(newSource(c.cfg.Seed, 100+uint64(at)), c.cfg.Bug),
 	}
 	c.machines = append(c.machines, m)
 	return m
@@ -323,6 +330,7 @@ func (c *cluster) run(out *Outcome) {
 		return
 	}
 	c.rec = history.NewRecorder()
+	c.recordedFrom = c.now()
 	load := c.startLoad()
 	defer load.stop()
 	if c.cfg.Steps != nil {
@@ -403,6 +411,14 @@ func (c *cluster) describe() {
 
 // down stops all nodes and waits for their goroutines.
 func (c *cluster) down() {
+	c.stopAll()
+	_ = os.RemoveAll(c.dir)
+	// A memberlist probe can outlive memberlist's shutdown by seconds.
+	time.Sleep(time.Minute)
+}
+
+// stopAll stops all nodes for good.
+func (c *cluster) stopAll() {
 	c.over.Store(true)
 	for _, m := range c.all() {
 		m.booting <- struct{}{} // waits for a node that is starting
@@ -410,7 +426,4 @@ func (c *cluster) down() {
 		m.stop()
 	}
 	c.lives.Wait()
-	_ = os.RemoveAll(c.dir)
-	// A memberlist probe can outlive memberlist's shutdown by seconds.
-	time.Sleep(time.Minute)
 }

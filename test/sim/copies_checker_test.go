@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/internal/corrupt"
 	"github.com/exonode/exonode/node"
 )
@@ -28,6 +30,7 @@ const (
 	olderRejoined = "an older disk rejoined under a new ID"
 	olderKeptOut  = "an older disk reached a peer that knew better"
 	forkExcused   = "excused: the chain forked before any twin was stopped, through peers that could not know"
+	readsExcused  = "excused: there were two quorums without a fork, so reads before the first stop may be stale"
 )
 
 const (
@@ -36,6 +39,8 @@ const (
 	connectWithin, heardWithin, savedWithin = 1500 * time.Millisecond, 500 * time.Millisecond, 2500 * time.Millisecond
 	// toldWithin is how long a peer may reach both twins.
 	toldWithin = 6 * time.Second
+	// lookEvery is the interval at which the checker looks at the cluster.
+	lookEvery = 100 * time.Millisecond
 )
 
 // twins is the state of one seed.
@@ -47,9 +52,8 @@ type twins struct {
 	mu    sync.Mutex // guards the fields below, and those of twins and peers; never held while time passes
 	twin  [2]*twin
 	peers []*peer
-	// image is the last index in the copied log, and imaged describes the copied log.
-	image  uint64
-	imaged string
+	// image is the end of the copied log.
+	image logPosition
 	// barred is set once an exposed peer has reached the original, which may then have lost its seat.
 	barred bool
 	// stood has the twins that were candidates in a term. met has the dealings that were checked.
@@ -62,8 +66,11 @@ type twins struct {
 	// is when a second one appeared. There were two quorums by then, although the chain may show that only later.
 	logged   map[[2]uint64]*raft.Log
 	diverged time.Duration
-	reached  map[string]bool
-	problems []string
+	// copyCounted is when a peer first counted the copy, and split is set once the committed logs differ.
+	copyCounted time.Duration
+	split       bool
+	reached     map[string]bool
+	problems    []string
 }
 
 type twin struct {
@@ -143,7 +150,7 @@ func (w *twins) isTold(tw *twin) (told bool) {
 	return told
 }
 
-// watch looks at the cluster ten times per second, until stop is called.
+// watch looks at the cluster until stop is called.
 func (w *twins) watch(c *cluster, original *machine, peers []*machine) (stop func()) {
 	w.locked(func() {
 		w.c, w.id, w.twin[0].m, w.twin[0].active = c, original.running().node.NodeID(), original, true
@@ -153,7 +160,7 @@ func (w *twins) watch(c *cluster, original *machine, peers []*machine) (stop fun
 	})
 	ctx, stop := context.WithCancel(context.Background())
 	c.lives.Go(func() {
-		for ; ctx.Err() == nil && !c.over.Load(); time.Sleep(100 * time.Millisecond) {
+		for ; ctx.Err() == nil && !c.over.Load(); time.Sleep(lookEvery) {
 			w.look()
 		}
 	})
@@ -163,8 +170,7 @@ func (w *twins) watch(c *cluster, original *machine, peers []*machine) (stop fun
 // copied notes the disk from which the second twin will start. The vote on that disk isn't the second twin's doing.
 func (w *twins) copied(d *disk) {
 	w.locked(func() {
-		w.image, _ = d.log.LastIndex() // it never fails
-		w.imaged = d.log.describe()
+		w.image = d.log.end()
 		term, _ := d.vote.cast()
 		for _, p := range w.peers {
 			w.met[dealing{p, 1, term, true}] = true
@@ -237,7 +243,7 @@ func (w *twins) look() {
 		}
 		now[i] = standingOf(tw.m, w.lifeOf(tw))
 		w.compareLog(now[i])
-		grew[i], tw.size = now[i].size > tw.size && w.image > 0 && now[i].commit > w.image, max(tw.size, now[i].size)
+		grew[i], tw.size = now[i].size > tw.size && w.image.index > 0 && now[i].commit > w.image.index, max(tw.size, now[i].size)
 		if stood := w.stood[now[i].voteTerm]; now[i].votedFor(w.id) {
 			stood[i] = true
 			w.stood[now[i].voteTerm] = stood
@@ -264,8 +270,11 @@ func (w *twins) look() {
 		case time.Since(p.both) > toldWithin:
 			w.blame("%s has reached both twins for %v, and neither has stopped", p.m.name, toldWithin)
 		}
-		// If both twins stood in a term, a vote doesn't say for which. A peer that reaches only the copy has voted for that.
-		if w.forked > 0 && own.votedFor(w.id) && w.stood[own.voteTerm] == [2]bool{true, true} && reaches[1] && !reaches[0] {
+		// If both twins stood in a term, a vote doesn't say for which. A peer that reaches only the copy has voted for that,
+		// unless it was seen to cast this vote for the original, and knows better.
+		ambiguous := own.votedFor(w.id) && w.stood[own.voteTerm] == [2]bool{true, true}
+		forOriginal := w.met[dealing{p, 0, own.voteTerm, true}] && p.of[0].knows(own.life)
+		if w.forked > 0 && ambiguous && !forOriginal && reaches[1] && !reaches[0] {
 			w.check(true, dealing{p, 1, own.voteTerm, true}, own.life)
 		}
 		for i, s := range now {
@@ -280,11 +289,11 @@ func (w *twins) look() {
 
 // compareLog notes if a node's log contradicts another's. The caller holds w.mu.
 func (w *twins) compareLog(s standing) {
-	if s.life == nil || w.image == 0 || w.diverged > 0 || w.firstOut > 0 {
+	if s.life == nil || w.image.index == 0 || w.split || w.firstOut > 0 {
 		return
 	}
 	last, _ := s.life.disk.log.LastIndex() // it never fails
-	for index := w.image + 1; index <= last; index++ {
+	for index := w.image.index + 1; index <= last; index++ {
 		entry := new(raft.Log)
 		if s.life.disk.log.GetLog(index, entry) != nil {
 			continue // a snapshot has replaced it
@@ -295,7 +304,8 @@ func (w *twins) compareLog(s standing) {
 			case first == nil:
 				w.logged[key] = entry
 			case first.Term != entry.Term || first.Type != entry.Type || !bytes.Equal(first.Data, entry.Data):
-				w.diverged = w.c.now()
+				w.diverged = cmp.Or(w.diverged, w.c.now())
+				w.split = w.split || key[1] == 0
 			}
 		}
 	}
@@ -323,6 +333,9 @@ func (w *twins) check(happened bool, d dealing, peer *life) {
 	}
 	p, name := d.peer, w.twin[d.twin].m.name
 	w.met[d], p.of[d.twin].counted = true, true
+	if d.twin == 1 {
+		w.copyCounted = cmp.Or(w.copyCounted, w.c.now())
+	}
 	w.say("%s deals with twin %d on %s in term %d; a vote: %v", p.m.name, d.twin, name, d.term, d.vote)
 	if p.of[1-d.twin].knows(peer) {
 		w.blame("in term %d, %s takes part with %s, which has seen more of the other twin", d.term, name, p.m.name)
@@ -348,17 +361,31 @@ func (w *twins) unseated(m *machine, err error) {
 			w.compareLog(standingOf(p.m, p.m.running()))
 		}
 		w.firstOut = w.c.now()
+		if w.diverged == 0 && w.parted(tw, w.twin[1-i]) {
+			w.diverged = w.firstOut
+		}
 	}
 	tw.told, tw.older = tw.told || told, tw.older || !told
 	exposed := slices.ContainsFunc(w.peers, func(p *peer) bool { return p.exposed })
-	switch log := m.logNow(); {
+	switch log := m.logEnd(); {
 	case told && w.original == reverted:
 		w.blame("%s is the only process with its identity, but: %v", m.name, err)
 	case !exposed && w.original != reverted && (i == 0 || !tw.told && !w.crashes): // a crash can interrupt the challenge
 		w.blame("every peer that reached the copy also reached the original, but %s ends with: %v", m.name, err)
-	case told && (log == "" || !exposed && log != w.imaged):
-		w.blame("%s is told that it is a copy, but its log has changed from %s to %s", m.name, w.imaged, log)
+	case told && (log.index == 0 || !exposed && log != w.image):
+		w.blame("%s is told that it is a copy, but its log has changed from %+v to %+v", m.name, w.image, log)
 	}
+}
+
+// parted reports whether both twins have gone beyond the copied disk, and the stopped one has a vote or an entry that the
+// other lacks. The other may then vote in that term again, or replace that entry. The caller holds w.mu.
+func (w *twins) parted(stopped, other *twin) bool {
+	if !other.active || other.m.logEnd().index <= w.image.index {
+		return false
+	}
+	end := stopped.m.logEnd()
+	votedLater := standingOf(stopped.m, nil).voteTerm > standingOf(other.m, nil).voteTerm
+	return votedLater || end.index > w.image.index && other.m.logEnd().before(end)
 }
 
 // follow implements Config.started. It compares a node's entries with those of all other nodes.
@@ -397,6 +424,21 @@ func (w *twins) follow(l *life) {
 			next = head.Size
 		}
 	})
+}
+
+// excuseReads implements Config.amend. Two quorums may commit only the barriers of reads on one side. The chain doesn't fork
+// then, but those reads are stale. They have a fork's excuse: a peer had counted the copy, and no twin had been stopped yet.
+func (w *twins) excuseReads(h *history.History) {
+	if !w.split || w.copyCounted == 0 || w.firstOut == 0 {
+		return
+	}
+	w.reached[readsExcused] = true
+	for i, op := range h.Ops {
+		returned := w.c.recordedFrom + op.Return
+		if op.Consistency == history.Linearizable && returned >= w.copyCounted-lookEvery && returned <= w.firstOut {
+			h.Ops[i].Consistency = history.Stale
+		}
+	}
 }
 
 // judge completes the problems and situations, after the run. A fork is excused only if the logs diverged before any twin was
@@ -446,21 +488,28 @@ func (v *raftVote) cast() (term uint64, candidate []byte) {
 	return binary.BigEndian.Uint64(b[8:]), b[18 : len(b)-4]
 }
 
-// describe names the last entry of a log, or returns "" if the log is empty.
-func (l *raftLog) describe() string {
+// logPosition is the place of an entry in Raft's log.
+type logPosition struct{ term, index uint64 }
+
+func (p logPosition) before(other logPosition) bool {
+	return p.term < other.term || p.term == other.term && p.index < other.index
+}
+
+// end returns the position of the last entry, or the zero value.
+func (l *raftLog) end() logPosition {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.entries) == 0 {
-		return ""
+		return logPosition{}
 	}
 	last := l.entries[len(l.entries)-1]
-	return fmt.Sprintf("entry %d of term %d", last.Index, last.Term)
+	return logPosition{last.Term, last.Index}
 }
 
-func (m *machine) logNow() string {
+func (m *machine) logEnd() logPosition {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.disk.log.describe()
+	return m.disk.log.end()
 }
 
 // contents describes the disk of a machine that is down: its log, its vote, and the names and sizes of its simulated files.
@@ -468,7 +517,7 @@ func (m *machine) contents() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	term, candidate := m.disk.vote.cast()
-	return fmt.Sprintf("%s, a vote for %s in term %d, and\n%s", m.disk.log.describe(), candidate, term, m.disk.sizes())
+	return fmt.Sprintf("a log up to %+v, a vote for %s in term %d, and\n%s", m.disk.log.end(), candidate, term, m.disk.sizes())
 }
 
 // sizes lists the files of a disk without their directories, since each life has another one.

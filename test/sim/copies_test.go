@@ -18,49 +18,11 @@ import (
 // TestCopies clones a voter or rolls it back in each seed, beside partitions and crashes. copies_checker_test.go has the
 // rules. .ci/nightly runs a thousand seeds.
 func TestCopies(t *testing.T) {
-	first, last, given := seedRange()
-	if !given {
-		if first, last = 1, 8; testing.Short() {
-			last = 1
-		}
-	}
-	var mu sync.Mutex // guards the two below
-	reached := map[string]int{}
-	var failed []uint64
-	t.Run("seeds", func(t *testing.T) {
-		for seed := first; seed <= last; seed++ {
-			t.Run(fmt.Sprint(seed), func(t *testing.T) {
-				t.Parallel()
-				defer watchSeed(seed, 10*time.Minute).Stop()
-				w := runTwins(t, drawTwins(seed), node.Without{})
-				mu.Lock()
-				defer mu.Unlock()
-				for what := range w.reached {
-					reached[what]++
-				}
-				for _, problem := range w.problems {
-					t.Error(problem)
-				}
-				if t.Failed() {
-					failed = append(failed, seed)
-					t.Errorf("%+v\nrepeat it with: make sim-copies SEEDS=%d ARGS='-trace -nodelog'; timing and elections vary", w.twinPlan, seed)
-				}
-			})
-		}
+	wanted := []string{cloneTold, originalTold, olderRejoined, olderKeptOut, forkExcused}
+	eachSeed(t, "sim-copies", 8, wanted, func(t *testing.T, seed uint64) seedResult {
+		w := runTwins(t, drawTwins(seed), node.Without{})
+		return seedResult{plan: w.twinPlan, problems: w.problems, reached: w.reached}
 	})
-	if !given {
-		return
-	}
-	slices.Sort(failed)
-	fmt.Printf("%d of %d seeds failed %v. The number of seeds in which:\n", len(failed), last-first+1, failed)
-	for _, what := range slices.Sorted(maps.Keys(reached)) {
-		fmt.Printf("%6d  %s\n", reached[what], what)
-	}
-	for _, what := range []string{cloneTold, originalTold, olderRejoined, olderKeptOut, forkExcused} {
-		if reached[what] == 0 && last-first+1 >= enoughSeeds {
-			t.Errorf("no seed has reached this: %s", what)
-		}
-	}
 }
 
 // TestCopiesUnguarded shows that the checks fail if nodes don't tell processes apart.
@@ -172,7 +134,7 @@ func runTwins(t *testing.T, plan twinPlan, without node.Without) *twins {
 	w := newTwins(plan)
 	cfg := Config{
 		Seed: plan.seed, Nodes: plan.nodes, Dir: t.TempDir(), Clients: 2, Think: 400 * time.Millisecond, Checkpoints: 5 * time.Second,
-		Whole: true, Without: without, Steps: w.play, started: w.follow, unseated: w.unseated,
+		Whole: true, Without: without, Steps: w.play, started: w.follow, unseated: w.unseated, amend: w.excuseReads,
 	}
 	if *nodeLog {
 		cfg.Log = os.Stdout

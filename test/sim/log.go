@@ -83,8 +83,13 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 	if what, ok := passages[r.Message]; ok {
 		h.seen.add(what)
 	}
-	if err := h.json.Handle(ctx, r); err != nil || h.next == nil {
-		return err
+	if r.Level >= slog.LevelInfo { // showing the debug lines must not change a seed's result
+		if err := h.json.Handle(ctx, r); err != nil {
+			return err
+		}
+	}
+	if h.next == nil {
+		return nil
 	}
 	return h.next.Handle(ctx, r)
 }

@@ -30,6 +30,8 @@ type network struct {
 	// wrongs are the faults that hold now.
 	wrongs []*wrong
 	cards  map[string]*card // by host: the card of the life that runs
+	// dialled has the ways on which a node has opened a connection to a peer.
+	dialled map[way]bool
 }
 
 // way is one direction between two machines, by index.
@@ -49,15 +51,18 @@ const (
 )
 
 func newNetwork(rng *source) *network {
-	return &network{conns: transporttest.New(), rng: rng, base: make(map[way]time.Duration), cards: make(map[string]*card)}
+	return &network{conns: transporttest.New(), rng: rng, base: make(map[way]time.Duration), cards: make(map[string]*card), dialled: make(map[way]bool)}
 }
 
-// add makes room for one more machine and returns its host.
-func (n *network) add() string {
+// firstHost returns the address that the machine with an index has until it moves.
+func firstHost(at int) string { return netip.AddrFrom4([4]byte{10, 0, 0, byte(at + 1)}).String() }
+
+// add makes room for one more machine, and returns its host and index.
+func (n *network) add() (string, int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	i := len(n.hosts)
-	host := netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}).String()
+	host := firstHost(i)
 	n.hosts = append(n.hosts, host)
 	for j := range i {
 		n.base[way{i, j}] = n.rng.between(100*time.Microsecond, 2*time.Millisecond)
@@ -65,7 +70,7 @@ func (n *network) add() string {
 		n.apply(i, j)
 		n.apply(j, i)
 	}
-	return host
+	return host, i
 }
 
 // move gives a machine another address, and returns it. With reuse, it prefers one that a machine has left.
@@ -215,7 +220,15 @@ func (c *card) listen(addr string) (net.Listener, error) {
 
 // dial opens a connection to a peer.
 func (c *card) dial(ctx context.Context, addr string) (net.Conn, error) {
-	return c.dialFrom(ctx, peerPort, addr)
+	conn, err := c.dialFrom(ctx, peerPort, addr)
+	if err != nil {
+		return nil, err
+	}
+	host, _, _ := net.SplitHostPort(addr) // the dial has worked
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	c.n.dialled[way{c.index, slices.Index(c.n.hosts, host)}] = true
+	return conn, nil
 }
 
 func (c *card) dialFrom(ctx context.Context, port, addr string) (net.Conn, error) {

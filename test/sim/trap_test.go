@@ -505,8 +505,9 @@ func (c *cluster) last(l *life) uint64 {
 
 // stranger returns a machine that can reach the cluster but doesn't belong to it.
 func (c *cluster) stranger(file *node.ClusterFile) *machine {
+	host, _ := c.net.add()
 	return &machine{
-		c: c, booting: make(chan struct{}, 1), name: "stranger", host: c.net.add(), at: size,
+		c: c, booting: make(chan struct{}, 1), name: "stranger", host: host, at: size,
 		disk: newDisk(newSource(c.cfg.Seed, 200), ""), foreign: file,
 	}
 }
