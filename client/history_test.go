@@ -289,6 +289,9 @@ func TestWritesPassARehearsal(t *testing.T) {
 		if all := c.Histories(); len(all) != 1 || all[0].History != production {
 			t.Errorf("acknowledged by %v", all)
 		}
+		if head, err := c.Head(t.Context()); err != nil || head.Epoch != production.Epoch {
+			t.Errorf("the next read gets %v, %v", head, err)
+		}
 	})
 }
 

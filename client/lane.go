@@ -168,6 +168,9 @@ func (l *lane) run() {
 			continue
 		}
 		waiting := l.ended(ep, err, tried, opened, served)
+		if api.ReasonOf(err) == api.Rehearsal { // reads about these events, as for their checkpoint, must move on too
+			l.c.current.CompareAndSwap(uint32(at), uint32((at+1)%n))
+		}
 		at = (at + 1) % n
 		if waiting == 0 {
 			continue
