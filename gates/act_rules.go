@@ -16,7 +16,7 @@ const (
 	// FirstRules is in force unless the chain names a later version. It never changes.
 	FirstRules = 4
 	// NewestRules is the newest version that this build supports.
-	NewestRules = 6
+	NewestRules = 7
 	// RepairRules adds the act cluster.repair, and checksums for all files of a data directory.
 	RepairRules = 5
 	// PositionRules lets page tokens and the IDs of server-sent events name their epoch.
@@ -42,6 +42,8 @@ const (
 	TakeoverRules = 6
 	// PrivacyRules hides a policy that comes into force under it from callers with limited roles.
 	PrivacyRules = 6
+	// BarRules lets a barred node store who has accused it, and lets nodes compare their chains. It changes no entry.
+	BarRules = 7
 )
 
 // laterActs has the rules version of each act that came after FirstRules. State.Admit refuses the act until

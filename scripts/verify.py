@@ -381,7 +381,7 @@ def canonical(value: Any) -> str:
 
 # --- Section 8: verification of a chain, step by step by its numbers.
 
-RULES = 6  # the newest rules version that this script knows
+RULES = 7  # the newest rules version that this script knows
 
 # The kinds that only the state machine creates, by source (section 4). A judge can also suspend a principal.
 SEALED = {
