@@ -38,13 +38,24 @@ type StorageStatus struct {
 	Repairs      uint64    `json:"repairs"`
 	LastRepair   string    `json:"last_repair,omitempty"`
 	LastRepairAt time.Time `json:"last_repair_at,omitzero"`
-	// Rejoining is set if the node has set its damaged state aside, and hasn't caught up yet.
+	// Rejoining is set if the node has set its state aside, and hasn't caught up yet.
 	Rejoining bool `json:"rejoining,omitempty"`
 	// Forked says how the node's chain differs from a final checkpoint, or is "".
 	Forked string `json:"forked,omitempty"`
 	// Copies are the hosts that the node has recently found to use another's identity, or nil. The pointer keeps
 	// this type comparable.
 	Copies *[]Copy `json:"copies,omitempty"`
+
+	// Refusals are the processes with a member's identity that the node refuses, or nil.
+	Refusals *[]Refusal `json:"refusals,omitempty"`
+	// Bar is set if the node's disk is older than its peers know it to be, and the node can't join again.
+	Bar *Bar `json:"bar,omitempty"`
+	// RevertedAt is when the node set such a disk's state aside, to join again. It is zero unless this process did.
+	RevertedAt time.Time `json:"reverted_at,omitzero"`
+	// Split is set if the node has forked, and has found a member with the other history.
+	Split *Split `json:"split,omitempty"`
+	// LogEnd is the end of the node's Raft log. Only a node without a leader reports it, in its own status.
+	LogEnd *LogPosition `json:"log_end,omitempty"`
 
 	// DiskFree and DiskSize describe the file system of the data directory. DiskSize is 0 if it is unknown.
 	DiskFree uint64 `json:"disk_free_bytes"`
@@ -101,6 +112,8 @@ func StorageToProto(s *StorageStatus) *exonodev1.StorageStatus {
 	for _, c := range *cmp.Or(s.Copies, new([]Copy)) {
 		p.Copies = append(p.Copies, &exonodev1.NodeCopy{NodeId: c.NodeID, SeatAddress: c.SeatAddress, Address: c.Address, Stopped: c.Stopped})
 	}
+	p.RevertedAt = stamp(s.RevertedAt)
+	s.seatToProto(p)
 	if s.Scrubbing {
 		p.Scrub = &exonodev1.Progress{Have: s.ScrubDone, Want: s.ScrubTotal}
 	}
@@ -126,8 +139,9 @@ func StorageFromProto(p *exonodev1.StorageStatus) *StorageStatus {
 		copies = cmp.Or(copies, new([]Copy))
 		*copies = append(*copies, Copy{NodeID: c.GetNodeId(), SeatAddress: c.GetSeatAddress(), Address: c.GetAddress(), Stopped: c.GetStopped()})
 	}
-	return &StorageStatus{
-		At: at(p.GetAt()), Started: at(p.GetStarted()), ScrubBegan: at(p.GetScrubBegan()), ScrubEnded: at(p.GetScrubEnded()),
+	s := &StorageStatus{
+		RevertedAt: at(p.GetRevertedAt()),
+		At:         at(p.GetAt()), Started: at(p.GetStarted()), ScrubBegan: at(p.GetScrubBegan()), ScrubEnded: at(p.GetScrubEnded()),
 		Scrubbing: p.GetScrub() != nil, ScrubDone: p.GetScrub().GetHave(), ScrubTotal: p.GetScrub().GetWant(),
 		Unrepaired: p.GetUnrepaired(), FirstUnrepaired: p.GetFirstUnrepaired(),
 		Repairs: p.GetRepairs(), LastRepair: p.GetLastRepair(), LastRepairAt: at(p.GetLastRepairAt()),
@@ -136,4 +150,6 @@ func StorageFromProto(p *exonodev1.StorageStatus) *StorageStatus {
 		Usage: usageFromProto(p.GetUsage()), ScrubArchived: p.GetScrubArchived(), ScrubSkipped: p.GetScrubSkipped(),
 		Ephemeral: p.GetEphemeral(), MemoryLimit: p.GetMemoryLimit(), Unindexed: p.GetUnindexed(),
 	}
+	s.seatFromProto(p)
+	return s
 }

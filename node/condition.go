@@ -21,7 +21,8 @@ type condition struct {
 	*process
 	store   *storage
 	catchup *fsm.Catchup
-	copies  func() []api.Copy
+	// seats adds the copies, bars and forks that the node knows of.
+	seats func(*api.StorageStatus)
 
 	mu         sync.Mutex     // guards the fields below
 	free, size uint64         // size is 0 if the last sample failed
@@ -79,12 +80,10 @@ func (c *condition) status() *api.StorageStatus {
 		ScrubArchived: b.Scrub.Archived, ScrubSkipped: b.Scrub.Skipped,
 		Unrepaired: b.Unrepaired, FirstUnrepaired: b.FirstUnrepaired,
 		Repairs: b.Repairs, LastRepair: b.LastRepair, LastRepairAt: b.LastRepairAt.UTC(),
-		Rejoining: b.Rejoining, Forked: b.Forked, Unindexed: c.store.ledger.Unindexed(),
+		Rejoining: b.Rejoining, RevertedAt: b.RevertedAt.UTC(), Forked: b.Forked, Unindexed: c.store.ledger.Unindexed(),
 		Ephemeral: c.cfg.Ephemeral, MemoryLimit: c.cfg.MemoryLimit,
 	}
-	if copies := c.copies(); len(copies) > 0 {
-		s.Copies = &copies
-	}
+	c.seats(s)
 	if s.Scrubbing {
 		s.ScrubDone, s.ScrubTotal = min(b.Scrub.Done, b.Scrub.Total), b.Scrub.Total
 	}

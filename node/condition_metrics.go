@@ -36,9 +36,11 @@ func (c *condition) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstMetric(
 		prometheus.NewDesc("exonode_repairs_total", "Repairs of damaged files since the process started.", nil, nil), prometheus.CounterValue, float64(s.Repairs))
 	moment("exonode_repair_time_seconds", "Time of the last repair, in Unix seconds; 0 if there is none.", s.LastRepairAt)
-	flag("exonode_rejoining", "1 if the node has set its damaged state aside, and hasn't caught up yet.", s.Rejoining)
+	flag("exonode_rejoining", "1 if the node has set its state aside, and hasn't caught up yet.", s.Rejoining)
 	flag("exonode_forked", "1 if the node's chain differs from a final checkpoint. The node then serves only its status.", s.Forked != "")
-	gauge("exonode_node_copies", "Hosts that this node has found to use another's identity, within the last ten minutes.", float64(len(c.copies())))
+	gauge("exonode_node_copies", "Hosts that this node has found to use another's identity, within the last ten minutes.", lengthOf(s.Copies))
+	gauge("exonode_refused_peers", "Processes with a member's identity that this node refuses, such as those of a cloned cluster.", lengthOf(s.Refusals))
+	flag("exonode_barred", "1 if the node's disk is older than its peers know it to be, and it can't join again. It then serves only its status.", s.Bar != nil)
 	gauge("exonode_unindexed_entries", "Entries that the search index has yet to reach. Searches over them are slower.", float64(s.Unindexed))
 	left := math.Inf(1)
 	if s.DiskFullSeconds > 0 {
@@ -48,6 +50,14 @@ func (c *condition) Collect(ch chan<- prometheus.Metric) {
 	if s.Usage != nil {
 		collectUsage(ch, s.Usage)
 	}
+}
+
+// lengthOf returns the length of a list that may be absent.
+func lengthOf[T any](list *[]T) float64 {
+	if list == nil {
+		return 0
+	}
+	return float64(len(*list))
 }
 
 func collectUsage(ch chan<- prometheus.Metric, u *api.DiskUsage) {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"strings"
@@ -11,66 +12,157 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/runs"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/acts"
 )
+
+// This file reports the processes that this node doesn't count: in the log, the status and the chain.
 
 const (
 	// copyShown is how long the status reports a copy that has stopped, and twinShown a twin that no longer answers.
 	copyShown = 10 * time.Minute
 	twinShown = 3 * twinsEvery
+	// refusalShown is how long it reports a refused process that no longer answers.
+	refusalShown = 3 * regossip
 )
 
-// copies has the processes that this node has recently found to share an identity. The zero value is usable, and safe
-// for concurrent use.
-type copies struct {
+// reports has things that the status shows for a while. The zero value is usable, and safe for concurrent use.
+type reports[T comparable] struct {
 	mu    sync.Mutex // guards until
-	until map[api.Copy]time.Time
+	until map[T]time.Time
 }
 
-// add reports whether a copy is news.
-func (c *copies) add(found api.Copy) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.until == nil {
-		c.until = make(map[api.Copy]time.Time)
+// add shows a thing for a time from now, and reports whether it is news.
+func (r *reports[T]) add(thing T, shown time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.until == nil {
+		r.until = make(map[T]time.Time)
 	}
-	news := time.Now().After(c.until[found])
-	if c.until[found] = time.Now().Add(twinShown); found.Stopped {
-		c.until[found] = time.Now().Add(copyShown)
-	}
+	news := time.Now().After(r.until[thing])
+	r.until[thing] = time.Now().Add(shown)
 	return news
 }
 
-// currentCopies returns the copies for the status. A copy is over once its host has joined as a new node.
-func (n *network) currentCopies() []api.Copy {
-	n.copies.mu.Lock()
-	defer n.copies.mu.Unlock()
-	maps.DeleteFunc(n.copies.until, func(c api.Copy, until time.Time) bool {
-		return time.Now().After(until) || slices.ContainsFunc(n.members.others(), func(id string) bool {
-			addr, _ := n.members.resolve(id)
-			return id != c.NodeID && addr == c.Address
-		})
-	})
-	return slices.SortedFunc(maps.Keys(n.copies.until), func(a, b api.Copy) int { return strings.Compare(a.Address, b.Address) })
+// current forgets the things that have expired or are over, and returns the others.
+func (r *reports[T]) current(over func(T) bool) []T {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.until, func(thing T, until time.Time) bool { return time.Now().After(until) || over(thing) })
+	return slices.Collect(maps.Keys(r.until))
 }
 
-// foundCopy implements runs.Config.Found.
-func (n *network) foundCopy(c runs.Copy) {
-	n.reportCopy(api.Copy{NodeID: c.NodeID, SeatAddress: c.Seat, Address: c.Addr, Stopped: true})
+// forget ends the report of a thing.
+func (r *reports[T]) forget(thing T) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.until, thing)
 }
 
-// reportCopy shows a copy in the log and the status. The chain records it, once the cluster has formed.
+// report implements runs.Config.Report.
+func (n *network) report(r runs.Report) {
+	if r.Stops {
+		n.reportCopy(api.Copy{NodeID: r.NodeID, SeatAddress: r.Seat, Address: r.Addr, Stopped: true})
+		return
+	}
+	news := n.reportRefusal(api.Refusal{NodeID: r.NodeID, Address: r.Addr, Cloned: r.Cloned})
+	if news && r.Seat != "" {
+		n.recordCopy(api.Copy{NodeID: r.NodeID, SeatAddress: r.Seat, Address: r.Addr})
+	}
+}
+
+// reportCopy shows a copy in the log and the status, and records it.
 func (n *network) reportCopy(c api.Copy) {
-	if !n.copies.add(c) {
+	shown := twinShown
+	if c.Stopped {
+		shown = copyShown
+		n.copies.forget(api.Copy{NodeID: c.NodeID, SeatAddress: c.SeatAddress, Address: c.Address})
+	}
+	if !n.copies.add(c, shown) {
 		return
 	}
 	n.log.Error("two hosts use the same identity, so one runs on a copy of a data directory", "member", n.nameOf(c.NodeID),
 		"address", c.SeatAddress, "other_address", c.Address, "hint", "start the second host with an empty data directory")
-	if n.store.view().Rules() < gates.RunRules {
+	n.recordCopy(c)
+}
+
+// recordCopy adds a copy to the chain, once the cluster has formed.
+func (n *network) recordCopy(c api.Copy) {
+	if n.store.view().Rules() < gates.RunRules || n.board.State().Fenced() {
 		return
 	}
 	record := catalog.ClusterCopy{NodeID: c.NodeID, SeatAddr: c.SeatAddress, CopyAddr: c.Address, Stopped: c.Stopped}
 	if err := n.journal.record("copy/"+acts.CallID(), c.NodeID, record); err != nil {
 		n.log.Error("failed to record a copy of a node", "error", err)
 	}
+}
+
+// currentCopies returns the copies for the status. A copy is over once its host has joined as a new node.
+func (n *network) currentCopies() []api.Copy {
+	all := n.copies.current(func(c api.Copy) bool {
+		return slices.ContainsFunc(n.members.others(), func(id string) bool {
+			addr, _ := n.members.resolve(id)
+			return id != c.NodeID && addr == c.Address
+		})
+	})
+	slices.SortFunc(all, func(a, b api.Copy) int { return strings.Compare(a.Address, b.Address) })
+	return all
+}
+
+// reportRefusal shows a refused process in the log and the status, and reports whether it is news. A barred node
+// refuses all peers, so it reports none.
+func (n *network) reportRefusal(r api.Refusal) bool {
+	if n.board.State().Barred || !n.refusals.add(r, refusalShown) {
+		return false
+	}
+	if r.Cloned {
+		n.log.Warn("refused a process from a copy of this cluster", "member", n.nameOf(r.NodeID), "address", r.Address,
+			"hint", "stop the copy, or cut its network from this cluster's")
+	} else {
+		n.log.Warn("refused a process whose disk lacks what this cluster has seen of it", "member", n.nameOf(r.NodeID), "address", r.Address)
+	}
+	return true
+}
+
+// currentRefusals returns the refused processes for the status.
+func (n *network) currentRefusals() []api.Refusal {
+	all := n.refusals.current(func(api.Refusal) bool { return false })
+	slices.SortFunc(all, func(a, b api.Refusal) int { return strings.Compare(a.Address, b.Address) })
+	return all
+}
+
+// runRefusals reports each refused process for as long as it answers. It may not call again by itself.
+func (n *network) runRefusals(ctx context.Context) error {
+	for wait.For(ctx, lookAgain) {
+		for _, r := range n.currentRefusals() {
+			n.recheckRefusal(ctx, r)
+		}
+	}
+	return nil
+}
+
+func (n *network) recheckRefusal(ctx context.Context, r api.Refusal) {
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	answer, err := challengeAt(ctx, n.trans, "", r.Address, challenge{})
+	server, _ := n.members.Member(r.NodeID)
+	switch {
+	case err != nil: // it expires, unless it calls again from behind a NAT
+	case !strings.HasPrefix(string(answer.Server), r.NodeID), answer.Self.ID == n.runs.Mark(server).ID:
+		n.refusals.forget(r) // the host has joined as a new node, or the process counts by now
+	default:
+		n.refusals.add(r, refusalShown)
+	}
+}
+
+// describeSeats adds what this node knows about copies, bars and forks to its status.
+func (n *network) describeSeats(s *api.StorageStatus) {
+	if copies := n.currentCopies(); len(copies) > 0 {
+		s.Copies = &copies
+	}
+	if refusals := n.currentRefusals(); len(refusals) > 0 {
+		s.Refusals = &refusals
+	}
+	s.Bar = n.barStatus()
+	s.Split = n.split.found.Load()
 }

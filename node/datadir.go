@@ -30,16 +30,17 @@ var (
 	// ErrDamaged means that a file is damaged, and that the node can't repair it. The error says why, and
 	// what the operator should do.
 	ErrDamaged = datadir.ErrDamaged
-	// ErrRestart is passed to Config.Fatal if a running node has found damage that its next start repairs.
-	// The process should start again at once.
+	// ErrRestart is passed to Config.Fatal if a running node has found damage that its next start repairs, or if a
+	// bar begins or ends. The process should start again at once.
 	ErrRestart = datadir.ErrRestart
-	// ErrForked means that the node's chain contradicts a final checkpoint. Keep its data directory as evidence,
-	// and let the machine join as a new node.
+	// ErrForked means that the node's chain contradicts a final checkpoint. Keep its data directory as evidence.
+	// New returns it only if the directory is damaged too. Otherwise, the node's status says what to do.
 	ErrForked = datadir.ErrForked
 	// ErrCopy means that another process has the node's identity, and that the cluster counts that one. Let the machine
 	// join as a new node.
 	ErrCopy = datadir.ErrCopy
-	// ErrOlderDisk means that peers have seen more of the node than its data directory has. The node treats that as damage.
+	// ErrOlderDisk means that peers have seen more of the node than its data directory has. The node restarts, and joins
+	// again. If it can't, its status says what to do.
 	ErrOlderDisk = datadir.ErrOlderDisk
 	// ErrRestoring means that a restore of the data directory was started but not completed. Run it
 	// again, with the same backup.

@@ -39,11 +39,7 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 	if leaderless == 0 {
 		return nil
 	}
-	for _, id := range n.members.others() {
-		addr, ok := n.members.resolve(id)
-		if !ok {
-			continue
-		}
+	for id, addr := range n.believedAddresses(ctx) {
 		// Call the member by its ID: a different node at that address must not decide this.
 		hello, err := n.handler.Greet(ctx, func(ctx context.Context, addr, method string, payload []byte) ([]byte, string, error) {
 			reply, _, err := n.trans.Call(ctx, transport.ClassJoin, transport.PeerRef{NodeID: id, Addr: addr}, method, payload)

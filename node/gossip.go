@@ -13,7 +13,6 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/discovery"
-	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/conns"
 	"github.com/exonode/exonode/internal/logdedup"
 	"github.com/exonode/exonode/internal/wait"
@@ -234,10 +233,8 @@ func (n *network) refusedPeer(nodeID string, class transport.Class, reason error
 // from members.
 func (n *network) runPins(ctx context.Context) error {
 	for wait.On(ctx, n.refresh) {
-		for _, s := range n.members.configuration().Servers {
-			id := fsm.NodeID(string(s.ID))
-			addr, ok := n.members.resolve(id)
-			if !ok || id == n.id {
+		for id, addr := range n.believedAddresses(ctx) {
+			if !n.isMember(id) {
 				continue
 			}
 			hello, err := n.handler.Greet(ctx, n.callJoin, addr)

@@ -68,9 +68,7 @@ func visitSeed(cluster *ClusterFile, self *transport.Identity, seed string, visi
 // temporary key. dial may be nil.
 func strangerTransport(secret transport.Secret, genesis chain.Hash, self *transport.Identity, dial func(context.Context, string) (net.Conn, error)) (*transport.Transport, error) {
 	if self == nil {
-		var key [ed25519.SeedSize]byte
-		rand.Read(key[:])
-		self = transport.NewIdentity(key)
+		self = temporaryIdentity()
 	}
 	incarnation, err := transport.NewIncarnation()
 	if err != nil {
@@ -82,6 +80,12 @@ func strangerTransport(secret transport.Secret, genesis chain.Hash, self *transp
 		Secret: secret, Genesis: genesis, Logger: slog.New(slog.DiscardHandler),
 		Rules: func() transport.Rules { return transport.Rules{Newest: gates.NewestRules} },
 	})
+}
+
+func temporaryIdentity() *transport.Identity {
+	var key [ed25519.SeedSize]byte
+	rand.Read(key[:])
+	return transport.NewIdentity(key)
 }
 
 // deaf is the listener of a transport that accepts no connections.

@@ -59,10 +59,10 @@ func (m *maintenance) Scrub(ctx context.Context, caller nodeapi.Caller, nodeID s
 // RequestScrub asks the node to check all its files, and doesn't wait. Its status shows the progress.
 func (n *Node) RequestScrub() { n.board.RequestScrub() }
 
-// requestScrub serves methodScrub. A forked node's files are evidence, so it starts no scrub.
+// requestScrub serves methodScrub. A fenced node's files are evidence, so it starts no scrub.
 func (m *maintenance) requestScrub(context.Context, struct{}) (*api.StorageStatus, error) {
 	before := m.condition.status()
-	if before.Forked == "" {
+	if !m.board.State().Fenced() {
 		m.board.RequestScrub()
 	}
 	return before, nil

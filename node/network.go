@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/conns"
@@ -53,10 +54,14 @@ type network struct {
 	own       ownAddress
 	reroute   chan struct{} // wakes runRoutes
 
-	// runs decides which process is which member, and copies has the others that were found.
-	runs   *runs.Book
-	copies copies
-	twins  twins
+	// runs decides which process is which member. copies and refusals have the others that were found.
+	runs     *runs.Book
+	copies   reports[api.Copy]
+	refusals reports[api.Refusal]
+	twins    twins
+	// bar and split describe why the node is fenced.
+	bar   bar
+	split splitFinder
 
 	joined  atomic.Bool // this process joined a running cluster
 	lineage lineage
@@ -93,7 +98,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 		Members: n.members, Key: n.members.key, Resolve: n.members.resolve, Missed: n.members.missed,
 		Secret: n.secret.inForce, Genesis: n.cfg.Cluster.Hash,
 		InstallGuard: n.host.guardInstall, Refused: n.refusedPeer, Dial: n.cfg.Platform.Dial, Logger: n.log,
-		Rules: n.store.rules, Outdated: n.store.outdated, Awaited: n.store.growth.awaited, Limits: transport.Limits{Pending: share.Peers},
+		Rules: n.store.rules, Outdated: n.outdated, Awaited: n.store.growth.awaited, Limits: transport.Limits{Pending: share.Peers},
 	}
 	if !n.cfg.Platform.Without.Runs {
 		trans.Runs = n.runs
@@ -105,12 +110,13 @@ func (n *network) listen(share conns.Shares) (err error) {
 	n.host.attach = func() (raftSession, error) { return n.trans.AttachRaft() }
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
 	n.trans.Handle(transport.ClassJoin, methodReached, n.reachedAt)
-	n.trans.Handle(transport.ClassJoin, methodAdmission, n.unlessForked(n.secret.guard(n.pendingAdmission)))
+	n.trans.Handle(transport.ClassJoin, methodAdmission, n.unlessFenced(n.secret.guard(n.pendingAdmission)))
 	n.trans.Handle(transport.ClassJoin, methodChallenge, n.answerChallenge)
+	n.trans.Handle(transport.ClassJoin, methodTree, n.answerTree)
 	n.trans.Handle(transport.ClassCall, methodCard, n.answerCard)
 	n.secret.exchange = serve(n.trans, n.id, methodSecret, n.secret.answer)
-	n.trans.Handle(transport.ClassFetch, methodRange, n.unlessForked(n.secret.guard(ranges(n.store.ledger))))
-	n.trans.Handle(transport.ClassFetch, methodSweeps, n.unlessForked(n.secret.guard(sweeps(n.store.view))))
+	n.trans.Handle(transport.ClassFetch, methodRange, n.unlessFenced(n.secret.guard(ranges(n.store.ledger))))
+	n.trans.Handle(transport.ClassFetch, methodSweeps, n.unlessFenced(n.secret.guard(sweeps(n.store.view))))
 	n.catchup, err = fsm.NewCatchup(n.store.fsm, &archiveFirst{peers: &fetcher{trans: n.trans, peers: n.members.fetchPeers}, ledger: n.store.ledger})
 	return err
 }
@@ -149,7 +155,7 @@ func (n *network) openMembership() error {
 			handle = n.secret.guard(handle)
 		}
 		if m != membership.MethodHello { // its answer keeps new nodes from forming a second cluster
-			handle = n.unlessForked(handle)
+			handle = n.unlessFenced(handle)
 		}
 		n.trans.Handle(transport.ClassJoin, m, handle)
 	}
@@ -170,11 +176,14 @@ func (n *network) openMembership() error {
 	return err
 }
 
-// unlessForked refuses a peer's call once this node's chain has forked. The peer then asks another member.
-func (n *network) unlessForked(h transport.Handler) transport.Handler {
+// unlessFenced refuses a peer's call once this node is fenced. The peer then asks another member.
+func (n *network) unlessFenced(h transport.Handler) transport.Handler {
 	return func(ctx context.Context, from transport.Peer, request []byte) ([]byte, error) {
-		if n.board.State().Forked != "" {
+		switch state := n.board.State(); {
+		case state.Forked != "":
 			return nil, &transport.RemoteError{Code: "unavailable", Message: "the node's chain differs from a final checkpoint"}
+		case state.Barred:
+			return nil, &transport.RemoteError{Code: "unavailable", Message: "the node's disk is older than its peers know it to be"}
 		}
 		return h(ctx, from, request)
 	}

@@ -55,7 +55,7 @@ type Node struct {
 // and the listeners of NETWORK. The caller then calls Run.
 //
 // New repairs damaged files first, for which it may wait for the other nodes. If it can't, the error
-// wraps ErrDamaged.
+// wraps ErrDamaged. A node that has forked, or whose disk has gone back, serves only its status.
 func New(cfg Config) (*Node, error) {
 	var known []*damage.Error
 	for {
@@ -217,7 +217,7 @@ func (n *Node) connect() (err error) {
 	n.operator = &operator{
 		process: p, store: store, host: host, members: members, net: n.net, planner: plans, reader: n.reader,
 		pipeline: n.pipeline, access: n.access, tokens: n.tokens, forwarder: n.forwarder, clocks: n.clocks, checkpoints: checkpoints,
-		webhook: n.webhook, condition: &condition{process: p, store: store, catchup: n.net.catchup, copies: n.net.currentCopies},
+		webhook: n.webhook, condition: &condition{process: p, store: store, catchup: n.net.catchup, seats: n.net.describeSeats},
 		remove: acts.AtLeader(n.Acts, methodRemove, plans.remove), purged: serve(trans, n.id, methodPurged, n.purge.state),
 	}
 	n.net.stats = serve(trans, n.id, methodStats, n.operator.localStats)
@@ -231,7 +231,7 @@ func (n *Node) connect() (err error) {
 	n.server, err = server.New(n.faultyAPI(server.Config{
 		Node: n, Access: n.access, PublicLog: n.cfg.API.PublicLog, Listener: n.net.apiListener, Connections: share.Clients,
 		TLS: n.cfg.API.TLS, Log: n.log, Registry: registry, Tracer: n.cfg.API.Tracer,
-		Maintenance: newMaintenance(n.operator, registry), Lab: n.cfg.API.Lab, Forked: n.board.Forked(),
+		Maintenance: newMaintenance(n.operator, registry), Lab: n.cfg.API.Lab, Forked: n.board.Fenced(),
 		Hooks: n.cfg.API.Hooks, HookFile: n.cfg.API.HookFile, Latency: clusterLatency(n.operator, &host.metrics.recentCommits),
 		History: n.history, Rehearsal: n.cfg.Rehearsal,
 	}))
@@ -252,16 +252,21 @@ func (n *Node) Run(ctx context.Context) error {
 			group.Go(func() error { return n.ended(ctx, name, f(ctx)) })
 		}
 	}
-	// A forked node only reports its state. The rest of its work ends.
-	working, stopWork := n.untilFork(groupCtx)
+	// A fenced node only reports its state. The rest of its work ends, or never begins.
+	working, stopWork := n.untilFenced(groupCtx)
 	defer stopWork()
-	run, work := runIn(groupCtx), runIn(working)
+	run := runIn(groupCtx)
+	work := func(name string, f func(context.Context) error) {
+		if !n.board.State().Fenced() {
+			runIn(working)(name, f)
+		}
+	}
 	n.store.ledger.SetHealer(n.net.healer())
 	// The state machine must not wait for a peer's copy while the node stops.
 	context.AfterFunc(ctx, func() { n.store.ledger.SetHealer(ledger.Healer{}) })
 	context.AfterFunc(working, func() { n.store.ledger.SetHealer(ledger.Healer{}) })
 	n.enter(Network)
-	run("fork", n.stopOnFork)
+	run("fence", n.runFenced)
 	work("scrub", n.store.dir.RunScrubs)
 	work("unrepaired", n.store.dir.WatchUnrepaired)
 	work("compression", n.runCompression)
@@ -273,6 +278,7 @@ func (n *Node) Run(ctx context.Context) error {
 	work("catch-up", n.net.catchup.Run)
 	run("address", n.net.runAddress)
 	work("twins", n.net.runTwins)
+	run("refusals", n.net.runRefusals)
 	work("destinations", n.followDestinations)
 	run("discovery", func(ctx context.Context) error { return n.net.discovery.Run(ctx, n.net.discovered) })
 	pipelineCtx, stopPipeline := context.WithCancel(groupCtx)
@@ -311,6 +317,9 @@ func (n *Node) ended(ctx context.Context, name string, err error) error {
 func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Context) error)) error {
 	if err := n.net.recordNetwork(); err != nil {
 		return err
+	}
+	if n.board.State().Fenced() {
+		return nil
 	}
 	if err := n.net.enterCluster(ctx); err != nil {
 		return err

@@ -105,6 +105,9 @@ func (o *operator) Ready() error {
 	if how := o.board.State().Forked; how != "" {
 		return &api.Error{Code: api.NotReady, Message: "the node's chain has forked: " + how, Hint: "use another node, and run `exonode status`"}
 	}
+	if o.board.State().Barred {
+		return errBarred
+	}
 	if p := o.phase.Load(); p == Ready {
 		since := o.pipeline.Leaderless()
 		if since == 0 {

@@ -74,6 +74,7 @@ type raftHost struct {
 	// metrics and pause are set before start.
 	metrics *metrics
 	pause   func() (resume func())
+	gate    *commitGate
 	// observed gets raft's observations about leaders and heartbeats. restarts requests a restart, and says why.
 	observed chan raft.Observation
 	restarts chan string
@@ -93,6 +94,7 @@ func newRaftHost(s *storage, restored func()) *raftHost {
 	h := &raftHost{
 		timing: s.cfg.Timing, storage: s.cfg.Storage, without: s.cfg.Platform.Without, id: transport.ServerID(s.id, s.incarn),
 		stores: s.stores, logger: s.log, observed: make(chan raft.Observation, 256), restarts: make(chan string, 1),
+		gate: newCommitGate(s.faults.Now),
 	}
 	h.fsm = &raftFSM{FSM: s.fsm, holds: h.holds, stalled: s.cfg.Fatal, faults: s.faults, limit: s.cfg.Storage.ApplyTimeout}
 	h.fsm.slow = h.probeDisk
@@ -199,11 +201,22 @@ func (h *raftHost) stop() error {
 
 // Apply implements pipeline.Log.
 func (h *raftHost) Apply(command []byte, timeout time.Duration) pipeline.Future {
-	return h.get().Apply(command, timeout)
+	if err := h.gate.pass(0, timeout); err != nil {
+		return refusedCommand{err}
+	}
+	return gatedCommand{h.get().Apply(command, timeout), h.gate}
 }
 
 // Barrier implements pipeline.Log.
-func (h *raftHost) Barrier(timeout time.Duration) error { return h.get().Barrier(timeout).Error() }
+func (h *raftHost) Barrier(timeout time.Duration) error {
+	if err := h.gate.pass(0, timeout); err != nil {
+		return err
+	}
+	if err := h.get().Barrier(timeout).Error(); err != nil {
+		return err
+	}
+	return h.gate.pass(0, timeout)
+}
 
 // probeDisk makes a leader write to raft's log, which has a shorter time limit than the state
 // machine. While all commands in flight wait for a disk that hangs, nothing else would write there.

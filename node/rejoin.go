@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/internal/datadir"
+	"github.com/exonode/exonode/internal/runs"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/transport"
@@ -22,6 +23,9 @@ import (
 // methodRejoin takes a rejoinRequest, and returns a rejoinAnswer. Damaged nodes call it over connections of
 // the join class, and members pass it on to the leader.
 const methodRejoin = "may-rejoin"
+
+// codeBarred is the answer of a barred node, which may be the one that asks.
+const codeBarred = "barred"
 
 // rejoinRequest describes the state that a damaged node would give up.
 type rejoinRequest struct {
@@ -50,11 +54,16 @@ type rejoinAnswer struct {
 	Members []string `json:"members,omitempty"`
 	// Tree is the cluster's tree, which has every entry that the node has acknowledged.
 	Tree signing.Head `json:"tree,omitzero"`
+
+	// fromKnown is set if the answer came from an address at which the node knows a member.
+	fromKnown bool
 }
 
 const (
 	// rejoinPatience is how long a damaged node waits for the other voters. They may be starting too.
 	rejoinPatience = 15 * time.Second
+	// barredPatience is the same for a barred node. It asks again once it answers the status.
+	barredPatience = 3 * time.Second
 	// rejoinCall limits one request, and rejoinEvery is the pause between rounds.
 	rejoinCall  = 5 * time.Second
 	rejoinEvery = 250 * time.Millisecond
@@ -62,46 +71,42 @@ const (
 
 // askToRejoin implements datadir.Config.AskToRejoin. The leader decides.
 func (s *storage) askToRejoin(seen datadir.Rejoin) (members []string, tree signing.Head, err error) {
-	_, secret, _, err := readSecret(s.dir, s.cfg.Cluster.Secret, s.dir.IntactFiles())
-	if err != nil {
-		return nil, tree, err
-	}
-	trans, err := strangerTransport(secret, s.cfg.Cluster.Hash, nil, s.cfg.Platform.Dial)
-	if err != nil {
-		return nil, tree, err
-	}
-	defer trans.Close()
-	search, err := discovery.New(s.searchConfig(trans.NodeID()))
+	search, err := discovery.New(s.searchConfig(temporaryIdentity().NodeID()))
 	if err != nil {
 		return nil, tree, err
 	}
 	defer spawn(context.Background(), func(ctx context.Context) { _ = search.Run(ctx, func(discovery.Event) {}) })() // it never fails
-	request, err := json.Marshal(rejoinRequest{NodeID: seen.NodeID, Incarnation: seen.Incarnation, Joining: seen.Joining, Trees: seen.Trees, Addr: s.cfg.Listen.Peer})
-	if err != nil {
-		return nil, tree, err
+	onlyBarred := seen.Damage.Intact
+	patience := rejoinPatience
+	if onlyBarred {
+		patience = barredPatience
+		s.log.Warn("asking the other nodes whether this one may join again", "error", seen.Damage)
+	} else {
+		s.log.Warn("a file is damaged; asking the other nodes whether this one may join again", "error", seen.Damage)
 	}
-	s.log.Warn("a file is damaged; asking the other nodes whether this one may join again", "error", seen.Damage)
-	best := rejoinAnswer{Objection: "no other node responds"}
-	for deadline := time.Now().Add(rejoinPatience); time.Now().Before(deadline); wait.For(context.Background(), rejoinEvery) {
-		addrs := slices.Clone(seen.Addrs)
+	var accusations runs.Accusations
+	if stored, barred := s.dir.ReadBar(); barred {
+		accusations = readAccusations(stored)
+	}
+	best := rejoinAnswer{Objection: errNoAnswer.Error()}
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); wait.For(context.Background(), rejoinEvery) {
+		var found []string
 		for _, c := range search.Candidates() {
-			addrs = append(addrs, c.Addr)
+			found = append(found, c.Addr)
 		}
-		slices.Sort(addrs)
-		answer, ok := askMembers(trans, slices.Compact(addrs), request)
+		answer, err := s.askRound(context.Background(), seen, found, accusations)
 		switch {
-		case !ok:
+		case errors.Is(err, errNoAnswer):
 			continue
+		case err != nil:
+			return nil, tree, err
 		case answer.Objection == "":
 			return answer.Members, answer.Tree, nil
-		case answer.Rival != "":
+		case answer.Rival != "" && (answer.fromKnown || !accusations.Refutable()):
 			return nil, tree, s.dir.MarkCopy(answer.Rival)
-		case answer.Refill:
-			return nil, tree, fmt.Errorf("%s; keep the data directory, run `exonode cluster refill-archive --from %s`, "+
-				"and start this node again once `exonode status` has no problem with the archive", answer.Objection, s.cfg.DataDir)
 		case answer.Final:
-			return nil, tree, fmt.Errorf("%s; keep the data directory; %s", answer.Objection, datadir.ReplaceNode)
-		case answer.Queued:
+			return nil, tree, errors.New(answer.advice(s.cfg.DataDir))
+		case answer.Queued && !onlyBarred:
 			if !best.Queued {
 				s.log.Info("waiting to join again", "reason", answer.Objection)
 			}
@@ -109,16 +114,63 @@ func (s *storage) askToRejoin(seen datadir.Rejoin) (members []string, tree signi
 		}
 		best = answer
 	}
-	remedy := "if they are lost, " + datadir.WithoutPeers
-	if errors.Is(seen.Damage, ErrOlderDisk) {
-		remedy = "if too many are lost or older too, run `exonode cluster recover` on the node whose log ends last, which is probably not this one"
+	return nil, tree, fmt.Errorf("this node can only join again with a quorum of the other voters, but %s: start them, and then this node; if they are lost, %s",
+		best.Objection, datadir.WithoutPeers)
+}
+
+// advice returns a final objection with what the operator should do.
+func (a rejoinAnswer) advice(dataDir string) string {
+	if a.Refill {
+		return fmt.Sprintf("%s; keep the data directory, run `exonode cluster refill-archive --from %s`, "+
+			"and start this node again once `exonode status` has no problem with the archive", a.Objection, dataDir)
 	}
-	return nil, tree, fmt.Errorf("this node can only join again with a quorum of the other voters, but %s: start them, and then this node; %s", best.Objection, remedy)
+	return fmt.Sprintf("%s; keep the data directory; %s", a.Objection, datadir.ReplaceNode)
+}
+
+var errNoAnswer = errors.New("no other node responds")
+
+// askRound asks once whether this node may join again: at the members' known addresses, and at those that discovery has
+// found. A clone of the cluster may answer at the latter, so they count only if no known address answers. They don't count
+// at all once a peer has named a rival, whose place this node must not take.
+func (s *storage) askRound(ctx context.Context, seen datadir.Rejoin, found []string, accusations runs.Accusations) (none rejoinAnswer, err error) {
+	_, secret, _, err := readSecret(s.dir, s.cfg.Cluster.Secret, s.dir.IntactFiles())
+	if err != nil {
+		return none, err
+	}
+	trans, err := strangerTransport(secret, s.cfg.Cluster.Hash, nil, s.cfg.Platform.Dial)
+	if err != nil {
+		return none, err
+	}
+	defer trans.Close()
+	request, err := json.Marshal(rejoinRequest{NodeID: seen.NodeID, Incarnation: seen.Incarnation, Joining: seen.Joining, Trees: seen.Trees, Addr: s.cfg.Listen.Peer})
+	if err != nil {
+		return none, err
+	}
+	found = slices.DeleteFunc(slices.Clone(found), func(addr string) bool {
+		return accusations.Rival() != "" || slices.Contains(seen.Addrs, addr)
+	})
+	slices.Sort(found)
+	var other rejoinAnswer
+	var otherAnswered bool
+	othersDone := make(chan struct{})
+	defer spawn(ctx, func(ctx context.Context) {
+		defer close(othersDone)
+		other, otherAnswered = askMembers(ctx, trans, slices.Compact(found), request)
+	})()
+	if answer, answered := askMembers(ctx, trans, seen.Addrs, request); answered {
+		answer.fromKnown = true
+		return answer, nil
+	}
+	<-othersDone
+	if !otherAnswered {
+		return none, errNoAnswer
+	}
+	return other, nil
 }
 
 // askMembers sends a request to all addresses at once, and returns the most decisive answer, if there is any.
-func askMembers(trans *transport.Transport, addrs []string, request []byte) (best rejoinAnswer, ok bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), rejoinCall)
+func askMembers(ctx context.Context, trans *transport.Transport, addrs []string, request []byte) (best rejoinAnswer, ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, rejoinCall)
 	defer cancel()
 	answers := make(chan *rejoinAnswer, len(addrs))
 	for _, addr := range addrs {
@@ -127,6 +179,8 @@ func askMembers(trans *transport.Transport, addrs []string, request []byte) (bes
 			reply, _, err := callAt(ctx, trans, addr, methodRejoin, request)
 			remote, responded := errors.AsType[*transport.RemoteError](err)
 			switch {
+			case responded && remote.Code == codeBarred:
+				answer = nil
 			case responded && remote.Code == transport.CodeUnknownMethod:
 				answer.Objection = "the node at " + addr + " runs an older build"
 			case responded:

@@ -45,7 +45,7 @@ const turnFor = 10 * time.Minute
 func serveReplacements(p *planner) {
 	r := &replacements{planner: p}
 	atLeader := serve(p.net.trans, p.id, methodRejoin, r.decide)
-	p.net.trans.Handle(transport.ClassJoin, methodRejoin, p.net.secret.guard(func(ctx context.Context, from transport.Peer, b []byte) ([]byte, error) {
+	ask := p.net.secret.guard(func(ctx context.Context, from transport.Peer, b []byte) ([]byte, error) {
 		var request rejoinRequest
 		if err := json.Unmarshal(b, &request); err != nil {
 			return nil, err
@@ -64,7 +64,13 @@ func serveReplacements(p *planner) {
 			answer.Objection = "their leader does not respond: " + err.Error()
 		}
 		return json.Marshal(answer)
-	}))
+	})
+	p.net.trans.Handle(transport.ClassJoin, methodRejoin, func(ctx context.Context, from transport.Peer, b []byte) ([]byte, error) {
+		if p.board.State().Barred {
+			return nil, &transport.RemoteError{Code: codeBarred, Message: "it is barred"}
+		}
+		return ask(ctx, from, b)
+	})
 }
 
 // decide agrees if the other voters form a quorum, and have everything that the damaged node is known to have.
@@ -96,7 +102,7 @@ func (r *replacements) decide(ctx context.Context, q rejoinRequest) (rejoinAnswe
 		return object(true, "this node is not a member of the cluster that the other nodes form, so it may hold the only copy of its chain")
 	case at >= 0 && r.contact(old.ID) <= 0:
 		if seat := r.net.seatOf(ctx, old.ID); seat != "" { // the node that asks doesn't listen
-			r.net.foundCopy(runs.Copy{NodeID: q.NodeID, Seat: seat, Addr: q.Addr})
+			r.net.report(runs.Report{NodeID: q.NodeID, Seat: seat, Addr: q.Addr, Stops: true})
 			return rejoinAnswer{Objection: "another process has this node's identity", Final: true, Rival: seat}, nil
 		}
 		return object(false, "a node with this one's ID still responds to the leader")
@@ -164,7 +170,7 @@ func (r *replacements) takeTurn(id raft.ServerID) (other string) {
 		return fsm.NodeID(string(last))
 	}
 	if last != id {
-		r.log.Warn("a member has damaged files, and will join again under a new ID", "member", r.net.nameOf(fsm.NodeID(string(id))))
+		r.log.Warn("a member will set its state aside, and join again under a new ID", "member", r.net.nameOf(fsm.NodeID(string(id))))
 	}
 	return ""
 }

@@ -58,9 +58,6 @@ func (s *storage) rules() transport.Rules {
 	return transport.Rules{InForce: s.view().Rules(), Newest: gates.NewestRules}
 }
 
-// outdated implements transport.Config.Outdated. The node can't apply the log, so it stops.
-func (s *storage) outdated(inForce uint64) { s.cfg.Fatal(gates.Supported(inForce)) }
-
 // keepOlderOut marks the data directory whenever the rules version rises.
 func (s *storage) keepOlderOut(v *fsm.View) error {
 	if v.Rules() <= s.marked {

@@ -14,10 +14,11 @@ import (
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/runs"
 	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/transport"
 )
 
-// This file connects package runs to the node. copies.go reports what it finds.
+// This file connects package runs to the node. copies.go reports other processes, and bar.go handles accusations.
 
 const (
 	// methodChallenge takes a challenge, and returns a challenged. It uses connections of the join class.
@@ -57,6 +58,9 @@ func (n *network) openRuns() error {
 	if err != nil {
 		return err
 	}
+	n.loadBar()
+	meta := n.store.ledger.Meta()
+	n.twins.began = signing.Head{Size: meta.Head.Size, Root: meta.Root}
 	n.runs, err = runs.Open(runs.Config{
 		FS: n.store.dir.SigningFiles(), Path: n.store.dir.Path(datadir.RunsFile), LogEnd: max(state.LastLog, state.SnapshotIndex),
 		Rules: func() uint64 { return n.store.view().Rules() },
@@ -74,20 +78,11 @@ func (n *network) openRuns() error {
 			answer, err := challengeAt(ctx, n.trans, nodeID, addr, challenge{Seen: seen})
 			return answer.Answer, err
 		},
-		Recheck: func() { n.trans.Recheck() }, Unseat: n.unseat, Found: n.foundCopy,
+		Recheck:   func() { n.trans.Recheck() },
+		HasLeader: func() bool { return n.members.Leader() != "" },
+		Barred:    n.board.State().Barred, Bar: n.accused, Stop: n.stopAsCopy, Report: n.report,
 	})
 	return err
-}
-
-// unseat implements runs.Config.Unseat. The node ends without a farewell, which would speak for the other process.
-func (n *network) unseat(peerID, rival string) (end func()) {
-	var err error
-	if rival != "" {
-		err = n.store.dir.MarkCopy(rival)
-	} else {
-		err = n.store.dir.MarkOlder(n.nameOf(peerID))
-	}
-	return func() { n.cfg.Fatal(err) }
 }
 
 // challengeAt challenges the process at an address. Unless nodeID is "", it must prove that it is that node.
@@ -127,6 +122,9 @@ func (n *network) answerChallenge(_ context.Context, _ transport.Peer, request [
 		n.foundTwin(c.Twin.Addr, c.Stops)
 	}
 	answer := challenged{Answer: n.runs.Answer(c.Seen), Server: n.host.id, Seen: n.runs.Mark(c.Server), Started: n.host.get() != nil}
+	if n.host.gate.isClosed() {
+		answer.Covers = false // this process may be about to give way, so its twin must not
+	}
 	if n.hasVoters() {
 		answer.VotersAt = n.store.view().Configuration().RaftIndex
 	}

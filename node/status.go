@@ -56,16 +56,39 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 	}
 	s.Destinations, s.UnusableFiles = o.forwarder.Status(), o.cfg.unusableFiles()
 	s.Storage, s.WebhookFailure = o.condition.status(), webhookFailure(o.webhook)
+	if s.Leader == "" {
+		s.Storage.LogEnd = o.host.logEnd()
+	}
 	s.Joined = o.net.joined.Load()
 	s.SnapshotProblem, s.Open = o.host.failed.problem(), o.cfg.Exposed()
 	return s, nil
+}
+
+// logEnd returns the position of the last entry in raft's log, or nil if that is unknown.
+func (h *raftHost) logEnd() *api.LogPosition {
+	if r := h.get(); r != nil { // its disk may hang
+		term, _ := strconv.ParseUint(r.Stats()["last_log_term"], 10, 64) // raft has formatted it
+		return &api.LogPosition{Term: term, Index: r.LastIndex()}
+	}
+	state, err := h.stores.State()
+	if err != nil || !state.Configured() {
+		return nil
+	}
+	if state.LastLog <= state.SnapshotIndex {
+		return &api.LogPosition{Term: state.SnapshotTerm, Index: state.SnapshotIndex}
+	}
+	var last raft.Log
+	if h.stores.Log.GetLog(state.LastLog, &last) != nil {
+		return nil
+	}
+	return &api.LogPosition{Term: last.Term, Index: last.Index}
 }
 
 // memberList combines raft's configuration with gossip.
 func (o *operator) memberList(leader string) []nodeapi.Member {
 	var out []nodeapi.Member
 	seen := make(map[string]bool)
-	for _, s := range o.members.configuration().Servers {
+	for _, s := range o.net.servers() {
 		m := nodeapi.Member{NodeID: fsm.NodeID(string(s.ID)), ServerID: string(s.ID), Suffrage: "voter", LastContact: o.planner.contact(s.ID)}
 		m.Removing = o.members.removed(m.NodeID)
 		if s.Suffrage != raft.Voter {
@@ -240,6 +263,10 @@ func (o *operator) localStats(context.Context, struct{}) (none serverStats, err 
 	}
 	if o.store.view().Rules() < gates.LossRules {
 		s.Storage.Ephemeral, s.Storage.MemoryLimit, s.Storage.Unindexed = "", 0, 0 // only the node's own status has them until then
+	}
+	if o.store.view().Rules() < gates.BarRules { // the same
+		s.Storage.Refusals = nil
+		s.Storage.RevertedAt = time.Time{}
 	}
 	if s.Storage.Forked != "" {
 		// Raft stops, or has never started. Without a term and an index, autopilot treats the node as unhealthy.

@@ -3,13 +3,19 @@ package node
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/runs"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/transport"
 )
 
 // A node that needs no other voter never has to meet one. So it asks the hosts that discovery finds. One may be a
@@ -25,9 +31,13 @@ const (
 	askMDNSFor = 2 * time.Minute
 )
 
-// twins has the addresses that mDNS gives for this node's ID. Some are its own. The zero value is usable.
+// twins is what a sole voter keeps for its search.
 type twins struct {
-	mu    sync.Mutex // guards addrs
+	// began is the node's tree when the process began.
+	began signing.Head
+
+	mu sync.Mutex // guards addrs
+	// addrs has the addresses that mDNS gives for this node's ID. Some are its own.
 	addrs []string
 }
 
@@ -46,76 +56,194 @@ func (n *network) hasVoters() bool {
 // seeksTwins reports whether this node needs mDNS although it has a leader.
 func (n *network) seeksTwins() bool { return time.Since(n.started) < askMDNSFor && !n.hasVoters() }
 
+// mayHaveTwin reports whether this node needs no other voter, and has a way to find other hosts.
+func (n *network) mayHaveTwin() bool {
+	d := n.cfg.Discovery
+	return !n.hasVoters() && (len(d.Seeds) > 0 || d.MDNS)
+}
+
 // checkAlone keeps a sole voter from adding entries before it has asked. It returns false if the node has lost its seat.
 func (n *network) checkAlone(ctx context.Context) bool {
-	if d := n.cfg.Discovery; !n.hasVoters() && (len(d.Seeds) > 0 || d.MDNS) && wait.For(ctx, firstSearch) {
-		return n.askHosts(ctx, firstAnswers)
+	if n.mayHaveTwin() && wait.For(ctx, firstSearch) {
+		return n.askHosts(ctx, firstAnswers, false)
 	}
 	return true
 }
 
-// runTwins keeps asking before the cluster has formed, and while this node is its only voter.
+// runTwins keeps asking before the cluster has formed, and while this node is its only voter. After a pause, it asks at
+// once, and the node commits nothing meanwhile.
 func (n *network) runTwins(ctx context.Context) error {
-	for wait.For(ctx, twinsEvery) {
-		if !n.hasVoters() && !n.askHosts(ctx, twinsEvery) {
-			break
+	gate := n.host.gate
+	defer gate.open()
+	defer spawn(ctx, n.beat)()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-gate.paused:
+		case <-time.After(twinsEvery):
+		}
+		woken := gate.isClosed()
+		if !n.hasVoters() && !n.askHosts(ctx, twinsEvery, woken) {
+			return nil
+		}
+		if woken {
+			gate.open()
 		}
 	}
-	return nil
+}
+
+// beat lets the gate notice a pause of this process.
+func (n *network) beat(ctx context.Context) {
+	defer n.host.gate.watch(false)
+	for wait.For(ctx, beatEvery) {
+		n.host.gate.watch(n.host.get() != nil && n.mayHaveTwin())
+	}
+}
+
+// hostSurvey is one round of challenges.
+type hostSurvey struct {
+	*network
+	// trans has a temporary key, since a transport refuses a peer with its own.
+	trans    *transport.Transport
+	patience time.Duration
+	// woken is set if the process has been paused. shown is the mark of this node that the hosts get.
+	woken bool
+	shown runs.Mark
 }
 
 // askHosts challenges all known addresses. It returns false if this node has lost its seat.
-func (n *network) askHosts(ctx context.Context, patience time.Duration) (seated bool) {
+func (n *network) askHosts(ctx context.Context, patience time.Duration, woken bool) (seated bool) {
 	n.twins.mu.Lock()
-	addrs := slices.Clone(n.twins.addrs)
+	addrs := slices.Concat(n.twins.addrs, n.candidates())
 	n.twins.mu.Unlock()
-	if addrs = append(addrs, n.candidates()...); len(addrs) == 0 || n.cfg.Platform.Without.Runs {
+	if len(addrs) == 0 || n.cfg.Platform.Without.Runs {
 		return true
 	}
-	// A transport refuses a peer with its own key.
 	trans, err := strangerTransport(n.secret.current(), n.cfg.Cluster.Hash, nil, n.cfg.Platform.Dial)
 	if err != nil {
 		n.log.Warn("failed to look for copies of this node", "error", err)
 		return true
 	}
 	defer trans.Close()
-	ask := func(addr string, c challenge) challenged {
-		ctx, cancel := context.WithTimeout(ctx, patience)
-		defer cancel()
-		c.Server = n.host.id
-		answer, _ := challengeAt(ctx, trans, "", addr, c) // the next round asks again
-		return answer
+	s := &hostSurvey{network: n, trans: trans, patience: patience, woken: woken, shown: n.runs.Previous()}
+	if woken {
+		s.shown = n.runs.Self()
+		s.shown.Index = n.host.gate.lastAcknowledged()
 	}
 	answers := make([]challenged, len(addrs))
 	var wg sync.WaitGroup
 	for i, addr := range addrs {
-		wg.Go(func() { answers[i] = ask(addr, challenge{Seen: n.runs.Previous()}) })
+		wg.Go(func() { answers[i] = s.ask(ctx, addr, challenge{Seen: s.shown}) })
 	}
 	wg.Wait()
-	self, config := n.runs.Self(), n.store.view().Configuration()
-	formed := len(config.Servers) > 0
-	for i, twin := range answers {
-		if twin.Server != n.host.id || twin.Self.ID == self.ID || n.hasVoters() {
-			continue
-		}
-		// A twin keeps the seat if other voters have joined it since, if this disk was copied from it, or if it has
-		// everything that this disk has, and started first.
-		first := twin.Started && twin.Covers && n.host.get() == nil
-		if formed && (twin.VotersAt > config.RaftIndex || n.runs.Follows(twin.Self) || first) {
-			defer n.unseat("", addrs[i])()
-			ask(addrs[i], challenge{Twin: self, Stops: true})
+	for i, answer := range answers {
+		isTwin := answer.Server == n.host.id && answer.Self.ID != n.runs.Self().ID
+		if isTwin && !n.hasVoters() && !s.meetTwin(ctx, addrs[i], answer) {
 			return false
 		}
-		n.foundTwin(addrs[i], false)
-		ask(addrs[i], challenge{Twin: self})
 	}
-	for _, peer := range answers {
-		if formed && !n.runs.Covers(peer.Seen) {
-			n.unseat(fsm.NodeID(string(peer.Server)), "")()
+	for i, answer := range answers {
+		if n.formed() && !n.runs.Covers(answer.Seen) && !s.hearAccuser(ctx, addrs[i], answer) {
 			return false
 		}
 	}
 	return true
+}
+
+func (n *network) formed() bool { return len(n.store.view().Configuration().Servers) > 0 }
+
+// ask returns a host's answer, or the zero value.
+func (s *hostSurvey) ask(ctx context.Context, addr string, c challenge) challenged {
+	ctx, cancel := context.WithTimeout(ctx, s.patience)
+	defer cancel()
+	c.Server = s.host.id
+	answer, _ := challengeAt(ctx, s.trans, "", addr, c) // the next round asks again
+	return answer
+}
+
+// meetTwin applies the rule for twins, and tells the twin. It returns false if this node has lost its seat.
+func (s *hostSurvey) meetTwin(ctx context.Context, addr string, twin challenged) (seated bool) {
+	facts := runs.Twins{
+		Started:        s.host.get() != nil,
+		Woken:          s.woken,
+		CopiedFromTwin: s.runs.Follows(twin.Self),
+		TwinStarted:    twin.Started,
+		TwinCovers:     twin.Covers,
+		TwinHasVoters:  twin.VotersAt > s.store.view().Configuration().RaftIndex,
+	}
+	givesWay := func(tookEvents bool) bool {
+		facts.TookEvents = tookEvents
+		return facts.GivesWay()
+	}
+	if !s.formed() || !s.lockGateIf(ctx, givesWay) {
+		s.foundTwin(addr, false)
+		s.ask(ctx, addr, challenge{Twin: s.runs.Self()})
+		return true
+	}
+	end := s.stopAsCopy(addr)
+	s.ask(ctx, addr, challenge{Twin: s.runs.Self(), Stops: true})
+	end()
+	return false
+}
+
+// hearAccuser judges a host that has seen more of this node than its disk has. It returns false if this node has lost
+// its seat. A host that lacks this node's entries has joined a clone.
+func (s *hostSurvey) hearAccuser(ctx context.Context, addr string, host challenged) (seated bool) {
+	believed := !s.lacksOurChain(ctx, addr)
+	if !s.lockGateIf(ctx, func(tookEvents bool) bool { return believed && !tookEvents }) {
+		s.reportRefusal(api.Refusal{NodeID: fsm.NodeID(string(host.Server)), Address: addr, Cloned: true})
+		return true
+	}
+	end := s.accused(runs.Accusation{Server: host.Server})
+	end()
+	return false
+}
+
+// lacksOurChain reports whether a host has shown that it lacks an entry which this node had when the process began.
+func (s *hostSurvey) lacksOurChain(ctx context.Context, addr string) bool {
+	if s.store.view().Rules() < gates.BarRules {
+		return false
+	}
+	theirs, err := treeAt(ctx, s.trans, "", addr, s.twins.began.Size)
+	return err == nil && theirs != s.twins.began
+}
+
+// lockGateIf ends all commits if a rule says so, and reports whether it does. The rule gets whether this process has
+// applied a caller's entry. No command runs meanwhile, so the answer still holds afterwards.
+func (s *hostSurvey) lockGateIf(ctx context.Context, rule func(tookEvents bool) bool) bool {
+	if !rule(s.tookEvents(ctx)) {
+		return false
+	}
+	gate, r := s.host.gate, s.host.get()
+	if r != nil && !s.woken { // a woken process has closed the gate already
+		if !gate.close() {
+			return false // the process has been paused since it asked
+		}
+		if r.Barrier(barrierTimeout).Error() != nil || !rule(s.tookEvents(ctx)) {
+			gate.open()
+			return false
+		}
+	}
+	gate.lock()
+	return true
+}
+
+// tookEvents reports whether this process has applied an entry that no node wrote for itself. If in doubt, it has.
+func (n *network) tookEvents(ctx context.Context) bool {
+	for rec, err := range n.store.read(ctx).Scan(chain.Filter{}, n.twins.began.Size, n.store.head().Size, true) {
+		if err != nil {
+			return true
+		}
+		h, err := chain.DecodeHeader(rec.Header)
+		if err != nil {
+			return true
+		}
+		if h.Principal != gates.ClusterPrincipal && !strings.HasPrefix(h.Principal, fsm.NodePrincipal("")) {
+			return true
+		}
+	}
+	return false
 }
 
 // foundTwin reports another process with this node's identity.

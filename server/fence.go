@@ -9,11 +9,11 @@ import (
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 )
 
-// A node whose chain has forked must serve nothing from it. Both errors send clients to another node.
+// A node whose chain has forked, or whose disk has gone back, must serve nothing from it. Both errors send clients to another node.
 var (
 	// errFenced answers requests that arrive after the fork was found.
 	errFenced = &api.Error{
-		Code: api.NotReady, Message: "the node has stopped serving because its chain differs from a final checkpoint",
+		Code: api.NotReady, Message: "the node has stopped serving because its chain differs from a final checkpoint, or its disk has gone back",
 		Hint: "use another node, and run `exonode status`",
 	}
 	// errInterrupted ends requests that were running. Their events may have reached the leader.

@@ -91,6 +91,9 @@ func (t *Transport) dialOnce(ctx context.Context, class Class, to PeerRef, targe
 	if errors.Is(err, ErrRetiredKey) && cert != t.cert.Load() {
 		err = ErrNotReady // this node rotated its key during the handshake
 	}
+	if errors.Is(err, ErrOtherProcess) {
+		missed()
+	}
 	if err != nil {
 		c.fail(err)
 		t.unregister(c)

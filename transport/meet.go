@@ -1,5 +1,11 @@
 package transport
 
+import "errors"
+
+// ErrOtherProcess refuses a connection if either end is not the process that counts as its node. The peer may have
+// another address.
+var ErrOtherProcess = errors.New("the process is not the one that counts as its node")
+
 // Runs tells apart the processes that use one node's identity, which TLS can't. Its methods must be safe for
 // concurrent use.
 type Runs interface {

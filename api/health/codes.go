@@ -8,6 +8,11 @@ type Code string
 // The chain and its copies.
 const (
 	CodeForked         Code = "forked"
+	CodeChainSplit     Code = "chain_split"
+	CodeCloneRefused   Code = "clone_refused"
+	CodeDiskReverted   Code = "disk_reverted"
+	CodeDisksReverted  Code = "disks_reverted"
+	CodeRevertRepaired Code = "revert_repaired"
 	CodeCopyRunning    Code = "copy_running"
 	CodeCopyStopped    Code = "copy_stopped"
 	CodeTwoClusters    Code = "two_clusters"
@@ -101,6 +106,7 @@ const (
 // Codes returns all codes.
 func Codes() []Code {
 	return []Code{
+		CodeChainSplit, CodeCloneRefused, CodeDiskReverted, CodeDisksReverted, CodeRevertRepaired,
 		CodeForked, CodeCopyRunning, CodeCopyStopped, CodeTwoClusters, CodeRecoveredTwice,
 		CodeNotFormed, CodeNoLeader, CodeVotersDisconnected, CodeQuorumLost, CodeNodeDown, CodeNodeReplaced,
 		CodeNodeCutOff, CodeNodeCrashing, CodeNodeBehind, CodeCatchingUp, CodeIncompatibleBuild, CodeClockSkew,

@@ -1,25 +1,25 @@
 package health
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // copies reports hosts that use the same identity.
 func copies(c *cluster) (out []Problem) {
 	reported := make(map[[2]string]bool) // by any node, in either order
 	for _, s := range c.stores {
 		for _, found := range s.GetCopies() {
-			seat, addr, title := found.GetSeatAddress(), found.GetAddress(), found.GetNodeId()
+			seat, addr := found.GetSeatAddress(), found.GetAddress()
 			if reported[[2]string{seat, addr}] || reported[[2]string{addr, seat}] {
 				continue
 			}
 			reported[[2]string{seat, addr}] = true
-			for _, known := range c.stores {
-				if known.id == found.GetNodeId() {
-					title = known.title
-				}
-			}
+			title := c.titleOf(found.GetNodeId())
 			p := Problem{
 				CodeCopyRunning, Failure, title, fmt.Sprintf("two hosts have the same identity, %s: %s and %s run on copies of one data directory", title, seat, addr),
-				"Stop the clone, move its data directory away, and start it again. If it has accepted events, keep that directory, which has their only copy.",
+				"Decide which host to keep, and stop the other. Move that one's data directory to a safe place, since it has the only copy of any events that it has accepted. " +
+					"To add the host as a new node, start it with a name of its own, and without --bootstrap-expect.",
 			}
 			if found.GetStopped() {
 				p.Code = CodeCopyStopped
@@ -29,6 +29,45 @@ func copies(c *cluster) (out []Problem) {
 					"This warning ends then, or after ten minutes. If nobody meant to copy the node, its keys may have been stolen: see docs/guides/break-in.md."
 			}
 			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// titleOf returns the name of a node, also while the cluster hasn't formed.
+func (c *cluster) titleOf(id string) string {
+	if i := slices.IndexFunc(c.stores, func(s store) bool { return s.id == id }); i >= 0 {
+		return c.stores[i].title
+	}
+	return c.find(id).title()
+}
+
+// refusals reports the processes that the members refuse, unless such a process explains itself.
+func refusals(c *cluster) (out []Problem) {
+	reported := make(map[[2]string]bool)
+	for _, s := range c.stores {
+		for _, r := range s.GetRefusals() {
+			key := [2]string{r.GetNodeId(), r.GetAddress()}
+			if reported[key] || !r.GetCloned() && c.find(r.GetNodeId()).bar() != nil {
+				continue
+			}
+			reported[key] = true
+			title := c.titleOf(r.GetNodeId())
+			if r.GetCloned() {
+				out = append(out, Problem{
+					CodeCloneRefused, Warning, title,
+					fmt.Sprintf("%s refuses the process at %s, which has the identity of %s, but belongs to a copy of this cluster", s.title, r.GetAddress(), title),
+					"Stop that copy, or cut its network from this cluster's. This warning then ends within a minute. " +
+						"docs/guides/back-up.md says how to make a safe copy. If nobody meant to copy the nodes, their keys may have been stolen: see docs/guides/break-in.md.",
+				})
+				continue
+			}
+			out = append(out, Problem{
+				CodeDiskReverted, Warning, title,
+				fmt.Sprintf("%s refuses the process at %s, whose disk lacks what the cluster has seen of %s: it went back to a snapshot, or is a copy", s.title, r.GetAddress(), title),
+				"If it is a copy, stop it. Otherwise it joins again by itself, once the other voters have a leader. " +
+					"If it doesn't, stop it, move its data directory to a safe place, and start it without --bootstrap-expect.",
+			})
 		}
 	}
 	return out

@@ -3,6 +3,10 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
+
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/internal/plural"
 )
 
 // forked reports whether a node's chain differs from a final checkpoint.
@@ -10,16 +14,87 @@ func (c *cluster) forked(id string) bool {
 	return slices.ContainsFunc(c.stores, func(s store) bool { return s.id == id && s.GetForked() != "" })
 }
 
-// forks reports nodes whose chain differs from a final checkpoint.
+// forks reports nodes whose chain differs from a final checkpoint. If the other voters go on, such a node joins them
+// again. Otherwise, the operator chooses a history.
 func forks(c *cluster) (out []Problem) {
-	for _, s := range c.stores {
-		if s.GetForked() != "" {
-			out = append(out, Problem{
-				CodeForked, Failure, s.title, fmt.Sprintf("%s has stopped serving because its chain has forked: %s", s.title, s.GetForked()),
-				"Keep its data directory: it is evidence, and may hold the only copy of some events. " +
-					"Stop the node, and move the directory to a safe place. Then let the machine join as a new node, with the same name and an empty data directory.",
-			})
+	forked := slices.DeleteFunc(slices.Clone(c.stores), func(s store) bool { return s.GetForked() == "" })
+	if len(forked) > 0 && !c.anyLeads() {
+		return []Problem{c.splitChain(forked)}
+	}
+	for _, s := range forked {
+		text := forkText(s)
+		if split := c.splitOf(s); split != nil {
+			text += fmt.Sprintf("; the histories split at entry %d", split.GetSequence())
 		}
+		out = append(out, Problem{
+			CodeForked, Failure, s.title, text,
+			fmt.Sprintf("The other voters continue their history. Stop %s, and save the events that only it may have (%s). ", s.title, exportCommand(c.splitOf(s))) +
+				"Move its data directory to a safe place, since it is evidence. Then start the node without --bootstrap-expect, and it joins as a new one.",
+		})
 	}
 	return out
+}
+
+func forkText(s store) string {
+	return fmt.Sprintf("%s has stopped serving because its chain has forked: %s", s.title, s.GetForked())
+}
+
+// anyLeads reports whether a node leads. A forked node knows no leader, but it may reach one that the caller doesn't.
+func (c *cluster) anyLeads() bool {
+	leads := func(m *exonodev1.Member) bool { return m.GetState() == "Leader" }
+	return c.leader != nil || c.forked(c.view.GetNodeId()) && slices.ContainsFunc(c.view.GetMembers(), leads)
+}
+
+// splitOf returns where a forked node's chain leaves another history, or nil if that is unknown.
+func (c *cluster) splitOf(s store) *exonodev1.ChainSplit {
+	if split := c.find(s.id).own.GetStorage().GetSplit(); split != nil {
+		return split
+	}
+	return s.GetSplit()
+}
+
+// exportCommand returns the command that saves a stopped node's entries after a split, which may be nil.
+func exportCommand(split *exonodev1.ChainSplit) string {
+	if split == nil {
+		return "`exonode export --data-dir DIR --out FILE`"
+	}
+	return fmt.Sprintf("`exonode export --data-dir DIR --from %d --out FILE`", split.GetSequence())
+}
+
+// splitChain reports a fork that has left no history with a quorum.
+func (c *cluster) splitChain(forked []store) Problem {
+	var first *exonodev1.ChainSplit
+	var details []string
+	for _, s := range forked {
+		split := c.splitOf(s)
+		if split == nil {
+			details = append(details, forkText(s))
+			continue
+		}
+		if first == nil || split.GetSequence() < first.GetSequence() {
+			first = split
+		}
+		details = append(details, fmt.Sprintf("%s has stopped serving with %s, and its history differs from that of %s",
+			s.title, plural.Of(c.entriesOf(s.id), "entry"), strings.Join(split.GetOthers(), " and ")))
+	}
+	text := "the chain has forked, and neither history has a quorum: "
+	remedy := "First start any voter that is merely down, which may also show where the histories split. If there is still no leader, choose"
+	if first != nil {
+		text = fmt.Sprintf("the chain has forked at entry %d, and neither history has a quorum: ", first.GetSequence())
+	}
+	if c.running == c.voters {
+		remedy = "Choose"
+	}
+	remedy += " the history to continue, such as the one that your receipts and monitors know. Stop all nodes. " +
+		"On a node with the other history, save the events that only its side has acknowledged (" + exportCommand(first) + "). " +
+		"On the node with the most entries of the chosen history, begin a new epoch (`exonode cluster recover --data-dir DIR --yes`), and start that node. " +
+		"Move all other data directories to a safe place, since they are evidence, and start those nodes without --bootstrap-expect. " +
+		"docs/guides/recover.md says how to record the saved events again."
+	return Problem{CodeChainSplit, Failure, forked[0].title, text + strings.Join(details, "; "), remedy}
+}
+
+// entriesOf returns the length of a node's chain.
+func (c *cluster) entriesOf(id string) uint64 {
+	n := c.find(id)
+	return max(n.GetEntries(), n.own.GetHead().GetSize())
 }

@@ -12,7 +12,7 @@ type Node struct {
 	ID    string `json:"id"`
 	Name  string `json:"name"`
 	Votes bool   `json:"votes"`
-	// State is "leads", "follows", "no leader", "forked", "incompatible" or "does not answer".
+	// State is "leads", "follows", "no leader", "forked", "barred", "incompatible" or "does not answer".
 	State string `json:"state"`
 	// Entries is the length of its chain, or 0 if it doesn't answer.
 	Entries uint64 `json:"entries"`
@@ -36,6 +36,8 @@ func Nodes(answers []Answer) []Node {
 		switch {
 		case c.forked(m.ID):
 			m.State = "forked"
+		case n.bar() != nil:
+			m.State = "barred"
 		case n == c.leader:
 			m.State = "leads"
 		case n.working:

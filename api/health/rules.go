@@ -13,8 +13,8 @@ import (
 
 // rules find the problems, most urgent first. They only use the nodes' answers, without a clock.
 var rules = []func(*cluster) []Problem{
-	forks, copies, unformed, leaderless, rivals, builds, missing, cutOff, unrepaired, warnings, clocks, expiry, snapshots, disks, archives, withoutArchive, compression, strangers, unreachable,
-	rejoining, crashes, catchingUp, hosts, repairs, checkpoints, webhook, forwarding, framings, destinations, unusableFiles, sources, small, open, forgotten,
+	forks, bars, copies, refusals, unformed, leaderless, rivals, builds, missing, cutOff, unrepaired, warnings, clocks, expiry, snapshots, disks, archives, withoutArchive, compression, strangers, unreachable,
+	rejoining, crashes, catchingUp, hosts, repairs, reverts, checkpoints, webhook, forwarding, framings, destinations, unusableFiles, sources, small, open, forgotten,
 }
 
 // unformed reports a cluster that hasn't formed yet.
@@ -38,8 +38,8 @@ func leaderless(c *cluster) []Problem {
 	switch {
 	case c.leader != nil || c.voters == 0 || c.running < quorum(c.voters) || c.splitByBuilds():
 		return nil
-	case c.forked(c.view.GetNodeId()):
-		return nil // a forked node knows no leader, even if there is one
+	case slices.ContainsFunc(c.nodes, c.fenced):
+		return nil // that explains it; a fenced node also knows no leader if there is one
 	case c.together < quorum(c.voters):
 		return []Problem{{CodeVotersDisconnected, Failure, "", "the voters don't reach each other", c.advertiseRemedy(c.nodes...) + "Check the network between their peer addresses, firewalls included."}}
 	}
@@ -120,7 +120,7 @@ func cutOff(c *cluster) (out []Problem) {
 		return nil
 	}
 	for _, n := range c.nodes {
-		if n.member() && n.running && !n.working && !c.forked(n.GetNodeId()) && !c.incompatible(n.GetNodeId()) {
+		if n.member() && n.running && !n.working && !c.fenced(n) && !c.incompatible(n.GetNodeId()) {
 			out = append(out, Problem{
 				CodeNodeCutOff, Warning, n.title(), fmt.Sprintf("%s runs, but is cut off from the leader %s", n.title(), c.leader.title()),
 				c.advertiseRemedy(n, c.leader) + fmt.Sprintf("Check the network between %s and %s, in both directions.", cmp.Or(n.GetPeerAddr(), n.title()), cmp.Or(c.leader.GetPeerAddr(), c.leader.title())),

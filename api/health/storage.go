@@ -109,7 +109,7 @@ func rejoining(c *cluster) (out []Problem) {
 	for _, s := range c.stores {
 		if s.GetRejoining() {
 			out = append(out, Problem{
-				CodeRejoining, Notice, s.title, fmt.Sprintf("%s has set its damaged files aside, and is joining again under a new ID", s.title),
+				CodeRejoining, Notice, s.title, fmt.Sprintf("%s has set its state aside, and is joining again under a new ID", s.title),
 				"Wait until it has caught up and votes before you stop another node.",
 			})
 		}

@@ -17,10 +17,16 @@ type State struct {
 	LastRepairAt time.Time
 	// Rejoining is set while the node has set its previous state aside, and hasn't caught up yet.
 	Rejoining bool
-	// Forked says how the node's chain differs from a final checkpoint, or is "". Once it is set,
-	// the node serves nothing but its status.
+	// RevertedAt is when the node set its state aside because its disk had gone back, or zero.
+	RevertedAt time.Time
+	// Forked says how the node's chain differs from a final checkpoint, or is "".
 	Forked string
+	// Barred is set if the node has started on a disk that is older than its peers know it to be.
+	Barred bool
 }
+
+// Fenced reports whether the node serves nothing but its status. That lasts until the process ends.
+func (s State) Fenced() bool { return s.Forked != "" || s.Barred }
 
 // Scrub is the progress of the background pass that reads all of a node's files.
 type Scrub struct {
@@ -37,13 +43,13 @@ type Scrub struct {
 type Board struct {
 	mu            sync.Mutex // guards state
 	state         State
-	forked        chan struct{}
+	fenced        chan struct{}
 	scrubRequests chan struct{}
 }
 
 // NewBoard returns the board of a node without damage.
 func NewBoard() *Board {
-	return &Board{forked: make(chan struct{}), scrubRequests: make(chan struct{}, 1)}
+	return &Board{fenced: make(chan struct{}), scrubRequests: make(chan struct{}, 1)}
 }
 
 // State returns the current state.
@@ -53,19 +59,19 @@ func (b *Board) State() State {
 	return b.state
 }
 
-// Update changes the state. change must not block, or clear Forked.
+// Update changes the state. change must not block, or clear Forked or Barred.
 func (b *Board) Update(change func(*State)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	before := b.state.Forked
+	before := b.state.Fenced()
 	change(&b.state)
-	if before == "" && b.state.Forked != "" {
-		close(b.forked)
+	if !before && b.state.Fenced() {
+		close(b.fenced)
 	}
 }
 
-// Forked returns a channel that is closed once State.Forked is set.
-func (b *Board) Forked() <-chan struct{} { return b.forked }
+// Fenced returns a channel that is closed once the node is fenced.
+func (b *Board) Fenced() <-chan struct{} { return b.fenced }
 
 // RequestScrub asks for a pass that begins after this call.
 func (b *Board) RequestScrub() {

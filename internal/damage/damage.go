@@ -28,10 +28,17 @@ type Error struct {
 	Remedy Remedy
 	// Err describes the damage. Its text is recorded in the chain, so it must not quote a payload or a key.
 	Err error
+	// Intact is set if the files are as they were written, but out of date, as after a return to a snapshot.
+	Intact bool
 }
 
 // Error implements error.
-func (e *Error) Error() string { return fmt.Sprintf("%s is damaged: %v", e.Path, e.Err) }
+func (e *Error) Error() string {
+	if e.Intact {
+		return e.Err.Error()
+	}
+	return fmt.Sprintf("%s is damaged: %v", e.Path, e.Err)
+}
 
 // Unwrap returns Err.
 func (e *Error) Unwrap() error { return e.Err }

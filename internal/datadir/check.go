@@ -42,14 +42,22 @@ type findings struct {
 	stores *raftstore.Inspection
 }
 
+// request describes the node for the leader, which decides whether it may join again.
+func (e *findings) request() Rejoin {
+	r := e.Rejoin
+	r.Damage = e.found[0]
+	r.Addrs = e.peers.Addrs
+	return r
+}
+
 // note adds damage, unless its file is already known to need that remedy. It returns any other error.
 func (e *findings) note(err error) error {
 	d, ok := errors.AsType[*damage.Error](err)
 	switch {
 	case !ok:
 		return err
-	case slices.ContainsFunc(e.found, func(o *damage.Error) bool { return o.Path == d.Path && o.Remedy == d.Remedy }):
-	case d.Remedy == damage.Rejoin && !e.needs(damage.Rejoin):
+	case slices.ContainsFunc(e.found, func(o *damage.Error) bool { return o.Path == d.Path && o.Remedy == d.Remedy && o.Intact == d.Intact }):
+	case d.Remedy == damage.Rejoin && !e.withoutBar().needs(damage.Rejoin):
 		e.found = slices.Insert(e.found, 0, d)
 	default:
 		e.found = append(e.found, d)

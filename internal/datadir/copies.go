@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-
-	"github.com/exonode/exonode/internal/damage"
 )
 
-// This file remembers that the directory's node has lost its seat. It must not try again with peers that know less.
+// This file remembers that the directory's node is a copy. It must not try again with peers that know less.
 
 // MarkCopy notes that the process at an address has this node's identity and seat. It returns the error with which the node ends.
 func (d *Dir) MarkCopy(rival string) error {
@@ -28,27 +26,4 @@ func (d *Dir) checkCopy() error {
 	}
 	found, _ := os.ReadFile(d.Path(copyFile)) // only the message needs it
 	return d.copyError(string(found))
-}
-
-// MarkOlder notes that a peer has seen more of this node than the directory has. It returns the damage with which the node ends.
-func (d *Dir) MarkOlder(peer string) error {
-	err := errors.Join(d.olderError(peer), d.Replace(olderFile, []byte(peer)))
-	if p := d.readPeers(); p.alone() { // that is out of date too
-		return errors.Join(err, d.writePeers(lastPeers{NodeID: p.NodeID}))
-	}
-	return err
-}
-
-func (d *Dir) olderError(peer string) *damage.Error {
-	return &damage.Error{Path: d.Path(RaftDir), Remedy: damage.Rejoin, Err: fmt.Errorf(
-		"%w: %s has seen more of it, so the machine went back to a snapshot, or a copy of it has run meanwhile", ErrOlderDisk, peer)}
-}
-
-// checkOlder finds the damage of MarkOlder, if an earlier run has called it.
-func (d *Dir) checkOlder(e *findings) error {
-	if d.Has(olderFile) {
-		peer, _ := os.ReadFile(d.Path(olderFile)) // only the message needs it
-		e.add(d.olderError(string(peer)))
-	}
-	return nil
 }

@@ -85,6 +85,8 @@ type Dir struct {
 	repairs *repairLog
 	// rebuild is set if OpenStores must rebuild the ledger's database.
 	rebuild bool
+	// barred has the findings of a start that has left the node barred, or is nil.
+	barred *findings
 }
 
 func newDataDir(path string) *Dir {

@@ -134,7 +134,7 @@ func init() { // the rows' functions use layout
 		{paths: AppliedFile, checked: "a checksum; the file must exist", remedy: damage.Reset,
 			purpose: "two Raft indexes: the last one applied, and the last one synced. Recoveries use these indexes, which also reveal if Raft's log has been truncated"},
 		{paths: RunsFile, purpose: "the node's last [runs](decisions/0020-runs.md), and what it has seen of its peers' runs", summed: true, remedy: damage.Reset},
-		{paths: olderFile, purpose: "a mark that a peer has seen more of this node than its disk has", check: (*Dir).checkOlder,
+		{paths: olderFile, purpose: "the [bar](decisions/0020-runs.md): which peers have seen more of this node than its disk has", check: (*Dir).checkOlder,
 			checked: "not checked; the node doesn't vote while it exists", remedy: damage.Rejoin},
 
 		{paths: ledgerDir + "/", purpose: "the chain and its indexes", check: (*Dir).checkLedger, repair: (*Dir).repairLedger},
@@ -188,7 +188,7 @@ func init() { // the rows' functions use layout
 		{paths: asideDir + "/", purpose: "the node's previous state, if it had to join again", stays: true,
 			checked: "not checked, since the node never reads it", note: "none needed"},
 		{paths: forkedFile, purpose: "if this node's chain has forked, the checkpoint that the chain contradicts", stays: true,
-			checked: "not checked; no node starts while it exists", note: "none; keep the directory as evidence, and let the machine join as a new node"},
+			checked: "not checked; the node serves only its status while it exists", note: "none; keep the directory as evidence"},
 		{paths: copyFile, purpose: "a mark that another process has this node's identity, and its seat", stays: true,
 			checked: "not checked; no node starts while it exists", note: "none; let the machine join as a new node"},
 		{paths: recoveryFile, purpose: "the decisions of a recovery that is in progress", stays: true,

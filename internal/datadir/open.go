@@ -20,10 +20,14 @@ import (
 // Repair checks the locked directory, and repairs it. It then loads the node's key and incarnation,
 // or creates them in a new directory. known is damage that an earlier attempt has met.
 func (d *Dir) Repair(known []*damage.Error) error {
-	if err := d.CheckUsable(); err != nil {
+	if err := d.checkStartable(); err != nil {
 		return err
 	}
-	if err := d.repair(known); err != nil {
+	prepare := d.repair
+	if d.Has(forkedFile) {
+		prepare = d.startForked
+	}
+	if err := prepare(known); err != nil {
 		return err
 	}
 	if err := d.makeParts(); err != nil {

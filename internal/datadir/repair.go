@@ -49,7 +49,10 @@ func refusal(found []*damage.Error, why string) error {
 // it on disk. The result then wraps ErrRestart, unless the node is stopping anyway.
 func (d *Dir) Failed(err error, stopping bool) error {
 	found, damaged := errors.AsType[*damage.Error](err)
+	again, restarts := errors.AsType[restartError](err)
 	switch {
+	case restarts && stopping:
+		return again.reason
 	case errors.Is(err, ledger.ErrFailingDisk):
 		return fmt.Errorf("%w: %w; replace the disk; %s", ErrDamaged, err, ReplaceNode)
 	case !damaged || d.repairs == nil || d.Board.State().Forked != "":
@@ -68,8 +71,8 @@ func (d *Dir) Failed(err error, stopping bool) error {
 
 // repair checks the locked directory, and applies the remedies for its damage, except that it leaves a
 // rebuild of the ledger to OpenStores. known is damage that an earlier attempt to start has met. If the error
-// wraps ErrDamaged, nothing has changed.
-func (d *Dir) repair(known []*damage.Error) (err error) {
+// wraps ErrDamaged, nothing has changed. A barred node that can't join again yet is fenced instead.
+func (d *Dir) repair(known []*damage.Error) error {
 	if err := d.finishSettingAside(); err != nil {
 		return err
 	}
@@ -77,21 +80,41 @@ func (d *Dir) repair(known []*damage.Error) (err error) {
 	if err != nil {
 		return err
 	}
+	err = d.remedy(seen)
+	if !errors.Is(err, ErrDamaged) || !seen.onlyBarred() {
+		return err
+	}
+	d.barred = seen
+	d.Board.Update(func(b *damage.State) { b.Barred = true })
+	return d.remedy(seen.withoutBar())
+}
+
+// remedy applies the remedies for a start's findings.
+func (d *Dir) remedy(seen *findings) (err error) {
 	before := d.repairs.get()
 	if len(seen.found) == 0 && before.Found == nil {
 		return nil
 	}
 	starts := slices.DeleteFunc(slices.Clone(before.Starts), func(t time.Time) bool { return time.Since(t).Abs() > repairWindow })
-	if err := d.mayRepair(seen, before, len(starts)); err != nil {
-		return err
+	damaged := len(seen.withoutBar().found) > 0
+	// If nothing is new, this start only retries a repair.
+	newDamage := before.Found != nil || damaged && len(before.Unrecorded) == 0
+	why := d.obstacle(seen)
+	if why == "" && newDamage && len(starts) >= maxRepairStarts {
+		why = fmt.Sprintf("the disk keeps failing, with damage at %d other starts within a day: move the data directory to another disk, and delete %s there to allow more repairs", len(starts), repairsFile)
+	}
+	switch {
+	case why != "" && len(seen.found) == 0: // the previous run saw damage that this start doesn't
+		return refusal([]*damage.Error{d.foundBefore(before.Found)}, why)
+	case why != "":
+		return refusal(seen.found, why)
 	}
 	var members []string
 	var tree signing.Head
 	leave := seen.needs(damage.Rejoin)
 	if leave {
 		if err = d.checkMovable(); err == nil {
-			seen.Damage, seen.Addrs = seen.found[0], seen.peers.Addrs
-			members, tree, err = d.AskToRejoin(seen.Rejoin)
+			members, tree, err = d.AskToRejoin(seen.request())
 		}
 		if errors.Is(err, ErrCopy) {
 			return err
@@ -106,7 +129,7 @@ func (d *Dir) repair(known []*damage.Error) (err error) {
 		}
 	}
 	err = d.repairs.update(func(state *repairState) {
-		if before.Found != nil || len(before.Unrecorded) == 0 { // otherwise this start only retries a repair
+		if newDamage {
 			state.Starts = append(starts, time.Now())
 		}
 		state.Found = nil
@@ -121,9 +144,13 @@ func (d *Dir) repair(known []*damage.Error) (err error) {
 			if leave && !rowOf(r.File).stays {
 				r.Remedy, r.PreviousNodeID = string(damage.Rejoin), seen.NodeID
 			}
+			state.add(r)
+			if found.Intact {
+				d.Board.Update(func(b *damage.State) { b.RevertedAt = d.Now() })
+				continue
+			}
 			d.Log.Warn("repairing damage; check the disk", "file", r.File, "found", r.Found, "remedy", r.Remedy)
 			d.post(r)
-			state.add(r)
 		}
 	})
 	if err != nil {
@@ -140,28 +167,21 @@ func (d *Dir) repair(known []*damage.Error) (err error) {
 	return nil
 }
 
-// mayRepair returns an error if the node must leave its damage to the operator. starts is the number of
-// recent starts with damage.
-func (d *Dir) mayRepair(seen *findings, before repairState, starts int) error {
-	found := seen.found
-	if len(found) == 0 { // the previous run saw damage that this start doesn't
-		found = []*damage.Error{d.foundBefore(before.Found)}
-	}
+// obstacle says why the node must leave its findings to the operator, or returns "".
+func (d *Dir) obstacle(seen *findings) string {
 	voters := 0 // that the repairs need, including this node
 	for _, bad := range seen.found {
 		voters = max(voters, rowOf(d.name(bad.Path)).voters)
 	}
 	switch {
 	case (voters > 0 || seen.needs(damage.Rejoin)) && seen.peers.alone():
-		return refusal(found, noOtherNode)
+		return noOtherNode
 	case seen.peers.Voter && seen.peers.Voters < voters:
-		return refusal(found, "the cluster has too few other voters to repair that: "+WithoutPeers)
+		return "the cluster has too few other voters to repair that: " + WithoutPeers
 	case d.NoRepair && len(seen.found) > 0:
-		return refusal(found, repairIsOff)
-	case starts >= maxRepairStarts && (before.Found != nil || len(before.Unrecorded) == 0):
-		return refusal(found, fmt.Sprintf("the disk keeps failing, with damage at %d other starts within a day: move the data directory to another disk, and delete %s there to allow more repairs", starts, repairsFile))
+		return repairIsOff
 	}
-	return nil
+	return ""
 }
 
 // repairFile carries out a remedy that needs no leave from the cluster.

@@ -2,7 +2,11 @@
 //
 // A run is one process of a node, from its start to its end. The node's disk lists its runs. Each peer keeps a mark
 // of the one run that it counts as that member. A new run gets the seat only if its disk covers the mark, and no
-// other process answers at the mark's address. docs/decisions/0020-runs.md has the reasons.
+// other process answers at the mark's address. A node gives up its own seat only on the word of a peer that passes the
+// same test.
+//
+// The rules are pure functions: decide for a meeting, Accusations.Refuted for the end of a bar, and Twins.GivesWay for
+// sole voters. docs/decisions/0020-runs.md has the reasons.
 package runs
 
 import (
@@ -53,11 +57,17 @@ type Config struct {
 	Ask func(ctx context.Context, nodeID, addr string, seen Mark) (Answer, error)
 	// Recheck closes the connections that Check refuses.
 	Recheck func()
-	// Unseat is called if this run must end. A peer has seen more of this node than its disk has. Or, if rival
-	// isn't "", the peer counts the process at that address. Unseat stores that, and returns a function that ends the run.
-	Unseat func(peerID, rival string) (end func())
-	// Found is called if a peer has accepted that it is a copy.
-	Found func(Copy)
+	// HasLeader reports whether this node knows a leader.
+	HasLeader func() bool
+
+	// Barred is set if an earlier run was barred. This run then leaves the file as it is, and counts no peer.
+	Barred bool
+	// Bar stores an accusation, and Stop stores that the process at an address has this node's seat. Each returns a
+	// function that ends the run, if it must end. They may be called more than once.
+	Bar  func(Accusation) (end func())
+	Stop func(rival string) (end func())
+	// Report is called for each meeting with a process that this node doesn't count.
+	Report func(Report)
 }
 
 const (
@@ -81,8 +91,6 @@ type Book struct {
 	writing chan struct{} // full while the file is written
 	// begun is set once this run is on disk, as the last of Own. barred is set once it has lost its seat.
 	begun, barred atomic.Bool
-	// endsOlder and endsCopied pass each reason to Unseat once.
-	endsOlder, endsCopied sync.Once
 
 	mu sync.RWMutex // guards the fields below
 	file
@@ -94,7 +102,9 @@ type Book struct {
 // Open reads the file, if there is one.
 func Open(cfg Config) (*Book, error) {
 	b := &Book{cfg: cfg, id: rand.Text(), changed: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
-	b.Seen, b.challenges = make(map[raft.ServerID]Mark), make(map[[2]string]*challenge)
+	b.Seen = make(map[raft.ServerID]Mark)
+	b.challenges = make(map[[2]string]*challenge)
+	b.barred.Store(cfg.Barred)
 	data, err := cfg.FS.ReadFile(cfg.Path)
 	if err == nil {
 		err = json.Unmarshal(data, &b.file)
@@ -113,7 +123,7 @@ func Open(cfg Config) (*Book, error) {
 
 // Begin puts this run on disk, unless it is there. No peer counts a run before that.
 func (b *Book) Begin() error {
-	if b.begun.Load() {
+	if b.begun.Load() || b.cfg.Barred {
 		return nil
 	}
 	return b.save(false)
@@ -232,16 +242,13 @@ func (b *Book) count(server raft.ServerID, before, run Mark) error {
 // From implements transport.Runs.
 func (*Book) From() uint64 { return gates.RunRules }
 
-// errNoSeat refuses a connection if either end doesn't have its node's seat.
-var errNoSeat = errors.New("the process is not the one that counts as its node")
-
 // Check implements transport.Runs.
 func (b *Book) Check(peer transport.Peer, run string) error {
 	early := run == "" && b.cfg.Rules() < gates.RunRules
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	if b.barred.Load() || !early && (run == "" || b.Seen[peer.ServerID].ID != run) {
-		return errNoSeat
+		return transport.ErrOtherProcess
 	}
 	return nil
 }

@@ -1,14 +1,11 @@
 package runs
 
 import (
-	"context"
 	"encoding/json"
-	"maps"
 	"net"
 	"net/netip"
-	"time"
 
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -16,10 +13,10 @@ import (
 //
 //	card     the sender's run, and its mark of the receiver. If both marks name the right runs, that is all.
 //	rival    the address of another process that has just answered for the receiver's node, or ""
-//	outcome  whether the sender may keep its seat
+//	finding  what the first two rounds have shown about the sender
 //
 // A node judges its own disk, after the peer has read its mark. So a slow message can't make it look older.
-// A copy sends its outcome after the rival has answered. So both did run at the same time.
+// A copy sends its finding after the rival has answered. So both did run at the same time.
 
 // Card is the first message of a meeting. Later, members exchange it to keep their marks up to date.
 type Card struct {
@@ -27,192 +24,188 @@ type Card struct {
 	Seen Mark `json:"seen"`
 }
 
-type outcome string
-
-const (
-	seated outcome = "seated"
-	older  outcome = "older"
-	copied outcome = "copy"
-)
-
-// Answer is a process's answer to a challenge.
-type Answer struct {
-	Self Mark `json:"self"`
-	// Covers is set if its disk has what the challenger has seen of its node. Has is an index up to which it has Raft's log.
-	Covers bool   `json:"covers"`
-	Has    uint64 `json:"has"`
-}
-
-// challenge has its result once done is closed.
-type challenge struct {
-	began time.Time
-	done  chan struct{}
-	rival Answer
-	addr  string
-}
-
-// Copy is a process that has stopped, because its node's seat was taken.
-type Copy struct {
+// Report describes a peer's process that this node doesn't count.
+type Report struct {
 	NodeID string
-	// Seat is the address of the process that has the seat, and Addr that of the copy.
-	Seat, Addr string
+	// Addr is the address of that process.
+	Addr string
+	// Seat is the address of another process that answers for the same node, or "".
+	Seat string
+	// Cloned is set if either end has a rival. Otherwise, the process only lacks what its peers have seen of it.
+	Cloned bool
+	// Stops is set if the process has accepted that it is a copy.
+	Stops bool
 }
 
-const (
-	// challengeFor is how long a new run waits if nothing answers at its node's previous address. If a machine and its
-	// clone start at the same time, the one at the known address thus gets the seat.
-	challengeFor   = 1500 * time.Millisecond
-	challengeEvery = 100 * time.Millisecond
-)
+// talk is what a node has gathered in one meeting.
+type talk struct {
+	meeting
+	with transport.Peer
+	// mark is this node's mark of the peer before the meeting, and run is the peer's process.
+	mark, run Mark
+	// ownRival is the address that the peer has named, or "".
+	ownRival string
+	// peerRival is the process that has answered this node's challenge. Its addr is "" if there is none.
+	peerRival rival
+	// sentFinding is set if the meeting has had its last round.
+	sentFinding bool
+}
 
 // Meet implements transport.Runs.
 func (b *Book) Meet(peer transport.Peer, dialed bool, swap func([]byte) ([]byte, error)) (string, error) {
 	if err := b.Begin(); err != nil {
 		return "", err
 	}
-	seen := b.Mark(peer.ServerID)
-	theirs, err := exchange(swap, Card{b.Self(), seen})
+	t, err := b.gather(peer, swap)
+	v := decide(t.meeting)
+	switch v {
+	case accept:
+		return t.run.ID, b.accept(t, dialed)
+	case bar, stop:
+		end := b.giveWay(t.accusation(), v == stop)
+		if !dialed && err == nil && t.sentFinding {
+			_, _ = swap(nil) // returns once the peer has read the finding, and closed the connection
+		}
+		end()
+	case dismissBoth:
+		_ = b.count(peer.ServerID, b.Mark(peer.ServerID), t.run) // if it fails, the peers that counted the copy still know
+		b.cfg.Report(t.report(true))
+	case dismiss, refuse:
+		b.cfg.Report(t.report(v == dismiss))
+	}
 	if err != nil {
 		return "", err
 	}
-	run, known := theirs.Self, theirs.Self.ID == seen.ID
-	mine, end := seated, func() {}
-	defer func() { end() }()
-	if !b.Covers(theirs.Seen) {
-		b.bar()
-		mine, end = older, func() { b.unseat(peer.NodeID, "")() }
+	return "", transport.ErrOtherProcess
+}
+
+// gather exchanges a meeting's messages. After an error, the talk has what was known by then.
+func (b *Book) gather(peer transport.Peer, swap func([]byte) ([]byte, error)) (*talk, error) {
+	t := &talk{with: peer, mark: b.Mark(peer.ServerID)}
+	card, err := exchange(swap, Card{b.Self(), t.mark})
+	if err != nil {
+		return t, err
 	}
-	if !known || theirs.Seen.ID != b.id {
-		var rival Answer
-		rivalAddr := ""
-		if !known {
-			rival, rivalAddr = b.challengeOnce(peer.NodeID, seen, run.ID)
-		}
-		if told, err := exchange(swap, rivalAddr); err != nil {
-			return "", err
-		} else if told != "" {
-			mine, end = copied, b.unseat(peer.NodeID, told)
-		} else if b.barred.Load() {
-			mine = older
-		}
-		result, err := exchange(swap, mine)
-		if err != nil {
-			return "", err
-		}
-		if mine == copied && !dialed {
-			_, _ = swap(nil) // returns once the peer has read the outcome, and closed the connection
-		}
-		if result == copied {
-			b.noteCopy(peer, seen, run, rival)
-		}
-		if result != seated {
-			return "", errNoSeat
-		}
+	t.run = card.Self
+	t.lacks = !b.Covers(card.Seen)
+	t.barred = b.barred.Load()
+	if t.run.ID == t.mark.ID {
+		t.peerOrigin = counted
 	}
-	if b.barred.Load() {
-		return "", errNoSeat
+	if decide(t.meeting) == bar {
+		b.stopVoting() // the next round may take as long as a challenge
 	}
-	if dialed {
-		run.Addr = peer.Addr
-	} else if known {
-		run.Addr = b.Mark(peer.ServerID).Addr // this node may have dialled it there
+	if t.peerOrigin == counted && card.Seen.ID == b.id {
+		t.peer = sound
+		return t, nil
 	}
-	return run.ID, b.count(peer.ServerID, seen, run)
+
+	if t.peerOrigin != counted {
+		t.peerRival, t.peerOrigin = b.challengeOnce(peer.NodeID, t.mark, t.run.ID)
+		t.peerAhead = t.run.Index > t.peerRival.Has
+	}
+	if t.ownRival, err = exchange(swap, t.peerRival.addr); err != nil {
+		return t, err
+	}
+	t.hasRival = t.ownRival != ""
+	t.barred = b.barred.Load()
+
+	theirs, err := exchange(swap, t.finding(b.cfg.Rules()))
+	if err != nil {
+		return t, err
+	}
+	t.peer = theirs
+	t.sentFinding = true
+	t.hasLeader = b.cfg.HasLeader()
+	return t, nil
 }
 
 func exchange[T any](swap func([]byte) ([]byte, error), mine T) (theirs T, err error) {
 	data, err := json.Marshal(mine)
-	if err == nil {
-		data, err = swap(data)
+	if err != nil {
+		return theirs, err
 	}
-	if err == nil {
-		err = json.Unmarshal(data, &theirs)
+	if data, err = swap(data); err != nil {
+		return theirs, err
 	}
+	err = json.Unmarshal(data, &theirs)
 	return theirs, err
 }
 
-// challengeOnce lets all meetings with a new run share one challenge. Otherwise, one might count the run while
-// another tells it to stop, and neither process would keep the seat.
-func (b *Book) challengeOnce(nodeID string, seen Mark, run string) (rival Answer, addr string) {
-	key := [2]string{seen.ID, run}
-	b.mu.Lock()
-	maps.DeleteFunc(b.challenges, func(_ [2]string, c *challenge) bool { return time.Since(c.began) > 2*challengeFor })
-	c, begun := b.challenges[key]
-	if !begun {
-		c = &challenge{began: time.Now(), done: make(chan struct{})}
-		b.challenges[key] = c
+// finding returns this node's own finding.
+func (t *talk) finding(rules uint64) finding {
+	switch {
+	case t.hasRival && t.lacks && rules >= gates.BarRules:
+		return olderCopy
+	case t.hasRival:
+		return copied
+	case t.lacks || t.barred:
+		return older
 	}
-	b.mu.Unlock()
-	if !begun {
-		c.rival, c.addr = b.challenge(nodeID, seen, run)
-		close(c.done)
-	}
-	<-c.done
-	return c.rival, c.addr
+	return sound
 }
 
-// challenge looks for another process than the new run at a mark's address. addr is "" if there is none.
-func (b *Book) challenge(nodeID string, seen Mark, run string) (rival Answer, addr string) {
-	ctx, cancel := context.WithTimeout(context.Background(), challengeFor)
-	defer cancel()
-	for seen.Addr != "" {
-		rival, err := b.cfg.Ask(ctx, nodeID, seen.Addr, seen)
-		if err == nil && rival.Covers && rival.Self.ID != run {
-			return rival, seen.Addr
-		}
-		if err == nil || !wait.For(ctx, challengeEvery) {
-			break
-		}
+// accept counts the peer's run.
+func (b *Book) accept(t *talk, dialed bool) error {
+	run := t.run
+	if dialed {
+		run.Addr = t.with.Addr
+	} else if t.peerOrigin == counted {
+		run.Addr = b.Mark(t.with.ServerID).Addr // this node may have dialled it there
 	}
-	return Answer{}, ""
+	return b.count(t.with.ServerID, t.mark, run)
 }
 
-// Answer answers a challenge.
-func (b *Book) Answer(seen Mark) Answer {
-	self := b.Self()
-	return Answer{Self: self, Covers: b.Covers(seen) && !b.barred.Load(), Has: max(self.Index, b.cfg.LogEnd)}
+func (t *talk) accusation() Accusation {
+	return Accusation{Server: t.with.ServerID, Run: t.run, Mark: t.mark, Moved: t.peerOrigin == moved, Rival: t.ownRival}
 }
 
-// noteCopy reports a peer that has accepted that it is a copy.
-func (b *Book) noteCopy(peer transport.Peer, seen, run Mark, rival Answer) {
-	// Behind a partition, the copy may have acknowledged entries that its rival lacks. Then neither may vote.
-	if run.Index > rival.Has {
-		_ = b.count(peer.ServerID, b.Mark(peer.ServerID), run) // if it fails, the peers that counted the copy still know
+func (t *talk) report(stops bool) Report {
+	seat := t.peerRival.addr
+	return Report{NodeID: t.with.NodeID, Addr: t.peerAddr(), Seat: seat, Cloned: seat != "" || t.hasRival, Stops: stops}
+}
+
+// peerAddr returns the address by which an operator can find the peer. A copy behind NAT announces an inner address.
+// Or its --advertise was copied too.
+func (t *talk) peerAddr() string {
+	announced, notIP := netip.ParseAddrPort(t.run.Addr)
+	source, err := netip.ParseAddrPort(t.with.Addr)
+	if err == nil && notIP == nil && !source.Addr().IsLoopback() {
+		return netip.AddrPortFrom(source.Addr(), announced.Port()).String()
 	}
-	// A copy behind NAT announces an inner address. Or its --advertise was copied too.
-	announced, notIP := netip.ParseAddrPort(run.Addr)
-	if source, err := netip.ParseAddrPort(peer.Addr); err == nil && notIP == nil && !source.Addr().IsLoopback() {
-		run.Addr = netip.AddrPortFrom(source.Addr(), announced.Port()).String()
-	} else if run.Addr == rival.Self.Addr {
-		run.Addr, _, _ = net.SplitHostPort(peer.Addr)
+	if t.run.Addr == t.peerRival.Self.Addr {
+		host, _, _ := net.SplitHostPort(t.with.Addr)
+		return host
 	}
-	b.cfg.Found(Copy{NodeID: peer.NodeID, Seat: seen.Addr, Addr: run.Addr})
+	return t.run.Addr
 }
 
 // Hear takes a card that a member has sent over an open connection.
 func (b *Book) Hear(peer transport.Peer, theirs Card) {
-	if seen := b.Mark(peer.ServerID); seen.ID == theirs.Self.ID {
-		theirs.Self.Addr = seen.Addr
-		_ = b.count(peer.ServerID, Mark{}, theirs.Self) // it fails if another run has just got the seat
+	mark := b.Mark(peer.ServerID)
+	if mark.ID != theirs.Self.ID {
+		return // another run has just got the seat
 	}
+	run := theirs.Self
+	run.Addr = mark.Addr
+	_ = b.count(peer.ServerID, Mark{}, run) // it fails for the same reason
 	if theirs.Seen.ID == b.id && !b.Covers(theirs.Seen) {
-		b.unseat(peer.NodeID, "")()
+		end := b.giveWay(Accusation{Server: peer.ServerID, Run: run, Mark: mark}, false)
+		end()
 	}
 }
 
-// bar keeps this run from voting.
-func (b *Book) bar() {
+// stopVoting closes all connections to members, and refuses new ones.
+func (b *Book) stopVoting() {
 	b.barred.Store(true)
 	b.cfg.Recheck()
 }
 
-// unseat bars this run for good. The returned function ends it, unless another call's function does.
-func (b *Book) unseat(peerID, rival string) (end func()) {
-	b.bar()
-	once, end := &b.endsOlder, func() {}
-	if rival != "" {
-		once = &b.endsCopied
+// giveWay keeps this run from voting, and stores why. The returned function ends the run, if it must end.
+func (b *Book) giveWay(a Accusation, isCopy bool) (end func()) {
+	b.stopVoting()
+	if isCopy {
+		return b.cfg.Stop(a.Rival)
 	}
-	once.Do(func() { end = b.cfg.Unseat(peerID, rival) })
-	return end
+	return b.cfg.Bar(a)
 }

@@ -38,9 +38,11 @@ type process struct {
 	disk  *disk
 	addr  string
 	index uint64
-	// fate is "" while it runs. found has the copies that it has reported.
-	fate  outcome
-	found []Copy
+	// fate is "" while it runs. accusation is what has barred it. found has the processes that it has reported.
+	fate       finding
+	accusation Accusation
+	found      []Report
+	hasLeader  bool
 }
 
 func (w *world) newDisk(node string) *disk {
@@ -61,7 +63,7 @@ func (w *world) start(d *disk, addr string) *process {
 	p := &process{w: w, disk: d, addr: addr}
 	var err error
 	p.Book, err = Open(Config{
-		FS: durable.OS{}, Path: d.path, LogEnd: d.logEnd, Rules: func() uint64 { return gates.RunRules },
+		FS: durable.OS{}, Path: d.path, LogEnd: d.logEnd, Rules: func() uint64 { return gates.BarRules },
 		Self: func() (uint64, string) { return p.index, addr }, Member: func(raft.ServerID) bool { return true },
 		Ask: func(_ context.Context, node, addr string, seen Mark) (Answer, error) {
 			w.mu.Lock()
@@ -71,11 +73,15 @@ func (w *world) start(d *disk, addr string) *process {
 			}
 			return Answer{}, transport.ErrUnreachable
 		},
-		Recheck: func() {}, Found: func(c Copy) { p.found = append(p.found, c) },
-		Unseat: func(_, rival string) func() {
-			if p.fate = older; rival != "" {
-				p.fate = copied
-			}
+		Recheck: func() {}, Report: func(r Report) { p.found = append(p.found, r) },
+		HasLeader: func() bool { return p.hasLeader },
+		Bar: func(a Accusation) func() {
+			p.fate = older
+			p.accusation = a
+			return p.stop
+		},
+		Stop: func(string) func() {
+			p.fate = copied
 			return p.stop
 		},
 	})
@@ -96,6 +102,12 @@ func (p *process) resume() {
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
 	p.w.at[p.addr] = p
+}
+
+func (p *process) saveMarks() {
+	if err := p.save(true); err != nil {
+		p.w.t.Fatal(err)
+	}
 }
 
 // commit adds entries to the process's log, and tells peers.
@@ -139,7 +151,7 @@ func TestMeet(t *testing.T) {
 	for name, test := range map[string]struct {
 		// next returns the process that meets the peer.
 		next func(w *world, first, peer *process) *process
-		want outcome
+		want finding
 	}{
 		"the same process": {next: func(_ *world, first, _ *process) *process { return first }},
 		"a restart": {next: func(w *world, first, _ *process) *process {
@@ -235,6 +247,7 @@ func TestMeet(t *testing.T) {
 					if !meet(first, peer) || !peer.counts(first) {
 						t.Fatal("the first meeting fails")
 					}
+					first.saveMarks()
 					first.commit(10, peer)
 					next := test.next(w, first, peer)
 					ends := []*process{peer, next}
@@ -244,7 +257,7 @@ func TestMeet(t *testing.T) {
 					if ok := meet(ends[0], ends[1]); ok != (test.want == "") || next.fate != test.want || next.counts(peer) != ok || ok && !peer.counts(next) {
 						t.Errorf("the connection works: %v; the process is %q, want %q", ok, next.fate, test.want)
 					}
-					if reported := len(peer.found) == 1 && peer.found[0].Addr == next.addr; reported != (test.want == copied) || peer.fate != "" {
+					if reported := len(peer.found) == 1 && peer.found[0].Addr == next.addr && peer.found[0].Stops; reported != (test.want == copied) || peer.fate != "" {
 						t.Errorf("the peer is %q, and reports %v", peer.fate, peer.found)
 					}
 					if test.want == copied && (peer.counts(next) || !meet(w.at[peer.found[0].Seat], peer)) {
@@ -262,6 +275,7 @@ func TestBothCounted(t *testing.T) {
 		w := &world{t: t, at: make(map[string]*process)}
 		original, peer := w.start(w.newDisk("a"), "a:1"), w.start(w.newDisk("b"), "b:1")
 		meet(original, peer)
+		original.saveMarks()
 		clone := w.start(w.copyOf(original.disk), "clone:1")
 		clone.commit(1)
 		if meet(clone, peer) || peer.counts(original) || meet(original, peer) || clone.fate != copied || original.fate != older {
@@ -295,5 +309,76 @@ func TestUnsavedRun(t *testing.T) {
 	full.path = filepath.Join(full.path, "missing", "runs.json")
 	if p := w.start(full, "a:1"); meet(p, peer) || peer.counts(p) {
 		t.Error("the peer counts the run")
+	}
+}
+
+// clusters returns two members that count each other, and the same two in a clone of their cluster.
+func (w *world) clusters() (a, b, cloneA, cloneB *process) {
+	a = w.start(w.newDisk("a"), "a:1")
+	b = w.start(w.newDisk("b"), "b:1")
+	meet(a, b)
+	for _, p := range []*process{a, b} {
+		p.saveMarks()
+		p.stop() // a firewall
+	}
+	cloneA = w.start(w.copyOf(a.disk), "staging-a:1")
+	cloneB = w.start(w.copyOf(b.disk), "staging-b:1")
+	if !meet(cloneA, cloneB) {
+		w.t.Fatal("the clone doesn't work by itself")
+	}
+	a.resume()
+	b.resume()
+	return a, b, cloneA, cloneB
+}
+
+// TestClonedCluster lets one node of a cloned cluster meet the original cluster.
+func TestClonedCluster(t *testing.T) {
+	for name, test := range map[string]struct {
+		before func(a, b, cloneA, cloneB *process)
+		want   finding
+	}{
+		"both clusters are idle": {before: func(_, _, _, _ *process) {}},
+		"the clone is ahead": {before: func(a, b, cloneA, cloneB *process) {
+			a.commit(1, b)
+			cloneA.commit(100, cloneB)
+		}},
+		"its original is down, and has gone on": {before: func(a, b, _, _ *process) {
+			a.commit(1, b)
+			a.stop()
+		}},
+		"its original is down, and the others work": {before: func(a, b, _, _ *process) {
+			a.stop()
+			b.hasLeader = true
+		}},
+		"its original is down, and nothing tells them apart": {want: older, before: func(a, _, _, _ *process) { a.stop() }},
+	} {
+		for _, dials := range []bool{false, true} {
+			t.Run(name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := &world{t: t, at: make(map[string]*process)}
+					a, b, cloneA, cloneB := w.clusters()
+					test.before(a, b, cloneA, cloneB)
+					ends := []*process{b, cloneA}
+					if dials {
+						slices.Reverse(ends)
+					}
+					if meet(ends[0], ends[1]) || b.fate != test.want {
+						t.Fatalf("the meeting leaves b %q, want %q, and no connection", b.fate, test.want)
+					}
+					if test.want == older {
+						if !(Accusations{b.accusation}).Refutable() {
+							t.Errorf("the bar can never end: %+v", b.accusation)
+						}
+						return
+					}
+					if len(b.found) != 1 || b.found[0].Addr != cloneA.addr || !b.found[0].Cloned || b.found[0].Stops {
+						t.Errorf("b reports %+v", b.found)
+					}
+					if !b.counts(a) || a.fate != "" || cloneA.fate != "" {
+						t.Errorf("b counts a: %v; a is %q, and its clone %q", b.counts(a), a.fate, cloneA.fate)
+					}
+				})
+			})
+		}
 	}
 }

@@ -3999,7 +3999,7 @@ type StorageStatus struct {
 	LastRepair string `protobuf:"bytes,9,opt,name=last_repair,json=lastRepair,proto3" json:"last_repair,omitempty"`
 	// When it was made.
 	LastRepairAt *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_repair_at,json=lastRepairAt,proto3" json:"last_repair_at,omitempty"`
-	// The node has set its damaged state aside, and hasn't caught up yet.
+	// The node has set its state aside, and hasn't caught up yet.
 	Rejoining bool `protobuf:"varint,11,opt,name=rejoining,proto3" json:"rejoining,omitempty"`
 	// How the node's chain differs from a final checkpoint; empty if it doesn't. A forked node
 	// serves only its status.
@@ -4023,7 +4023,18 @@ type StorageStatus struct {
 	// The memory limit of the node's cgroup in bytes; 0 if there is none.
 	MemoryLimit uint64 `protobuf:"varint,22,opt,name=memory_limit,json=memoryLimit,proto3" json:"memory_limit,omitempty"`
 	// The number of entries that the search index has yet to reach. Searches over them are slower, and may need the archive.
-	Unindexed     uint64 `protobuf:"varint,23,opt,name=unindexed,proto3" json:"unindexed,omitempty"`
+	Unindexed uint64 `protobuf:"varint,23,opt,name=unindexed,proto3" json:"unindexed,omitempty"`
+	// The processes with a member's identity that the node refuses.
+	Refusals []*NodeRefusal `protobuf:"bytes,40,rep,name=refusals,proto3" json:"refusals,omitempty"`
+	// Set if the node's disk is older than its peers know it to be, and the node can't join again. A barred node serves
+	// only its status.
+	Bar *NodeBar `protobuf:"bytes,41,opt,name=bar,proto3" json:"bar,omitempty"`
+	// When the node set such a disk's state aside, to join again; unset unless this process did.
+	RevertedAt *timestamppb.Timestamp `protobuf:"bytes,42,opt,name=reverted_at,json=revertedAt,proto3" json:"reverted_at,omitempty"`
+	// Set if the node has forked, and has found a member with the other history.
+	Split *ChainSplit `protobuf:"bytes,43,opt,name=split,proto3" json:"split,omitempty"`
+	// The end of the node's Raft log. Only a node without a leader reports it, in its own status.
+	LogEnd        *LogPosition `protobuf:"bytes,44,opt,name=log_end,json=logEnd,proto3" json:"log_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4212,6 +4223,306 @@ func (x *StorageStatus) GetUnindexed() uint64 {
 	return 0
 }
 
+func (x *StorageStatus) GetRefusals() []*NodeRefusal {
+	if x != nil {
+		return x.Refusals
+	}
+	return nil
+}
+
+func (x *StorageStatus) GetBar() *NodeBar {
+	if x != nil {
+		return x.Bar
+	}
+	return nil
+}
+
+func (x *StorageStatus) GetRevertedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RevertedAt
+	}
+	return nil
+}
+
+func (x *StorageStatus) GetSplit() *ChainSplit {
+	if x != nil {
+		return x.Split
+	}
+	return nil
+}
+
+func (x *StorageStatus) GetLogEnd() *LogPosition {
+	if x != nil {
+		return x.LogEnd
+	}
+	return nil
+}
+
+// NodeRefusal describes a process that has a member's identity, but that a node doesn't count as that member.
+type NodeRefusal struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The identity.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The peer address of the process.
+	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	// The process belongs to a copy of the cluster. Otherwise, its disk lacks what its peers have seen of it.
+	Cloned        bool `protobuf:"varint,3,opt,name=cloned,proto3" json:"cloned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeRefusal) Reset() {
+	*x = NodeRefusal{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeRefusal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeRefusal) ProtoMessage() {}
+
+func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeRefusal.ProtoReflect.Descriptor instead.
+func (*NodeRefusal) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *NodeRefusal) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *NodeRefusal) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *NodeRefusal) GetCloned() bool {
+	if x != nil {
+		return x.Cloned
+	}
+	return false
+}
+
+// NodeBar says why a node doesn't vote, although its files are intact.
+type NodeBar struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the first peer that has seen more of the node than its disk has.
+	Accuser string `protobuf:"bytes,1,opt,name=accuser,proto3" json:"accuser,omitempty"`
+	// That peer's address, if it may be a copy.
+	AccuserAddress string `protobuf:"bytes,2,opt,name=accuser_address,json=accuserAddress,proto3" json:"accuser_address,omitempty"`
+	// Its earlier address, at which it didn't answer. The bar ends if the original answers there.
+	AccuserFormerAddress string `protobuf:"bytes,3,opt,name=accuser_former_address,json=accuserFormerAddress,proto3" json:"accuser_former_address,omitempty"`
+	// The peer address of another process with the node's identity, if one is known.
+	Rival string `protobuf:"bytes,4,opt,name=rival,proto3" json:"rival,omitempty"`
+	// Why the node can't join again.
+	Obstacle string `protobuf:"bytes,5,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	// A quorum of the other voters wouldn't remove that obstacle.
+	Lasting       bool `protobuf:"varint,6,opt,name=lasting,proto3" json:"lasting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeBar) Reset() {
+	*x = NodeBar{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeBar) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeBar) ProtoMessage() {}
+
+func (x *NodeBar) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeBar.ProtoReflect.Descriptor instead.
+func (*NodeBar) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *NodeBar) GetAccuser() string {
+	if x != nil {
+		return x.Accuser
+	}
+	return ""
+}
+
+func (x *NodeBar) GetAccuserAddress() string {
+	if x != nil {
+		return x.AccuserAddress
+	}
+	return ""
+}
+
+func (x *NodeBar) GetAccuserFormerAddress() string {
+	if x != nil {
+		return x.AccuserFormerAddress
+	}
+	return ""
+}
+
+func (x *NodeBar) GetRival() string {
+	if x != nil {
+		return x.Rival
+	}
+	return ""
+}
+
+func (x *NodeBar) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+func (x *NodeBar) GetLasting() bool {
+	if x != nil {
+		return x.Lasting
+	}
+	return false
+}
+
+// ChainSplit says where a forked node's chain leaves another history.
+type ChainSplit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sequence of the first entry that differs.
+	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// The names of the members that are known to have another history.
+	Others        []string `protobuf:"bytes,2,rep,name=others,proto3" json:"others,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChainSplit) Reset() {
+	*x = ChainSplit{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChainSplit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChainSplit) ProtoMessage() {}
+
+func (x *ChainSplit) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChainSplit.ProtoReflect.Descriptor instead.
+func (*ChainSplit) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *ChainSplit) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *ChainSplit) GetOthers() []string {
+	if x != nil {
+		return x.Others
+	}
+	return nil
+}
+
+// LogPosition is a position in Raft's log.
+type LogPosition struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The term of the entry.
+	Term uint64 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	// Its index.
+	Index         uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogPosition) Reset() {
+	*x = LogPosition{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogPosition) ProtoMessage() {}
+
+func (x *LogPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
+func (*LogPosition) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *LogPosition) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *LogPosition) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
 // NodeCopy describes two processes that have answered with one node's identity.
 type NodeCopy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4229,7 +4540,7 @@ type NodeCopy struct {
 
 func (x *NodeCopy) Reset() {
 	*x = NodeCopy{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4241,7 +4552,7 @@ func (x *NodeCopy) String() string {
 func (*NodeCopy) ProtoMessage() {}
 
 func (x *NodeCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4254,7 +4565,7 @@ func (x *NodeCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCopy.ProtoReflect.Descriptor instead.
 func (*NodeCopy) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NodeCopy) GetNodeId() string {
@@ -4310,7 +4621,7 @@ type DiskUsage struct {
 
 func (x *DiskUsage) Reset() {
 	*x = DiskUsage{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4322,7 +4633,7 @@ func (x *DiskUsage) String() string {
 func (*DiskUsage) ProtoMessage() {}
 
 func (x *DiskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4335,7 +4646,7 @@ func (x *DiskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsage.ProtoReflect.Descriptor instead.
 func (*DiskUsage) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DiskUsage) GetPlain() *Tier {
@@ -4407,7 +4718,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4419,7 +4730,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4432,7 +4743,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Tier) GetEntries() uint64 {
@@ -4463,7 +4774,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4475,7 +4786,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4488,7 +4799,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Growth) GetBytesPerDay() int64 {
@@ -4524,7 +4835,7 @@ type ArchiveStatus struct {
 
 func (x *ArchiveStatus) Reset() {
 	*x = ArchiveStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4536,7 +4847,7 @@ func (x *ArchiveStatus) String() string {
 func (*ArchiveStatus) ProtoMessage() {}
 
 func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4549,7 +4860,7 @@ func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveStatus.ProtoReflect.Descriptor instead.
 func (*ArchiveStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ArchiveStatus) GetLocation() string {
@@ -4604,7 +4915,7 @@ type RefillArchiveRequest struct {
 
 func (x *RefillArchiveRequest) Reset() {
 	*x = RefillArchiveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4616,7 +4927,7 @@ func (x *RefillArchiveRequest) String() string {
 func (*RefillArchiveRequest) ProtoMessage() {}
 
 func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4629,7 +4940,7 @@ func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveRequest.ProtoReflect.Descriptor instead.
 func (*RefillArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RefillArchiveRequest) GetRestoreErased() bool {
@@ -4675,7 +4986,7 @@ type RefillArchiveResponse struct {
 
 func (x *RefillArchiveResponse) Reset() {
 	*x = RefillArchiveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4687,7 +4998,7 @@ func (x *RefillArchiveResponse) String() string {
 func (*RefillArchiveResponse) ProtoMessage() {}
 
 func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4700,7 +5011,7 @@ func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveResponse.ProtoReflect.Descriptor instead.
 func (*RefillArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RefillArchiveResponse) GetEntries() uint64 {
@@ -4743,7 +5054,7 @@ type ArchiveFault struct {
 
 func (x *ArchiveFault) Reset() {
 	*x = ArchiveFault{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4755,7 +5066,7 @@ func (x *ArchiveFault) String() string {
 func (*ArchiveFault) ProtoMessage() {}
 
 func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4768,7 +5079,7 @@ func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveFault.ProtoReflect.Descriptor instead.
 func (*ArchiveFault) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ArchiveFault) GetFirst() uint64 {
@@ -4821,7 +5132,7 @@ type ArchiveProblem struct {
 
 func (x *ArchiveProblem) Reset() {
 	*x = ArchiveProblem{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4833,7 +5144,7 @@ func (x *ArchiveProblem) String() string {
 func (*ArchiveProblem) ProtoMessage() {}
 
 func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4846,7 +5157,7 @@ func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
 func (*ArchiveProblem) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ArchiveProblem) GetKind() string {
@@ -4895,7 +5206,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4907,7 +5218,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4920,7 +5231,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Destination) GetName() string {
@@ -5013,7 +5324,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5025,7 +5336,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5038,7 +5349,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -5079,7 +5390,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5091,7 +5402,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5104,7 +5415,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -5169,7 +5480,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5181,7 +5492,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5194,7 +5505,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -5260,7 +5571,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5272,7 +5583,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5285,7 +5596,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Member) GetNodeId() string {
@@ -5437,7 +5748,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5449,7 +5760,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5462,7 +5773,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -5476,7 +5787,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5488,7 +5799,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5501,7 +5812,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -5522,7 +5833,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5534,7 +5845,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5547,7 +5858,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -5566,7 +5877,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5578,7 +5889,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5591,7 +5902,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -5605,7 +5916,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5617,7 +5928,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5630,7 +5941,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -5649,7 +5960,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5661,7 +5972,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5674,7 +5985,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -5688,7 +5999,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5700,7 +6011,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5713,7 +6024,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -5732,7 +6043,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5744,7 +6055,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5757,7 +6068,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -5769,7 +6080,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5781,7 +6092,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5794,7 +6105,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -5808,7 +6119,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5820,7 +6131,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5833,7 +6144,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -5854,7 +6165,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5866,7 +6177,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5879,7 +6190,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -5901,7 +6212,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5913,7 +6224,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5926,7 +6237,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -5959,7 +6270,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5971,7 +6282,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5984,7 +6295,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Kind) GetName() string {
@@ -6047,7 +6358,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6059,7 +6370,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6072,7 +6383,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -6095,7 +6406,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6107,7 +6418,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6120,7 +6431,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -6149,7 +6460,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6161,7 +6472,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6174,7 +6485,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -6195,7 +6506,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6207,7 +6518,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6220,7 +6531,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -6243,7 +6554,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6255,7 +6566,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6268,7 +6579,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -6296,7 +6607,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6308,7 +6619,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6321,7 +6632,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -6636,7 +6947,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
 	"\x06remedy\x18\x03 \x01(\tR\x06remedy\x125\n" +
-	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\x92\a\n" +
+	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\x8b\t\n" +
 	"\rStorageStatus\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x124\n" +
 	"\astarted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\x12*\n" +
@@ -6666,7 +6977,31 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06copies\x18\x13 \x03(\v2\x14.exonode.v1.NodeCopyR\x06copies\x12\x1c\n" +
 	"\tephemeral\x18\x15 \x01(\tR\tephemeral\x12!\n" +
 	"\fmemory_limit\x18\x16 \x01(\x04R\vmemoryLimit\x12\x1c\n" +
-	"\tunindexed\x18\x17 \x01(\x04R\tunindexed\"z\n" +
+	"\tunindexed\x18\x17 \x01(\x04R\tunindexed\x123\n" +
+	"\brefusals\x18( \x03(\v2\x17.exonode.v1.NodeRefusalR\brefusals\x12%\n" +
+	"\x03bar\x18) \x01(\v2\x13.exonode.v1.NodeBarR\x03bar\x12;\n" +
+	"\vreverted_at\x18* \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"revertedAt\x12,\n" +
+	"\x05split\x18+ \x01(\v2\x16.exonode.v1.ChainSplitR\x05split\x120\n" +
+	"\alog_end\x18, \x01(\v2\x17.exonode.v1.LogPositionR\x06logEnd\"X\n" +
+	"\vNodeRefusal\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06cloned\x18\x03 \x01(\bR\x06cloned\"\xce\x01\n" +
+	"\aNodeBar\x12\x18\n" +
+	"\aaccuser\x18\x01 \x01(\tR\aaccuser\x12'\n" +
+	"\x0faccuser_address\x18\x02 \x01(\tR\x0eaccuserAddress\x124\n" +
+	"\x16accuser_former_address\x18\x03 \x01(\tR\x14accuserFormerAddress\x12\x14\n" +
+	"\x05rival\x18\x04 \x01(\tR\x05rival\x12\x1a\n" +
+	"\bobstacle\x18\x05 \x01(\tR\bobstacle\x12\x18\n" +
+	"\alasting\x18\x06 \x01(\bR\alasting\"@\n" +
+	"\n" +
+	"ChainSplit\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x16\n" +
+	"\x06others\x18\x02 \x03(\tR\x06others\"7\n" +
+	"\vLogPosition\x12\x12\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"z\n" +
 	"\bNodeCopy\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fseat_address\x18\x02 \x01(\tR\vseatAddress\x12\x18\n" +
@@ -6884,7 +7219,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 84)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -6934,49 +7269,53 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*UnreadableSource)(nil),            // 45: exonode.v1.UnreadableSource
 	(*WebhookFailure)(nil),              // 46: exonode.v1.WebhookFailure
 	(*StorageStatus)(nil),               // 47: exonode.v1.StorageStatus
-	(*NodeCopy)(nil),                    // 48: exonode.v1.NodeCopy
-	(*DiskUsage)(nil),                   // 49: exonode.v1.DiskUsage
-	(*Tier)(nil),                        // 50: exonode.v1.Tier
-	(*Growth)(nil),                      // 51: exonode.v1.Growth
-	(*ArchiveStatus)(nil),               // 52: exonode.v1.ArchiveStatus
-	(*RefillArchiveRequest)(nil),        // 53: exonode.v1.RefillArchiveRequest
-	(*RefillArchiveResponse)(nil),       // 54: exonode.v1.RefillArchiveResponse
-	(*ArchiveFault)(nil),                // 55: exonode.v1.ArchiveFault
-	(*ArchiveProblem)(nil),              // 56: exonode.v1.ArchiveProblem
-	(*Destination)(nil),                 // 57: exonode.v1.Destination
-	(*ForgottenToken)(nil),              // 58: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 59: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 60: exonode.v1.Progress
-	(*Member)(nil),                      // 61: exonode.v1.Member
-	(*MembersRequest)(nil),              // 62: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 63: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 64: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 65: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 66: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 67: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 68: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 69: exonode.v1.TransferResponse
-	(*RotateLogKeyRequest)(nil),         // 70: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 71: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 72: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 73: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 74: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 75: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 76: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 77: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 78: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 79: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 80: exonode.v1.RetireKindResponse
-	nil,                                 // 81: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 82: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 83: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 84: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 85: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 86: google.protobuf.Duration
+	(*NodeRefusal)(nil),                 // 48: exonode.v1.NodeRefusal
+	(*NodeBar)(nil),                     // 49: exonode.v1.NodeBar
+	(*ChainSplit)(nil),                  // 50: exonode.v1.ChainSplit
+	(*LogPosition)(nil),                 // 51: exonode.v1.LogPosition
+	(*NodeCopy)(nil),                    // 52: exonode.v1.NodeCopy
+	(*DiskUsage)(nil),                   // 53: exonode.v1.DiskUsage
+	(*Tier)(nil),                        // 54: exonode.v1.Tier
+	(*Growth)(nil),                      // 55: exonode.v1.Growth
+	(*ArchiveStatus)(nil),               // 56: exonode.v1.ArchiveStatus
+	(*RefillArchiveRequest)(nil),        // 57: exonode.v1.RefillArchiveRequest
+	(*RefillArchiveResponse)(nil),       // 58: exonode.v1.RefillArchiveResponse
+	(*ArchiveFault)(nil),                // 59: exonode.v1.ArchiveFault
+	(*ArchiveProblem)(nil),              // 60: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 61: exonode.v1.Destination
+	(*ForgottenToken)(nil),              // 62: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 63: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 64: exonode.v1.Progress
+	(*Member)(nil),                      // 65: exonode.v1.Member
+	(*MembersRequest)(nil),              // 66: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 67: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 68: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 69: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 70: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 71: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 72: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 73: exonode.v1.TransferResponse
+	(*RotateLogKeyRequest)(nil),         // 74: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 75: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 76: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 77: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 78: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 79: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 80: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 81: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 82: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 83: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 84: exonode.v1.RetireKindResponse
+	nil,                                 // 85: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 86: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 87: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 88: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 89: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 90: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	81,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	85,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -6988,7 +7327,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	85,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	89,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -7002,17 +7341,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	85,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	85,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	85,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	85,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	89,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	89,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	89,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	89,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	86,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	90,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -7020,103 +7359,108 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	60,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	85,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	61,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	59,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	86,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	58,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	64,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	89,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	65,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	63,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	90,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	62,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
 	45,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
-	57,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	61,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
 	47,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
 	46,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
 	44,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	82,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	85,  // 57: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	85,  // 58: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	86,  // 59: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	85,  // 60: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	85,  // 61: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	60,  // 62: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	85,  // 63: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	85,  // 64: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	85,  // 65: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	86,  // 66: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	49,  // 67: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	48,  // 68: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
-	50,  // 69: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	50,  // 70: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	50,  // 71: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	51,  // 72: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	52,  // 73: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	56,  // 74: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	55,  // 75: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
-	17,  // 76: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
-	55,  // 77: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
-	86,  // 78: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	85,  // 79: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	83,  // 80: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	84,  // 81: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 82: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	86,  // 83: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	47,  // 84: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	86,  // 85: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
-	61,  // 86: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	47,  // 87: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	74,  // 88: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	74,  // 89: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 90: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 91: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 92: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 93: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 94: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 95: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 96: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 97: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 98: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 99: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 100: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 101: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 102: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 103: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	62,  // 104: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	64,  // 105: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	66,  // 106: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	68,  // 107: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	70,  // 108: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	72,  // 109: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	53,  // 110: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	75,  // 111: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	77,  // 112: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	79,  // 113: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 114: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 115: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 116: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 117: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 118: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 119: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 120: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 121: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 122: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 123: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 124: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 125: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 126: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	63,  // 127: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	65,  // 128: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	67,  // 129: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	69,  // 130: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	71,  // 131: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	73,  // 132: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	54,  // 133: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	76,  // 134: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	78,  // 135: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	80,  // 136: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	114, // [114:137] is the sub-list for method output_type
-	91,  // [91:114] is the sub-list for method input_type
-	91,  // [91:91] is the sub-list for extension type_name
-	91,  // [91:91] is the sub-list for extension extendee
-	0,   // [0:91] is the sub-list for field type_name
+	86,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	89,  // 57: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	89,  // 58: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	90,  // 59: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	89,  // 60: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	89,  // 61: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	64,  // 62: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	89,  // 63: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	89,  // 64: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	89,  // 65: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	90,  // 66: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	53,  // 67: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	52,  // 68: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
+	48,  // 69: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
+	49,  // 70: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
+	89,  // 71: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
+	50,  // 72: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
+	51,  // 73: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
+	54,  // 74: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	54,  // 75: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	54,  // 76: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	55,  // 77: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	56,  // 78: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	60,  // 79: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	59,  // 80: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	17,  // 81: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
+	59,  // 82: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
+	90,  // 83: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	89,  // 84: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	87,  // 85: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	88,  // 86: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 87: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	90,  // 88: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	47,  // 89: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	90,  // 90: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
+	65,  // 91: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	47,  // 92: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	78,  // 93: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	78,  // 94: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 95: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 96: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 97: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 98: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 99: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 100: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 101: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 102: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 103: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 104: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 105: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 106: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 107: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 108: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	66,  // 109: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	68,  // 110: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	70,  // 111: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	72,  // 112: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	74,  // 113: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	76,  // 114: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	57,  // 115: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	79,  // 116: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	81,  // 117: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	83,  // 118: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 119: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 120: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 121: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 122: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 123: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 124: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 125: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 126: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 127: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 128: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 129: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 130: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 131: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	67,  // 132: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	69,  // 133: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	71,  // 134: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	73,  // 135: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	75,  // 136: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	77,  // 137: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	58,  // 138: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	80,  // 139: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	82,  // 140: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	84,  // 141: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	119, // [119:142] is the sub-list for method output_type
+	96,  // [96:119] is the sub-list for method input_type
+	96,  // [96:96] is the sub-list for extension type_name
+	96,  // [96:96] is the sub-list for extension extendee
+	0,   // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -7139,7 +7483,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   80,
+			NumMessages:   84,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

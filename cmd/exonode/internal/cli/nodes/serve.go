@@ -276,7 +276,7 @@ func fatal(logger *slog.Logger, exit func(int)) func(error) {
 	return func(err error) {
 		once.Do(func() {
 			if errors.Is(err, node.ErrRestart) {
-				logger.Error("found a damaged file", "error", cli.PlainText(err))
+				logger.Error("the node must restart", "error", cli.PlainText(err))
 				err = errors.Join(err, execSelf())
 			}
 			text, hint := cli.Describe(err)

@@ -1,0 +1,266 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/datadir"
+	"github.com/exonode/exonode/internal/runs"
+	"github.com/exonode/exonode/internal/wait"
+)
+
+// A node is barred once a peer that passes has seen more of it than its disk has. It then restarts, and joins again if
+// the leader agrees. Otherwise it runs fenced, and this file looks for a way out.
+
+// barEvery is the pause between two attempts to end a bar.
+const barEvery = time.Second
+
+// bar has the accusations against this node. The zero value has none, and is safe for concurrent use.
+type bar struct {
+	mu          sync.Mutex // guards the fields below, and the file
+	first       string     // the name of the first accuser
+	accusations runs.Accusations
+	// obstacle says why the node can't join again. lasting is set if a quorum of the other voters wouldn't help.
+	obstacle string
+	lasting  bool
+}
+
+// readAccusations returns those of a stored bar. If they are unknown, it returns one that can't be refuted.
+func readAccusations(stored datadir.Bar) runs.Accusations {
+	var all runs.Accusations
+	if json.Unmarshal([]byte(stored.Accusations), &all) != nil || len(all) == 0 {
+		return runs.Accusations{{}}
+	}
+	return all
+}
+
+// loadBar reads the bar of an earlier run, if there is one.
+func (n *network) loadBar() {
+	if stored, barred := n.store.dir.ReadBar(); barred {
+		n.bar.first = stored.Peer
+		n.bar.accusations = readAccusations(stored)
+		n.bar.obstacle = "the other voters have not answered yet"
+	}
+}
+
+// accused implements runs.Config.Bar. The node restarts without a farewell, which would speak for its member.
+func (n *network) accused(a runs.Accusation) (end func()) {
+	state := n.board.State()
+	if state.Forked != "" {
+		return func() {} // it will never vote again anyway
+	}
+	stored, err := n.storeAccusation(a)
+	switch {
+	case err != nil:
+		return func() { n.cfg.Fatal(errors.Join(stored.Err(), err)) }
+	case state.Barred:
+		return func() {}
+	}
+	return func() { n.cfg.Fatal(datadir.Restart(stored.Err())) }
+}
+
+// storeAccusation adds an accusation to the bar on disk.
+func (n *network) storeAccusation(a runs.Accusation) (datadir.Bar, error) {
+	name := n.nameOf(fsm.NodeID(string(a.Server)))
+	n.bar.mu.Lock()
+	defer n.bar.mu.Unlock()
+	if len(n.bar.accusations) == 0 {
+		n.bar.first = name
+	}
+	stored := datadir.Bar{Peer: n.bar.first}
+	all, changed := n.bar.accusations.With(a)
+	if !changed {
+		return stored, nil
+	}
+	n.bar.accusations = all
+	if n.store.view().Rules() >= gates.BarRules {
+		text, _ := json.Marshal(all) // strings and numbers always encode
+		stored.Accusations = string(text)
+	}
+	return stored, n.store.dir.WriteBar(stored)
+}
+
+// stopAsCopy implements runs.Config.Stop. The node ends without a farewell, which would speak for the other process.
+func (n *network) stopAsCopy(rival string) (end func()) {
+	n.bar.mu.Lock()
+	defer n.bar.mu.Unlock()
+	err := n.store.dir.MarkCopy(rival)
+	return func() { n.cfg.Fatal(err) }
+}
+
+func (b *bar) current() runs.Accusations {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.accusations
+}
+
+// runBar runs while the node is barred. It ends the process once the bar can end.
+func (n *network) runBar(ctx context.Context) error {
+	stored, _ := n.store.dir.ReadBar()
+	n.log.Error("this node is barred, and serves only its status", "error", stored.Err(), "hint", "run `exonode status`")
+	for {
+		n.sendCards(ctx) // the meetings tell the members about the bar, and bring further accusations
+		if err := n.endBar(ctx); err != nil && ctx.Err() == nil {
+			n.cfg.Fatal(err)
+			return nil
+		}
+		if !wait.For(ctx, barEvery) {
+			return nil
+		}
+	}
+}
+
+// errBarRefuted and errMayRejoin are the reasons for which a barred node restarts.
+var (
+	errBarRefuted = errors.New("the process that barred this node was a copy, so the node votes again")
+	errMayRejoin  = errors.New("the cluster lets this node join again under a new ID")
+)
+
+// endBar tries each way out once. It returns the error that must end the process, or nil if the node stays barred.
+func (n *network) endBar(ctx context.Context) error {
+	if lifted, err := n.liftIfRefuted(ctx); err != nil {
+		return err
+	} else if lifted {
+		return datadir.Restart(errBarRefuted)
+	}
+	request, err := n.store.dir.RejoinRequest()
+	if err != nil {
+		n.bar.setObstacle(err.Error(), true)
+		return nil
+	}
+	answer, err := n.store.askRound(ctx, request, n.candidates(), n.bar.current())
+	switch {
+	case err != nil:
+		n.bar.setObstacle(err.Error(), false)
+	case answer.Objection == "":
+		return datadir.Restart(errMayRejoin)
+	case answer.Rival != "" && answer.fromKnown:
+		return n.store.dir.MarkCopy(answer.Rival)
+	case answer.Rival != "":
+		return n.noteRival(answer.Rival)
+	case answer.Final:
+		n.bar.setObstacle(answer.advice(n.cfg.DataDir), true)
+	default:
+		n.bar.setObstacle(answer.Objection, false)
+	}
+	return nil
+}
+
+// noteRival stores that an unknown host counts another process as this node. That host may belong to a clone, so this
+// node keeps running. But it must not take the other's place when that one restarts.
+func (n *network) noteRival(addr string) error {
+	a := n.bar.current()[0]
+	a.Rival = addr
+	_, err := n.storeAccusation(a)
+	return err
+}
+
+func (b *bar) setObstacle(why string, lasting bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.obstacle = why
+	b.lasting = lasting
+}
+
+// liftIfRefuted removes the bar if all accusers are proven to be copies.
+func (n *network) liftIfRefuted(ctx context.Context) (lifted bool, err error) {
+	before := n.bar.current()
+	if !before.Refutable() {
+		return false, nil
+	}
+	testimonies := n.testimonies(ctx, before)
+	n.bar.mu.Lock()
+	defer n.bar.mu.Unlock()
+	if len(n.bar.accusations) > len(before) || !n.bar.accusations.Refuted(testimonies) {
+		return false, nil
+	}
+	n.bar.accusations = nil // a later accusation begins a new bar
+	return true, n.store.dir.LiftBar()
+}
+
+// testimonies asks the accusers and the other voters, at the addresses at which this node has last counted them.
+func (n *network) testimonies(ctx context.Context, accusations runs.Accusations) map[raft.ServerID]runs.Testimony {
+	ctx, cancel := context.WithTimeout(ctx, 2*askFor)
+	defer cancel()
+	accusers := make(map[raft.ServerID]runs.Mark) // the zero value for other voters
+	for _, s := range n.store.view().Configuration().Servers {
+		if s.Voter && raft.ServerID(s.ID) != n.host.id {
+			accusers[raft.ServerID(s.ID)] = runs.Mark{}
+		}
+	}
+	marks := make(map[raft.ServerID]runs.Mark)
+	for server := range accusers {
+		marks[server] = n.runs.Mark(server)
+	}
+	for _, a := range accusations {
+		accusers[a.Server] = a.Run
+		marks[a.Server] = a.Mark // the file of marks may be older
+	}
+	var mu sync.Mutex // guards all
+	all := make(map[raft.ServerID]runs.Testimony)
+	var wg sync.WaitGroup
+	for server, mark := range marks {
+		wg.Go(func() {
+			t := n.testimony(ctx, server, mark, accusers[server])
+			mu.Lock()
+			defer mu.Unlock()
+			all[server] = t
+		})
+	}
+	wg.Wait()
+	return all
+}
+
+// testimony asks the process at a mark's address. accuser is the run of that member that has accused this node, if any.
+func (n *network) testimony(ctx context.Context, server raft.ServerID, mark, accuser runs.Mark) (silence runs.Testimony) {
+	if mark.Addr == "" {
+		return silence
+	}
+	id := fsm.NodeID(string(server))
+	answer, err := challengeAt(ctx, n.trans, id, mark.Addr, challenge{Seen: mark, Server: n.host.id})
+	if err != nil || answer.Server != server {
+		return silence
+	}
+	t := runs.Testimony{Run: answer.Self.ID, Continues: answer.Holds, Accuses: !n.runs.Covers(answer.Seen)}
+	if accuser.ID == "" {
+		return t
+	}
+	accuser.Index = 0 // only the descent matters
+	second, err := challengeAt(ctx, n.trans, id, mark.Addr, challenge{Seen: accuser})
+	if err != nil || second.Self.ID != t.Run {
+		return silence
+	}
+	t.FollowsAccuser = second.Holds
+	return t
+}
+
+// barStatus describes the bar, or returns nil if the node hasn't started with one.
+func (n *network) barStatus() *api.Bar {
+	if !n.board.State().Barred {
+		return nil
+	}
+	n.bar.mu.Lock()
+	defer n.bar.mu.Unlock()
+	s := &api.Bar{Accuser: n.bar.first, Rival: n.bar.accusations.Rival(), Obstacle: n.bar.obstacle, Lasting: n.bar.lasting}
+	if n.bar.accusations.Refutable() {
+		a := n.bar.accusations[0]
+		s.AccuserAddress = a.Run.Addr
+		s.AccuserFormerAddress = a.Mark.Addr
+	}
+	return s
+}
+
+// errBarred says why a barred node isn't ready.
+var errBarred = &api.Error{
+	Code:    api.NotReady,
+	Message: "the node is barred, since its disk is older than its peers know it to be",
+	Hint:    "use another node, and run `exonode status`",
+}

@@ -1,0 +1,55 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/exonode/exonode/gates"
+)
+
+// Some answers come before any meeting, or without one: that this node was removed, that its build is too old, or who
+// the members are. A clone of the cluster gives such answers too. So while any member still answers where this node
+// counts it, the node believes no other address.
+
+// hasCompany reports whether a member accepts this node at the address at which this node counts it.
+func (n *network) hasCompany(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	var found atomic.Bool
+	var wg sync.WaitGroup
+	for _, id := range n.members.others() {
+		server, _ := n.members.Member(id)
+		wg.Go(func() {
+			if n.seatOf(ctx, server) != "" {
+				found.Store(true)
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	return found.Load()
+}
+
+// believedAddresses returns the address at which to ask each other member, by node ID, if this node will act on the answer.
+func (n *network) believedAddresses(ctx context.Context) map[string]string {
+	company := n.hasCompany(ctx)
+	addrs := make(map[string]string)
+	for _, id := range n.members.others() {
+		server, _ := n.members.Member(id)
+		if counted := n.runs.Mark(server).Addr; company && counted != "" {
+			addrs[id] = counted
+		} else if addr, ok := n.members.resolve(id); ok {
+			addrs[id] = addr
+		}
+	}
+	return addrs
+}
+
+// outdated implements transport.Config.Outdated. The node can't apply the log, so it stops. It doesn't if its own
+// cluster still accepts it: the peer may belong to a clone that rehearses an upgrade.
+func (n *network) outdated(inForce uint64) {
+	if !n.host.get().leads() && !n.hasCompany(context.Background()) {
+		n.cfg.Fatal(gates.Supported(inForce))
+	}
+}

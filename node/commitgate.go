@@ -1,0 +1,169 @@
+package node
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/exonode/exonode/internal/wait"
+)
+
+const (
+	// A process counts as paused if pausedAfter passes between two beats. It beats every beatEvery.
+	beatEvery   = 250 * time.Millisecond
+	pausedAfter = time.Second
+)
+
+// commitGate holds back a sole voter's commands and their results while it decides whether a twin has its seat. It closes by itself after
+// a pause of the process, in which an operator may have started the disk elsewhere. It is safe for concurrent use.
+type commitGate struct {
+	now func() time.Time
+	// paused signals that the gate has closed by itself.
+	paused chan struct{}
+
+	mu sync.Mutex // guards the fields below
+	// lastBeat is zero unless the gate watches for pauses.
+	lastBeat time.Time
+	// opened is nil while the gate is open. It is closed when the gate opens, or is locked for good.
+	opened chan struct{}
+	locked bool
+	// acknowledged is the highest Raft index whose result has passed.
+	acknowledged uint64
+}
+
+func newCommitGate(now func() time.Time) *commitGate {
+	return &commitGate{now: now, paused: make(chan struct{}, 1)}
+}
+
+// watch is a beat. It also starts or ends the watch for pauses.
+func (g *commitGate) watch(on bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !on {
+		g.lastBeat = time.Time{}
+		return
+	}
+	g.notePause()
+	g.lastBeat = g.now()
+}
+
+// notePause closes the gate if the last beat is long ago. After a pause, any goroutine may be the first to run, so
+// each use of the gate checks that. The caller holds g.mu.
+func (g *commitGate) notePause() {
+	if g.lastBeat.IsZero() {
+		return
+	}
+	now := g.now()
+	// The monotonic clock stands still while a machine is suspended.
+	gap := max(now.Sub(g.lastBeat), now.Round(0).Sub(g.lastBeat.Round(0)))
+	if gap < pausedAfter {
+		return
+	}
+	g.lastBeat = now
+	if g.opened == nil {
+		g.opened = make(chan struct{})
+		wait.Wake(g.paused, struct{}{})
+	}
+}
+
+func (g *commitGate) isClosed() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.notePause()
+	return g.opened != nil || g.locked
+}
+
+// pass returns once the gate is open. index is that of a committed entry whose result passes, or 0 for a new command.
+// A timeout of 0 means none. The errors are raft's for a command that it hasn't taken.
+func (g *commitGate) pass(index uint64, timeout time.Duration) error {
+	var expired <-chan time.Time
+	for {
+		opened, err := g.tryPass(index)
+		if opened == nil {
+			return err
+		}
+		if expired == nil && timeout > 0 {
+			expired = time.After(timeout)
+		}
+		select {
+		case <-opened:
+		case <-expired:
+			return raft.ErrEnqueueTimeout
+		}
+	}
+}
+
+// tryPass returns a channel to wait for if the gate is closed.
+func (g *commitGate) tryPass(index uint64) (opened <-chan struct{}, err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.notePause()
+	if g.locked {
+		return nil, raft.ErrNotLeader
+	}
+	if g.opened == nil {
+		g.acknowledged = max(g.acknowledged, index)
+	}
+	return g.opened, nil
+}
+
+// lastAcknowledged returns the highest Raft index whose result has passed. It doesn't change while the gate is closed.
+func (g *commitGate) lastAcknowledged() uint64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.acknowledged
+}
+
+// close closes the gate. It reports false if the gate wasn't open.
+func (g *commitGate) close() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.notePause()
+	if g.opened != nil {
+		return false
+	}
+	g.opened = make(chan struct{})
+	return true
+}
+
+// open lets the waiting commands pass, unless the gate is locked.
+func (g *commitGate) open() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.opened != nil {
+		close(g.opened)
+		g.opened = nil
+	}
+}
+
+// lock refuses all commands from now on.
+func (g *commitGate) lock() {
+	g.mu.Lock()
+	g.locked = true
+	g.mu.Unlock()
+	g.open()
+}
+
+// refusedCommand is the future of a command that didn't pass the gate.
+type refusedCommand struct{ err error }
+
+func (r refusedCommand) Error() error { return r.err }
+func (refusedCommand) Response() any  { return nil }
+
+// gatedCommand is the future of a command that has passed the gate. The process may hang before the command is
+// committed, so its result must pass too.
+type gatedCommand struct {
+	raft.ApplyFuture
+	gate *commitGate
+}
+
+func (c gatedCommand) Error() error {
+	if err := c.ApplyFuture.Error(); err != nil {
+		return err
+	}
+	if c.gate.pass(c.Index(), 0) != nil {
+		return raft.ErrLeadershipLost // the twin may have the command
+	}
+	return nil
+}

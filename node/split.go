@@ -1,0 +1,145 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/transport"
+)
+
+// This file compares this node's chain with another's, by the roots of their trees.
+
+// methodTree takes a size, and returns a signing.Head: the callee's tree of that size, or its whole tree if that is
+// smaller. It uses connections of the join class, and is called from gates.BarRules on.
+const methodTree = "tree"
+
+// answerTree handles methodTree.
+func (n *network) answerTree(ctx context.Context, _ transport.Peer, request []byte) ([]byte, error) {
+	var size uint64
+	if err := json.Unmarshal(request, &size); err != nil {
+		return nil, err
+	}
+	tree, err := n.ownTree(ctx, size)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(tree)
+}
+
+func (n *network) ownTree(ctx context.Context, size uint64) (tree signing.Head, err error) {
+	tree.Size = min(size, n.store.head().Size)
+	tree.Root, err = n.store.read(ctx).RootAt(tree.Size)
+	return tree, err
+}
+
+// treeAt calls methodTree at an address. Unless nodeID is "", the process there must prove that it is that node.
+func treeAt(ctx context.Context, t *transport.Transport, nodeID, addr string, size uint64) (tree signing.Head, err error) {
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	reply, peer, err := callAt(ctx, t, addr, methodTree, fmt.Append(nil, size))
+	if err != nil {
+		return tree, err
+	}
+	if nodeID != "" && peer.NodeID != nodeID {
+		return tree, fmt.Errorf("%w: %s", transport.ErrWrongIdentity, addr)
+	}
+	err = json.Unmarshal(reply, &tree)
+	return tree, err
+}
+
+// treeSource returns a chain's tree of a size, or its whole tree if that is smaller.
+type treeSource func(size uint64) (signing.Head, error)
+
+// firstDifference returns the sequence of the first entry that differs between two chains. found is false if one chain
+// continues the other. The first chain has size entries.
+func firstDifference(size uint64, ours, theirs treeSource) (sequence uint64, found bool, err error) {
+	whole, err := theirs(size)
+	if err != nil {
+		return 0, false, err
+	}
+	agree := func(size uint64) (bool, error) {
+		a, err := ours(size)
+		if err != nil {
+			return false, err
+		}
+		b, err := theirs(size)
+		return a == b, err
+	}
+	if same, err := agree(whole.Size); same || err != nil {
+		return 0, false, err
+	}
+	// The trees of size common agree, and those of size differing don't.
+	common, differing := uint64(0), whole.Size
+	for differing-common > 1 {
+		middle := common + (differing-common)/2
+		same, err := agree(middle)
+		switch {
+		case err != nil:
+			return 0, false, err
+		case same:
+			common = middle
+		default:
+			differing = middle
+		}
+	}
+	return common, true, nil
+}
+
+// splitFinder holds what a forked node has found out about the other members' chains.
+type splitFinder struct {
+	found atomic.Pointer[api.Split] // never changed in place
+}
+
+// runSplit runs once the chain has forked. It finds the members with another history, and the entry at which that
+// begins. Members that are down may come back, so it keeps asking.
+func (n *network) runSplit(ctx context.Context) error {
+	if n.store.view().Rules() < gates.BarRules {
+		return nil
+	}
+	var differing []string // node IDs
+	for {
+		for _, id := range n.members.others() {
+			if slices.Contains(differing, id) {
+				continue
+			}
+			if sequence, found := n.splitFrom(ctx, id); found {
+				differing = append(differing, id)
+				n.split.add(sequence, n.nameOf(id))
+			}
+		}
+		if !wait.For(ctx, lookAgain) {
+			return nil
+		}
+	}
+}
+
+// splitFrom compares this node's chain with a member's. found is false if they agree, or the member doesn't answer.
+func (n *network) splitFrom(ctx context.Context, nodeID string) (sequence uint64, found bool) {
+	ours := func(size uint64) (signing.Head, error) { return n.ownTree(ctx, size) }
+	for _, addr := range n.members.addresses(nodeID) {
+		theirs := func(size uint64) (signing.Head, error) { return treeAt(ctx, n.trans, nodeID, addr, size) }
+		if sequence, found, _ := firstDifference(n.store.head().Size, ours, theirs); found { // the next round asks again
+			return sequence, true
+		}
+	}
+	return 0, false
+}
+
+// add notes a member whose chain differs from a sequence on. Only one goroutine may call it.
+func (f *splitFinder) add(sequence uint64, name string) {
+	next := api.Split{Sequence: sequence, Others: []string{name}}
+	if before := f.found.Load(); before != nil {
+		next.Sequence = min(sequence, before.Sequence)
+		next.Others = append(next.Others, before.Others...)
+	}
+	slices.SortFunc(next.Others, strings.Compare)
+	f.found.Store(&next)
+}
