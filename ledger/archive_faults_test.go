@@ -182,21 +182,24 @@ func TestErasedElsewhere(t *testing.T) {
 		m.archiver.Window = window
 		m.sync()
 		lost.redact(20)
-		lost.redact(400)
+		lost.redact(256) // the first entry of a block
 		lost.sync()
 		m.epoch = 1
 		m.take()
 		evicted, local := m.Usage().Archived.Entries, map[bool]string{true: " local"}[window.Bytes == 0]
 		m.expect("object: ", evicted, false)
-		m.hasFaults("20-21 erased" + local + ", 400-401 erased" + local)
+		m.hasFaults("20-21 erased" + local + ", 256-257 erased" + local)
 		if r, err := m.Reader(segments.AllowErased(t.Context()), ReachArchive).Record(20); err != nil || (r.Envelope == nil) != (evicted > 0) {
 			t.Errorf("a replay reads %v, %v", r, err)
 		}
 		m.unchanged(func() { m.refill(m.unredacted, false) })
 		m.redact(20)
 		m.expect("object: ", evicted, true)
-		m.hasFaults("400-401 erased" + local)
-		m.refill(m.unredacted, true)
+		m.hasFaults("256-257 erased" + local)
+		// The refill reads the entry's neighbours from the old object, and must not judge its upload by those blocks.
+		if result := m.refill(m.unredacted, true); result.Entries != 607 || result.Failure != nil || len(result.Faults) > 0 {
+			t.Errorf("the refill gave %+v", result)
+		}
 		m.expect("", evicted, false)
 		m.readsAll()
 		m.hasRightObjects()

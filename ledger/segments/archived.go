@@ -200,6 +200,8 @@ func (f *Files) Expect(entries Range, name string, source Source) (*Stub, error)
 	if err != nil {
 		return nil, err
 	}
+	// The source may read evicted entries, whose object has been replaced since its blocks were cached.
+	f.cache.drop(func(p *pack) bool { return p.archived && p.unsaved == nil && p.Overlaps(entries) })
 	b := builder{Range: entries, gone: f.gone, losses: f.losses(), expected: old, emit: func(half, Range, []byte) error { return nil }}
 	if err := b.run(source); err != nil {
 		return nil, err
