@@ -47,9 +47,6 @@ func Loopback() Timing {
 }
 
 const (
-	// maxAppendEntries limits the entries per AppendEntries request. With commands of up to 1
-	// MiB, raft's default of 64 is more than a slow link can carry before the RPC times out.
-	maxAppendEntries = 16
 	// minTrailing and maxTrailing limit the number of log entries that stay behind a snapshot,
 	// so that a follower that was briefly away needs no install. Within these limits, as much
 	// of the log stays as triggers the next snapshot.
@@ -68,6 +65,8 @@ type raftHost struct {
 	stores  *raftstore.Stores
 	log     *raftstore.Overlap // the log of stores, as raft sees it; set by start
 	syncs   handover.Meter     // of that log
+	// payload is the limit on payloads.
+	payload int
 	// attach starts a session of the transport.
 	attach func() (raftSession, error)
 	logger *slog.Logger
@@ -94,7 +93,8 @@ func newRaftHost(s *storage, restored func()) *raftHost {
 	h := &raftHost{
 		timing: s.cfg.Timing, storage: s.cfg.Storage, without: s.cfg.Platform.Without, id: transport.ServerID(s.id, s.incarn),
 		stores: s.stores, logger: s.log, observed: make(chan raft.Observation, 256), restarts: make(chan string, 1),
-		gate: newCommitGate(s.faults.Now),
+		gate:    newCommitGate(s.faults.Now),
+		payload: s.cfg.Limits.Payload,
 	}
 	h.fsm = &raftFSM{FSM: s.fsm, holds: h.holds, stalled: s.cfg.Fatal, faults: s.faults, limit: s.cfg.Storage.ApplyTimeout}
 	h.fsm.slow = h.probeDisk
@@ -110,7 +110,7 @@ func (h *raftHost) config() *raft.Config {
 	c.LocalID = h.id
 	c.HeartbeatTimeout, c.ElectionTimeout = h.timing.Heartbeat, h.timing.Election
 	c.LeaderLeaseTimeout, c.CommitTimeout = h.timing.Lease, h.timing.Commit
-	c.MaxAppendEntries = maxAppendEntries
+	c.MaxAppendEntries = commandsIn(appendBytes, h.payload)
 	// The node takes snapshots itself, depending on the log's size (see compact).
 	c.SnapshotInterval, c.SnapshotThreshold = 24*time.Hour, 1<<62
 	c.TrailingLogs = maxTrailing

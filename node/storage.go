@@ -82,6 +82,7 @@ func (s *storage) dirConfig() datadir.Config {
 		Signing: p.Signing, SetAside: p.SetAside, NoChecksums: p.replacesFiles(),
 		Board: s.board, Now: s.faults.Now, Log: s.log, Fatal: s.cfg.Fatal,
 	}
+	c.Raft.CachedEntries = commandsIn(cacheBytes, s.cfg.Limits.Payload)
 	if cluster := s.cfg.Cluster; cluster != nil { // a recovery has none
 		c.Genesis, c.ChainID = cluster.Hash.String(), cluster.Genesis.ChainID
 	}

@@ -146,7 +146,7 @@ type Limits struct {
 	HandlerBytes int
 	// CallFrame is the maximum size of a call's request or answer: 8 MiB.
 	CallFrame int
-	// RaftFrame is the maximum size of a raft RPC, without a snapshot's data: 64 MiB.
+	// RaftFrame is the maximum size of a raft RPC, without a snapshot's data: 64 MiB. Long appends are sent in parts.
 	RaftFrame int
 }
 

@@ -131,7 +131,7 @@ func (r *RaftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 		if err := r.checkTerm(req); err != nil {
 			return err
 		}
-		return r.appendEntries(id, target, req, resp)
+		return r.appendInParts(id, target, req, resp)
 	}
 	start := time.Now()
 	err := r.roundTrip(id, target, kindAppend, req, resp, r.t.cfg.Limits.Beat)

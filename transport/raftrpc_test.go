@@ -156,6 +156,38 @@ func TestRPCsArriveAsSent(t *testing.T) {
 	})
 }
 
+// TestLongAppendArrivesInParts sends more entries than a frame holds, to a follower that accepts the first few.
+func TestLongAppendArrivesInParts(t *testing.T) {
+	for _, accepted := range []uint64{20, 9} {
+		synctest.Test(t, func(t *testing.T) {
+			_, a, b, client, server := rpcPair(t, func(c *transport.Config) { c.Limits.RaftFrame = 8000 })
+			req := appendRequest(a)
+			for index := uint64(5); index <= 20; index++ {
+				req.Entries = append(req.Entries, &raft.Log{Index: index, Term: 2 + index/12, Data: make([]byte, 200*index)})
+			}
+			last := &raft.Log{Index: req.PrevLogEntry, Term: req.PrevLogTerm}
+			serve(t, server, func(rpc raft.RPC) (any, error) {
+				part := rpc.Command.(*raft.AppendEntriesRequest)
+				if part.PrevLogEntry != last.Index || part.PrevLogTerm != last.Term || part.Entries[0].Index != last.Index+1 {
+					t.Errorf("a part begins after entry %d of term %d, want entry %d of term %d", part.PrevLogEntry, part.PrevLogTerm, last.Index, last.Term)
+				}
+				if last.Index == accepted {
+					return &raft.AppendEntriesResponse{LastLog: last.Index}, nil
+				}
+				last = part.Entries[len(part.Entries)-1]
+				return &raft.AppendEntriesResponse{LastLog: last.Index, Success: true}, nil
+			})
+			var resp raft.AppendEntriesResponse
+			if err := client.AppendEntries(b.ServerID(), b.raftAddr(), req, &resp); err != nil {
+				t.Fatal(err)
+			}
+			if resp.LastLog != accepted || resp.Success != (accepted == 20) || len(req.Entries) != 16 {
+				t.Errorf("the answer is %+v for %d entries, want the last entry %d", resp, len(req.Entries), accepted)
+			}
+		})
+	}
+}
+
 func TestRaftErrorsArrive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b, client, server := rpcPair(t)

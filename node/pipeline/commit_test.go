@@ -241,6 +241,32 @@ func TestQueueFull(t *testing.T) {
 	})
 }
 
+// TestRequestLargerThanQueue checks that no limit on the queue refuses a request for ever, on a leader or a follower.
+func TestRequestLargerThanQueue(t *testing.T) {
+	for _, limits := range []pipeline.Limits{{QueueEvents: 1}, {QueueBytes: 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			g, m := newGroup(t, gates.Development), new(mesh)
+			leader, stopLeader := start(g, m, "n1", limits)
+			defer stopLeader()
+			follower, stopFollower := start(g, m, "n2", limits)
+			defer stopFollower()
+			pending, err := follower.Submit(t.Context(), local, []chain.Event{event(0), event(1), event(2)})
+			if err != nil {
+				t.Fatalf("%+v: an empty queue: %v", limits, err)
+			}
+			if _, err := follower.Submit(t.Context(), local, []chain.Event{event(3)}); code(err) != api.QueueFull {
+				t.Errorf("%+v: a queue beyond its limit: %v", limits, err)
+			}
+			leader.SetRole(pipeline.Role{Leading: true})
+			follower.SetRole(pipeline.Role{Leader: "n1"})
+			if _, err := pending.Wait(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			g.checkOrder(3)
+		})
+	}
+}
+
 // TestGivenUpMakesRoom checks that unsent events don't fill the queue after their callers have
 // left.
 func TestGivenUpMakesRoom(t *testing.T) {

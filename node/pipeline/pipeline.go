@@ -105,7 +105,8 @@ type Config struct {
 
 // Limits bound memory and latency. The comments give the defaults for zero fields.
 type Limits struct {
-	// QueueEvents and QueueBytes bound the queue, without emergencies: 65,536 and 64 MiB.
+	// QueueEvents and QueueBytes bound the queue, without emergencies: 65,536 and 64 MiB. An empty queue
+	// accepts any request.
 	QueueEvents, QueueBytes int
 	// CommandBytes is the size of a full command or forwarded group: 128 KiB. With Config.LargeCommands, a long queue
 	// makes commands up to four times as large.

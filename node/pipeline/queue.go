@@ -73,10 +73,13 @@ func (q *queue) push(items []*item) error {
 
 // full reports whether new items would exceed a limit. items and bytes exclude urgent items, which
 // have their own limit. It removes abandoned items to make room. The caller holds q.mu.
+//
+// An empty queue has room for any request. Otherwise one that exceeds the whole queue would be retried for ever.
 func (q *queue) full(items, bytes, urgent int) bool {
 	over := func() bool {
-		return items > 0 && (len(q.items)-q.head-q.urgent+items > q.maxItems || q.bytes+bytes > q.maxBytes) ||
-			urgent > 0 && q.urgent+urgent > maxUrgent
+		queued := len(q.items) - q.head - q.urgent
+		exceeds := queued+items > q.maxItems || q.bytes+bytes > q.maxBytes
+		return items > 0 && queued > 0 && exceeds || urgent > 0 && q.urgent+urgent > maxUrgent
 	}
 	if q.abandoned > 0 && over() {
 		q.dropAbandoned()

@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -97,7 +98,7 @@ func (s *Stores) assemble(cfg Config, guard *Guard, logs raft.LogStore, terms ra
 	}
 	s.log = NewLog(logs, guard, key)
 	s.log.dir = cfg.Dir
-	if s.Log, err = raft.NewLogCache(cacheSize, s.log); err != nil {
+	if s.Log, err = raft.NewLogCache(cmp.Or(cfg.CachedEntries, cacheSize), s.log); err != nil {
 		return fmt.Errorf("raftstore: %w", err)
 	}
 	s.Vote, err = OpenVote(&stable{StableStore: terms, guard: guard})

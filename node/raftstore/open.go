@@ -27,8 +27,8 @@ const (
 	BoltDB Backend = "boltdb"
 )
 
-// cacheSize is the size of raft's LogCache in entries. Without the cache, replication reads the
-// log again for every follower, at half the throughput. A command of small events has up to 512 KiB.
+// cacheSize is the default size of raft's LogCache in entries. Without the cache, replication reads the
+// log again for every follower, at half the throughput.
 const cacheSize = 64
 
 // segmentSize is the size of a raft-wal segment in bytes. Segments are allocated and freed as a
@@ -49,6 +49,8 @@ type Config struct {
 	Logger *slog.Logger
 	// SegmentBytes is the size of raft-wal's segments. 0 means 16 MiB.
 	SegmentBytes int
+	// CachedEntries is the number of newest entries that stay in memory. 0 means 64.
+	CachedEntries int
 	// Wrap and Files inject faults, unless they are nil. Wrap replaces the backends below the
 	// guard, and Files the file system below raft-wal's segments.
 	Wrap  func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore)
