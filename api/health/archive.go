@@ -9,9 +9,6 @@ import (
 	"github.com/exonode/exonode/api"
 )
 
-const exportAdvice = "Objects of another history may be the only copy of acknowledged events, so export them " +
-	"(`exonode export --archive LOCATION --object NAME --out FILE`)."
-
 // archiveProblems says what each kind of problem means, and what to do.
 var archiveProblems = map[string]struct {
 	code         Code
@@ -28,19 +25,22 @@ var archiveProblems = map[string]struct {
 		CodeArchiveHistory,
 		"another history of this chain uses the archive, so nothing is archived or erased there, and eviction has stopped",
 		"If this cluster is a clone, stop it. If a clone of it has used the archive, stop that, and take the archive back " +
-			"(`exonode cluster take-archive LOCATION`). If this cluster went back to a snapshot, first begin a new epoch (`exonode cluster recover`). " +
+			"(`exonode cluster take-archive LOCATION`). If this cluster went back to a snapshot, first stop all nodes, begin a new epoch on one " +
+			"(`exonode cluster recover --data-dir DIR --reason TEXT`), and start the others with empty data directories. " +
 			`Keep the other history's objects, which may be the only copy of acknowledged events. See "Clones and snapshots" in docs/guides/archive.md.`,
 	},
 	api.ArchiveErasure: {
 		CodeArchiveErasure,
-		"redacted or expired payloads are still in the archive",
-		"Allow the nodes to delete objects and their old versions, and keep locks and the bucket's default retention off the payloads. " +
-			"The leader retries automatically. " + exportAdvice + " Then move them somewhere safe, since redactions don't reach them.",
+		"redactions and expiry don't reach some objects in the archive",
+		"Objects of another history may be the only copy of acknowledged events, so export them (`exonode export --archive LOCATION --object NAME --out FILE`). " +
+			"Then move them and their .headers somewhere safe. For other objects, allow the nodes to delete objects and their old versions, " +
+			"and keep locks and the bucket's default retention off the payloads. The leader retries automatically.",
 	},
 	api.ArchiveOwner: {
 		CodeArchiveOwner,
 		"the archive belongs to another epoch, so nothing is archived or erased there",
-		"If the cluster that wrote it still runs, give this one another --archive. If this cluster replaces it, hand the archive over (`exonode cluster take-archive LOCATION`).",
+		"If this cluster replaces the one that wrote it, hand the archive over (`exonode cluster take-archive LOCATION`). " +
+			"If that cluster still runs, copy the archive, restart this cluster's nodes with the copy as --archive, and hand the copy over instead.",
 	},
 }
 
@@ -80,7 +80,7 @@ func withoutArchive(c *cluster) (out []Problem) {
 			out = append(out, Problem{
 				CodeArchiveNotSet, Warning, s.title,
 				fmt.Sprintf("%s has no archive, but %s has one: while %[1]s leads, nothing is archived or erased there", s.title, c.stores[i].title),
-				"Restart it with the same --archive as the other nodes.",
+				"Restart it with the same --archive as the other nodes. If the cluster is leaving its archive, restart the others with --archive off instead.",
 			})
 		}
 	}

@@ -86,11 +86,12 @@ func faultRemedy(faults []fault) string {
 	if has(func(f fault) bool { return f.erased }) {
 		refill += " --restore-erased"
 		steps = append(steps, "If the erased payloads were redacted before a recovery or on a copy of this cluster, and should stay erased, "+
-			"repeat the redaction (`exonode redact`). If they had expired, resume expiry (`exonode expiry resume`), and wait for a sweep. Otherwise, put them back (`"+refill+"`).")
+			"repeat the redaction (`exonode redact SEQUENCE --reason TEXT`). If they had expired, resume expiry (`exonode expiry resume --reason TEXT`), "+
+			"and wait for a sweep. Otherwise, put them back (`"+refill+"`).")
 	}
 	if len(faults) == 0 || has(func(f fault) bool { return f.holders == "" }) {
 		steps = append(steps, "If no node has a copy, restore the objects' old versions, or use a backup "+
-			"(`"+refill+" --from BACKUP`), or the data directory of a node that doesn't start. If no copy is left, record the loss with `exonode cluster record-loss`.")
+			"(`"+refill+" --from BACKUP`), or the data directory of a node that doesn't start. If no copy is left, record the loss with `exonode cluster record-loss --reason TEXT`.")
 	}
 	return strings.Join(steps, " ")
 }

@@ -68,7 +68,7 @@ func TestStorage(t *testing.T) {
 		{"a working archive", archive(), Healthy, ""},
 		{"bucket down", archive(api.ArchiveUnavailable), Degraded, "the archive is unavailable (seen by nC): why"},
 		{"wrong object", archive(api.ArchiveObject), Degraded, "missing or changed"},
-		{"erasure blocked", archive(api.ArchiveErasure), Degraded, "payloads are still in the archive"},
+		{"erasure blocked", archive(api.ArchiveErasure), Degraded, "redactions and expiry don't reach"},
 		{"another owner", archive(api.ArchiveOwner), Degraded, "belongs to another epoch"},
 		{"a later build's problem", archive("new"), Degraded, "the archive has a problem (seen by nC): why"},
 		{"no compression", api.StorageStatus{Usage: &api.DiskUsage{Problem: "why"}}, Degraded, "can't compress"},

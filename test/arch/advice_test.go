@@ -25,14 +25,6 @@ var withoutAdviceTest = map[health.Code]string{
 	"node_warning":     "Only a future build can cause it.",
 	"archive_problem":  "Only a future build can cause it.",
 
-	"archive_unavailable": "pending",
-	"archive_object":      "pending",
-	"archive_history":     "pending",
-	"archive_erasure":     "pending",
-	"archive_owner":       "pending",
-	"archive_not_set":     "pending",
-	"expiry_paused":       "pending",
-
 	// Others.
 
 	"two_clusters":         "pending",

@@ -138,6 +138,7 @@ func TestSoleVoterGoesBack(t *testing.T) {
 		t.Errorf("redact says %+v", report)
 	}
 	c.archiveProblems("n1")
+	c.cli(0, "n1", "status")
 	c.cli(0, "n1", "backup", "--out", filepath.Join(t.TempDir(), "full.backup"))
 	if c.hasPayload(c.Archive(), gone) {
 		t.Error("the redacted payload is back")
