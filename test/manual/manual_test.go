@@ -1,6 +1,7 @@
 // Package manual runs the commands of the README, the tutorial and the guides as they are written. Each page has a script
 // in testdata, which sets up what the page assumes, runs its blocks with the functions of reader.sh, and checks their
 // effects. A script has its own network, mounts and processes, so it can use a page's ports and paths.
+// If a node still runs when the script ends, `exonode status` must report no alarm.
 package manual
 
 import (
@@ -80,14 +81,38 @@ func TestPages(t *testing.T) {
 			}
 			if text := read(t, page); strings.Contains(text, "```sh") {
 				t.Parallel()
-				follow(t, blocksOf(text), "testdata/"+strings.TrimSuffix(name, ".md")+".sh")
+				script := "testdata/" + strings.TrimSuffix(name, ".md") + ".sh"
+				for _, b := range follow(t, blocksOf(text), script) {
+					t.Errorf("%s doesn't run:\n%s", script, b.text)
+				}
 			}
 		})
 	}
 }
 
-// follow runs a page's script, which must run every block of commands.
-func follow(t *testing.T, blocks []block, script string) {
+// TestProcedures follows procedures that need a cluster of their own, or lead through several guides. The first line of
+// each script names the guides.
+func TestProcedures(t *testing.T) {
+	if *binary == "" {
+		t.Skip("run make manual-test")
+	}
+	scripts, err := filepath.Glob("testdata/procedures/*.sh")
+	must(t, err)
+	for _, script := range scripts {
+		t.Run(strings.TrimSuffix(filepath.Base(script), ".sh"), func(t *testing.T) {
+			t.Parallel()
+			first, _, _ := strings.Cut(read(t, script), "\n")
+			var blocks []block
+			for _, guide := range strings.Fields(strings.TrimPrefix(first, "# Guides:")) {
+				blocks = append(blocks, blocksOf(read(t, "../../docs/guides/"+guide))...)
+			}
+			follow(t, blocks, script)
+		})
+	}
+}
+
+// follow runs a script, and returns the blocks of commands that it has left out.
+func follow(t *testing.T, blocks []block, script string) (unused []block) {
 	dir := t.TempDir()
 	file := func(i int, extension string) string { return filepath.Join(dir, strconv.Itoa(100+i)+extension) }
 	for i, b := range blocks {
@@ -102,11 +127,11 @@ func follow(t *testing.T, blocks []block, script string) {
 	must(t, err)
 	programs, err := filepath.Abs(filepath.Dir(*binary))
 	must(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute)
 	defer cancel()
 	// The script is the first process of its namespace, so its end kills all that it has started.
 	cmd := exec.CommandContext(ctx, "unshare", "--net", "--mount", "--pid", "--uts", "--kill-child", "--mount-proc",
-		"bash", "-c", `. "$1"; . "$2"`, "-", filepath.Join(here, "reader.sh"), filepath.Join(here, script))
+		"bash", "-c", `. "$1"; . "$2"; conclude`, "-", filepath.Join(here, "reader.sh"), filepath.Join(here, script))
 	cmd.Dir = t.TempDir()
 	cmd.Env = []string{
 		"PATH=" + programs + ":" + os.Getenv("PATH"), "HOME=" + t.TempDir(), "TMPDIR=" + t.TempDir(), "EXONODE_TIMEOUT=1m",
@@ -122,7 +147,8 @@ func follow(t *testing.T, blocks []block, script string) {
 	}
 	for i, b := range blocks {
 		if _, err := os.Stat(file(i, ".used")); err != nil && b.language == "sh" {
-			t.Errorf("%s doesn't run:\n%s", script, b.text)
+			unused = append(unused, b)
 		}
 	}
+	return unused
 }

@@ -88,7 +88,24 @@ eventually() {
 		(set -e && "$@") >"$BLOCKS/eventually.log" 2>&1 & # in a condition, set -e would have no effect
 		wait $! && return
 		[ $SECONDS -lt $end ] || die "never succeeded: $*"
+		sleep 0.2
 	done
+}
+
+# healthy waits until status reports no alarm, and fails with the last report otherwise.
+healthy() {
+	local end=$((SECONDS + 90)) # a node may need a minute to notice a change of the archive
+	until exonode status >"$OUT" 2>&1; do
+		[ $SECONDS -lt $end ] || die "the cluster isn't healthy: $(<"$OUT")"
+		sleep 0.5
+	done
+}
+
+# conclude runs after each script. A cluster that still runs must be healthy.
+conclude() {
+	if pgrep -f '(^|/)exonode serve' >/dev/null; then
+		healthy
+	fi
 }
 
 # says PATTERN checks the last output against an extended regular expression.
@@ -180,6 +197,12 @@ on() {
 	# shellcheck disable=SC2016 # the inner shell expands them
 	ip netns exec "$1" unshare --uts bash -euc "$(declare -f; declare -p OUT replaced)"'
 		hostname "$1" && mount --bind "$TMPDIR/$1" /var/lib/exonode && shift && "$@"' - "$@"
+}
+
+# covered TEXT SCRIPT is for a block that another script in testdata runs. It checks that the script has the text.
+covered() {
+	pick "$1"
+	grep -qF -- "$1" "$ROOT/test/manual/testdata/$2" || die "$2 doesn't run: $1"
 }
 
 # elsewhere TEXT FILE is for a block that can't run here. It checks that a file of the repository has each of its commands.

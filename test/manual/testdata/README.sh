@@ -29,3 +29,4 @@ done
 await host1 'new leader'
 on host2 exonode submit --kind app.deploy --token-file credentials/ann.token >"$OUT" 2>&1 || true
 says 'requires approval: request'
+conclude() { EXONODE_TOKEN_FILE=credentials/ann.token on host2 healthy; } # the API listens on each host's loopback

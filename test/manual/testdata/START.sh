@@ -20,6 +20,7 @@ run 'receipt verify'
 says '"amount": ?2500'
 
 run 'backup --series'
+healthy
 run 'kill -9'
 run 'n2.pid n3.pid'
 wait "$(<n2.pid)" "$(<n3.pid)"

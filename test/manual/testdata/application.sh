@@ -78,4 +78,8 @@ node record.js
 run 'audit report'
 says 'no payload from outside'
 run 'audit verify'
+healthy
 run 'kill $'
+for file in *.pid; do
+	tail -s 0.1 -f --pid "$(<"$file")" /dev/null
+done

@@ -38,7 +38,7 @@ systemctl() {
 # at HOST COMMAND... is like on, but also corrects the shell's idea of the host's name.
 at() { on "$1" eval "HOSTNAME=$1; $(printf '%q ' "${@:2}")"; }
 
-# production starts a cluster as deploy.md leaves it, and makes Ann the caller.
+# production [SETTING...] starts a cluster as deploy.md leaves it, and makes Ann the caller.
 production() {
 	local host
 	printf '%s\n' 'ann bob' 'refund.issue if amount > 1000' yes | script -qec 'exonode init' /dev/null >/dev/null
@@ -46,7 +46,7 @@ production() {
 	export EXONODE_API_LISTEN=0.0.0.0:7482 EXONODE_TLS_CERT=/etc/exonode/tls.crt EXONODE_TLS_KEY=/etc/exonode/tls.key
 	export EXONODE_ADDR=host1:7482,host2:7482,host3:7482 EXONODE_TLS_CA=$PWD/ca.crt EXONODE_TOKEN_FILE=$PWD/ann.token
 	for host in host1 host2 host3; do
-		printf '%s\n' 'seeds: [host1, host2, host3]' 'bootstrap-expect: 3' >>/etc/netns/$host/exonode/config.yaml
+		printf '%s\n' 'seeds: [host1, host2, host3]' 'bootstrap-expect: 3' "$@" >>/etc/netns/$host/exonode/config.yaml
 		at $host systemctl start exonode
 	done
 	exonode ready --wait
@@ -82,4 +82,61 @@ lose() {
 approve() {
 	replace 'approve 57' "approve $(found 'request \K\d+')"
 	answer 'approve 57' y
+}
+
+# archiving [SETTING...] starts a production cluster with an archive in /mnt/share/archive, which has the refund "first".
+archiving() {
+	export EXONODE_SEGMENT_AGE=2s
+	mkdir -p /mnt
+	mount -t tmpfs share /mnt
+	mkdir -p /mnt/share/archive
+	production 'archive: /mnt/share/archive' "$@"
+	refund first
+	eventually archived first
+}
+
+# archived ID checks that the archive in /mnt/share/archive has a refund.
+archived() {
+	exonode export --archive /mnt/share/archive --out "$TMPDIR/archived.jsonl" && grep -qF "note-$1" "$TMPDIR/archived.jsonl"
+}
+
+# evicted HOST checks that a host has deleted its first segment.
+evicted() {
+	local entries=$TMPDIR/$1/ledger/entries
+	compgen -G "$entries/0000000000000000-*.archived" && ! compgen -G "$entries/0000000000000000-*.payloads"
+}
+
+# outgrow NAME appends enough events for nodes to delete the segments that they have closed.
+outgrow() {
+	seq 5000 | jq -c --arg name "$1" '{kind: "refund.issue", id: "\($name)-\(.)", data: {amount: 1}}' |
+		exonode submit --token-file ci.token --file - >/dev/null
+}
+
+# hand_over follows "After a restore or a recovery" in archive.md. The archive must have the refund "missed", which the
+# new cluster lacks.
+hand_over() {
+	run old-history.jsonl
+	grep -qF note-missed old-history.jsonl
+	answer take-archive y
+	says 'now belongs'
+	eventually move_named_objects
+	grep -q . <(find /var/backups/old-history -name '*.headers')
+	if archived missed; then die "the archive still has the old history"; fi
+	refund later
+	eventually archived later
+	exonode verify
+}
+
+# move_named_objects moves the objects that status names out of the archive. It fails until status reports no alarm.
+move_named_objects() {
+	local object
+	exonode status >"$BLOCKS/status" && return
+	for object in $(grep -oP '\w+/segments/[\w-]+(?=\.payloads)' "$BLOCKS/status"); do
+		if [ -e "/mnt/share/archive/$object.payloads" ]; then
+			replace CHAIN/segments/NAME "$object"
+			run 'mv /mnt'
+		fi
+	done
+	cat "$BLOCKS/status"
+	return 1
 }

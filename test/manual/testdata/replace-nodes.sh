@@ -15,3 +15,8 @@ answer 'cluster leave' y || says 'requires approval'
 approve
 finish host3
 eventually voters 2
+
+# Two voters are an alarm, so the host returns as a new node.
+find "$TMPDIR/host3" -mindepth 1 -delete
+start host3 'exonode serve'
+eventually voters 3
