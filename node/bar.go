@@ -7,9 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/datadir"
@@ -64,7 +63,18 @@ func (n *network) accused(a runs.Accusation) (end func()) {
 	case state.Barred:
 		return func() {}
 	}
-	return func() { n.cfg.Fatal(datadir.Restart(stored.Err())) }
+	return func() { n.cfg.Fatal(n.restartFor(stored.Err())) }
+}
+
+// restartFor returns the error that restarts the process. It notes a shutdown in the outbox, so that the restart doesn't
+// count as a crash. The note reaches the chain only if the node keeps its ID.
+func (n *network) restartFor(reason error) error {
+	head := n.store.head()
+	note := catalog.BootShutdown{NodeID: n.id, Reason: "stopped", HeadSeq: int64(head.Size) - 1, HeadHash: head.Hash.String()}
+	if err := n.journal.record("shutdown", "", note); err != nil {
+		n.log.Warn("failed to note the restart", "error", err)
+	}
+	return datadir.Restart(reason)
 }
 
 // storeAccusation adds an accusation to the bar on disk.
@@ -129,7 +139,7 @@ func (n *network) endBar(ctx context.Context) error {
 	if lifted, err := n.liftIfRefuted(ctx); err != nil {
 		return err
 	} else if lifted {
-		return datadir.Restart(errBarRefuted)
+		return n.restartFor(errBarRefuted)
 	}
 	request, err := n.store.dir.RejoinRequest()
 	if err != nil {
@@ -141,7 +151,7 @@ func (n *network) endBar(ctx context.Context) error {
 	case err != nil:
 		n.bar.setObstacle(err.Error(), false)
 	case answer.Objection == "":
-		return datadir.Restart(errMayRejoin)
+		return n.restartFor(errMayRejoin)
 	case answer.Rival != "" && answer.fromKnown:
 		return n.store.dir.MarkCopy(answer.Rival)
 	case answer.Rival != "":
@@ -168,78 +178,6 @@ func (b *bar) setObstacle(why string, lasting bool) {
 	defer b.mu.Unlock()
 	b.obstacle = why
 	b.lasting = lasting
-}
-
-// liftIfRefuted removes the bar if all accusers are proven to be copies.
-func (n *network) liftIfRefuted(ctx context.Context) (lifted bool, err error) {
-	before := n.bar.current()
-	if !before.Refutable() {
-		return false, nil
-	}
-	testimonies := n.testimonies(ctx, before)
-	n.bar.mu.Lock()
-	defer n.bar.mu.Unlock()
-	if len(n.bar.accusations) > len(before) || !n.bar.accusations.Refuted(testimonies) {
-		return false, nil
-	}
-	n.bar.accusations = nil // a later accusation begins a new bar
-	return true, n.store.dir.LiftBar()
-}
-
-// testimonies asks the accusers and the other voters, at the addresses at which this node has last counted them.
-func (n *network) testimonies(ctx context.Context, accusations runs.Accusations) map[raft.ServerID]runs.Testimony {
-	ctx, cancel := context.WithTimeout(ctx, 2*askFor)
-	defer cancel()
-	accusers := make(map[raft.ServerID]runs.Mark) // the zero value for other voters
-	for _, s := range n.store.view().Configuration().Servers {
-		if s.Voter && raft.ServerID(s.ID) != n.host.id {
-			accusers[raft.ServerID(s.ID)] = runs.Mark{}
-		}
-	}
-	marks := make(map[raft.ServerID]runs.Mark)
-	for server := range accusers {
-		marks[server] = n.runs.Mark(server)
-	}
-	for _, a := range accusations {
-		accusers[a.Server] = a.Run
-		marks[a.Server] = a.Mark // the file of marks may be older
-	}
-	var mu sync.Mutex // guards all
-	all := make(map[raft.ServerID]runs.Testimony)
-	var wg sync.WaitGroup
-	for server, mark := range marks {
-		wg.Go(func() {
-			t := n.testimony(ctx, server, mark, accusers[server])
-			mu.Lock()
-			defer mu.Unlock()
-			all[server] = t
-		})
-	}
-	wg.Wait()
-	return all
-}
-
-// testimony asks the process at a mark's address. accuser is the run of that member that has accused this node, if any.
-func (n *network) testimony(ctx context.Context, server raft.ServerID, mark, accuser runs.Mark) (silence runs.Testimony) {
-	if mark.Addr == "" {
-		return silence
-	}
-	id := fsm.NodeID(string(server))
-	answer, err := challengeAt(ctx, n.trans, id, mark.Addr, challenge{Seen: mark, Server: n.host.id})
-	if err != nil || answer.Server != server {
-		return silence
-	}
-	t := runs.Testimony{Run: answer.Self.ID, Continues: answer.Holds, Accuses: !n.runs.Covers(answer.Seen)}
-	if accuser.ID == "" {
-		return t
-	}
-	accuser.Index = 0 // only the descent matters
-	second, err := challengeAt(ctx, n.trans, id, mark.Addr, challenge{Seen: accuser})
-	if err != nil || second.Self.ID != t.Run {
-		return silence
-	}
-	t.FollowsAccuser = second.Holds
-	return t
 }
 
 // barStatus describes the bar, or returns nil if the node hasn't started with one.

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/runs"
+	"github.com/exonode/exonode/internal/wait"
 )
 
 // Some answers come before any meeting, or without one: that this node was removed, that its build is too old, or who
@@ -51,5 +53,43 @@ func (n *network) believedAddresses(ctx context.Context) map[string]string {
 func (n *network) outdated(inForce uint64) {
 	if !n.host.get().leads() && !n.hasCompany(context.Background()) {
 		n.cfg.Fatal(gates.Supported(inForce))
+	}
+}
+
+// runOtherAddresses looks at the members' other addresses. A clone adds its own by a greeting or by gossip, which need no
+// meeting. Catch-up would then fetch from there.
+func (n *network) runOtherAddresses(ctx context.Context) error {
+	for wait.For(ctx, regossip) {
+		var wg sync.WaitGroup
+		for _, id := range n.members.others() {
+			server, _ := n.members.Member(id)
+			mark := n.runs.Mark(server)
+			for _, addr := range n.members.addresses(id) {
+				if mark.Addr != "" && addr != mark.Addr {
+					wg.Go(func() { n.checkOtherAddress(ctx, id, addr, mark) })
+				}
+			}
+		}
+		wg.Wait()
+	}
+	return nil
+}
+
+// checkOtherAddress reports a second process of a member, and prefers the address of the counted one.
+func (n *network) checkOtherAddress(ctx context.Context, nodeID, addr string, mark runs.Mark) {
+	ctx, cancel := context.WithTimeout(ctx, 2*askFor)
+	defer cancel()
+	other, err := challengeAt(ctx, n.trans, nodeID, addr, challenge{})
+	if err != nil || other.Self.ID == mark.ID {
+		return
+	}
+	// The counted run must answer afterwards. Otherwise the member may just have restarted.
+	counted, err := challengeAt(ctx, n.trans, nodeID, mark.Addr, challenge{})
+	if err != nil || counted.Self.ID != mark.ID {
+		return
+	}
+	n.members.reached(nodeID, mark.Addr)
+	if other.Started { // a barred node reports itself
+		n.report(runs.Report{NodeID: nodeID, Addr: addr, Seat: mark.Addr, Cloned: true})
 	}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -15,8 +16,12 @@ const (
 	pausedAfter = time.Second
 )
 
-// commitGate holds back a sole voter's commands and their results while it decides whether a twin has its seat. It closes by itself after
-// a pause of the process, in which an operator may have started the disk elsewhere. It is safe for concurrent use.
+// errLostSeat refuses the commands that are in flight when the gate is locked.
+var errLostSeat = errors.New("node: another process has this node's seat")
+
+// commitGate holds back a sole voter's commands while it decides whether a twin has its seat. It closes by itself after
+// a pause of the process, in which an operator may have started the disk elsewhere. A process often hangs in a write, so
+// a command passes twice: before raft takes it, and before it is applied. The gate is safe for concurrent use.
 type commitGate struct {
 	now func() time.Time
 	// paused signals that the gate has closed by itself.
@@ -28,8 +33,8 @@ type commitGate struct {
 	// opened is nil while the gate is open. It is closed when the gate opens, or is locked for good.
 	opened chan struct{}
 	locked bool
-	// acknowledged is the highest Raft index whose result has passed.
-	acknowledged uint64
+	// passed is the highest Raft index that has passed, to be applied.
+	passed uint64
 }
 
 func newCommitGate(now func() time.Time) *commitGate {
@@ -74,7 +79,7 @@ func (g *commitGate) isClosed() bool {
 	return g.opened != nil || g.locked
 }
 
-// pass returns once the gate is open. index is that of a committed entry whose result passes, or 0 for a new command.
+// pass returns once the gate is open. index is that of a committed entry, or 0 for a new command.
 // A timeout of 0 means none. The errors are raft's for a command that it hasn't taken.
 func (g *commitGate) pass(index uint64, timeout time.Duration) error {
 	var expired <-chan time.Time
@@ -103,16 +108,16 @@ func (g *commitGate) tryPass(index uint64) (opened <-chan struct{}, err error) {
 		return nil, raft.ErrNotLeader
 	}
 	if g.opened == nil {
-		g.acknowledged = max(g.acknowledged, index)
+		g.passed = max(g.passed, index)
 	}
 	return g.opened, nil
 }
 
-// lastAcknowledged returns the highest Raft index whose result has passed. It doesn't change while the gate is closed.
-func (g *commitGate) lastAcknowledged() uint64 {
+// lastPassed returns the highest Raft index that callers may see. It doesn't change while the gate is closed.
+func (g *commitGate) lastPassed() uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.acknowledged
+	return g.passed
 }
 
 // close closes the gate. It reports false if the gate wasn't open.
@@ -150,20 +155,3 @@ type refusedCommand struct{ err error }
 
 func (r refusedCommand) Error() error { return r.err }
 func (refusedCommand) Response() any  { return nil }
-
-// gatedCommand is the future of a command that has passed the gate. The process may hang before the command is
-// committed, so its result must pass too.
-type gatedCommand struct {
-	raft.ApplyFuture
-	gate *commitGate
-}
-
-func (c gatedCommand) Error() error {
-	if err := c.ApplyFuture.Error(); err != nil {
-		return err
-	}
-	if c.gate.pass(c.Index(), 0) != nil {
-		return raft.ErrLeadershipLost // the twin may have the command
-	}
-	return nil
-}

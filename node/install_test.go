@@ -111,8 +111,8 @@ func openFollower(t *testing.T, dir string, backend raftstore.Backend, store *le
 	f := &follower{t: t, applied: newGrowth(0), sessions: make(chan *fakeSession, 8)}
 	f.storage = &storage{process: &process{log: slog.New(slog.DiscardHandler)}, stores: stores, fsm: newFSM(t, store, f.applied)}
 	patient := Timing{Heartbeat: time.Hour, Election: time.Hour, Lease: time.Hour, Commit: time.Hour}
-	f.host = &raftHost{timing: patient, id: "n1.a", stores: stores, logger: f.log, restarts: make(chan string, 1)}
-	f.host.fsm = &raftFSM{FSM: f.fsm, holds: f.host.holds, restored: f.host.installed, limit: time.Hour}
+	f.host = &raftHost{gate: newCommitGate(time.Now), timing: patient, id: "n1.a", stores: stores, logger: f.log, restarts: make(chan string, 1)}
+	f.host.fsm = &raftFSM{FSM: f.fsm, holds: f.host.holds, restored: f.host.installed, gate: f.host.gate, limit: time.Hour}
 	f.host.attach = func() (raftSession, error) {
 		s := newFakeSession()
 		f.sessions <- s

@@ -44,8 +44,8 @@ func TestFuturesEndWithRaft(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	host := &raftHost{timing: Loopback(), id: "n1.a", stores: stores, logger: slog.New(slog.DiscardHandler)}
-	host.fsm = &raftFSM{FSM: f, holds: host.holds, restored: func(uint64) {}, limit: time.Hour}
+	host := &raftHost{gate: newCommitGate(time.Now), timing: Loopback(), id: "n1.a", stores: stores, logger: slog.New(slog.DiscardHandler)}
+	host.fsm = &raftFSM{FSM: f, holds: host.holds, gate: host.gate, restored: func(uint64) {}, limit: time.Hour}
 	host.attach = func() (raftSession, error) { return newFakeSession(), nil }
 	if err := host.start(); err != nil {
 		t.Fatal(err)

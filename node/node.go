@@ -327,6 +327,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	run("membership", n.net.runMembership)
 	run("cards", n.net.runCards)
 	run("routes", n.net.runRoutes)
+	run("other addresses", n.net.runOtherAddresses)
 	run("unheard", n.net.runUnheard)
 	run("name", n.net.runName)
 	run("builds", n.net.runMismatches)

@@ -96,7 +96,7 @@ func newRaftHost(s *storage, restored func()) *raftHost {
 		gate:    newCommitGate(s.faults.Now),
 		payload: s.cfg.Limits.Payload,
 	}
-	h.fsm = &raftFSM{FSM: s.fsm, holds: h.holds, stalled: s.cfg.Fatal, faults: s.faults, limit: s.cfg.Storage.ApplyTimeout}
+	h.fsm = &raftFSM{FSM: s.fsm, holds: h.holds, gate: h.gate, stalled: s.cfg.Fatal, faults: s.faults, limit: s.cfg.Storage.ApplyTimeout}
 	h.fsm.slow = h.probeDisk
 	h.fsm.restored = func(index uint64) {
 		restored()
@@ -204,7 +204,7 @@ func (h *raftHost) Apply(command []byte, timeout time.Duration) pipeline.Future 
 	if err := h.gate.pass(0, timeout); err != nil {
 		return refusedCommand{err}
 	}
-	return gatedCommand{h.get().Apply(command, timeout), h.gate}
+	return h.get().Apply(command, timeout)
 }
 
 // Barrier implements pipeline.Log.
@@ -247,7 +247,8 @@ type raftFSM struct {
 	// holds is raftHost.holds.
 	holds func(index, term uint64) bool
 	// log may still be syncing the commands that raft calls committed.
-	log *raftstore.Overlap
+	log  *raftstore.Overlap
+	gate *commitGate
 	// unguarded lets raft install entries that are already here. Only tests set it.
 	unguarded bool
 	// restored is called after a manifest was installed, with its raft index. Raft's main
@@ -287,8 +288,12 @@ func (f *raftFSM) watch(what string) (done func()) {
 
 // ApplyBatch implements raft.BatchingFSM.
 func (f *raftFSM) ApplyBatch(logs []*raft.Log) []any {
-	if err := f.log.Await(logs[len(logs)-1].Index); err != nil { // the log's guard has reported it
+	last := logs[len(logs)-1].Index
+	if err := f.log.Await(last); err != nil { // the log's guard has reported it
 		return slices.Repeat([]any{&fsm.Halted{Err: err}}, len(logs))
+	}
+	if f.gate.pass(last, 0) != nil {
+		return slices.Repeat([]any{&fsm.Halted{Err: errLostSeat}}, len(logs))
 	}
 	n := uint64(0)
 	for _, l := range logs {
@@ -343,6 +348,9 @@ func manifestReader(rc io.ReadCloser) (*raftstore.Reader, error) {
 func (f *raftFSM) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.log.Err(); err != nil {
 		return nil, err // raft's index for the snapshot would include the commands that ApplyBatch refused
+	}
+	if f.gate.pass(0, 0) != nil {
+		return nil, errLostSeat // for the same reason
 	}
 	defer f.watch("taking a snapshot")()
 	f.faults.Reach(faults.BeforeSnapshot)

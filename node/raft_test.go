@@ -62,7 +62,7 @@ func TestStalledApply(t *testing.T) {
 		}
 		var stalled []error
 		const limit = 30 * time.Second
-		machine := &raftFSM{FSM: f, log: raftstore.NewOverlap(nil, nil), limit: limit, stalled: func(err error) { stalled = append(stalled, err) }}
+		machine := &raftFSM{FSM: f, log: raftstore.NewOverlap(nil, nil), gate: newCommitGate(time.Now), limit: limit, stalled: func(err error) { stalled = append(stalled, err) }}
 		configuration := func(index uint64) []*raft.Log {
 			c := raft.Configuration{Servers: []raft.Server{{ID: "n1.a", Address: "n1"}}}
 			return []*raft.Log{{Index: index, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}}

@@ -79,6 +79,8 @@ type RecoveryPlan struct {
 	GrantEpoch uint64          `json:"grant_epoch,omitempty"`
 	// Damage describes the damaged files that the recovery accepts, and what is lost with them.
 	Damage []string `json:"damage,omitempty"`
+	// Barred is set if a peer has seen more of this node than its disk has.
+	Barred bool `json:"barred,omitempty"`
 	// Resumed is set if this recovery completes an interrupted attempt. The reason and the grants
 	// of that attempt apply.
 	Resumed bool `json:"resumed,omitempty"`
@@ -122,7 +124,7 @@ func planOf(p datadir.RecoveryPlan, err error) (RecoveryPlan, error) {
 	plan := RecoveryPlan{
 		NodeID: p.NodeID, Entries: p.Entries, Hash: p.Hash, LastTerm: p.LastTerm, LastIndex: p.LastIndex,
 		Applied: p.Applied, Replay: p.Replay, Commands: p.Commands, Staged: p.Staged, Epoch: p.Epoch, NewLogKey: p.NewLogKey,
-		Begins: p.Begins, Ahead: p.Ahead, Grants: p.Grants, GrantEpoch: p.GrantEpoch, Damage: p.Damage, Resumed: p.Resumed,
+		Begins: p.Begins, Ahead: p.Ahead, Grants: p.Grants, GrantEpoch: p.GrantEpoch, Damage: p.Damage, Barred: p.Barred, Resumed: p.Resumed,
 		Lost: make([]LostNode, len(p.Lost)),
 	}
 	for i, lost := range p.Lost {

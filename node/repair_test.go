@@ -174,7 +174,7 @@ func TestLastCopy(t *testing.T) {
 	}
 }
 
-// TestForkedDirectory checks that no node runs on the evidence of a fork, even to repair it.
+// TestForkedDirectory checks that no node repairs the evidence of a fork.
 func TestForkedDirectory(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

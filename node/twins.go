@@ -3,19 +3,14 @@ package node
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/runs"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/signing"
-	"github.com/exonode/exonode/transport"
 )
 
 // A node that needs no other voter never has to meet one. So it asks the hosts that discovery finds. One may be a
@@ -96,154 +91,12 @@ func (n *network) runTwins(ctx context.Context) error {
 // beat lets the gate notice a pause of this process.
 func (n *network) beat(ctx context.Context) {
 	defer n.host.gate.watch(false)
-	for wait.For(ctx, beatEvery) {
-		n.host.gate.watch(n.host.get() != nil && n.mayHaveTwin())
-	}
-}
-
-// hostSurvey is one round of challenges.
-type hostSurvey struct {
-	*network
-	// trans has a temporary key, since a transport refuses a peer with its own.
-	trans    *transport.Transport
-	patience time.Duration
-	// woken is set if the process has been paused. shown is the mark of this node that the hosts get.
-	woken bool
-	shown runs.Mark
-}
-
-// askHosts challenges all known addresses. It returns false if this node has lost its seat.
-func (n *network) askHosts(ctx context.Context, patience time.Duration, woken bool) (seated bool) {
-	n.twins.mu.Lock()
-	addrs := slices.Concat(n.twins.addrs, n.candidates())
-	n.twins.mu.Unlock()
-	if len(addrs) == 0 || n.cfg.Platform.Without.Runs {
-		return true
-	}
-	trans, err := strangerTransport(n.secret.current(), n.cfg.Cluster.Hash, nil, n.cfg.Platform.Dial)
-	if err != nil {
-		n.log.Warn("failed to look for copies of this node", "error", err)
-		return true
-	}
-	defer trans.Close()
-	s := &hostSurvey{network: n, trans: trans, patience: patience, woken: woken, shown: n.runs.Previous()}
-	if woken {
-		s.shown = n.runs.Self()
-		s.shown.Index = n.host.gate.lastAcknowledged()
-	}
-	answers := make([]challenged, len(addrs))
-	var wg sync.WaitGroup
-	for i, addr := range addrs {
-		wg.Go(func() { answers[i] = s.ask(ctx, addr, challenge{Seen: s.shown}) })
-	}
-	wg.Wait()
-	for i, answer := range answers {
-		isTwin := answer.Server == n.host.id && answer.Self.ID != n.runs.Self().ID
-		if isTwin && !n.hasVoters() && !s.meetTwin(ctx, addrs[i], answer) {
-			return false
+	for {
+		n.host.gate.watch(n.mayHaveTwin())
+		if !wait.For(ctx, beatEvery) {
+			return
 		}
 	}
-	for i, answer := range answers {
-		if n.formed() && !n.runs.Covers(answer.Seen) && !s.hearAccuser(ctx, addrs[i], answer) {
-			return false
-		}
-	}
-	return true
-}
-
-func (n *network) formed() bool { return len(n.store.view().Configuration().Servers) > 0 }
-
-// ask returns a host's answer, or the zero value.
-func (s *hostSurvey) ask(ctx context.Context, addr string, c challenge) challenged {
-	ctx, cancel := context.WithTimeout(ctx, s.patience)
-	defer cancel()
-	c.Server = s.host.id
-	answer, _ := challengeAt(ctx, s.trans, "", addr, c) // the next round asks again
-	return answer
-}
-
-// meetTwin applies the rule for twins, and tells the twin. It returns false if this node has lost its seat.
-func (s *hostSurvey) meetTwin(ctx context.Context, addr string, twin challenged) (seated bool) {
-	facts := runs.Twins{
-		Started:        s.host.get() != nil,
-		Woken:          s.woken,
-		CopiedFromTwin: s.runs.Follows(twin.Self),
-		TwinStarted:    twin.Started,
-		TwinCovers:     twin.Covers,
-		TwinHasVoters:  twin.VotersAt > s.store.view().Configuration().RaftIndex,
-	}
-	givesWay := func(tookEvents bool) bool {
-		facts.TookEvents = tookEvents
-		return facts.GivesWay()
-	}
-	if !s.formed() || !s.lockGateIf(ctx, givesWay) {
-		s.foundTwin(addr, false)
-		s.ask(ctx, addr, challenge{Twin: s.runs.Self()})
-		return true
-	}
-	end := s.stopAsCopy(addr)
-	s.ask(ctx, addr, challenge{Twin: s.runs.Self(), Stops: true})
-	end()
-	return false
-}
-
-// hearAccuser judges a host that has seen more of this node than its disk has. It returns false if this node has lost
-// its seat. A host that lacks this node's entries has joined a clone.
-func (s *hostSurvey) hearAccuser(ctx context.Context, addr string, host challenged) (seated bool) {
-	believed := !s.lacksOurChain(ctx, addr)
-	if !s.lockGateIf(ctx, func(tookEvents bool) bool { return believed && !tookEvents }) {
-		s.reportRefusal(api.Refusal{NodeID: fsm.NodeID(string(host.Server)), Address: addr, Cloned: true})
-		return true
-	}
-	end := s.accused(runs.Accusation{Server: host.Server})
-	end()
-	return false
-}
-
-// lacksOurChain reports whether a host has shown that it lacks an entry which this node had when the process began.
-func (s *hostSurvey) lacksOurChain(ctx context.Context, addr string) bool {
-	if s.store.view().Rules() < gates.BarRules {
-		return false
-	}
-	theirs, err := treeAt(ctx, s.trans, "", addr, s.twins.began.Size)
-	return err == nil && theirs != s.twins.began
-}
-
-// lockGateIf ends all commits if a rule says so, and reports whether it does. The rule gets whether this process has
-// applied a caller's entry. No command runs meanwhile, so the answer still holds afterwards.
-func (s *hostSurvey) lockGateIf(ctx context.Context, rule func(tookEvents bool) bool) bool {
-	if !rule(s.tookEvents(ctx)) {
-		return false
-	}
-	gate, r := s.host.gate, s.host.get()
-	if r != nil && !s.woken { // a woken process has closed the gate already
-		if !gate.close() {
-			return false // the process has been paused since it asked
-		}
-		if r.Barrier(barrierTimeout).Error() != nil || !rule(s.tookEvents(ctx)) {
-			gate.open()
-			return false
-		}
-	}
-	gate.lock()
-	return true
-}
-
-// tookEvents reports whether this process has applied an entry that no node wrote for itself. If in doubt, it has.
-func (n *network) tookEvents(ctx context.Context) bool {
-	for rec, err := range n.store.read(ctx).Scan(chain.Filter{}, n.twins.began.Size, n.store.head().Size, true) {
-		if err != nil {
-			return true
-		}
-		h, err := chain.DecodeHeader(rec.Header)
-		if err != nil {
-			return true
-		}
-		if h.Principal != gates.ClusterPrincipal && !strings.HasPrefix(h.Principal, fsm.NodePrincipal("")) {
-			return true
-		}
-	}
-	return false
 }
 
 // foundTwin reports another process with this node's identity.

@@ -31,6 +31,9 @@ func (c *cluster) tooManyBarred() bool {
 
 // bars reports the barred nodes.
 func bars(c *cluster) (out []Problem) {
+	if c.isSplit() {
+		return nil // the remedy for the fork covers all nodes
+	}
 	if c.tooManyBarred() {
 		return []Problem{c.disksReverted()}
 	}

@@ -18,7 +18,7 @@ func (c *cluster) forked(id string) bool {
 // again. Otherwise, the operator chooses a history.
 func forks(c *cluster) (out []Problem) {
 	forked := slices.DeleteFunc(slices.Clone(c.stores), func(s store) bool { return s.GetForked() == "" })
-	if len(forked) > 0 && !c.anyLeads() {
+	if c.isSplit() {
 		return []Problem{c.splitChain(forked)}
 	}
 	for _, s := range forked {
@@ -29,7 +29,7 @@ func forks(c *cluster) (out []Problem) {
 		out = append(out, Problem{
 			CodeForked, Failure, s.title, text,
 			fmt.Sprintf("The other voters continue their history. Stop %s, and save the events that only it may have (%s). ", s.title, exportCommand(c.splitOf(s))) +
-				"Move its data directory to a safe place, since it is evidence. Then start the node without --bootstrap-expect, and it joins as a new one.",
+				ifExportFails + "Move its data directory to a safe place, since it is evidence. Then start the node without --bootstrap-expect, and it joins as a new one.",
 		})
 	}
 	return out
@@ -37,6 +37,11 @@ func forks(c *cluster) (out []Problem) {
 
 func forkText(s store) string {
 	return fmt.Sprintf("%s has stopped serving because its chain has forked: %s", s.title, s.GetForked())
+}
+
+// isSplit reports whether a fork has left no history with a quorum.
+func (c *cluster) isSplit() bool {
+	return slices.ContainsFunc(c.stores, func(s store) bool { return s.GetForked() != "" }) && !c.anyLeads()
 }
 
 // anyLeads reports whether a node leads. A forked node knows no leader, but it may reach one that the caller doesn't.
@@ -52,6 +57,9 @@ func (c *cluster) splitOf(s store) *exonodev1.ChainSplit {
 	}
 	return s.GetSplit()
 }
+
+// ifExportFails is for a node that has followed the other history's leader, and so has a checkpoint of that history.
+const ifExportFails = "If the export fails at an entry, repeat it with --to and that entry's number. "
 
 // exportCommand returns the command that saves a stopped node's entries after a split, which may be nil.
 func exportCommand(split *exonodev1.ChainSplit) string {
@@ -86,10 +94,10 @@ func (c *cluster) splitChain(forked []store) Problem {
 		remedy = "Choose"
 	}
 	remedy += " the history to continue, such as the one that your receipts and monitors know. Stop all nodes. " +
-		"On a node with the other history, save the events that only its side has acknowledged (" + exportCommand(first) + "). " +
+		"On the node with the most entries of the other history, save the events that only its side has acknowledged (" + exportCommand(first) + "). " + ifExportFails +
 		"On the node with the most entries of the chosen history, begin a new epoch (`exonode cluster recover --data-dir DIR --yes`), and start that node. " +
 		"Move all other data directories to a safe place, since they are evidence, and start those nodes without --bootstrap-expect. " +
-		"docs/guides/recover.md says how to record the saved events again."
+		"docs/guides/recover.md has the remaining steps."
 	return Problem{CodeChainSplit, Failure, forked[0].title, text + strings.Join(details, "; "), remedy}
 }
 

@@ -48,6 +48,8 @@ func (s *survivor) describeDamage() (lines []string) {
 	for _, d := range slices.Concat(s.accepted, s.damaged) {
 		line := s.name(d.Path) + ": " + d.Err.Error()
 		switch {
+		case d.Path == s.Path(olderFile):
+			continue // RecoveryPlan.Barred says that
 		case slices.Contains(s.accepted, d):
 			line += "; if raft's log has lost its end, acknowledged events are lost with it, so prefer another node"
 		case d.Path == s.Path(SecretFile):

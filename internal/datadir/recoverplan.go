@@ -29,6 +29,7 @@ type RecoveryPlan struct {
 	Ahead                     time.Duration
 	Grants                    []gates.Regrant
 	Damage                    []string
+	Barred                    bool
 }
 
 // LostNode is node.LostNode.
@@ -49,7 +50,7 @@ func (s *survivor) plan() (RecoveryPlan, error) {
 	p := RecoveryPlan{
 		NodeID: self, Entries: v.Head().Size, Hash: v.Head().Hash, Applied: v.Meta().Applied,
 		LastTerm: s.decision.Term, LastIndex: s.decision.Index - 1, Epoch: s.decision.Epoch, Resumed: s.begun,
-		Damage: s.describeDamage(),
+		Damage: s.describeDamage(), Barred: s.Has(olderFile),
 	}
 	if p.Grants = s.decision.Grants; s.decision.GrantLater {
 		p.GrantEpoch = p.Epoch + 1

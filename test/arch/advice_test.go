@@ -13,11 +13,7 @@ import (
 // withoutAdviceTest says why no test follows the advice for a code. A code belongs here only if it needs no operator, or
 // if no test can cause it.
 var withoutAdviceTest = map[health.Code]string{
-	"forked":       "pending",
-	"copy_running": "pending",
-	"copy_stopped": "pending",
-	"rejoining":    "pending",
-
+	"rejoining":        "It needs no operator.",
 	"no_leader":        "It needs no operator: an election ends it.",
 	"catching_up":      "It needs no operator.",
 	"voter_pending":    "It needs no operator.",

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -214,7 +215,7 @@ func TestClockAhead(t *testing.T) {
 }
 
 // TestForkedFollower replaces a node's store with a forked chain whose hashes are all valid. The node must
-// cosign nothing, stop serving, make the status fail, and refuse to start again. The others continue.
+// cosign nothing, stop serving, and make the status fail, also after a restart. The others continue.
 func TestForkedFollower(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{Nodes: 3})
@@ -239,7 +240,15 @@ func TestForkedFollower(t *testing.T) {
 		c.contains(c.cli(1, name, "status"), "has stopped serving because its chain has forked", "a final checkpoint of")
 	}
 	c.stop("n3")
-	c.refuses("n3", "contradicts a final checkpoint", "forked.txt", "the data directory is evidence")
+	entries := filepath.Join(c.DataDir("n3"), "ledger", "entries")
+	before := fingerprint(t, entries)
+	must(t, c.Start("n3"))
+	c.statusSays("n3", 1, "has stopped serving because its chain has forked", fmt.Sprint("the histories split at entry ", at))
+	c.fenced("n3")
+	c.stop("n3")
+	if !maps.Equal(before, fingerprint(t, entries)) {
+		t.Error("the restart has changed the forked chain's files")
+	}
 
 	// The remedy: keep the directory, and join with an empty one.
 	evidence := c.DataDir("n3") + ".forked"

@@ -132,11 +132,17 @@ func TestUpgradeFromRelease(t *testing.T) {
 	m.checkDisks()
 }
 
-// TestUpgradeFromReleaseWithoutAlarm upgrades a cluster of the last release under load, with a crash and a way back.
+// TestUpgradeFromReleaseWithoutAlarm upgrades clusters of the last releases under load, with a crash and a way back.
 // No node may be taken for a copy, or for an older disk.
 func TestUpgradeFromReleaseWithoutAlarm(t *testing.T) {
 	long(t)
-	m := startBuilds(t, buildReleased(t, "a88cfd9c"), exonode, map[string]setup{})
+	for _, commit := range []string{"a88cfd9c", "4c3aa112"} {
+		t.Run(commit, func(t *testing.T) { upgradeWithoutAlarm(t, commit) })
+	}
+}
+
+func upgradeWithoutAlarm(t *testing.T, commit string) {
+	m := startBuilds(t, buildReleased(t, commit), exonode, map[string]setup{})
 	l := m.startLoad("released", 4)
 	names := []string{"n1", "n2", "n3"}
 	m.restart(l, "n1", setup{next: true})

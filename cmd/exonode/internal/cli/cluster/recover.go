@@ -197,6 +197,9 @@ func (v *recoveryView) print(p *cli.Page) {
 	if v.NewLogKey {
 		p.Printf("log key   a new one: this node never received the log's key\n")
 	}
+	if v.Barred {
+		p.Printf("barred    a peer has seen more of this node than its disk has, so that peer's log may end later\n")
+	}
 	for _, d := range v.Damage {
 		p.Printf("damaged   %s\n", d)
 	}
