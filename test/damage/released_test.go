@@ -36,6 +36,7 @@ func TestReleased(t *testing.T) {
 		{"51b0d3d", "city", 93, "008cb5fc8ce73dcda7e5255e0b986f8341cb2bc21d8e1f8fbc53a84d0bd7e88f"},
 		{"79cdd75", "harbour", 272, "60764684cc3ae52f633f491a667ecc366fe7918c95850e6b4f1c9e2a368e2f09"},
 		{"a88cfd9c", "orchard", 4726, "a97fc05f18f2e4f5f8c40c1922f057ce8bfc892c1c7fb80cd396ccd86454465c"},
+		{"4c3aa112", "meadow", 4778, "6f3194864f96ef1c9d39a31af0c66dbd8420cd72ca37b4c11d26cf1d4362a323"},
 	} {
 		t.Run(r.Commit, func(t *testing.T) {
 			t.Parallel()
