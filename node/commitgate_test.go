@@ -1,0 +1,47 @@
+package node
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+func TestCommitGate(t *testing.T) {
+	for name, test := range map[string]struct {
+		watches bool
+		gap     time.Duration
+		// decide ends the wait. It is nil if the command must not wait.
+		decide func(*commitGate)
+		want   error
+	}{
+		"a late beat":                {watches: true, gap: pausedAfter - time.Millisecond},
+		"a pause among other voters": {gap: time.Hour},
+		"a pause without a twin":     {watches: true, gap: pausedAfter, decide: (*commitGate).open},
+		"a pause with a successor":   {watches: true, gap: pausedAfter, decide: (*commitGate).lock, want: raft.ErrNotLeader},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				now := time.Now()
+				g := newCommitGate(func() time.Time { return now })
+				g.watch(test.watches)
+				now = now.Add(test.gap) // no beat has noticed that yet
+				result := make(chan error, 1)
+				go func() { result <- g.pass(7, 0) }()
+				synctest.Wait()
+				if waits := len(result) == 0; waits != (test.decide != nil) || waits != (len(g.paused) == 1) {
+					t.Errorf("the command waits: %v; signals: %d", waits, len(g.paused))
+				}
+				if test.decide != nil {
+					test.decide(g)
+				}
+				err := <-result
+				if !errors.Is(err, test.want) || (g.lastPassed() == 7) != (err == nil) {
+					t.Errorf("the result is %v, want %v; index %d has passed", err, test.want, g.lastPassed())
+				}
+			})
+		})
+	}
+}
