@@ -2336,6 +2336,44 @@ components:
         unindexed: {$ref: '#/components/schemas/Count', description: The entries that the search index has yet to reach.}
         usage: {$ref: '#/components/schemas/DiskUsage'}
         copies: {type: array, description: The hosts that the node has recently found to use another's identity., items: {$ref: '#/components/schemas/Copy'}}
+        refusals: {type: array, description: The processes with a member's identity that the node refuses., items: {$ref: '#/components/schemas/RefusedProcess'}}
+        bar: {$ref: '#/components/schemas/Bar'}
+        reverted_at: {type: string, format: date-time, description: 'When the node set its state aside, because its disk had gone back.'}
+        split: {$ref: '#/components/schemas/Split'}
+        log_end: {$ref: '#/components/schemas/LogPosition', description: Only a node without a leader reports it.}
+    RefusedProcess:
+      type: object
+      description: A process that has a member's identity, but that a node doesn't count as that member.
+      required: [node_id, address, cloned]
+      properties:
+        node_id: {type: string}
+        address: {type: string, description: The peer address of the process.}
+        cloned: {type: boolean, description: 'It belongs to a copy of the cluster. Otherwise, its disk lacks what its peers have seen of it.'}
+    Bar:
+      type: object
+      description: Why a node doesn't vote, although its files are intact. It serves only its status.
+      required: [accuser, obstacle, lasting]
+      properties:
+        accuser: {type: string, description: The name of the first peer that has seen more of the node than its disk has.}
+        accuser_address: {type: string, description: "That peer's address, if it may be a copy."}
+        accuser_former_address: {type: string, description: Its earlier address. The bar ends if the original answers there.}
+        rival: {type: string, description: The peer address of another process with the node's identity.}
+        obstacle: {type: string, description: Why the node can't join again.}
+        lasting: {type: boolean, description: A quorum of the other voters wouldn't remove that obstacle.}
+    Split:
+      type: object
+      description: Where a forked node's chain leaves another history.
+      required: [sequence, others]
+      properties:
+        sequence: {$ref: '#/components/schemas/Count', description: The first entry that differs.}
+        others: {type: array, description: The names of the members that are known to have another history., items: {type: string}}
+    LogPosition:
+      type: object
+      description: The end of a node's Raft log.
+      required: [term, index]
+      properties:
+        term: {$ref: '#/components/schemas/Count'}
+        index: {$ref: '#/components/schemas/Count'}
     Copy:
       type: object
       description: Two processes that have answered with one node's identity.
@@ -2433,7 +2471,7 @@ components:
         id: {type: string}
         name: {type: string}
         votes: {type: boolean}
-        state: {type: string, enum: [leads, follows, no leader, forked, incompatible, does not answer]}
+        state: {type: string, enum: [leads, follows, no leader, forked, barred, incompatible, does not answer]}
         entries: {$ref: '#/components/schemas/Count'}
         reaches: {type: array, description: The IDs of the nodes that answered it., items: {type: string}}
         storage: {$ref: '#/components/schemas/Storage'}

@@ -21,7 +21,7 @@ import { disks } from "./overview-disks.js";
 const stale = { consistency: { level: "CONSISTENCY_LEVEL_STALE" } };
 
 /** @type {Record<string, import("../map.js").MapNode["kind"]>} */
-const kinds = { leads: "leads", follows: "follows", "no leader": "alone", forked: "down", incompatible: "down", "does not answer": "down" };
+const kinds = { leads: "leads", follows: "follows", "no leader": "alone", forked: "down", barred: "down", incompatible: "down", "does not answer": "down" };
 
 /** @type {import("../app.js").Show} */
 export function show(root, _, signal) {
