@@ -14,6 +14,12 @@ import (
 
 // checkFiles finds the damage. It returns an error if the recovery needs a damaged small file.
 func (s *survivor) checkFiles() error {
+	// Recovering is how an operator chooses the chain of such a node.
+	for _, mark := range []damage.Error{{Path: forkedFile, Err: ErrForked}, {Path: copyFile, Err: ErrCopy}, {Path: olderFile, Err: ErrOlderDisk}} {
+		if s.Has(mark.Path) {
+			s.damaged = append(s.damaged, &damage.Error{Path: s.Path(mark.Path), Err: mark.Err})
+		}
+	}
 	if backend, err := s.RaftBackend(); backend == "" || s.NoChecksums {
 		return err // openStores refuses a directory without raft's state
 	}
@@ -26,13 +32,7 @@ func (s *survivor) checkFiles() error {
 			return refusal([]*damage.Error{d}, "recover from another node, or restore a backup (`exonode restore`)")
 		}
 	}
-	s.damaged = seen.found
-	// Recovering is how an operator chooses the chain of such a node.
-	for _, mark := range []damage.Error{{Path: forkedFile, Err: ErrForked}, {Path: copyFile, Err: ErrCopy}, {Path: olderFile, Err: ErrOlderDisk}} {
-		if s.Has(mark.Path) {
-			s.damaged = append(s.damaged, &damage.Error{Path: s.Path(mark.Path), Err: mark.Err})
-		}
-	}
+	s.damaged = append(s.damaged, seen.found...)
 	if s.Has(recoveryFile) {
 		return nil // raft's stores are being changed
 	}
