@@ -216,6 +216,8 @@ type standing struct {
 	commit               uint64
 	leader               string
 	candidate            []byte
+	// barred is set if the process serves only its status, and so doesn't claim the seat.
+	barred bool
 }
 
 func standingOf(m *machine, l *life) (s standing) {
@@ -225,6 +227,7 @@ func standingOf(m *machine, l *life) (s standing) {
 	if s.life = l; l != nil {
 		status, _ := l.node.Status(context.Background()) // a node that is ending has no leader
 		s.term, s.leader, s.size, s.commit = status.Term, status.Leader, status.Head.Size, status.CommitIndex
+		s.barred = status.Storage != nil && status.Storage.Bar != nil
 	}
 	return s
 }
@@ -243,6 +246,9 @@ func (w *twins) look() {
 		}
 		now[i] = standingOf(tw.m, w.lifeOf(tw))
 		w.compareLog(now[i])
+		if now[i].barred && now[i].term > 0 {
+			w.blame("%s is barred, but runs Raft", tw.m.name)
+		}
 		grew[i], tw.size = now[i].size > tw.size && w.image.index > 0 && now[i].commit > w.image.index, max(tw.size, now[i].size)
 		if stood := w.stood[now[i].voteTerm]; now[i].votedFor(w.id) {
 			stood[i] = true
@@ -254,7 +260,7 @@ func (w *twins) look() {
 		w.compareLog(own)
 		var reaches [2]bool
 		for i, s := range now {
-			reaches[i] = own.life != nil && s.life != nil && w.c.net.linked(p.m, w.twin[i].m)
+			reaches[i] = own.life != nil && s.life != nil && !s.barred && w.c.net.linked(p.m, w.twin[i].m)
 			p.of[i].update(own.life, reaches[i], grew[i])
 		}
 		p.exposed = p.exposed || reaches[1] && !reaches[0]
