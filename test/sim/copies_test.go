@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/node"
 )
 
@@ -60,6 +61,25 @@ func TestForkExcuse(t *testing.T) {
 		w.diverged = c.diverged
 		if w.judge(new(Outcome)); w.reached[forkExcused] != c.excused || (len(w.problems) == 0) != c.excused {
 			t.Errorf("%+v: reached %v, with the problems %q", c, w.reached, w.problems)
+		}
+	}
+}
+
+// TestReadExcuse checks which stale reads are excused.
+func TestReadExcuse(t *testing.T) {
+	for _, c := range []struct {
+		returned       time.Duration
+		split, excused bool
+	}{{3 * time.Second, true, true}, {3 * time.Second, false, false}, {time.Second, true, false}, {5 * time.Second, true, false}} {
+		w := newTwins(twinPlan{})
+		w.c = new(cluster)
+		w.split = c.split
+		w.copyCounted = 2 * time.Second
+		w.firstOut = 4 * time.Second
+		h := &history.History{Ops: []history.Op{{Consistency: history.Linearizable, Return: c.returned}}}
+		w.excuseReads(h)
+		if excused := h.Ops[0].Consistency == history.Stale; excused != c.excused {
+			t.Errorf("%+v: excused is %v", c, excused)
 		}
 	}
 }

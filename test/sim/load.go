@@ -360,8 +360,10 @@ func (cl *client) decide(request uint64) bool {
 // caller is who does everything in an open chain.
 var caller = server.Caller{Principal: "local"}
 
-func (l *life) append(e chain.Event) (ack server.Ack, err error) {
-	err = l.call(attemptLimit, func(ctx context.Context) error {
+func (l *life) append(e chain.Event) (server.Ack, error) { return l.appendWithin(attemptLimit, e) }
+
+func (l *life) appendWithin(limit time.Duration, e chain.Event) (ack server.Ack, err error) {
+	err = l.call(limit, func(ctx context.Context) error {
 		pending, err := l.node.Submit(ctx, caller, []chain.Event{e})
 		if err != nil {
 			return err
