@@ -34,7 +34,8 @@ func TestStatusReachesClient(t *testing.T) {
 		".Chain", ".Joined", ".Destinations.Sent", ".Destinations.Shortened", ".Destinations.Failures",
 		// Package api/health reads these from the message.
 		".SnapshotProblem", ".Open", ".UnusableFiles", ".Destinations.FramingUnset", ".IncompatibleBuilds", ".OtherWarning",
-		".Members.Behind", ".Members.Crashes",
+		".Members.Behind", ".Members.Crashes", ".OtherWarningCode", ".BlockingLoss.Description", ".BlockingLoss.ReadableFrom",
+		".Joiners.NodeID", ".Joiners.Name", ".Joiners.APIAddr", ".Joiners.Code", ".Joiners.Detail", ".Joiners.Request",
 		".ExpiryPaused.Sequence", ".ExpiryPaused.From", ".ExpiryPaused.To",
 		".WebhookFailure.Origin", ".WebhookFailure.Cause", ".WebhookFailure.Remedy", ".WebhookFailure.Duration",
 	} {

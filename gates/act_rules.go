@@ -44,6 +44,8 @@ const (
 	PrivacyRules = 6
 	// BarRules lets a barred node store who has accused it, and lets nodes compare their chains. It changes no entry.
 	BarRules = 7
+	// JoinReportRules lets a joining node tell the members why it waits. It changes no entry.
+	JoinReportRules = 7
 )
 
 // laterActs has the rules version of each act that came after FirstRules. State.Admit refuses the act until

@@ -26,7 +26,9 @@ type FormConfig struct {
 	Nonce func() chain.ID
 	// Rand returns jitter in [0,1).
 	Rand func() float64
-	Log  *slog.Logger
+	// Waiting, if not nil, is told each new reason why the cluster hasn't formed yet.
+	Waiting func(reason string)
+	Log     *slog.Logger
 }
 
 // Timing of formation.
@@ -98,6 +100,9 @@ func (f *former) decide(held *Proposal) FormationDecision {
 	if text := string(d.Step) + d.Reason; text != f.reason {
 		f.cfg.Log.Info("forming the cluster", "step", d.Step, "reason", d.Reason)
 		f.reason = text
+		if f.cfg.Waiting != nil {
+			f.cfg.Waiting(d.Reason)
+		}
 	}
 	return d
 }

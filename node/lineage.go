@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/membership"
 )
@@ -31,8 +32,10 @@ func (n *network) checkLineage(h *membership.Hello) {
 	mine, _, _ := strings.Cut(n.lineage.own, "/")
 	theirs, _, recovered := strings.Cut(h.Lineage, "/")
 	var text string
+	var code health.Code
 	switch {
 	case recovered:
+		code = health.CodeRecoveredTwice
 		what := "two chains of epoch " + mine
 		if mine != theirs {
 			what = fmt.Sprintf("two chains of epochs %s and %s", mine, theirs)
@@ -40,30 +43,32 @@ func (n *network) checkLineage(h *membership.Hello) {
 		text = fmt.Sprintf("the cluster was recovered or restored twice, which created %s: node %s at %s continues the other one; stop one of the two nodes, move its data directory away, and let it join the other as a new node",
 			what, h.Self.NodeID, h.Self.PeerAddr)
 	case len(h.Members) > 0 && h.Epoch/fsm.EpochsPerLedger != n.store.epoch()/fsm.EpochsPerLedger:
+		code = health.CodeTwoClusters
 		// Unlike nodes that a recovery gave up, it knows no member of this cluster, so it won't stop by itself.
 		text = fmt.Sprintf("a second cluster runs with this cluster file: node %s at %s is in epoch %d, and this node in epoch %s; stop one of the clusters, and keep its data directories, which may have entries that the other lacks",
 			h.Self.NodeID, h.Self.PeerAddr, h.Epoch, mine)
 	default:
 		return
 	}
-	if n.warning() == "" { // not once more for each node of the other cluster
+	if n.currentSplit() == nil { // not once more for each node of the other cluster
 		n.log.Error(text)
 	}
-	n.lineage.split.Store(&split{text, time.Now()})
+	n.lineage.split.Store(&split{code, text, time.Now()})
 }
 
 // split describes another recovered chain, and when it was last observed.
 type split struct {
+	code health.Code
 	text string
 	at   time.Time
 }
 
-// warning returns a problem that an operator must fix, or "". A split that has not been
-// observed for several gossip rounds counts as fixed.
-func (n *network) warning() string {
+// currentSplit returns the split that an operator must end, or nil. A split that has not been
+// observed for several gossip rounds counts as ended.
+func (n *network) currentSplit() *split {
 	s := n.lineage.split.Load()
 	if s == nil || time.Since(s.at) > 4*regossip {
-		return ""
+		return nil
 	}
-	return s.text
+	return s
 }

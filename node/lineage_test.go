@@ -10,17 +10,17 @@ import (
 func TestWarningEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := new(network)
-		if w := n.warning(); w != "" {
-			t.Errorf("at first: %q", w)
+		if s := n.currentSplit(); s != nil {
+			t.Errorf("at first: %q", s.text)
 		}
-		n.lineage.split.Store(&split{"two chains", time.Now()})
+		n.lineage.split.Store(&split{text: "two chains", at: time.Now()})
 		time.Sleep(3 * regossip)
-		if n.warning() != "two chains" {
+		if n.currentSplit() == nil {
 			t.Error("no warning, though the other was just there")
 		}
 		time.Sleep(2 * regossip)
-		if w := n.warning(); w != "" {
-			t.Errorf("long after: %q", w)
+		if s := n.currentSplit(); s != nil {
+			t.Errorf("long after: %q", s.text)
 		}
 	})
 }

@@ -69,6 +69,9 @@ type network struct {
 	refresh chan struct{}
 
 	mismatches mismatches
+	// entry says why this node hasn't finished joining, and joiners says the same of other nodes.
+	entry   entry
+	joiners joiners
 }
 
 // ErrPort is wrapped if the node can't listen on an address. Choose another address, or stop
@@ -110,6 +113,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 	n.host.attach = func() (raftSession, error) { return n.trans.AttachRaft() }
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
 	n.trans.Handle(transport.ClassJoin, methodReached, n.reachedAt)
+	n.trans.Handle(transport.ClassJoin, methodJoinReport, n.hearJoiner) // without a quorum too, since it reveals nothing
 	n.trans.Handle(transport.ClassJoin, methodAdmission, n.unlessFenced(n.secret.guard(n.pendingAdmission)))
 	n.trans.Handle(transport.ClassJoin, methodChallenge, n.answerChallenge)
 	n.trans.Handle(transport.ClassJoin, methodTree, n.answerTree)

@@ -276,6 +276,8 @@ func (n *Node) Run(ctx context.Context) error {
 	run("ledger", n.store.watchLedger)
 	run("disk space", n.condition.run)
 	work("catch-up", n.net.catchup.Run)
+	work("join reports", n.net.runJoinReports)
+	work("losses", n.store.runLossChecks)
 	run("address", n.net.runAddress)
 	work("twins", n.net.runTwins)
 	run("refusals", n.net.runRefusals)

@@ -141,6 +141,9 @@ func (r *replacements) lacks(ctx context.Context, q rejoinRequest) (why string, 
 			return fmt.Sprintf("this node's first %d entries differ from the cluster's, so it may hold the only copy of some", tree.Size), true
 		}
 	}
+	if loss := r.store.blockingLoss(); loss != nil {
+		return "no node can join the cluster, since it has lost " + loss.Description, true
+	}
 	if count, first := r.store.ledger.Unrepaired(); count > 0 {
 		return fmt.Sprintf("they have no intact copy of entry %d", first), false
 	}

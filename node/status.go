@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/lastcopy"
@@ -42,10 +43,14 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 	if ahead, ok := o.clocks.Ahead(); ok {
 		s.ClockAhead = &ahead
 	}
-	s.OtherWarning = o.net.warning()
+	if split := o.net.currentSplit(); split != nil {
+		s.OtherWarning = split.text
+		s.OtherWarningCode = string(split.code)
+	}
 	if why := checkpoints.Stalled(); s.OtherWarning == "" && why != "" && o.planner.leads() {
 		s.OtherWarning = "nothing has become final for over a minute, so lost voters can't be replaced: " + why +
 			`; see "Entries do not become final" in docs/TROUBLESHOOTING.md`
+		s.OtherWarningCode = string(health.CodeFinalityStalled)
 	}
 	o.net.addMismatches(&s)
 	s.Rules = o.store.view().Rules()
@@ -60,6 +65,8 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 		s.Storage.LogEnd = o.host.logEnd()
 	}
 	s.Joined = o.net.joined.Load()
+	s.Joiners = o.net.allJoiners()
+	s.BlockingLoss = o.store.blockingLoss()
 	s.SnapshotProblem, s.Open = o.host.failed.problem(), o.cfg.Exposed()
 	return s, nil
 }
@@ -138,6 +145,10 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	if !o.access.open {
 		wg.Go(func() { status.ForgottenTokens = o.tokens.Forgotten(ctx) })
 	}
+	wg.Go(func() {
+		o.store.checkNewLosses(ctx)
+		status.BlockingLoss = o.store.blockingLoss()
+	})
 	var crashes map[string]uint64
 	wg.Go(func() { crashes, _ = o.store.crashes(ctx) }) // the status does without entries that it can't read
 	for i := range status.Members {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/exonode/exonode/catalog"
@@ -38,6 +39,8 @@ type storage struct {
 	reconfigured chan struct{}
 	// marked is the rules version that keepOlderOut last saw. After the start, only raft's goroutine uses it.
 	marked uint64
+	// lossCheck is the newest result of checkLosses, or nil.
+	lossCheck atomic.Pointer[lossCheck]
 }
 
 // view returns the state after the entries that this node has applied.

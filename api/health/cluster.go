@@ -20,6 +20,8 @@ type cluster struct {
 	stores []store
 	// builds has the reason why a node's build is incompatible, by node ID.
 	builds map[string]string
+	// joiners are the nodes that are joining, or can't fetch entries.
+	joiners []*exonodev1.Joiner
 
 	voters  int // in the configuration of view
 	working int // voters in contact with the leader
@@ -62,7 +64,7 @@ func (n *node) member() bool {
 // assemble combines the answers. They may contradict each other: a node that is cut off can briefly
 // believe that it leads. So a leader only counts if a quorum of the voters is in contact with it.
 func assemble(answers []Answer) *cluster {
-	c := &cluster{answers: answers, stores: stores(answers)}
+	c := &cluster{answers: answers, stores: stores(answers), joiners: joiners(answers)}
 	own := make(map[string]*exonodev1.StatusResponse)
 	reached := make(map[string]bool) // by any node
 	for _, a := range answers {
@@ -72,6 +74,11 @@ func assemble(answers []Answer) *cluster {
 		own[a.Status.GetNodeId()] = a.Status
 		for id := range reach(a.Status) {
 			reached[id] = true
+		}
+	}
+	for _, j := range c.joiners {
+		if Code(j.GetCode()) == CodeNodeCutOff { // it reaches the members, but they don't reach it
+			reached[j.GetNodeId()] = true
 		}
 	}
 	var best standing

@@ -39,6 +39,17 @@ const (
 	CodeNodeWarning        Code = "node_warning"
 )
 
+// Nodes that join.
+const (
+	CodeJoining         Code = "joining"
+	CodeJoinUnreachable Code = "join_unreachable"
+	CodeJoinRefused     Code = "join_refused"
+	CodeJoinApproval    Code = "join_approval"
+	CodeJoinNotAdmitted Code = "join_not_admitted"
+	CodeFetchFailing    Code = "fetch_failing"
+	CodeJoinImpossible  Code = "join_impossible"
+)
+
 // Checkpoints.
 const (
 	CodeFinalityDelayed Code = "finality_delayed"
@@ -111,6 +122,7 @@ func Codes() []Code {
 		CodeNotFormed, CodeNoLeader, CodeVotersDisconnected, CodeQuorumLost, CodeNodeDown, CodeNodeReplaced,
 		CodeNodeCutOff, CodeNodeCrashing, CodeNodeBehind, CodeCatchingUp, CodeIncompatibleBuild, CodeClockSkew,
 		CodeFewVoters, CodeVoterPending, CodeNotAMember, CodeNodeWarning,
+		CodeJoining, CodeJoinUnreachable, CodeJoinRefused, CodeJoinApproval, CodeJoinNotAdmitted, CodeFetchFailing, CodeJoinImpossible,
 		CodeFinalityDelayed, CodeFinalityStalled,
 		CodeDamagedEntries, CodeFilesRepaired, CodeRejoining, CodeDiskLow, CodeSnapshotFailing, CodeCompressionFailing,
 		CodeDataEphemeral, CodeMemoryLow,

@@ -20,6 +20,8 @@ type Answer struct {
 	// Status is the node's answer. If it is nil, Err is the reason.
 	Status *exonodev1.StatusResponse
 	Err    string
+	// NotReady is set if the node runs, but has refused to answer because it lacks the chain, and so can't check tokens.
+	NotReady bool
 }
 
 // State is the overall state of a cluster.
@@ -80,7 +82,26 @@ type Report struct {
 }
 
 // Judge evaluates a cluster from the answers of its nodes, which can be in any order.
+//
+// If the answers come from several clusters, the state is Down, and the first problem names them all. The rest of the
+// report is about the first cluster that [Split] returns.
 func Judge(answers []Answer) Report {
+	clusters := Split(answers)
+	r := judge(clusters[0])
+	if len(clusters) == 1 {
+		return r
+	}
+	r.State = Down
+	r.Survives = 0
+	r.Summary = fmt.Sprintf("The addresses reach %d clusters, which have separate chains.", len(clusters))
+	if !r.Limited {
+		r.Problems = slices.Insert(r.Problems, 0, severalClusters(clusters))
+	}
+	return r
+}
+
+// judge evaluates the answers of a single cluster.
+func judge(answers []Answer) Report {
 	c := assemble(answers)
 	r := Report{State: Healthy, Voters: c.voters, Working: c.working, View: c.view.GetNodeId()}
 	if r.Limited = slices.ContainsFunc(answers, func(a Answer) bool { return a.Status.GetLimited() }); r.Limited {
@@ -128,6 +149,8 @@ func (r *Report) summary(c *cluster) string {
 		return fmt.Sprintf("The cluster is healthy. It keeps working if %s.", fail(r.Survives))
 	case r.State == Degraded && slices.ContainsFunc(c.nodes, func(n *node) bool { return n.member() && c.atRisk(n.GetNodeId()) }):
 		return "The cluster works but needs attention: its archive disagrees with the chain, so losing a node's disk could lose entries."
+	case r.State == Degraded && c.blockingLoss() != nil:
+		return "The cluster works but needs attention: entries are lost, so no node can join it."
 	case r.State == Degraded && r.Survives == 0:
 		return "The cluster works but needs attention: it stops if another node fails."
 	case r.State == Degraded:

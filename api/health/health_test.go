@@ -83,7 +83,7 @@ func TestJudge(t *testing.T) {
 		{"a voter catches up", []Answer{said("A", "A", "ABC", "ABC"), said("C", "A", "ABC", "ABC", behind)}, Healthy, 0, "stops if a node fails", []string{"nC is catching up"}},
 		{"a node that joins", []Answer{said("A", "A", "ABC", "ABC"), said("x", "", "", "", func(s *exonodev1.StatusResponse) { s.NotReady = "fetching the chain" })}, Healthy, 1, "works, but see the notices", []string{"not a member of the cluster: fetching the chain"}},
 		{"not formed", []Answer{said("A", "", "", "", func(s *exonodev1.StatusResponse) { s.Members, s.NotReady = nil, "waiting for 2 more nodes" })}, Down, 0, "has not formed yet", []string{"waiting for 2 more nodes"}},
-		{"two clusters of one file", []Answer{said("A", "A", "ABC", "ABC"), said("D", "D", "D", "D")}, Down, 0, "see the problems", []string{"nA and nD lead two clusters", "not a member"}},
+		{"two clusters of one file", []Answer{said("A", "A", "ABC", "ABC"), said("D", "D", "D", "D")}, Down, 0, "reach 2 clusters", []string{"led by nA; one at 10.0.0.D:7482"}},
 		{"a warning", []Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) { s.Warning = "two chains" })}, Degraded, 1, "needs attention", []string{"two chains"}},
 		{"an open cluster", []Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) { s.Open = true })}, Healthy, 1, "healthy", []string{"no principals"}},
 		{"nothing is final", []Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) {

@@ -32,7 +32,7 @@ func crashes(c *cluster) (out []Problem) {
 		if n.member() && count >= 2 {
 			out = append(out, Problem{
 				CodeNodeCrashing, Notice, n.title(), fmt.Sprintf("%s has crashed or was killed at least %d times in the last hour", n.title(), count),
-				"Check its log. If that names no cause, check its memory limit, and whether its supervisor kills it.",
+				"Check its log. If that names no cause, check its memory limit, and whether its supervisor kills it. This notice ends an hour after the crashes.",
 			})
 		}
 	}
@@ -47,7 +47,7 @@ func hosts(c *cluster) (out []Problem) {
 		}
 		s := cmp.Or(n.own.GetStorage(), n.GetStorage()) // older builds drop these fields from the reports that they pass on
 		if place := s.GetEphemeral(); place != "" {
-			notice(CodeDataEphemeral, hostinfo.EphemeralProblem(place), hostinfo.EphemeralRemedy)
+			notice(CodeDataEphemeral, hostinfo.EphemeralProblem(place), hostinfo.EphemeralRemedy+". To keep its entries, first stop the node, and move the directory there")
 		}
 		if problem := hostinfo.MemoryProblem(s.GetMemoryLimit()); problem != "" {
 			notice(CodeMemoryLow, problem, hostinfo.MemoryRemedy)

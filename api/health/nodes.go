@@ -22,9 +22,9 @@ type Node struct {
 	Storage *api.StorageStatus `json:"storage,omitempty"`
 }
 
-// Nodes returns the members, sorted by name.
+// Nodes returns the members, sorted by name. If the answers come from several clusters, it uses the first that [Split] returns.
 func Nodes(answers []Answer) []Node {
-	c, out := assemble(answers), []Node{}
+	c, out := assemble(Split(answers)[0]), []Node{}
 	for _, n := range c.nodes {
 		if !n.member() {
 			continue

@@ -13,7 +13,7 @@ import (
 
 // rules find the problems, most urgent first. They only use the nodes' answers, without a clock.
 var rules = []func(*cluster) []Problem{
-	forks, bars, copies, refusals, unformed, leaderless, rivals, builds, missing, cutOff, unrepaired, warnings, clocks, expiry, snapshots, disks, archives, withoutArchive, compression, strangers, unreachable,
+	forks, bars, copies, refusals, unformed, leaderless, joinImpossible, builds, missing, cutOff, unrepaired, warnings, clocks, expiry, snapshots, disks, archives, withoutArchive, compression, joining, strangers, unreachable,
 	rejoining, crashes, catchingUp, hosts, repairs, reverts, checkpoints, webhook, forwarding, framings, destinations, unusableFiles, sources, small, open, forgotten,
 }
 
@@ -24,9 +24,13 @@ func unformed(c *cluster) (out []Problem) {
 	}
 	for _, a := range c.answers {
 		if s := a.Status; s != nil {
+			text := cmp.Or(s.GetNotReady(), "the node belongs to no cluster yet")
+			if j := c.joiner(s.GetNodeId()); j != nil {
+				text += ": " + j.GetDetail()
+			}
 			out = append(out, Problem{
-				CodeNotFormed, Failure, s.GetNodeId(), cmp.Or(s.GetNotReady(), "the node belongs to no cluster yet"),
-				"Start the other nodes with the same cluster file, and check that they find each other (--seeds or --mdns).",
+				CodeNotFormed, Failure, s.GetNodeId(), text,
+				"Start the other nodes with the same cluster file and the same --bootstrap-expect, and check that they find each other (--seeds or --mdns).",
 			})
 		}
 	}
@@ -46,26 +50,6 @@ func leaderless(c *cluster) []Problem {
 	return []Problem{{CodeNoLeader, Failure, "", "the cluster has no leader", "An election takes a few seconds. If there is still no leader after that, check the nodes' logs and the network between their peer addresses."}}
 }
 
-// rivals reports a second cluster that was formed from the same cluster file.
-func rivals(c *cluster) []Problem {
-	if c.leader == nil {
-		return nil
-	}
-	ours := func(n *node) bool { return n.votes() && c.find(n.GetNodeId()).votes() }
-	for _, a := range c.answers {
-		if a.Status == nil || c.find(a.Status.GetNodeId()).votes() {
-			continue
-		}
-		if other := assemble([]Answer{a}); other.leader != nil && !slices.ContainsFunc(other.nodes, ours) {
-			return []Problem{{
-				CodeTwoClusters, Failure, other.leader.title(), fmt.Sprintf("%s and %s lead two clusters that were formed from the same cluster file and have separate chains", c.leader.title(), other.leader.title()),
-				"Decide which chain to keep. Export the other one (`exonode export`), stop its nodes, and let them join with empty data directories.",
-			}}
-		}
-	}
-	return nil
-}
-
 // missing reports members that no node reaches.
 func missing(c *cluster) (out []Problem) {
 	for _, n := range c.nodes {
@@ -81,9 +65,15 @@ func missing(c *cluster) (out []Problem) {
 		case c.leader == nil:
 			p.Code = CodeQuorumLost
 			p.Severity = Failure
-			p.Remedy += "If half of the voters or more are lost for good, recover the cluster from a stopped survivor (`exonode cluster recover`)."
+			p.Remedy += "If half of the voters or more are lost for good, recover the cluster from a stopped survivor (`exonode cluster recover --data-dir DIR`): see docs/guides/recover.md."
+		case next == nil && c.blockingLoss() != nil:
+			p.Remedy += "Keep its data directory, since no new node can replace it."
+		case next == nil && c.joinObstacle() != "":
+			p.Remedy += fmt.Sprintf("Keep its data directory: no new node can replace it while %s.", c.joinObstacle())
+		case next == nil && c.joinerNamed(n) != nil:
+			p.Remedy = fmt.Sprintf("A new node with its name (%s) is joining, and will replace it. Otherwise, start the old node.", c.joinerNamed(n).GetNodeId())
 		case next == nil:
-			p.Remedy += fmt.Sprintf("If its machine or disk is lost, start a new node with the same name and an empty data directory, which replaces it. If you don't want a replacement, remove it (`exonode cluster remove %s`).", n.GetNodeId())
+			p.Remedy += fmt.Sprintf("If its machine or disk is lost, start a new node with the same name and an empty data directory, which replaces it. Give it the same flags, except --bootstrap-expect. If you don't want a replacement, remove it (`exonode cluster remove %s`).", n.GetNodeId())
 		case next.votes():
 			p.Code = CodeNodeReplaced
 			p.Remedy = fmt.Sprintf("If %s (%s) replaces it, wait: the cluster removes the old node within a minute. Otherwise, start the old node, or remove it (`exonode cluster remove %s`).",
@@ -130,13 +120,20 @@ func cutOff(c *cluster) (out []Problem) {
 	return out
 }
 
-// warnings returns the nodes' own warnings. Their texts say what to do.
+// warningRemedies adds to the nodes' own warnings. The texts of the other warnings say what to do.
+var warningRemedies = map[Code]string{
+	CodeFinalityStalled: "Start the voters that are down, and correct wrong clocks and full disks. If the previous voters are lost for good, or timestamps " +
+		"are far ahead, stop all nodes, and begin a new epoch (`exonode cluster recover --data-dir DIR`): see docs/guides/recover.md.",
+}
+
+// warnings returns the nodes' own warnings.
 func warnings(c *cluster) (out []Problem) {
 	seen := make(map[string]bool)
 	for _, a := range c.answers {
 		if _, text := warningParts(a.Status); text != "" && !seen[text] {
 			seen[text] = true
-			out = append(out, Problem{Code: oldWarningCode(text), Severity: Warning, Node: c.find(a.Status.GetNodeId()).title(), Text: text})
+			code := cmp.Or(Code(a.Status.GetOtherWarningCode()), oldWarningCode(text))
+			out = append(out, Problem{code, Warning, c.find(a.Status.GetNodeId()).title(), text, warningRemedies[code]})
 		}
 	}
 	return out
@@ -193,21 +190,20 @@ func expiry(c *cluster) []Problem {
 	}}
 }
 
-// strangers reports nodes that answer but aren't members.
+// strangers reports nodes that answer, but aren't members, and don't say that they are joining.
 func strangers(c *cluster) (out []Problem) {
 	if c.voters == 0 {
 		return nil
 	}
 	for _, a := range c.answers {
-		if s := a.Status; s != nil && !c.find(s.GetNodeId()).member() && !c.incompatible(s.GetNodeId()) {
+		if s := a.Status; s != nil && !c.find(s.GetNodeId()).member() && !c.incompatible(s.GetNodeId()) && c.joiner(s.GetNodeId()) == nil {
 			text := fmt.Sprintf("the node at %s is not a member of the cluster", a.Address)
 			if why := s.GetNotReady(); why != "" {
 				text += ": " + why
 			}
-			out = append(out, Problem{
-				CodeNotAMember, Notice, c.find(s.GetNodeId()).title(), text,
-				c.keepData(s.GetNodeId()) + "A new node becomes a member once it has fetched the chain. A node that was removed can join again with an empty data directory.",
-			})
+			remedy := "A new node becomes a member once it has fetched the chain. A node that was removed can join again with an empty data directory."
+			remedy = c.keepData(s.GetNodeId()) + c.unlessJoinFails(remedy)
+			out = append(out, Problem{CodeNotAMember, Notice, c.find(s.GetNodeId()).title(), text, remedy})
 		}
 	}
 	return out
@@ -217,7 +213,7 @@ func strangers(c *cluster) (out []Problem) {
 // other nodes use another address.
 func unreachable(c *cluster) (out []Problem) {
 	for _, a := range c.answers {
-		if a.Status != nil || c.view == nil {
+		if a.Status != nil || a.NotReady || c.view == nil { // joining reports those that aren't ready
 			continue
 		}
 		p := Problem{CodeAddressSilent, Notice, "", fmt.Sprintf("no status from %s: %s", a.Address, a.Err), "If a node belongs there, start it. Otherwise, remove the address from --addr or EXONODE_ADDR."}
@@ -247,6 +243,9 @@ func unreachable(c *cluster) (out []Problem) {
 // catchingUp reports nodes that are still fetching entries, or stay far behind.
 func catchingUp(c *cluster) (out []Problem) {
 	for _, n := range c.nodes {
+		if c.fetchFails(n.GetNodeId()) {
+			continue // joining reports it
+		}
 		if p := n.own.GetCatchUp(); p != nil {
 			out = append(out, Problem{
 				CodeCatchingUp, Notice, n.title(), fmt.Sprintf("%s is catching up: it has %d of %d entries", n.title(), p.GetHave(), p.GetWant()),
@@ -279,7 +278,7 @@ func small(c *cluster) []Problem {
 	}
 	few := fmt.Sprintf("the cluster has only %s", plural.Of(c.voters, "voter"))
 	for _, n := range c.nodes {
-		if n.working && !n.votes() {
+		if n.working && !n.votes() && !c.fetchFails(n.GetNodeId()) && !c.finalityStalled() {
 			return []Problem{{CodeVoterPending, Notice, n.title(), few, fmt.Sprintf("Wait: %s has joined, and becomes a voter automatically.", n.title())}}
 		}
 	}
@@ -290,9 +289,10 @@ func small(c *cluster) []Problem {
 	}
 	return []Problem{{
 		CodeFewVoters, severity, "", few,
-		fmt.Sprintf("To survive the failure of a node, add %s. On each new machine, copy the cluster file and run `exonode cluster join --seeds %s`, which prints the command that starts the node. "+
+		c.unlessJoinFails(fmt.Sprintf("To survive the failure of a node, add %s. On each new machine, copy the cluster file and run `exonode cluster join --seeds %s`, which prints the command that starts the node. "+
+			"Add the flags that all nodes share, such as --archive and --forward. "+
 			"If this node runs in a container or behind NAT, first start it with `--advertise`.",
-			plural.Of(3-c.voters, "node"), cmp.Or(c.leader.GetPeerAddr(), "HOST:7480")),
+			plural.Of(3-c.voters, "node"), cmp.Or(c.leader.GetPeerAddr(), "HOST:7480"))),
 	}}
 }
 
@@ -321,6 +321,7 @@ func forgotten(c *cluster) []Problem {
 	}
 	return []Problem{{
 		CodeTokensUnused, Notice, "", fmt.Sprintf("%s without expiry went unused for 90 days: %s", plural.Of(len(names), "token"), strings.Join(names, ", ")),
-		"Run `exonode token revoke ID` for each that is no longer needed. `exonode token list` shows the last use.",
+		"Run `exonode token revoke ID` for each that is no longer needed. `exonode token list` shows the last use. " +
+			"If the cluster can't do without a token's holder, first issue a new token (`exonode token issue PRINCIPAL --out FILE`).",
 	}}
 }

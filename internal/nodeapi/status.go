@@ -51,6 +51,12 @@ type Status struct {
 	// by node ID, and the rest.
 	IncompatibleBuilds map[string]string `json:"-"`
 	OtherWarning       string            `json:"-"`
+	// OtherWarningCode is the problem code of OtherWarning.
+	OtherWarningCode string `json:"-"`
+	// Joiners has this node if it is joining or can't fetch entries, and the nodes that have told it the same.
+	Joiners []Joiner `json:"-"`
+	// BlockingLoss is nil unless a recorded loss keeps nodes from joining.
+	BlockingLoss *BlockingLoss `json:"-"`
 	// SnapshotProblem says why the node can't take a snapshot, or is "".
 	SnapshotProblem string `json:"-"`
 	// ExpiryPaused is the jump of the chain's time because of which no payloads expire, or nil.
@@ -76,6 +82,20 @@ type Status struct {
 type WebhookFailure struct {
 	Origin, Cause, Remedy string
 	Duration              time.Duration
+}
+
+// Joiner says why a node hasn't finished joining. Its message in exonode.proto explains the fields.
+// Nodes send it to each other as JSON.
+type Joiner struct {
+	NodeID, Name, APIAddr string
+	Code, Detail          string
+	Request               uint64
+}
+
+// BlockingLoss describes lost data that a new node needs. Its message in exonode.proto explains the fields.
+type BlockingLoss struct {
+	Description  string
+	ReadableFrom uint64
 }
 
 // Destination is the state of a receiver of entries. Its message in exonode.proto explains the fields.
@@ -193,6 +213,15 @@ func StatusToProto(s Status) *exonodev1.StatusResponse {
 	}
 	p.Warning, p.SnapshotProblem, p.Open, p.UnusableFiles = s.Warning, s.SnapshotProblem, s.Open, s.UnusableFiles
 	p.IncompatibleBuilds, p.OtherWarning = s.IncompatibleBuilds, s.OtherWarning
+	p.OtherWarningCode = s.OtherWarningCode
+	for _, j := range s.Joiners {
+		p.Joiners = append(p.Joiners, &exonodev1.Joiner{
+			NodeId: j.NodeID, Name: j.Name, ApiAddr: j.APIAddr, Code: j.Code, Detail: strings.ToValidUTF8(j.Detail, "\uFFFD"), Request: j.Request,
+		})
+	}
+	if l := s.BlockingLoss; l != nil {
+		p.BlockingLoss = &exonodev1.BlockingLoss{Description: l.Description, ReadableFrom: l.ReadableFrom}
+	}
 	if j := s.ExpiryPaused; j != nil {
 		p.ExpiryPaused = &exonodev1.TimeJump{Sequence: j.Sequence, From: optionalTime(time.Unix(0, j.From)), To: optionalTime(time.Unix(0, j.To))}
 	}

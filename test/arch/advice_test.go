@@ -10,6 +10,8 @@ import (
 	"github.com/exonode/exonode/api/health"
 )
 
+const onlyAlert = "Status never reports it: Prometheus derives it from the history of metrics."
+
 // withoutAdviceTest says why no test follows the advice for a code. A code belongs here only if it needs no operator, or
 // if no test can cause it.
 var withoutAdviceTest = map[health.Code]string{
@@ -21,51 +23,17 @@ var withoutAdviceTest = map[health.Code]string{
 	"node_warning":     "Only a future build can cause it.",
 	"archive_problem":  "Only a future build can cause it.",
 
-	// Others.
+	"joining": "It needs no operator.",
 
-	"two_clusters":         "pending",
-	"recovered_twice":      "pending",
-	"not_formed":           "pending",
-	"voters_disconnected":  "pending",
-	"quorum_lost":          "pending",
-	"node_replaced":        "pending",
-	"node_cut_off":         "pending",
-	"node_crashing":        "pending",
-	"node_behind":          "pending",
-	"incompatible_build":   "pending",
-	"clock_skew":           "pending",
-	"few_voters":           "pending",
-	"not_a_member":         "pending",
-	"finality_stalled":     "pending",
-	"damaged_entries":      "pending",
-	"files_repaired":       "pending",
-	"disk_low":             "pending",
-	"snapshot_failing":     "pending",
-	"compression_failing":  "pending",
-	"data_ephemeral":       "pending",
-	"memory_low":           "pending",
-	"forward_failing":      "pending",
-	"forward_lagging":      "pending",
-	"forward_too_large":    "pending",
-	"forward_framing":      "pending",
-	"forward_differs":      "pending",
-	"forward_unknown":      "pending",
-	"file_unusable":        "pending",
-	"source_unreadable":    "pending",
-	"webhook_failing":      "pending",
-	"address_silent":       "pending",
-	"api_unreachable":      "pending",
-	"cluster_open":         "pending",
-	"tokens_unused":        "pending",
-	"leader_flapping":      "pending",
-	"slow_commits":         "pending",
-	"slow_disk":            "pending",
-	"ledger_replaced":      "pending",
-	"chain_shrunk":         "pending",
-	"backup_overdue":       "pending",
-	"scrub_overdue":        "pending",
-	"certificate_expiring": "pending",
-	"mixed_builds":         "pending",
+	"leader_flapping":      onlyAlert,
+	"slow_commits":         onlyAlert,
+	"slow_disk":            onlyAlert,
+	"ledger_replaced":      onlyAlert,
+	"chain_shrunk":         onlyAlert,
+	"backup_overdue":       onlyAlert,
+	"scrub_overdue":        onlyAlert,
+	"certificate_expiring": onlyAlert,
+	"mixed_builds":         onlyAlert,
 }
 
 // codeNames returns the codes that package health declares, by the names of their constants.
@@ -149,6 +117,22 @@ func TestCodesAreInTheManual(t *testing.T) {
 		}
 		if i > 0 && code <= rows[i-1] {
 			t.Errorf("the row of %s must come before that of %s", code, rows[i-1])
+		}
+	}
+}
+
+// TestAlertsHaveCodes checks that each alert has a known code as a label.
+func TestAlertsHaveCodes(t *testing.T) {
+	t.Chdir("../..")
+	alerts := strings.Split(read(t, "deploy/monitoring/alerts.yaml"), "- alert: ")[1:]
+	if len(alerts) == 0 {
+		t.Fatal("found no alerts")
+	}
+	label := regexp.MustCompile(`(?m)^ +labels: \{.*\bcode: (\w+)`)
+	for _, alert := range alerts {
+		m := label.FindStringSubmatch(alert)
+		if m == nil || !slices.Contains(health.Codes(), health.Code(m[1])) {
+			t.Errorf("%s has no known code", strings.Fields(alert)[0])
 		}
 	}
 }

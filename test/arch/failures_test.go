@@ -27,8 +27,6 @@ var failureTests = map[string]struct{ file, name string }{
 	"refused to sign a checkpoint":          {"test/e2e/final_test.go", "TestForkedStore"},
 	"starting a new, empty ledger":          {"test/e2e/failures_test.go", "TestAllDisksLost"},
 
-	"an object in the archive is missing or changed":                       {"api/health/faults_test.go", "TestDisagreement"},
-	"another history of this chain uses the archive":                       {"api/health/faults_test.go", "TestDisagreement"},
 	"this node's disk is older than its peers know it to be":               {"test/e2e/copies_test.go", "TestRevertedNode"},
 	"a member runs, but gossip does not reach it":                          {"test/e2e/rotation_test.go", "TestUnusedSecret"},
 	"is damaged, so this node's signing history is lost":                   {"test/e2e/failures_test.go", "TestDamagedHistory"},

@@ -74,7 +74,7 @@ var may = map[string][]string{
 	"node/single": {"node"},
 	"node": {
 		"node/acts", "node/clocks", "node/forward", "node/rotation", "node/tokenuse",
-		"internal/datadir", "internal/runs", "discovery", "membership", "internal/handover", "internal/logtail",
+		"internal/datadir", "internal/runs", "discovery", "membership", "internal/handover", "internal/logtail", "api/health",
 	},
 	"internal/datadir":  {"node/checkpoints", "node/raftstore", "ledger", "outbox", "internal/secretdir"}, // see also TestDataDirIsOffline
 	"internal/runs":     {"gates", "transport", "internal/wait"},

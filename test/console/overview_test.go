@@ -22,6 +22,7 @@ func TestOverview(t *testing.T) {
 		p.sees(status.Health.Summary)
 		for _, problem := range status.Health.Problems {
 			p.until(`document.querySelector(".problems").innerText.toLowerCase().includes(%s.toLowerCase())`, problem.Text)
+			p.until(`document.querySelector(".problems").innerText.includes(%s)`, string(problem.Code))
 		}
 	}
 	agrees("The cluster is healthy. It keeps working if a node fails")

@@ -33,12 +33,21 @@ type advice struct {
 	addrs []string
 	// env has further variables of the operator's shell.
 	env []string
+	// through is a command that runs the operator's commands elsewhere, or nil.
+	through []string
 }
 
 // advice waits until status reports a problem. Status asks the nodes at addrs, or else the lab's running nodes.
 func (c *cluster) advice(code health.Code, addrs ...string) *advice {
 	c.t.Helper()
 	a := &advice{c: c, addrs: addrs}
+	a.advice(code)
+	return a
+}
+
+// advice waits until status, in the same shell, reports another problem.
+func (a *advice) advice(code health.Code) {
+	a.c.t.Helper()
 	a.await(string(code), func(r health.Report, _ int) bool {
 		i := slices.IndexFunc(r.Problems, func(p health.Problem) bool { return p.Code == code })
 		if i >= 0 {
@@ -46,8 +55,7 @@ func (c *cluster) advice(code health.Code, addrs ...string) *advice {
 		}
 		return i >= 0
 	})
-	c.t.Logf("%s: %s [%s]\n  %s", a.Severity, a.Text, a.Code, a.Remedy)
-	return a
+	a.c.t.Logf("%s: %s [%s]\n  %s", a.Severity, a.Text, a.Code, a.Remedy)
 }
 
 // says checks that the problem or its remedy contains all texts. Call it before a step that isn't a command.
@@ -116,7 +124,8 @@ func (a *advice) shell(args ...string) *exec.Cmd {
 			addrs = append(addrs, a.c.addr(name))
 		}
 	}
-	cmd := exec.CommandContext(a.c.ctx, exonode, args...)
+	words := slices.Concat(a.through, []string{exonode}, args)
+	cmd := exec.CommandContext(a.c.ctx, words[0], words[1:]...)
 	cmd.Dir = a.c.Dir()
 	cmd.Env = append(lab.Environment(), "EXONODE_ADDR="+strings.Join(addrs, ","))
 	if file := a.c.Access().TokenFile; file != "" {
@@ -132,6 +141,13 @@ func (a *advice) resolved() {
 	a.await("a healthy cluster without "+string(a.Code), func(r health.Report, exit int) bool {
 		return exit == 0 && !slices.ContainsFunc(r.Problems, func(p health.Problem) bool { return p.Code == a.Code })
 	})
+	a.exonode("submit", "--kind", "app.advice.followed", "--data", "{}")
+}
+
+// healthy is like resolved for a notice that stays for a fixed time after its cause has ended.
+func (a *advice) healthy() {
+	a.c.t.Helper()
+	a.await("a healthy cluster", func(_ health.Report, exit int) bool { return exit == 0 })
 	a.exonode("submit", "--kind", "app.advice.followed", "--data", "{}")
 }
 

@@ -3486,6 +3486,12 @@ type StatusResponse struct {
 	IncompatibleBuilds map[string]string `protobuf:"bytes,29,rep,name=incompatible_builds,json=incompatibleBuilds,proto3" json:"incompatible_builds,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The warning without those sentences.
 	OtherWarning string `protobuf:"bytes,30,opt,name=other_warning,json=otherWarning,proto3" json:"other_warning,omitempty"`
+	// The problem code of other_warning, as docs/TROUBLESHOOTING.md lists them. Older builds leave it empty.
+	OtherWarningCode string `protobuf:"bytes,33,opt,name=other_warning_code,json=otherWarningCode,proto3" json:"other_warning_code,omitempty"`
+	// The nodes that are joining or fetching entries: this one, and those that have told it so in the last seconds.
+	Joiners []*Joiner `protobuf:"bytes,34,rep,name=joiners,proto3" json:"joiners,omitempty"`
+	// Set if a recorded loss includes data that a new node needs, so that no node can join.
+	BlockingLoss *BlockingLoss `protobuf:"bytes,35,opt,name=blocking_loss,json=blockingLoss,proto3" json:"blocking_loss,omitempty"`
 	// The caller's roles are limited, so the status has only what clients need to choose a node: node_id, leader, state,
 	// ready, rules, the positions in the chain and in Raft's log, and the members' names, API addresses and states.
 	Limited       bool `protobuf:"varint,31,opt,name=limited,proto3" json:"limited,omitempty"`
@@ -3738,6 +3744,27 @@ func (x *StatusResponse) GetOtherWarning() string {
 		return x.OtherWarning
 	}
 	return ""
+}
+
+func (x *StatusResponse) GetOtherWarningCode() string {
+	if x != nil {
+		return x.OtherWarningCode
+	}
+	return ""
+}
+
+func (x *StatusResponse) GetJoiners() []*Joiner {
+	if x != nil {
+		return x.Joiners
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetBlockingLoss() *BlockingLoss {
+	if x != nil {
+		return x.BlockingLoss
+	}
+	return nil
 }
 
 func (x *StatusResponse) GetLimited() bool {
@@ -5311,6 +5338,152 @@ func (x *Destination) GetFramingUnset() bool {
 	return false
 }
 
+// A node that is joining the cluster, or can't fetch the entries that it lacks.
+type Joiner struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// Its name.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The address that it announces for clients.
+	ApiAddr string `protobuf:"bytes,3,opt,name=api_addr,json=apiAddr,proto3" json:"api_addr,omitempty"`
+	// Why it waits, as a problem code of docs/TROUBLESHOOTING.md, such as join_unreachable.
+	Code string `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`
+	// The error or the progress behind the code.
+	Detail string `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`
+	// The pending request for its admission, or 0.
+	Request       uint64 `protobuf:"varint,6,opt,name=request,proto3" json:"request,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Joiner) Reset() {
+	*x = Joiner{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Joiner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Joiner) ProtoMessage() {}
+
+func (x *Joiner) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Joiner.ProtoReflect.Descriptor instead.
+func (*Joiner) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *Joiner) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *Joiner) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Joiner) GetApiAddr() string {
+	if x != nil {
+		return x.ApiAddr
+	}
+	return ""
+}
+
+func (x *Joiner) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Joiner) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *Joiner) GetRequest() uint64 {
+	if x != nil {
+		return x.Request
+	}
+	return 0
+}
+
+// A recorded loss of headers, or of payloads in workspace system.
+type BlockingLoss struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What is lost, and which entry records that.
+	Description string `protobuf:"bytes,1,opt,name=description,proto3" json:"description,omitempty"`
+	// The first entry at which an export can start, after all such losses.
+	ReadableFrom  uint64 `protobuf:"varint,2,opt,name=readable_from,json=readableFrom,proto3" json:"readable_from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlockingLoss) Reset() {
+	*x = BlockingLoss{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlockingLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlockingLoss) ProtoMessage() {}
+
+func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlockingLoss.ProtoReflect.Descriptor instead.
+func (*BlockingLoss) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *BlockingLoss) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *BlockingLoss) GetReadableFrom() uint64 {
+	if x != nil {
+		return x.ReadableFrom
+	}
+	return 0
+}
+
 // ForgottenToken is a token that is probably no longer needed.
 type ForgottenToken struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5324,7 +5497,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5336,7 +5509,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5349,7 +5522,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -5390,7 +5563,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5402,7 +5575,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5415,7 +5588,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -5480,7 +5653,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5492,7 +5665,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5505,7 +5678,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -5571,7 +5744,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5583,7 +5756,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5596,7 +5769,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Member) GetNodeId() string {
@@ -5748,7 +5921,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5760,7 +5933,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5773,7 +5946,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -5787,7 +5960,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5799,7 +5972,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5812,7 +5985,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -5833,7 +6006,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5845,7 +6018,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5858,7 +6031,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -5877,7 +6050,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5889,7 +6062,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5902,7 +6075,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -5916,7 +6089,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5928,7 +6101,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5941,7 +6114,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -5960,7 +6133,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5972,7 +6145,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5985,7 +6158,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -5999,7 +6172,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6011,7 +6184,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6024,7 +6197,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -6043,7 +6216,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6055,7 +6228,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6068,7 +6241,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -6080,7 +6253,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6092,7 +6265,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6105,7 +6278,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -6119,7 +6292,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6131,7 +6304,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6144,7 +6317,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -6165,7 +6338,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6177,7 +6350,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6190,7 +6363,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -6212,7 +6385,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6224,7 +6397,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6237,7 +6410,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -6270,7 +6443,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6282,7 +6455,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6295,7 +6468,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Kind) GetName() string {
@@ -6358,7 +6531,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6370,7 +6543,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6383,7 +6556,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -6406,7 +6579,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6418,7 +6591,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6431,7 +6604,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -6460,7 +6633,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6472,7 +6645,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6485,7 +6658,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -6506,7 +6679,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6518,7 +6691,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6531,7 +6704,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -6554,7 +6727,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6566,7 +6739,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6579,7 +6752,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -6607,7 +6780,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6619,7 +6792,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6632,7 +6805,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -6889,7 +7062,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\xa0\v\n" +
+	"askMembers\"\xbb\f\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -6925,7 +7098,10 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x0fwebhook_failure\x18\x1b \x01(\v2\x1a.exonode.v1.WebhookFailureR\x0ewebhookFailure\x129\n" +
 	"\rexpiry_paused\x18\x1c \x01(\v2\x14.exonode.v1.TimeJumpR\fexpiryPaused\x12c\n" +
 	"\x13incompatible_builds\x18\x1d \x03(\v22.exonode.v1.StatusResponse.IncompatibleBuildsEntryR\x12incompatibleBuilds\x12#\n" +
-	"\rother_warning\x18\x1e \x01(\tR\fotherWarning\x12\x18\n" +
+	"\rother_warning\x18\x1e \x01(\tR\fotherWarning\x12,\n" +
+	"\x12other_warning_code\x18! \x01(\tR\x10otherWarningCode\x12,\n" +
+	"\ajoiners\x18\" \x03(\v2\x12.exonode.v1.JoinerR\ajoiners\x12=\n" +
+	"\rblocking_loss\x18# \x01(\v2\x18.exonode.v1.BlockingLossR\fblockingLoss\x12\x18\n" +
 	"\alimited\x18\x1f \x01(\bR\alimited\x1aE\n" +
 	"\x17IncompatibleBuildsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -7063,7 +7239,17 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\vneeded_size\x18\n" +
 	" \x01(\x04R\n" +
 	"neededSize\x12#\n" +
-	"\rframing_unset\x18\v \x01(\bR\fframingUnset\">\n" +
+	"\rframing_unset\x18\v \x01(\bR\fframingUnset\"\x96\x01\n" +
+	"\x06Joiner\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
+	"\bapi_addr\x18\x03 \x01(\tR\aapiAddr\x12\x12\n" +
+	"\x04code\x18\x04 \x01(\tR\x04code\x12\x16\n" +
+	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x18\n" +
+	"\arequest\x18\x06 \x01(\x04R\arequest\"U\n" +
+	"\fBlockingLoss\x12 \n" +
+	"\vdescription\x18\x01 \x01(\tR\vdescription\x12#\n" +
+	"\rreadable_from\x18\x02 \x01(\x04R\freadableFrom\">\n" +
 	"\x0eForgottenToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\"\xd3\x03\n" +
@@ -7219,7 +7405,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 84)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -7283,39 +7469,41 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*ArchiveFault)(nil),                // 59: exonode.v1.ArchiveFault
 	(*ArchiveProblem)(nil),              // 60: exonode.v1.ArchiveProblem
 	(*Destination)(nil),                 // 61: exonode.v1.Destination
-	(*ForgottenToken)(nil),              // 62: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 63: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 64: exonode.v1.Progress
-	(*Member)(nil),                      // 65: exonode.v1.Member
-	(*MembersRequest)(nil),              // 66: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 67: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 68: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 69: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 70: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 71: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 72: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 73: exonode.v1.TransferResponse
-	(*RotateLogKeyRequest)(nil),         // 74: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 75: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 76: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 77: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 78: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 79: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 80: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 81: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 82: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 83: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 84: exonode.v1.RetireKindResponse
-	nil,                                 // 85: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 86: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 87: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 88: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 89: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 90: google.protobuf.Duration
+	(*Joiner)(nil),                      // 62: exonode.v1.Joiner
+	(*BlockingLoss)(nil),                // 63: exonode.v1.BlockingLoss
+	(*ForgottenToken)(nil),              // 64: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 65: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 66: exonode.v1.Progress
+	(*Member)(nil),                      // 67: exonode.v1.Member
+	(*MembersRequest)(nil),              // 68: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 69: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 70: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 71: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 72: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 73: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 74: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 75: exonode.v1.TransferResponse
+	(*RotateLogKeyRequest)(nil),         // 76: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 77: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 78: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 79: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 80: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 81: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 82: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 83: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 84: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 85: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 86: exonode.v1.RetireKindResponse
+	nil,                                 // 87: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 88: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 89: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 90: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 91: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 92: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	85,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	87,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -7327,7 +7515,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	89,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	91,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -7341,17 +7529,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	89,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	89,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	89,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	89,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	91,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	91,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	91,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	91,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	90,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	92,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -7359,108 +7547,110 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	64,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	89,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	65,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	63,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	90,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	62,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	66,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	91,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	67,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	65,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	92,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	64,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
 	45,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
 	61,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
 	47,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
 	46,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
 	44,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	86,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	89,  // 57: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	89,  // 58: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	90,  // 59: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	89,  // 60: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	89,  // 61: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	64,  // 62: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	89,  // 63: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	89,  // 64: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	89,  // 65: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	90,  // 66: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	53,  // 67: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	52,  // 68: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
-	48,  // 69: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
-	49,  // 70: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
-	89,  // 71: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
-	50,  // 72: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
-	51,  // 73: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
-	54,  // 74: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	54,  // 75: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	54,  // 76: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	55,  // 77: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	56,  // 78: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	60,  // 79: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	59,  // 80: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
-	17,  // 81: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
-	59,  // 82: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
-	90,  // 83: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	89,  // 84: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	87,  // 85: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	88,  // 86: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 87: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	90,  // 88: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	47,  // 89: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	90,  // 90: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
-	65,  // 91: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	47,  // 92: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	78,  // 93: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	78,  // 94: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 95: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 96: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 97: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 98: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 99: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 100: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 101: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 102: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 103: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 104: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 105: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 106: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 107: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 108: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	66,  // 109: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	68,  // 110: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	70,  // 111: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	72,  // 112: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	74,  // 113: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	76,  // 114: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	57,  // 115: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	79,  // 116: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	81,  // 117: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	83,  // 118: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 119: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 120: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 121: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 122: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 123: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 124: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 125: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 126: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 127: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 128: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 129: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 130: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 131: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	67,  // 132: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	69,  // 133: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	71,  // 134: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	73,  // 135: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	75,  // 136: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	77,  // 137: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	58,  // 138: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	80,  // 139: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	82,  // 140: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	84,  // 141: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	119, // [119:142] is the sub-list for method output_type
-	96,  // [96:119] is the sub-list for method input_type
-	96,  // [96:96] is the sub-list for extension type_name
-	96,  // [96:96] is the sub-list for extension extendee
-	0,   // [0:96] is the sub-list for field type_name
+	88,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	62,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
+	63,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
+	91,  // 59: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	91,  // 60: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	92,  // 61: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	91,  // 62: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	91,  // 63: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	66,  // 64: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	91,  // 65: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	91,  // 66: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	91,  // 67: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	92,  // 68: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	53,  // 69: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	52,  // 70: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
+	48,  // 71: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
+	49,  // 72: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
+	91,  // 73: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
+	50,  // 74: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
+	51,  // 75: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
+	54,  // 76: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	54,  // 77: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	54,  // 78: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	55,  // 79: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	56,  // 80: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	60,  // 81: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	59,  // 82: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	17,  // 83: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
+	59,  // 84: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
+	92,  // 85: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	91,  // 86: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	89,  // 87: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	90,  // 88: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 89: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	92,  // 90: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	47,  // 91: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	92,  // 92: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
+	67,  // 93: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	47,  // 94: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	80,  // 95: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	80,  // 96: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 97: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 98: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 99: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 100: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 101: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 102: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 103: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 104: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 105: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 106: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 107: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 108: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 109: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 110: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	68,  // 111: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	70,  // 112: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	72,  // 113: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	74,  // 114: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	76,  // 115: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	78,  // 116: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	57,  // 117: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	81,  // 118: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	83,  // 119: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	85,  // 120: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 121: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 122: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 123: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 124: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 125: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 126: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 127: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 128: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 129: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 130: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 131: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 132: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 133: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	69,  // 134: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	71,  // 135: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	73,  // 136: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	75,  // 137: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	77,  // 138: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	79,  // 139: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	58,  // 140: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	82,  // 141: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	84,  // 142: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	86,  // 143: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	121, // [121:144] is the sub-list for method output_type
+	98,  // [98:121] is the sub-list for method input_type
+	98,  // [98:98] is the sub-list for extension type_name
+	98,  // [98:98] is the sub-list for extension extendee
+	0,   // [0:98] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -7483,7 +7673,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   84,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -10,7 +10,7 @@ import { failure, loading, state } from "../states.js";
 import { disks } from "./overview-disks.js";
 
 /**
- * @typedef {{severity: string, node?: string, problem: string, remedy?: string}} Problem
+ * @typedef {{code?: string, severity: string, node?: string, problem: string, remedy?: string}} Problem
  * @typedef {{scrubbing: boolean, scrub_done?: number, scrub_total?: number, scrub_ended?: string} & import("./overview-disks.js").Disk} Storage
  * @typedef {{id: string, name: string, votes: boolean, state: string, entries: number, reaches?: string[], storage?: Storage}} Node
  * @typedef {{state: string, summary: string, voters: number, voters_working: number, view: string, problems?: Problem[], nodes: Node[]}} Health
@@ -111,13 +111,14 @@ function headline({ summary, nodes, voters, voters_working }) {
 
 /** @param {Health} health */
 function problems({ problems }) {
-	return problems && h("ul", { class: "problems", "aria-label": "Problems" }, problems.map(({ severity, problem, remedy = "" }) => {
+	return problems && h("ul", { class: "problems", "aria-label": "Problems" }, problems.map(({ code, severity, problem, remedy = "" }) => {
 		// Sentences that start with a node's name keep its spelling.
 		const title = problem.replace(/^(the|no|nothing|another|an?) /, (word) => word[0].toUpperCase() + word.slice(1));
 		// A final sentence that ends with a command stands apart, with the command ready to copy.
 		const [, advice = remedy, lead, last] = /^(.*\.) ([^.`]+) \(`(exonode [^`]+)`\)\.$/s.exec(remedy) ?? [];
 		return h("li", { class: severity },
-			h("div", null, h("h2", null, icon("warn"), h("span", null, h("span", { class: "unseen" }, `${severity}: `), prose(title))), h("p", null, prose(advice))),
+			h("div", null, h("h2", null, icon("warn"), h("span", null, h("span", { class: "unseen" }, `${severity}: `), prose(title))), h("p", null, prose(advice)),
+				code && h("p", null, "Code: ", h("code", null, visible(code)))),
 			last && h("div", null, h("p", null, prose(`${lead}:`)), command(visible(last))));
 	}));
 }

@@ -22,6 +22,18 @@ type nodeResult struct {
 
 // surveyNodes returns the responses of a cluster's nodes, of which the first one is without an error.
 func surveyNodes(ctx context.Context, a *cli.App) ([]answer, error) {
+	all, err := surveyProcesses(ctx, a)
+	seen := make(map[string]bool)
+	return slices.DeleteFunc(all, func(from answer) bool {
+		clone := from.err == nil && seen[from.NodeID]
+		seen[from.NodeID] = true
+		return clone
+	}), err
+}
+
+// surveyProcesses is like surveyNodes, but keeps the responses of clones. If the nodes have different chains, it returns
+// the responses together with the error.
+func surveyProcesses(ctx context.Context, a *cli.App) ([]answer, error) {
 	if len(a.Addrs) == 0 {
 		_, err := a.Connect(ctx)
 		return nil, err

@@ -46,6 +46,11 @@ type clusterView struct {
 	// Docket counts what waits for people. It is nil if the node doesn't report it.
 	Docket       *docketView       `json:"waiting,omitempty"`
 	Destinations []destinationView `json:"destinations,omitempty"`
+	// Clusters is set if the addresses reach several clusters, and has each one's own view. Health then says that, and
+	// the other fields are those of the first cluster.
+	Clusters []*clusterView `json:"clusters,omitempty"`
+	// Addresses are the addresses at which the cluster's nodes have answered. Only the views in Clusters have them.
+	Addresses []string `json:"addresses,omitempty"`
 
 	asked string // the shown node's address, with its scheme
 	// nodes has the state of each member.
@@ -208,8 +213,9 @@ func statusCommand(a *cli.App) *cobra.Command {
 		Use:   "status",
 		Short: "Show the cluster's health, leader and members",
 		Long: `Show whether the cluster is healthy, and how many nodes may fail before it stops. For each
-problem, the command says how to solve it. It asks the nodes at --addr, and all members
-that those nodes know.
+problem, the command says how to solve it, and gives a code that docs/TROUBLESHOOTING.md
+explains. It asks the nodes at --addr, and all members that those nodes know. If they
+belong to several clusters, it shows each cluster separately.
 
 The details come from the first node at --addr that responds, and agrees with the others
 on who leads. In the output:
@@ -225,19 +231,24 @@ members' addresses.
 
 Exit status:
 - 0: The cluster is healthy. For roles with a scope: it is available.
-- 1: The cluster is down, a node's chain has forked, or no node responds.
+- 1: The cluster is down, a node's chain has forked, or no node responds. Or the addresses
+  also reach a restored or cloned cluster.
+- 2: The addresses reach unrelated clusters.
 - 4: The cluster works, but needs attention. For example, it has only two voters, a
   damaged entry or an almost full disk.`,
 		Example: `  exonode status
   until exonode head >/dev/null 2>&1; do sleep 1; done   # wait until the cluster works`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := clusterStatus(a, cmd)
-			if err != nil {
+			v, misuse := clusterStatus(a, cmd)
+			if v == nil {
+				return misuse
+			}
+			if err := cmp.Or(a.Show(v, v.print), misuse); err != nil {
 				return err
 			}
-			if err := a.Show(v, v.print); err != nil || v.Health.State == health.Healthy || v.Health.State == health.Available {
-				return err
+			if v.Health.State == health.Healthy || v.Health.State == health.Available {
+				return nil
 			}
 			if v.Health.State == health.Degraded {
 				return cli.WithStatus(cli.ExitPending, cli.ErrSilent)
@@ -247,29 +258,34 @@ Exit status:
 	}
 }
 
+// clusterStatus returns the view to show, or nil. If the addresses reach unrelated clusters, it also returns an error.
 func clusterStatus(a *cli.App, cmd *cobra.Command) (*clusterView, error) {
 	ctx, cancel := a.WithTimeout(cmd)
 	defer cancel()
-	all, err := surveyNodes(ctx, a)
-	if err != nil {
-		return nil, err
+	all, misuse := surveyProcesses(ctx, a)
+	if misuse != nil && cli.CodeOf(misuse) != string(cli.CodeOtherCluster) {
+		return nil, misuse
 	}
-	v := newClusterView(all)
-	if c, err := a.ConnectTo(ctx, []string{v.asked}, client.Config{}); err == nil {
-		v.Docket = docket(ctx, c.At(client.Stale))
-		if err := c.Close(); err != nil {
-			return nil, err
+	clusters := splitClusters(all)
+	var views []*clusterView
+	for _, answers := range clusters {
+		v := newClusterView(answers)
+		if c, err := a.ConnectTo(ctx, []string{v.asked}, client.Config{}); err == nil {
+			v.Docket = docket(ctx, c.At(client.Stale))
+			if err := c.Close(); err != nil {
+				return nil, err
+			}
 		}
+		views = append(views, v)
 	}
-	return v, nil
+	return combineViews(views, clusters), misuse
 }
 
 // newClusterView combines the responses of a cluster's nodes, of which at least one responded.
 func newClusterView(all []answer) *clusterView {
-	said := make([]health.Answer, len(all))
+	said := healthAnswers(all)
 	own := make(map[string]*client.Status)
 	for i := range all {
-		said[i] = all[i].Answer
 		if all[i].err == nil {
 			own[all[i].NodeID] = &all[i].Status
 		}
@@ -335,13 +351,21 @@ func (v *clusterView) name(id string) string {
 	return id
 }
 
+func printProblem(p *cli.Page, problem health.Problem) {
+	p.Printf("\n%s: %s [%s]\n", problem.Severity, cli.Visible(problem.Text), cli.Visible(string(problem.Code)))
+	if problem.Remedy != "" {
+		p.Printf("  %s\n", cli.Visible(problem.Remedy))
+	}
+}
+
 func (v *clusterView) print(p *cli.Page) {
 	p.Printf("%s\n", cli.Visible(v.Health.Summary))
+	if len(v.Clusters) > 0 {
+		v.printClusters(p)
+		return
+	}
 	for _, problem := range v.Health.Problems {
-		p.Printf("\n%s: %s [%s]\n", problem.Severity, cli.Visible(problem.Text), problem.Code)
-		if problem.Remedy != "" {
-			p.Printf("  %s\n", cli.Visible(problem.Remedy))
-		}
+		printProblem(p, problem)
 	}
 	leader := "unknown"
 	for _, m := range v.Members {

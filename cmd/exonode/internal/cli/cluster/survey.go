@@ -35,20 +35,27 @@ const patience = 8 * time.Second
 
 // survey asks every node for the state of the cluster: first the nodes at addrs, and then the
 // members that they know, at their announced addresses. reach adds the scheme to such an address.
-// The answers are in the order of addrs, followed by those of the discovered nodes.
+// The answers are in the order of addrs, followed by those of the discovered nodes. Each process answers once, but
+// clones have the same node ID.
 func survey(ctx context.Context, addrs []string, reach func(string) string, ask func(ctx context.Context, addr string) answer) (all []answer) {
-	asked, known := make(map[string]bool), make(map[string]bool) // by address, by node ID
+	asked := make(map[string]bool) // by address
+	// known reports whether a node has answered. If its storage shows when it started, that must have been the same process.
+	known := func(id string, storage *api.StorageStatus) bool {
+		return slices.ContainsFunc(all, func(a answer) bool {
+			sameStart := storage == nil || a.Storage == nil || storage.Started.Equal(a.Storage.Started)
+			return a.err == nil && a.NodeID == id && sameStart
+		})
+	}
 	for named := true; len(addrs) > 0; named = false {
-		for _, a := range askAll(ctx, addrs, len(known) > 0, ask) {
+		for _, a := range askAll(ctx, addrs, !named, ask) {
 			a.named = named
 			asked[a.Answer.Address] = true
 			if a.err == nil {
 				// Seen from here, a member's announced address may belong to another machine.
 				stranger := !named && a.Head.Chain != all[0].Head.Chain
-				if stranger || known[a.NodeID] {
+				if stranger || known(a.NodeID, a.Storage) {
 					continue
 				}
-				known[a.NodeID] = true
 			}
 			all = append(all, a)
 		}
@@ -57,7 +64,7 @@ func survey(ctx context.Context, addrs []string, reach func(string) string, ask 
 		addrs = nil
 		for _, a := range all {
 			for _, m := range a.Members {
-				if m.APIAddr != "" && m.Suffrage != "none" && !known[m.NodeID] && !asked[m.APIAddr] {
+				if m.APIAddr != "" && m.Suffrage != "none" && !known(m.NodeID, m.Storage) && !asked[m.APIAddr] {
 					asked[m.APIAddr] = true
 					addrs = append(addrs, reach(m.APIAddr))
 				}
@@ -112,6 +119,7 @@ func statusAsker(a *cli.App) func(context.Context, string) answer {
 		}
 		if err != nil {
 			out.err, out.Answer.Status, out.Answer.Err = err, nil, cli.WhyNoAnswer(err)
+			out.Answer.NotReady = api.CodeOf(err) == api.NotReady
 		}
 		return out
 	}

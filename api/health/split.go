@@ -1,0 +1,238 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+)
+
+// Split sorts answers by the cluster that they come from, and returns at least one list. The clusters with a leader come
+// first. Otherwise, the clusters and their answers keep their order. Of several answers from one node of a cluster, Split
+// keeps one.
+//
+// Nodes belong to one cluster unless their answers prove otherwise. So a partition doesn't split a cluster, and nor does
+// a node that joins, or was removed.
+func Split(answers []Answer) [][]Answer {
+	var witnesses []*witness
+	for i, a := range answers {
+		witnesses = append(witnesses, newWitness(a, i))
+	}
+	// The nodes that know most about their cluster found the groups.
+	slices.SortStableFunc(witnesses, func(a, b *witness) int { return cmp.Compare(b.knowledge(), a.knowledge()) })
+	var groups []group
+	for _, w := range witnesses {
+		i := bestGroup(groups, w)
+		switch {
+		case i < 0:
+			groups = append(groups, group{w})
+		case !groups[i].hasNodeOf(w):
+			groups[i] = append(groups[i], w)
+		}
+	}
+	var clusters [][]Answer
+	for _, g := range groups {
+		slices.SortFunc(g, func(a, b *witness) int { return cmp.Compare(a.index, b.index) })
+		var own []Answer
+		for _, w := range g {
+			own = append(own, w.Answer)
+		}
+		clusters = append(clusters, own)
+	}
+	if len(clusters) == 0 {
+		return [][]Answer{nil}
+	}
+	return clusters
+}
+
+// witness is an answer, with what it shows of its cluster.
+type witness struct {
+	Answer
+	index int // among the answers
+	// led is set if the node's leader has a quorum.
+	led bool
+	// members has the IDs of the members.
+	members map[string]bool
+	// processes has the reports of the node and of the members that it has reached, by node ID. A report says when its
+	// process started.
+	processes map[string]*exonodev1.StorageStatus
+}
+
+func newWitness(a Answer, index int) *witness {
+	w := &witness{Answer: a, index: index, members: make(map[string]bool), processes: make(map[string]*exonodev1.StorageStatus)}
+	if a.Status == nil {
+		return w
+	}
+	w.led = stand(a.Status, map[string]*exonodev1.StatusResponse{w.id(): a.Status}).leads
+	for _, m := range a.Status.GetMembers() {
+		if (&node{Member: m}).member() {
+			w.members[m.GetNodeId()] = true
+		}
+		if m.GetStorage().GetStarted() != nil {
+			w.processes[m.GetNodeId()] = m.GetStorage()
+		}
+	}
+	if a.Status.GetStorage().GetStarted() != nil {
+		w.processes[w.id()] = a.Status.GetStorage()
+	}
+	return w
+}
+
+func (w *witness) id() string { return w.Status.GetNodeId() }
+
+// fenced reports whether the node serves only its status.
+func (w *witness) fenced() bool {
+	return w.Status.GetStorage().GetBar() != nil || w.Status.GetStorage().GetForked() != ""
+}
+
+// knowledge ranks what an answer shows of its cluster.
+func (w *witness) knowledge() int {
+	switch {
+	case w.led:
+		return 4
+	case len(w.members) > 0 && !w.fenced():
+		return 3
+	case len(w.members) > 0:
+		return 2
+	case w.Status != nil:
+		return 1
+	}
+	return 0
+}
+
+// knows reports whether w lists the node that gave another answer, or the address that gave none.
+func (w *witness) knows(other *witness) bool {
+	if w.members[other.id()] {
+		return true
+	}
+	for _, j := range w.Status.GetJoiners() {
+		if j.GetNodeId() == other.id() || other.Status == nil && j.GetApiAddr() == other.Address {
+			return true
+		}
+	}
+	return other.Status == nil && slices.ContainsFunc(w.Status.GetMembers(), func(m *exonodev1.Member) bool { return m.GetApiAddr() == other.Address })
+}
+
+// together reports whether two nodes have reached the same process, which proves that they are in one cluster.
+func together(a, b *witness) bool {
+	for id, p := range a.processes {
+		if q := b.processes[id]; q != nil && sameStart(p, q) {
+			return true
+		}
+	}
+	return false
+}
+
+func sameStart(p, q *exonodev1.StorageStatus) bool {
+	return p.GetStarted().AsTime().Equal(q.GetStarted().AsTime())
+}
+
+// cloned reports whether two nodes have reached different processes that ran with one ID at the same time. After a
+// restart, the new process starts later than the old one has reported.
+func cloned(a, b *witness) bool {
+	startedBefore := func(p, q *exonodev1.StorageStatus) bool { return p.GetStarted().AsTime().Before(q.GetAt().AsTime()) }
+	for id, p := range a.processes {
+		if q := b.processes[id]; q != nil && !sameStart(p, q) && startedBefore(p, q) && startedBefore(q, p) {
+			return true
+		}
+	}
+	return false
+}
+
+// apart reports whether two answers prove that they come from different clusters.
+func apart(a, b *witness) bool {
+	x, y := a.Status.GetHead(), b.Status.GetHead()
+	switch {
+	case a.Status == nil || b.Status == nil:
+		return false
+	case x.GetChainId() != "" && y.GetChainId() != "" && x.GetChainId() != y.GetChainId():
+		return true
+	case len(a.members) == 0 || len(b.members) == 0: // it may join either
+		return false
+	case cloned(a, b) && !a.fenced() && !b.fenced(): // a fenced copy is a problem of the cluster that has fenced it
+		return true
+	case a.id() != b.id() && a.members[b.id()] && b.members[a.id()]: // one may be about to apply a new epoch
+		return false
+	case x.GetSize() > 0 && y.GetSize() > 0 && x.GetEpoch() != y.GetEpoch():
+		return true
+	}
+	// Without a leader, a node may have been away while all members were replaced.
+	return a.led && b.led && !shareMember(a, b)
+}
+
+func shareMember(a, b *witness) bool {
+	for id := range a.members {
+		if b.members[id] {
+			return true
+		}
+	}
+	return false
+}
+
+// group has the answers of one cluster.
+type group []*witness
+
+// fit ranks how well an answer fits the group. It is 0 if the answer comes from another cluster.
+func (g group) fit(w *witness) int {
+	some := func(test func(a, b *witness) bool) bool {
+		return slices.ContainsFunc(g, func(known *witness) bool { return test(known, w) })
+	}
+	switch {
+	case some(together):
+		return 3
+	case some(apart):
+		return 0
+	case some((*witness).knows):
+		return 2
+	}
+	return 1
+}
+
+// bestGroup returns the index of the first group that an answer fits best, or -1 if it fits none.
+func bestGroup(groups []group, w *witness) int {
+	best, bestFit := -1, 0
+	for i, g := range groups {
+		if fit := g.fit(w); fit > bestFit {
+			best, bestFit = i, fit
+		}
+	}
+	return best
+}
+
+// hasNodeOf reports whether the group already has an answer from the node that gave w.
+func (g group) hasNodeOf(w *witness) bool {
+	return w.Status != nil && slices.ContainsFunc(g, func(known *witness) bool { return known.id() == w.id() })
+}
+
+// severalClusters describes the result of Split.
+func severalClusters(clusters [][]Answer) Problem {
+	var texts, commands []string
+	caution := ""
+	for _, answers := range clusters {
+		var addrs []string
+		for _, a := range answers {
+			if a.Status != nil {
+				addrs = append(addrs, a.Address)
+			}
+		}
+		c := assemble(answers)
+		leader := "without a leader"
+		if c.leader != nil {
+			leader = "led by " + c.leader.title()
+		} else {
+			caution = " Don't recover the cluster without a leader if the other one has replaced it."
+		}
+		head := c.view.GetHead()
+		texts = append(texts, fmt.Sprintf("one at %s, with %d entries in epoch %d of chain %.8s, %s", strings.Join(addrs, ", "), head.GetSize(), head.GetEpoch(), head.GetChainId(), leader))
+		commands = append(commands, "`exonode status --addr "+strings.Join(addrs, ",")+"`")
+	}
+	return Problem{
+		CodeTwoClusters, Failure, "",
+		fmt.Sprintf("the addresses reach %d clusters, and a writer may use any of them: %s", len(clusters), strings.Join(texts, "; ")),
+		fmt.Sprintf("Give your applications and --addr the addresses of only one cluster (%s). ", strings.Join(commands, " or ")) +
+			"If only one cluster should run, stop the other, and keep its data directories, which may have the only copy of some events. " +
+			"Its machines can then join with empty data directories." + caution,
+	}
+}
