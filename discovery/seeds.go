@@ -115,16 +115,12 @@ func (d *Discovery) runSeed(ctx context.Context, s Seed, sink func(Event)) {
 // runName resolves a name repeatedly. If a lookup fails, it keeps the previous addresses, which
 // are still the best guess.
 func (d *Discovery) runName(ctx context.Context, s Seed, sink func(Event)) {
-	var resolver Resolver = net.DefaultResolver
-	if d.cfg.Resolver != nil {
-		resolver = d.cfg.Resolver
-	}
 	again := backoff.Delays{First: resolveFirst, Max: resolveMax, Rand: d.cfg.Rand}
 	have := make(map[string]bool)
 	failing := false
 	for {
 		lookup, cancel := context.WithTimeout(ctx, resolveTimeout)
-		ips, err := resolver.LookupNetIP(lookup, "ip", s.Name)
+		ips, err := d.resolver().LookupNetIP(lookup, "ip", s.Name)
 		cancel()
 		switch {
 		case ctx.Err() != nil:

@@ -206,3 +206,15 @@ func TestNamesAreResolvedAgain(t *testing.T) {
 		<-done
 	})
 }
+
+// TestLookup checks that a lookup doesn't wait for the next regular resolution of a name.
+func TestLookup(t *testing.T) {
+	z := &zone{names: map[string][]netip.Addr{"nodes.test": {netip.MustParseAddr("10.0.0.1")}}}
+	d, err := New(Config{Seeds: []string{"nodes.test:9", "gone.test", "10.9.9.9"}, DefaultPort: 8, Resolver: z, Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := d.Lookup(t.Context()), []string{"10.0.0.1:9", "10.9.9.9:8"}; !slices.Equal(got, want) {
+		t.Errorf("found %q, want %q", got, want)
+	}
+}

@@ -1,9 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/datadir"
+	"github.com/exonode/exonode/internal/logdedup"
 	"github.com/exonode/exonode/internal/runs"
 	"github.com/exonode/exonode/internal/wait"
 )
@@ -115,13 +118,23 @@ func (b *bar) current() runs.Accusations {
 // runBar runs while the node is barred. It ends the process once the bar can end.
 func (n *network) runBar(ctx context.Context) error {
 	stored, _ := n.store.dir.ReadBar()
-	n.log.Error("this node is barred, and serves only its status", "error", stored.Err(), "hint", "run `exonode status`")
+	end := cmp.Or(n.host.logEnd(), new(api.LogPosition))
+	n.log.Error("this node is barred, and serves only its status", "error", stored.Err(), "last_term", end.Term, "last_index", end.Index,
+		"hint", "run `exonode status`, with a token that is older than this disk; "+
+			"if most disks have gone back, run `exonode cluster recover` on the node whose log ends last")
+	var obstacles logdedup.Filter
 	for {
 		n.sendCards(ctx) // the meetings tell the members about the bar, and bring further accusations
-		if err := n.endBar(ctx); err != nil && ctx.Err() == nil {
+		err := n.endBar(ctx)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err != nil {
 			n.cfg.Fatal(err)
 			return nil
 		}
+		why := n.barStatus().Obstacle
+		obstacles.Log(n.log, why, slog.LevelWarn, "this node can't join again yet", slog.String("reason", why))
 		if !wait.For(ctx, barEvery) {
 			return nil
 		}
@@ -151,6 +164,10 @@ func (n *network) endBar(ctx context.Context) error {
 	case err != nil:
 		n.bar.setObstacle(err.Error(), false)
 	case answer.Objection == "":
+		// The next start asks again, and may not find these members by itself.
+		if err := n.store.dir.SavePeerAddrs(answer.Members); err != nil {
+			return err
+		}
 		return n.restartFor(errMayRejoin)
 	case answer.Rival != "" && answer.fromKnown:
 		return n.store.dir.MarkCopy(answer.Rival)

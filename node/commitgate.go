@@ -33,6 +33,8 @@ type commitGate struct {
 	// opened is nil while the gate is open. It is closed when the gate opens, or is locked for good.
 	opened chan struct{}
 	locked bool
+	// unchecked is set from a pause until beginCheck.
+	unchecked bool
 	// passed is the highest Raft index that has passed, to be applied.
 	passed uint64
 }
@@ -66,10 +68,22 @@ func (g *commitGate) notePause() {
 		return
 	}
 	g.lastBeat = now
+	g.unchecked = true
 	if g.opened == nil {
 		g.opened = make(chan struct{})
-		wait.Wake(g.paused, struct{}{})
 	}
+	wait.Wake(g.paused, struct{}{})
+}
+
+// beginCheck reports whether the process has been paused since the last call. The caller must then look for a twin, and
+// open or lock the gate.
+func (g *commitGate) beginCheck() (paused bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.notePause()
+	paused = g.unchecked
+	g.unchecked = false
+	return paused
 }
 
 func (g *commitGate) isClosed() bool {
@@ -132,10 +146,18 @@ func (g *commitGate) close() bool {
 	return true
 }
 
-// open lets the waiting commands pass, unless the gate is locked.
+// open lets the waiting commands pass, unless the process has been paused again.
 func (g *commitGate) open() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.notePause()
+	if !g.unchecked {
+		g.release()
+	}
+}
+
+// release ends the wait of all commands. The caller holds g.mu.
+func (g *commitGate) release() {
 	if g.opened != nil {
 		close(g.opened)
 		g.opened = nil
@@ -145,9 +167,17 @@ func (g *commitGate) open() {
 // lock refuses all commands from now on.
 func (g *commitGate) lock() {
 	g.mu.Lock()
+	defer g.mu.Unlock()
 	g.locked = true
-	g.mu.Unlock()
-	g.open()
+	g.release()
+}
+
+// retire opens the gate for good, unless it is locked. Nothing would check a later pause.
+func (g *commitGate) retire() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.lastBeat = time.Time{}
+	g.release()
 }
 
 // refusedCommand is the future of a command that didn't pass the gate.

@@ -19,8 +19,11 @@ func TestCommitGate(t *testing.T) {
 	}{
 		"a late beat":                {watches: true, gap: pausedAfter - time.Millisecond},
 		"a pause among other voters": {gap: time.Hour},
-		"a pause without a twin":     {watches: true, gap: pausedAfter, decide: (*commitGate).open},
-		"a pause with a successor":   {watches: true, gap: pausedAfter, decide: (*commitGate).lock, want: raft.ErrNotLeader},
+		"a pause without a twin": {watches: true, gap: pausedAfter, decide: func(g *commitGate) {
+			g.beginCheck()
+			g.open()
+		}},
+		"a pause with a successor": {watches: true, gap: pausedAfter, decide: (*commitGate).lock, want: raft.ErrNotLeader},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -43,5 +46,23 @@ func TestCommitGate(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// TestCommitGateAfterSecondPause pauses the process during its check, whose answers then prove nothing.
+func TestCommitGateAfterSecondPause(t *testing.T) {
+	now := time.Now()
+	g := newCommitGate(func() time.Time { return now })
+	g.watch(true)
+	for pause := range 2 {
+		now = now.Add(pausedAfter)
+		g.open()
+		if !g.isClosed() || !g.beginCheck() {
+			t.Fatalf("pause %d needs no check", pause)
+		}
+	}
+	g.open()
+	if g.isClosed() || g.beginCheck() {
+		t.Error("the gate stays closed after a whole check")
 	}
 }

@@ -102,7 +102,7 @@ func (s *storage) askToRejoin(seen datadir.Rejoin) (members []string, tree signi
 			return nil, tree, err
 		case answer.Objection == "":
 			return answer.Members, answer.Tree, nil
-		case answer.Rival != "" && (answer.fromKnown || !accusations.Refutable()):
+		case answer.Rival != "" && answer.fromKnown:
 			return nil, tree, s.dir.MarkCopy(answer.Rival)
 		case answer.Final:
 			return nil, tree, errors.New(answer.advice(s.cfg.DataDir))

@@ -69,7 +69,7 @@ func (n *network) checkAlone(ctx context.Context) bool {
 // once, and the node commits nothing meanwhile.
 func (n *network) runTwins(ctx context.Context) error {
 	gate := n.host.gate
-	defer gate.open()
+	defer gate.retire()
 	defer spawn(ctx, n.beat)()
 	for {
 		select {
@@ -78,7 +78,7 @@ func (n *network) runTwins(ctx context.Context) error {
 		case <-gate.paused:
 		case <-time.After(twinsEvery):
 		}
-		woken := gate.isClosed()
+		woken := gate.beginCheck()
 		if !n.hasVoters() && !n.askHosts(ctx, twinsEvery, woken) {
 			return nil
 		}
@@ -90,7 +90,6 @@ func (n *network) runTwins(ctx context.Context) error {
 
 // beat lets the gate notice a pause of this process.
 func (n *network) beat(ctx context.Context) {
-	defer n.host.gate.watch(false)
 	for {
 		n.host.gate.watch(n.mayHaveTwin())
 		if !wait.For(ctx, beatEvery) {

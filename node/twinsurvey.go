@@ -34,6 +34,13 @@ func (n *network) askHosts(ctx context.Context, patience time.Duration, woken bo
 	n.twins.mu.Lock()
 	addrs := slices.Concat(n.twins.addrs, n.candidates())
 	n.twins.mu.Unlock()
+	if woken { // a name may lead elsewhere by now, and announcements were missed
+		lookup, cancel := context.WithTimeout(ctx, patience)
+		addrs = append(addrs, n.discovery.Lookup(lookup)...)
+		cancel()
+	}
+	slices.Sort(addrs)
+	addrs = slices.Compact(addrs)
 	if len(addrs) == 0 || n.cfg.Platform.Without.Runs {
 		return true
 	}

@@ -18,15 +18,32 @@ func (n *node) bar() *exonodev1.NodeBar { return n.own.GetStorage().GetBar() }
 // fenced reports whether a node serves only its status.
 func (c *cluster) fenced(n *node) bool { return n.bar() != nil || c.forked(n.GetNodeId()) }
 
-// barredVoters returns the voters that are barred.
-func (c *cluster) barredVoters() []*node {
-	return slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !n.votes() || n.bar() == nil })
+// reverted reports whether a node's disk has gone back. The node says so itself, or else a peer that refuses it does.
+func (c *cluster) reverted(n *node) bool {
+	if n.own != nil || n.working {
+		return n.bar() != nil
+	}
+	older := func(r *exonodev1.NodeRefusal) bool { return r.GetNodeId() == n.GetNodeId() && !r.GetCloned() }
+	return slices.ContainsFunc(c.stores, func(s store) bool { return slices.ContainsFunc(s.GetRefusals(), older) })
 }
 
-// tooManyBarred reports whether the voters that aren't barred are too few for a quorum.
-func (c *cluster) tooManyBarred() bool {
-	barred := len(c.barredVoters())
-	return c.leader == nil && barred > 0 && c.voters-barred < quorum(c.voters)
+// revertedVoters returns the voters whose disks have gone back.
+func (c *cluster) revertedVoters() []*node {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !n.votes() || !c.reverted(n) })
+}
+
+// tooManyReverted reports whether the other voters are too few for a quorum.
+func (c *cluster) tooManyReverted() bool {
+	reverted := c.revertedVoters()
+	if c.leader != nil || len(reverted) == 0 || c.voters-len(reverted) >= quorum(c.voters) {
+		return false
+	}
+	// An old disk has an old list of members. If that lacks the accuser, the real cluster may be working.
+	unknownAccuser := func(n *node) bool {
+		isAccuser := func(m *node) bool { return m.member() && m.title() == n.bar().GetAccuser() }
+		return n.bar() != nil && !slices.ContainsFunc(c.nodes, isAccuser)
+	}
+	return !slices.ContainsFunc(reverted, unknownAccuser)
 }
 
 // bars reports the barred nodes.
@@ -34,7 +51,7 @@ func bars(c *cluster) (out []Problem) {
 	if c.isSplit() {
 		return nil // the remedy for the fork covers all nodes
 	}
-	if c.tooManyBarred() {
+	if c.tooManyReverted() {
 		return []Problem{c.disksReverted()}
 	}
 	for _, n := range c.nodes {
@@ -62,6 +79,9 @@ func bars(c *cluster) (out []Problem) {
 			p.Text += "; it waits to join again, but " + b.GetObstacle()
 			p.Remedy += "Start the other voters. Once they have a leader, this node joins again by itself, under a new ID."
 		}
+		if c.leader == nil {
+			p.Remedy += " If the other nodes are running, run `exonode status` with their addresses, since this one can't speak for them."
+		}
 		out = append(out, p)
 	}
 	return out
@@ -80,7 +100,7 @@ func doubtRemedy(b *exonodev1.NodeBar) string {
 func (c *cluster) disksReverted() Problem {
 	var names []string
 	doubt := ""
-	for _, n := range c.barredVoters() {
+	for _, n := range c.revertedVoters() {
 		names = append(names, n.title())
 		doubt = cmp.Or(doubt, doubtRemedy(n.bar()))
 	}
@@ -98,18 +118,19 @@ func (c *cluster) disksReverted() Problem {
 	return Problem{CodeDisksReverted, Failure, latest.title(), text, remedy}
 }
 
-// latestLog returns the voter whose log ends last, and the names of the voters that haven't said where theirs ends.
-// The cluster must have a barred voter.
+// latestLog returns the voter whose log ends last. silent names the voters that haven't said where theirs ends, unless
+// their disks are known to be old. The cluster must have a voter.
 func (c *cluster) latestLog() (latest *node, silent []string) {
-	latest = c.barredVoters()[0]
+	latest = c.nodes[slices.IndexFunc(c.nodes, (*node).votes)]
 	for _, n := range c.nodes {
-		end, best := n.own.GetStorage().GetLogEnd(), latest.own.GetStorage().GetLogEnd()
+		end := n.own.GetStorage().GetLogEnd()
+		best := latest.own.GetStorage().GetLogEnd()
 		order := cmp.Or(cmp.Compare(end.GetTerm(), best.GetTerm()), cmp.Compare(end.GetIndex(), best.GetIndex()))
 		switch {
 		case !n.votes():
-		case end == nil:
+		case end == nil && !c.reverted(n):
 			silent = append(silent, n.title())
-		case order > 0, order == 0 && n.bar() == nil:
+		case order > 0, order == 0 && !c.reverted(n):
 			latest = n
 		}
 	}

@@ -39,6 +39,12 @@ func TestFencedNodes(t *testing.T) {
 		"the accuser may be a copy": {
 			[]Answer{alone("A", 2, 5, doubts), alone("B", 2, 7, doubts)}, CodeDisksReverted, "start the original at old:1", "damage",
 		},
+		"only the accuser answers": {
+			[]Answer{alone("C", 2, 9, api.StorageStatus{Refusals: &[]api.Refusal{{NodeID: "A"}, {NodeID: "B"}}})}, CodeDisksReverted, "On nC, whose log ends last", "first start",
+		},
+		"the disk is from before the other voters": {
+			[]Answer{said("A", "", "A", "A", func(s *exonodev1.StatusResponse) { s.Storage = api.StorageToProto(&barred) })}, CodeDiskReverted, "with their addresses", "recover",
+		},
 		"a fork has stopped all": {
 			[]Answer{alone("A", 2, 5, forked), alone("B", 2, 7, api.StorageStatus{}), alone("C", 2, 7, barred)}, CodeChainSplit, "--from 7", "merely down",
 		},

@@ -44,8 +44,8 @@ func (c *cluster) titleOf(id string) string {
 
 // refusals reports the processes that the members refuse, unless such a process explains itself.
 func refusals(c *cluster) (out []Problem) {
-	if c.isSplit() {
-		return nil // the remedy for the fork covers all nodes
+	if c.isSplit() || c.tooManyReverted() {
+		return nil // the remedy for that covers all nodes
 	}
 	reported := make(map[[2]string]bool)
 	for _, s := range c.stores {

@@ -61,3 +61,10 @@ func (d *Dir) KeepPeers() error {
 
 // PeerAddrs returns the last known addresses of the other members.
 func (d *Dir) PeerAddrs() []string { return d.readPeers().Addrs }
+
+// SavePeerAddrs replaces the addresses of the other members.
+func (d *Dir) SavePeerAddrs(addrs []string) error {
+	p := d.readPeers()
+	p.Addrs = addrs
+	return d.writePeers(p)
+}
