@@ -227,13 +227,16 @@ fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")
 	scripts/fuzz.sh $(FUZZTIME) $(FUZZ)
 
 ##@ Faults
-.PHONY: sim sim-copies sim-archive traps chaos crash damage netns bridges-kill
+.PHONY: sim sim-copies sim-clusters sim-archive traps chaos crash damage netns bridges-kill
 
 sim: ## simulate clusters with seeded faults (SEEDS=1-100 LENGTH=2m PACE=2s THINK=500ms FAULTS=pause,crash ARGS=-trace)
 	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestSim$$' -args -seeds=$(SEEDS) -length=$(LENGTH) -pace=$(PACE) -think=$(THINK) -faults=$(FAULTS) $(ARGS)
 
 sim-copies: ## simulate clones and rollbacks of single nodes, with partitions (SEEDS=1-100 ARGS='-trace -nodelog')
 	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestCopies$$' -args -seeds=$(SEEDS) $(ARGS)
+
+sim-clusters: ## simulate clones and rollbacks of whole clusters, and old processes that wake (SEEDS=1-100 ARGS='-trace -nodelog')
+	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestCopiesOfClusters$$' -args -seeds=$(SEEDS) $(ARGS)
 
 sim-archive: ## simulate clones, rollbacks, and an emptied or damaged archive (SEEDS=1-100 ARGS='-trace -nodelog')
 	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestMistakes$$' -args -seeds=$(SEEDS) $(ARGS)

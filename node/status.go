@@ -67,6 +67,7 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 	s.Joined = o.net.joined.Load()
 	s.Joiners = o.net.allJoiners()
 	s.BlockingLoss = o.store.blockingLoss()
+	s.Rehearsal = o.cfg.Rehearsal
 	s.SnapshotProblem, s.Open = o.host.failed.problem(), o.cfg.Exposed()
 	return s, nil
 }

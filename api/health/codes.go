@@ -97,6 +97,7 @@ const (
 const (
 	CodeAddressSilent  Code = "address_silent"
 	CodeAPIUnreachable Code = "api_unreachable"
+	CodeRehearsal      Code = "rehearsal"
 	CodeClusterOpen    Code = "cluster_open"
 	CodeTokensUnused   Code = "tokens_unused"
 )
@@ -130,7 +131,7 @@ func Codes() []Code {
 		CodeArchiveProblem, CodeExpiryPaused,
 		CodeForwardFailing, CodeForwardLagging, CodeForwardTooLarge, CodeForwardFraming, CodeForwardDiffers, CodeForwardUnknown,
 		CodeFileUnusable, CodeSourceUnreadable, CodeWebhookFailing,
-		CodeAddressSilent, CodeAPIUnreachable, CodeClusterOpen, CodeTokensUnused,
+		CodeAddressSilent, CodeAPIUnreachable, CodeRehearsal, CodeClusterOpen, CodeTokensUnused,
 		CodeLeaderFlapping, CodeSlowCommits, CodeSlowDisk, CodeLedgerReplaced, CodeChainShrunk, CodeBackupOverdue,
 		CodeScrubOverdue, CodeCertificateExpiring, CodeMixedBuilds,
 	}

@@ -75,3 +75,16 @@ func refusals(c *cluster) (out []Problem) {
 	}
 	return out
 }
+
+// rehearsals reports nodes that refuse applications' events.
+func rehearsals(c *cluster) (out []Problem) {
+	for _, n := range c.nodes {
+		if n.own.GetRehearsal() {
+			out = append(out, Problem{
+				CodeRehearsal, Notice, n.title(), n.title() + " runs as a rehearsal, and refuses applications' events",
+				"If this is the real cluster, restart the node without --rehearsal.",
+			})
+		}
+	}
+	return out
+}

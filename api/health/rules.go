@@ -14,7 +14,7 @@ import (
 // rules find the problems, most urgent first. They only use the nodes' answers, without a clock.
 var rules = []func(*cluster) []Problem{
 	forks, bars, copies, refusals, unformed, leaderless, joinImpossible, builds, missing, cutOff, unrepaired, warnings, clocks, expiry, snapshots, disks, archives, withoutArchive, compression, joining, strangers, unreachable,
-	rejoining, crashes, catchingUp, hosts, repairs, reverts, checkpoints, webhook, forwarding, framings, destinations, unusableFiles, sources, small, open, forgotten,
+	rejoining, crashes, catchingUp, hosts, repairs, reverts, checkpoints, webhook, forwarding, framings, destinations, unusableFiles, sources, rehearsals, small, open, forgotten,
 }
 
 // unformed reports a cluster that hasn't formed yet.

@@ -67,6 +67,8 @@ type Status struct {
 	Joined bool `json:"-"`
 	// Open is set if the cluster has no principals and the node serves it beyond this machine.
 	Open bool `json:"-"`
+	// Rehearsal is set if the node refuses applications' events.
+	Rehearsal bool `json:"-"`
 	// ForgottenTokens never expire, and were not used for 90 days. AskMembers sets them.
 	ForgottenTokens []gates.Token `json:"-"`
 	// Destinations receive entries while the node leads.
@@ -211,6 +213,7 @@ func StatusToProto(s Status) *exonodev1.StatusResponse {
 	if s.ClockAhead != nil {
 		p.ClockAhead = durationpb.New(*s.ClockAhead)
 	}
+	p.Rehearsal = s.Rehearsal
 	p.Warning, p.SnapshotProblem, p.Open, p.UnusableFiles = s.Warning, s.SnapshotProblem, s.Open, s.UnusableFiles
 	p.IncompatibleBuilds, p.OtherWarning = s.IncompatibleBuilds, s.OtherWarning
 	p.OtherWarningCode = s.OtherWarningCode

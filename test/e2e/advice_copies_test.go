@@ -288,3 +288,18 @@ func TestAdviceForked(t *testing.T) {
 	c.start("n3")
 	a.resolved()
 }
+
+func TestAdviceRehearsal(t *testing.T) {
+	t.Parallel()
+	var args []string
+	c := startCluster(t, lab.Config{Nodes: 1, NodeArgs: func(lab.Node) []string { return args }})
+	c.stop("n1")
+	args = []string{"--rehearsal"}
+	must(t, c.Start("n1"))
+	a := c.advice(health.CodeRehearsal)
+	a.says("restart the node without --rehearsal")
+	c.stop("n1")
+	args = nil
+	c.start("n1")
+	a.resolved()
+}

@@ -3465,6 +3465,8 @@ type StatusResponse struct {
 	// The cluster has no principals, and the node serves it beyond this machine: whoever
 	// reaches the API may do everything.
 	Open bool `protobuf:"varint,21,opt,name=open,proto3" json:"open,omitempty"`
+	// The node runs as a rehearsal, and refuses applications' events.
+	Rehearsal bool `protobuf:"varint,60,opt,name=rehearsal,proto3" json:"rehearsal,omitempty"`
 	// Tokens that never expire and were not used for 90 days. It is set only with ask_members,
 	// and only for callers who may list tokens.
 	ForgottenTokens []*ForgottenToken `protobuf:"bytes,22,rep,name=forgotten_tokens,json=forgottenTokens,proto3" json:"forgotten_tokens,omitempty"`
@@ -3672,6 +3674,13 @@ func (x *StatusResponse) GetSnapshotProblem() string {
 func (x *StatusResponse) GetOpen() bool {
 	if x != nil {
 		return x.Open
+	}
+	return false
+}
+
+func (x *StatusResponse) GetRehearsal() bool {
+	if x != nil {
+		return x.Rehearsal
 	}
 	return false
 }
@@ -7062,7 +7071,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\xbb\f\n" +
+	"askMembers\"\xd9\f\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -7088,7 +7097,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\vclock_ahead\x18\x13 \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"clockAhead\x12)\n" +
 	"\x10snapshot_problem\x18\x14 \x01(\tR\x0fsnapshotProblem\x12\x12\n" +
-	"\x04open\x18\x15 \x01(\bR\x04open\x12E\n" +
+	"\x04open\x18\x15 \x01(\bR\x04open\x12\x1c\n" +
+	"\trehearsal\x18< \x01(\bR\trehearsal\x12E\n" +
 	"\x10forgotten_tokens\x18\x16 \x03(\v2\x1a.exonode.v1.ForgottenTokenR\x0fforgottenTokens\x12K\n" +
 	"\x12unreadable_sources\x18  \x03(\v2\x1c.exonode.v1.UnreadableSourceR\x11unreadableSources\x12\x14\n" +
 	"\x05rules\x18\x17 \x01(\x04R\x05rules\x12;\n" +
