@@ -176,22 +176,6 @@ groups:
           summary: The nodes refuse a process that has a member's identity.
           description: It runs on a copy of a disk, or on one that went back to a snapshot. `exonode status` names its address.
 
-      - alert: ExonodeNodeBarred # a node that can join again does so within seconds
-        expr: exonode_barred{job="exonode"} == 1
-        for: 2m
-        labels: {severity: critical, code: disk_reverted}
-        annotations:
-          summary: '{{ $labels.instance }} has a disk that is older than its peers know it to be, and serves only its status.'
-          description: The machine went back to a snapshot, or a copy of it has run. `exonode status` says how to continue.
-
-      - alert: ExonodePeerRefused # the wait covers a node that joins again by itself
-        expr: exonode_refused_peers{job="exonode"} > 0
-        for: 2m
-        labels: {severity: warning, code: clone_refused}
-        annotations:
-          summary: "{{ $labels.instance }} refuses a process that has a member's identity."
-          description: A copy of the cluster reaches it, or a member's disk has gone back. `exonode status` names the address.
-
       - alert: ExonodeNodeCopied
         expr: exonode_node_copies{job="exonode"} > 0
         labels: {severity: critical, code: copy_running}
