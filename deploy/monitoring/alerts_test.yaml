@@ -100,6 +100,21 @@ tests:
           - {labels: '{alertname="ExonodeForked"}', value: 1}
           - {labels: '{alertname="ExonodeNodeCopied"}', value: 1}
 
+  - name: one barred node joins again at once, and another stays barred and refused
+    interval: 1m
+    input_series:
+      - {series: 'up{job="exonode", instance="a"}', values: 1x20}
+      - {series: 'exonode_barred{job="exonode", instance="a"}', values: 0x2 1 0x20}
+      - {series: 'exonode_barred{job="exonode", instance="b"}', values: 0x9 1x10}
+      - {series: 'exonode_refused_peers{job="exonode", instance="c"}', values: 0x2 1 0x5 1x10}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 6m, exp_samples: []}
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="ExonodeNodeBarred"}', value: 1}
+          - {labels: '{alertname="ExonodePeerRefused"}', value: 1}
+
   - name: scrubs are overdue on a node that stopped them and on one that never finished, but not on a new or older node
     interval: 1m
     input_series: # tests start at time 0, so nine days ago is -777600
