@@ -38,6 +38,8 @@ type Status struct {
 	// Limited is set if all of the caller's roles have a scope. The node then reports only what clients need to choose a
 	// node, so empty fields don't mean that there is no problem.
 	Limited bool
+	// Rehearsal is set if the node only rehearses a restore, and refuses applications' events.
+	Rehearsal bool
 }
 
 // Destination is a receiver to which the cluster forwards entries.
@@ -108,7 +110,7 @@ type Member struct {
 
 func fromStatus(m *exonodev1.StatusResponse, address string) Status {
 	s := Status{
-		Address: address, Limited: m.GetLimited(),
+		Address: address, Limited: m.GetLimited(), Rehearsal: m.GetRehearsal(),
 		NodeID: m.GetNodeId(), Version: m.GetVersion(), Phase: m.GetPhase(),
 		Leader: m.GetLeader(), State: m.GetState(), Term: m.GetTerm(),
 		CommitIndex: m.GetCommitIndex(), AppliedIndex: m.GetAppliedIndex(), LastLogIndex: m.GetLastLogIndex(),

@@ -2,9 +2,11 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/runs"
 	"github.com/exonode/exonode/internal/wait"
@@ -41,11 +43,23 @@ func (n *network) believedAddresses(ctx context.Context) map[string]string {
 		server, _ := n.members.Member(id)
 		if counted := n.runs.Mark(server).Addr; company && counted != "" {
 			addrs[id] = counted
-		} else if addr, ok := n.members.resolve(id); ok {
+		} else if addr, ok := n.members.resolve(id); ok && !n.isClone(id, addr) {
 			addrs[id] = addr
 		}
 	}
 	return addrs
+}
+
+// isClone reports whether this node has recently refused a clone of a member at an address.
+func (n *network) isClone(nodeID, addr string) bool {
+	return slices.Contains(n.currentRefusals(), api.Refusal{NodeID: nodeID, Address: addr, Cloned: true})
+}
+
+// knowsAddress reports whether this node has counted a member at an address, or has that address in its chain.
+func (n *network) knowsAddress(nodeID, addr string) bool {
+	server, _ := n.members.Member(nodeID)
+	recorded, _ := n.store.view().Node(nodeID)
+	return addr != "" && (addr == n.runs.Mark(server).Addr || addr == recorded.PeerAddr)
 }
 
 // outdated implements transport.Config.Outdated. The node can't apply the log, so it stops. It doesn't if its own

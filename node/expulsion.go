@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/exonode/exonode/fsm"
@@ -52,6 +53,12 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 			return fmt.Errorf("%w: this data directory is an old copy; to reuse the machine, move it away and join as a new node", ErrRetiredKey)
 		}
 		if err == nil && leaderless >= outlivedAfter && n.outlived(&hello) {
+			if !n.knowsAddress(id, addr) && !n.knowsAddress(id, hello.Self.PeerAddr) {
+				n.recovered.Log(n.log, id, slog.LevelWarn, "a member was recovered at a new address, or a copy of it was",
+					slog.String("member", n.nameOf(id)), slog.String("address", addr), slog.Uint64("epoch", hello.Epoch),
+					slog.String("hint", "if that is the real cluster, stop this node, move its data directory away, and join as a new node"))
+				continue
+			}
 			if hello.Epoch/fsm.EpochsPerLedger != n.store.epoch()/fsm.EpochsPerLedger {
 				return fmt.Errorf("%w: the other nodes lost their disks and started an empty ledger in epoch %d, or restored a backup; this data directory may hold the only copy of the ledger of epoch %d, so keep it; to continue from it, stop the other nodes and run `exonode cluster recover` here",
 					ErrOlderEpoch, hello.Epoch, n.store.epoch())

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/internal/conns"
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/logdedup"
 	"github.com/exonode/exonode/internal/runs"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
@@ -65,6 +66,8 @@ type network struct {
 
 	joined  atomic.Bool // this process joined a running cluster
 	lineage lineage
+	// recovered filters the warnings about members in a later epoch.
+	recovered logdedup.Filter
 	// refresh requests newer pins.
 	refresh chan struct{}
 

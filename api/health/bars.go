@@ -114,6 +114,7 @@ func (c *cluster) disksReverted() Problem {
 		remedy += fmt.Sprintf("If you can, first start %s, whose log may end later, and run this command again. ", strings.Join(silent, " and "))
 	}
 	remedy += fmt.Sprintf("To continue, the cluster needs a new epoch. Stop all nodes. On %s, whose log ends last, run `exonode cluster recover --data-dir DIR --yes`, and start that node. "+
+		"If the cluster was recovered or restored after these snapshots, add --checkpoint with its newest checkpoint, so that no epoch repeats. "+
 		"Then move the other nodes' data directories away, and start those nodes without --bootstrap-expect. docs/guides/recover.md has the remaining steps.", latest.title())
 	return Problem{CodeDisksReverted, Failure, latest.title(), text, remedy}
 }
@@ -145,7 +146,9 @@ func reverts(c *cluster) (out []Problem) {
 			out = append(out, Problem{
 				CodeRevertRepaired, Notice, s.title,
 				fmt.Sprintf("%s took a new ID %s ago, since its disk had gone back to a snapshot, or a copy of it had run meanwhile", s.title, diskspace.Roughly(max(age, 0))),
-				"No event was lost. Once the node votes, give your verifiers a new trust file (`exonode trust export`).",
+				"If only this node went back, no event was lost: once it votes, give your verifiers a new trust file (`exonode trust export`). " +
+					"If you restored the other nodes too, the cluster may have lost final entries, and needs a new epoch: " +
+					`see "Snapshots of machines" in docs/guides/back-up.md.`,
 			})
 		}
 	}

@@ -78,11 +78,16 @@ func refusals(c *cluster) (out []Problem) {
 
 // rehearsals reports nodes that refuse applications' events.
 func rehearsals(c *cluster) (out []Problem) {
+	severity, remedy := Notice, "If this is the real cluster, restart the node without --rehearsal."
+	if slices.ContainsFunc(c.answers, func(a Answer) bool { return a.Status == nil }) {
+		severity = Warning
+		remedy += " Otherwise, the real cluster may be down, since some addresses don't answer."
+	}
 	for _, n := range c.nodes {
 		if n.own.GetRehearsal() {
 			out = append(out, Problem{
-				CodeRehearsal, Notice, n.title(), n.title() + " runs as a rehearsal, and refuses applications' events",
-				"If this is the real cluster, restart the node without --rehearsal.",
+				CodeRehearsal, severity, n.title(), n.title() + " runs as a rehearsal, and refuses applications' events",
+				remedy,
 			})
 		}
 	}

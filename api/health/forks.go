@@ -29,7 +29,8 @@ func forks(c *cluster) (out []Problem) {
 		out = append(out, Problem{
 			CodeForked, Failure, s.title, text,
 			fmt.Sprintf("The other voters continue their history. Stop %s, and save the events that only it may have (%s). ", s.title, exportCommand(c.splitOf(s))) +
-				ifExportFails + "Move its data directory to a safe place, since it is evidence. Then start the node without --bootstrap-expect, and it joins as a new one.",
+				ifExportFails + "Move its data directory to a safe place, since it is evidence. Then start the node without --bootstrap-expect, and it joins as a new one. " +
+				"docs/guides/recover.md says how to submit the saved events again.",
 		})
 	}
 	return out
@@ -94,10 +95,11 @@ func (c *cluster) splitChain(forked []store) Problem {
 		remedy = "Choose"
 	}
 	remedy += " the history to continue, such as the one that your receipts and monitors know. Stop all nodes. " +
+		"On each, run `exonode cluster recover --data-dir DIR`: without --yes, it only applies the node's log, and prints its number of entries. " +
 		"On the node with the most entries of the other history, save the events that only its side has acknowledged (" + exportCommand(first) + "). " + ifExportFails +
 		"On the node with the most entries of the chosen history, begin a new epoch (`exonode cluster recover --data-dir DIR --yes`), and start that node. " +
 		"Move all other data directories to a safe place, since they are evidence, and start those nodes without --bootstrap-expect. " +
-		"docs/guides/recover.md has the remaining steps."
+		"docs/guides/recover.md says how to submit the saved events again."
 	return Problem{CodeChainSplit, Failure, forked[0].title, text + strings.Join(details, "; "), remedy}
 }
 

@@ -1,8 +1,10 @@
 package e2e
 
 import (
+	"bytes"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -236,18 +238,22 @@ func TestAdviceChainSplit(t *testing.T) {
 
 	a.says("Stop all nodes")
 	c.stopAll()
+	for _, name := range []string{"n1", "n2", "n3"} {
+		out, _ := a.shell(a.command("exonode cluster recover", "DIR", c.DataDir(name))...).CombinedOutput() // it ends with "Nothing was done"
+		c.contains(string(out), " entries, head hash ")
+	}
 	saved := filepath.Join(t.TempDir(), "saved.jsonl")
 	a.run("exonode export", "DIR", c.DataDir("n3"), "FILE", saved)
 	c.contains(string(contents(t, saved)), `"kind":"app.side.n3"`)
 	root := func(name string, size uint64) string {
-		out := c.says(0, "export", "--data-dir", c.DataDir(name), "--to", fmt.Sprint(size), "--out", saved)
+		out := c.says(0, "export", "--data-dir", c.DataDir(name), "--to", fmt.Sprint(size), "--out", saved+".part")
 		_, after, _ := strings.Cut(out, "root")
 		return strings.Fields(after)[0]
 	}
 	if root("n1", split) != root("n3", split) || root("n1", split+1) == root("n3", split+1) {
 		t.Errorf("entry %d isn't the first that differs", split)
 	}
-	a.run("exonode cluster recover", "DIR", c.DataDir("n1"))
+	a.run("exonode cluster recover --data-dir DIR --yes", "DIR", c.DataDir("n1"))
 	c.start("n1")
 	a.says("Move all other data directories to a safe place")
 	c.moveAway("n2", "n3")
@@ -257,6 +263,17 @@ func TestAdviceChainSplit(t *testing.T) {
 	c.takeEvent(a.addrs[1], "app.after")
 	a.resolved()
 	c.cli(0, "n1", "verify")
+
+	_, filter, _ := strings.Cut(string(contents(t, "../../docs/guides/recover.md")), "```jq")
+	filter, _, _ = strings.Cut(filter, "```")
+	events, err := exec.Command("jq", "-c", filter, saved).Output()
+	must(t, err)
+	submit := a.shell("submit", "--file", "-")
+	submit.Stdin = bytes.NewReader(events)
+	if out, err := submit.CombinedOutput(); err != nil {
+		t.Fatalf("submit the saved events: %v: %s", err, out)
+	}
+	c.contains(c.cli(0, "n1", "list", "--kind", "app.side.n3"), "app.side.n3")
 }
 
 // TestAdviceForked gives a follower the disk of a history that the others don't continue.

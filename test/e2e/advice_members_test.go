@@ -155,7 +155,7 @@ func TestAdviceNodeBehind(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{Chaos: true})
 	c.lead("n1")
-	c.faulty("n1", faults.Plan{Links: map[string]faults.Link{c.ids["n3"]: {Rate: 50_000}}})
+	c.faulty("n1", faults.Plan{Links: map[string]faults.Link{c.ids["n3"]: {Rate: 15_000}}})
 	c.pump("load", 3000, 1000)
 	a := c.advice(health.CodeNodeBehind)
 	a.says("n3 is far behind", "check its memory, disk and network")

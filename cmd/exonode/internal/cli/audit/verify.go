@@ -138,7 +138,8 @@ link.`,
 // warnOfAhead warns if a stopped node's ledger may lack acknowledged entries.
 func warnOfAhead(a *cli.App, t *cli.Target) {
 	if t.Ahead != nil && t.Ahead.Commands > 0 {
-		a.Note("warning: the newest entries may be missing: Raft's log has %s that the ledger lacks. Start the node, stop it with SIGTERM, and try again",
+		a.Note("warning: the newest entries may be missing: Raft's log has %s that the ledger lacks. Start the node, stop it with SIGTERM, and try again. "+
+			"If the node can't serve, run `exonode cluster recover` on it without --yes instead",
 			plural.Of(t.Ahead.Commands, "command"))
 	}
 }

@@ -166,6 +166,13 @@ func (b *backingUp) open(ctx context.Context, node, after, out string) (err erro
 		}
 	}()
 	b.Source, b.name, b.close = t.Source.(livechain.Source), t.Name, t.Close
+	// A rehearsal's epoch would end the real cluster's series. If the node gives no status, the next step says why.
+	if s, err := b.Reader.Status(ctx); err == nil && s.Rehearsal {
+		return &api.Error{
+			Code: api.Precondition, Message: b.name + " only rehearses a restore",
+			Hint: "remove its address from --addr, or name a node of the real cluster with --node",
+		}
+	}
 	if err := b.findEnd(ctx); err != nil {
 		return err
 	}
