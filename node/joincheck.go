@@ -67,6 +67,16 @@ func visitSeed(cluster *ClusterFile, self *transport.Identity, seed string, visi
 // strangerTransport returns a transport that only makes calls of the join class. If self is nil, it has a
 // temporary key. dial may be nil.
 func strangerTransport(secret transport.Secret, genesis chain.Hash, self *transport.Identity, dial func(context.Context, string) (net.Conn, error)) (*transport.Transport, error) {
+	return callingTransport(secret, genesis, self, dial, transport.Rules{Newest: gates.NewestRules})
+}
+
+// surveyTransport is a strangerTransport that names no rules version, and so suits every build. Otherwise, a newer
+// cluster would report each temporary key as a node with an incompatible build.
+func (n *network) surveyTransport() (*transport.Transport, error) {
+	return callingTransport(n.secret.current(), n.cfg.Cluster.Hash, nil, n.cfg.Platform.Dial, transport.Rules{})
+}
+
+func callingTransport(secret transport.Secret, genesis chain.Hash, self *transport.Identity, dial func(context.Context, string) (net.Conn, error), rules transport.Rules) (*transport.Transport, error) {
 	if self == nil {
 		self = temporaryIdentity()
 	}
@@ -78,7 +88,7 @@ func strangerTransport(secret transport.Secret, genesis chain.Hash, self *transp
 		Identity: self, Incarnation: incarnation, Listener: deaf{}, Dial: dial,
 		Members: nobody{}, Resolve: func(string) (string, bool) { return "", false },
 		Secret: secret, Genesis: genesis, Logger: slog.New(slog.DiscardHandler),
-		Rules: func() transport.Rules { return transport.Rules{Newest: gates.NewestRules} },
+		Rules: func() transport.Rules { return rules },
 	})
 }
 

@@ -44,7 +44,7 @@ func (n *network) askHosts(ctx context.Context, patience time.Duration, woken bo
 	if len(addrs) == 0 || n.cfg.Platform.Without.Runs {
 		return true
 	}
-	trans, err := strangerTransport(n.secret.current(), n.cfg.Cluster.Hash, nil, n.cfg.Platform.Dial)
+	trans, err := n.surveyTransport()
 	if err != nil {
 		n.log.Warn("failed to look for copies of this node", "error", err)
 		return true

@@ -83,8 +83,8 @@ func (c *cluster) splitChain(forked []store) Problem {
 		if first == nil || split.GetSequence() < first.GetSequence() {
 			first = split
 		}
-		details = append(details, fmt.Sprintf("%s has stopped serving with %s, and its history differs from that of %s",
-			s.title, plural.Of(c.entriesOf(s.id), "entry"), strings.Join(split.GetOthers(), " and ")))
+		details = append(details, fmt.Sprintf("%s (it has %s, and its history differs from that of %s)",
+			forkText(s), plural.Of(c.entriesOf(s.id), "entry"), strings.Join(split.GetOthers(), " and ")))
 	}
 	text := "the chain has forked, and neither history has a quorum: "
 	remedy := "First start any voter that is merely down, which may also show where the histories split. If there is still no leader, choose"

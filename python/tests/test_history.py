@@ -12,7 +12,9 @@ PRODUCTION, RESTORED, OTHER_CHAIN = "aa/10", "aa/20", "bb/10"
 
 
 def guarded(ledger: exonode.Client) -> None:
-    ledger.guard("a.b")(lambda: None)()
+    def function() -> None:
+        pass
+    ledger.guard("a.b")(function)()
 
 
 def guarded_async(ledger: exonode.Client) -> None:

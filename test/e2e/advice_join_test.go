@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -94,7 +95,10 @@ func TestAdviceJoinUnreachable(t *testing.T) {
 				a.says("no member has heard why")
 				lost.conceals(wrong)
 			} else {
-				a.says("no answer from " + wrong)
+				c.await("the first attempt", func(context.Context) (bool, error) {
+					a.advice(health.CodeJoinUnreachable)
+					return strings.Contains(a.Text, "no answer from "+wrong), errors.New(a.Text)
+				})
 			}
 			lost.stop()
 			a.addrs = nil
