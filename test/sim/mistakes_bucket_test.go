@@ -29,8 +29,8 @@ type object struct {
 	written time.Time
 	// tree is the size of the chain that a checkpoint or a handover shows, until a later handover retires it.
 	tree uint64
-	// damaged is when a bit was flipped, and met when a node of the real cluster first came across that. Every read does
-	// if inTable is set, and otherwise only a read of the damaged block.
+	// damaged is when a bit was flipped, and met when a node of the real cluster first came across that: by reading the
+	// object's last byte if inTable is set, and otherwise the damaged block.
 	damaged, met time.Time
 	inTable      bool
 	// read has the time at which each node last read it while it was intact.
@@ -117,9 +117,10 @@ func (m memoryBucket) Get(ctx context.Context, name string, offset, length int64
 		if content = o.content[min(offset, int64(len(o.content))):]; length >= 0 {
 			content = content[:min(length, int64(len(content)))]
 		}
+		readsEnd := offset+int64(len(content)) >= int64(len(o.content)) // a node that has the table reads only blocks
 		if o.intact() {
 			o.read[m.l] = time.Now()
-		} else if m.b == m.w.real && o.inTable {
+		} else if m.b == m.w.real && o.inTable && readsEnd {
 			m.w.noteMet(o)
 		}
 	})
