@@ -30,7 +30,8 @@ func forks(c *cluster) (out []Problem) {
 			CodeForked, Failure, s.title, text,
 			fmt.Sprintf("The other voters continue their history. Stop %s, and save the events that only it may have (%s). ", s.title, exportCommand(c.splitOf(s))) +
 				ifExportFails + "Move its data directory to a safe place, since it is evidence. Then start the node without --bootstrap-expect, and it joins as a new one. " +
-				"docs/guides/recover.md says how to submit the saved events again.",
+				"docs/guides/recover.md says how to submit the saved events again. " +
+				`If all machines went back to snapshots, the cluster has lost final entries, and needs a new epoch: see "Snapshots of machines" in docs/guides/back-up.md.`,
 		})
 	}
 	return out

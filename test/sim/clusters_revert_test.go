@@ -19,6 +19,7 @@ import (
 //   - A reverted disk never votes with a peer whose snapshot has seen more of it, and neither follows the other.
 //   - No node is taken for a copy.
 //   - The cluster works again by itself. Or else all nodes answer, and the status names the node whose log ends last.
+//   - Snapshots that are too close for the peers to notice may show as a fork. The status must then advise a new epoch too.
 //   - Recovering that node, and emptying the other disks, gives a cluster that works.
 
 // The situations that a long run must reach.
@@ -181,6 +182,10 @@ func (w *rollback) awaitAdvice() (advice health.Problem, found bool) {
 			break
 		}
 		report, silent := statusOf(c.all())
+		if len(silent) == 0 && slices.ContainsFunc(report.Problems, explainsFork) && w.hasCloseSnapshots() {
+			w.reach("excused: snapshots within the time for saving marks led to a fork, and the status advised a new epoch")
+			return health.Problem{}, false
+		}
 		now := adviceIn(report)
 		if now.Code != advice.Code || now.Node != advice.Node || len(silent) > 0 {
 			since = time.Now()
@@ -195,6 +200,23 @@ func (w *rollback) awaitAdvice() (advice health.Problem, found bool) {
 		}
 	}
 	return advice, false
+}
+
+// explainsFork reports whether a problem is a fork whose remedy names a new epoch.
+func explainsFork(p health.Problem) bool {
+	return (p.Code == health.CodeForked || p.Code == health.CodeChainSplit) && strings.Contains(p.Remedy, "new epoch")
+}
+
+// hasCloseSnapshots reports whether a snapshot is later than another, but needn't know that the other's node went on.
+func (w *rollback) hasCloseSnapshots() bool {
+	for _, older := range w.snapshots {
+		for _, newer := range w.snapshots {
+			if newer.taken.After(older.taken) && !newer.knowsBetter(older) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // adviceIn returns the problem that advises a recovery, or the zero value.
