@@ -31,7 +31,8 @@ func (c *Client) Ask(ctx context.Context, call api.Call, wait time.Duration) (ap
 			if deadline, ok := attempt.Deadline(); ok {
 				left = min(left, time.Until(deadline)/2) // the answer must arrive in time
 			}
-			if call.WaitSeconds = 0; waiting != nil {
+			call.WaitSeconds = 0
+			if waiting != nil {
 				call.WaitSeconds = int64(max(left.Round(time.Second), 0) / time.Second)
 			}
 			return call

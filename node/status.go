@@ -220,7 +220,8 @@ func (n *network) storageOfMembers(ctx context.Context) []lastcopy.Member {
 // storageWithLeader implements acts.Config.Storage.
 func (n *network) storageWithLeader(ctx context.Context) (leader *api.StorageStatus, all []*api.StorageStatus) {
 	for _, m := range n.storageOfMembers(ctx) {
-		if all = append(all, m.Storage); m.ID == n.members.Leader() {
+		all = append(all, m.Storage)
+		if m.ID == n.members.Leader() {
 			leader = m.Storage
 		}
 	}

@@ -23,7 +23,8 @@ func (c *cluster) faults() (out []fault) {
 	reports := make([]*api.StorageStatus, len(c.stores))
 	own := make([][]api.ArchiveFault, len(c.stores))
 	for i, s := range c.stores {
-		if reports[i] = api.StorageFromProto(s.StorageStatus); s.GetUsage().GetArchive() != nil {
+		reports[i] = api.StorageFromProto(s.StorageStatus)
+		if s.GetUsage().GetArchive() != nil {
 			own[i] = reports[i].Usage.Archive.Faults
 		}
 	}

@@ -102,7 +102,8 @@ func destinations(c *cluster) (out []Problem) {
 			continue
 		}
 		names := slices.Concat(unmatched(ours, n.own.GetDestinations()), unmatched(n.own.GetDestinations(), ours))
-		if slices.Sort(names); len(names) > 0 {
+		slices.Sort(names)
+		if len(names) > 0 {
 			out = append(out, Problem{
 				CodeForwardDiffers, Warning, n.title(), fmt.Sprintf("%s and the leader, %s, differ in what they forward to %s", n.title(), c.leader.title(), strings.Join(slices.Compact(names), ", ")),
 				"Only the leader's settings apply. Give all nodes the same --forward file. If they have it, look in their logs for why one can't use it.",

@@ -52,7 +52,8 @@ func (s *survivor) plan() (RecoveryPlan, error) {
 		LastTerm: s.decision.Term, LastIndex: s.decision.Index - 1, Epoch: s.decision.Epoch, Resumed: s.begun,
 		Damage: s.describeDamage(), Barred: s.Has(olderFile),
 	}
-	if p.Grants = s.decision.Grants; s.decision.GrantLater {
+	p.Grants = s.decision.Grants
+	if s.decision.GrantLater {
 		p.GrantEpoch = p.Epoch + 1
 	} else if len(p.Grants) > 0 {
 		p.GrantEpoch = p.Epoch

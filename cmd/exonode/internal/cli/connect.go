@@ -91,7 +91,8 @@ func (a *App) identify(bearer func() (*reread.File[string], error)) {
 		if c.keeper, c.err = a.Keeper(token, renew.AtCluster(client.Config{Addresses: a.Addrs, Proxy: a.Proxy.Func})); c.err != nil {
 			return
 		}
-		if c.TLS = c.keeper.Current().TLS; token.Value() != "" {
+		c.TLS = c.keeper.Current().TLS
+		if token.Value() != "" {
 			c.Token = func(context.Context) (string, error) { return c.keeper.Current().Token, nil }
 		}
 	})

@@ -234,7 +234,8 @@ func (b *backingUp) findEnd(ctx context.Context) error {
 	if err == nil {
 		b.note, err = b.Reader.Checkpoint(final, h.Size)
 	}
-	if b.unsigned = err; err != nil {
+	b.unsigned = err
+	if err != nil {
 		b.note = nil
 		if b.end, b.root, err = b.Source.Grow(ctx); err == nil && b.end.Size == 0 {
 			return cli.ErrNoGenesis

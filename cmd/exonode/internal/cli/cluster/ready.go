@@ -135,7 +135,8 @@ func (p *readiness) ask(ctx context.Context, addr string) (status int, body stri
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || bare && u.Port() == "" {
 		return 0, "", cli.Usagef("--addr is %q: want a node's host:port, or its URL", addr)
 	}
-	if u.Path = "/readyz"; p.toStop {
+	u.Path = "/readyz"
+	if p.toStop {
 		u.RawQuery = "to=stop"
 	}
 	status, body, err = p.get(ctx, u, p.tls)
