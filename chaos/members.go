@@ -10,7 +10,6 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/wait"
 )
 
 // errChanging rejects a membership change while another one is in progress.
@@ -212,17 +211,4 @@ func (c *Controller) takeOut(ctx context.Context, name string, leave bool) error
 		s, serr := c.suffrage(ctx, id)
 		return serr == nil && s == "none", err
 	})
-}
-
-// until calls so until it returns true or ctx ends. In that case it returns the last error.
-func until(ctx context.Context, so func() (bool, error)) error {
-	for {
-		ok, err := so()
-		if ok {
-			return nil
-		}
-		if !wait.For(ctx, changeEvery) {
-			return errors.Join(ctx.Err(), err)
-		}
-	}
 }

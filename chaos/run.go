@@ -485,15 +485,17 @@ func (r *run) await(ctx context.Context) {
 	said := ""
 	ctx, cancel := context.WithTimeout(ctx, healLimit)
 	defer cancel()
+	var why error
 	for {
 		err := r.back(ctx)
 		if err == nil {
 			r.say("all nodes serve again")
 			return
 		}
+		why = obstacle(ctx, why, err)
 		took := r.rec.Now() - began
 		if ctx.Err() != nil || took > lameLimit && slices.ContainsFunc(r.names, r.lab.Removed) {
-			r.trouble("the cluster did not recover within %v: %v", took.Round(time.Second), err)
+			r.trouble("the cluster did not recover within %v: %v", took.Round(time.Second), why)
 			return
 		}
 		if text := err.Error(); text != said {
