@@ -158,7 +158,7 @@ func (h *raftHost) startLocked() error {
 	if err != nil {
 		return fmt.Errorf("attach raft to the transport: %w", err)
 	}
-	r, err := raft.NewRaft(h.config(), h.fsm, rootedLog{h.log, h.stores.Manifests}, h.stores.Vote, snapshots{h.stores.Manifests, &h.unreadable}, syncedCommits{session, h.log})
+	r, err := raft.NewRaft(h.config(), h.fsm, rootedLog{h.log, h.stores.Manifests}, h.stores.Vote, snapshots{h.stores.Manifests, &h.unreadable}, checkedSession{session, h.log})
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), session.Close())
 	}
@@ -376,39 +376,6 @@ func (f *raftFSM) Snapshot() (raft.FSMSnapshot, error) {
 	}
 	f.faults.Reach(faults.AfterSnapshot)
 	return s, nil
-}
-
-// rootedLog is the log as raft sees it. It always contains the last entry that the newest
-// manifest covers, even if the real log starts after that. A follower looks only at its log to
-// compare this entry with its leader's (raft.go, appendEntries). Without it, the follower would
-// refuse any leader that lacks the next entries in its log.
-//
-// If the real entry is gone, raft gets a placeholder. A leader must never send that, and
-// doesn't: it sends an entry only if it has the one before.
-type rootedLog struct {
-	raft.LogStore
-	manifests *raftstore.Manifests
-}
-
-// IsMonotonic implements raft.MonotonicLogStore. It returns true for both backends: an install
-// then empties the log, and leaves no gap before the next entries.
-func (l rootedLog) IsMonotonic() bool { return true }
-
-// GetLog implements raft.LogStore.
-func (l rootedLog) GetLog(index uint64, log *raft.Log) error {
-	err := l.LogStore.GetLog(index, log)
-	if err != raft.ErrLogNotFound || index < 2 { //nolint:errorlint // the exact error; nothing is before entry 1
-		return err
-	}
-	if l.LogStore.GetLog(index-1, log) == nil {
-		return err // a gap that an earlier version left
-	}
-	metas, listed := l.manifests.List()
-	if listed != nil || len(metas) == 0 || metas[0].Index != index {
-		return err
-	}
-	*log = raft.Log{Index: index, Term: metas[0].Term, Type: raft.LogNoop}
-	return nil
 }
 
 // awaitApplied gives raft time to learn which entries in its log are committed, and to apply
