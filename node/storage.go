@@ -92,6 +92,7 @@ func (s *storage) dirConfig() datadir.Config {
 		},
 		NoRepair:      store.Repair.Off,
 		ScrubInterval: store.Repair.ScrubInterval,
+		HurryScrubs:   s.cfg.Chaos,
 		AskToRejoin:   s.askToRejoin,
 		Rebuilding:    s.rebuildProgress(),
 		Signing:       p.Signing,

@@ -48,6 +48,8 @@ type Config struct {
 	// NoRepair leaves all damage to the operator.
 	NoRepair      bool
 	ScrubInterval time.Duration
+	// HurryScrubs lets a scrub work without rests while someone waits for it. The chaos lab allows a minute for a repair.
+	HurryScrubs bool
 	// AskToRejoin returns once the cluster agrees that the node may give up its state. members are their addresses,
 	// and tree has every entry that the node has acknowledged. The error is for the operator.
 	AskToRejoin func(Rejoin) (members []string, tree signing.Head, err error)

@@ -77,7 +77,7 @@ func (d *Dir) scrub(ctx context.Context, why occasion) error {
 	}
 	rested := time.Now()
 	rest := func() error {
-		wait.For(ctx, min(scrubRest*time.Since(rested), scrubPause))
+		wait.For(ctx, d.restAfter(time.Since(rested), why))
 		rested = time.Now()
 		return ctx.Err()
 	}
@@ -108,6 +108,16 @@ func (d *Dir) scrub(ctx context.Context, why occasion) error {
 		}
 	})
 	return nil
+}
+
+// restAfter returns how long a pass rests after it has worked.
+func (d *Dir) restAfter(worked time.Duration, why occasion) time.Duration {
+	// A requested pass begins only once the current one has ended.
+	awaited := why == onRequest || len(d.Board.ScrubRequests()) > 0
+	if awaited && d.HurryScrubs {
+		return 0
+	}
+	return min(scrubRest*worked, scrubPause)
 }
 
 // scrubFiles checks everything but the ledger.
