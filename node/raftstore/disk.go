@@ -311,7 +311,13 @@ func (d *disk) LastIndex() (index uint64, err error) {
 
 // GetLog implements raft.LogStore.
 func (d *disk) GetLog(index uint64, l *raft.Log) error {
-	return d.useLog(func() error { return d.log().GetLog(index, l) })
+	read := func() error { return d.log().GetLog(index, l) }
+	err := d.useLog(read)
+	if errors.Is(err, os.ErrClosed) {
+		// raft-wal 0.4.2 can close a deleted segment under its reader. A second read sees the log without it.
+		return d.useLog(read)
+	}
+	return err
 }
 
 // StoreLog implements raft.LogStore.
