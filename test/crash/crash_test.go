@@ -299,7 +299,8 @@ func (h *history) child(said string, orders int) []call {
 	h.must(err)
 	record := filepath.Join(h.dir(), "strace")
 	cmd := exec.Command("strace", "-f", "--seccomp-bpf", "-xx", "-s", "4000000", "-o", record, "-e", "trace="+traced, self)
-	cmd.Env = append(os.Environ(), childEnv+"="+string(text))
+	// strace fails if the child's exit kills a thread that is receiving a signal. So Go must not preempt with signals.
+	cmd.Env = append(os.Environ(), childEnv+"="+string(text), "GODEBUG=asyncpreemptoff=1")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		h.t.Fatalf("seed %d, child: %v\n%s", h.seed, err, out)
 	}
