@@ -219,6 +219,7 @@ func (w *twins) play(c *cluster) {
 			m, after, down := anyOf(rng, peers...), time.Duration(rng.Int64N(int64(length))), seconds(0, 2)
 			faults.Go(func() {
 				time.Sleep(after)
+				w.look() // the peer may have reached a twin since the last look
 				w.say("%s crashes for %v", m.name, down)
 				c.crashFor(fault{kind: "crash"}, []*machine{m}, down)
 			})
