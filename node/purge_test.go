@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -123,6 +124,8 @@ func TestPurgeWhileSentAgain(t *testing.T) {
 					senders.Go(func() {
 						for sending.Err() == nil {
 							_, _ = nodes[i%3].submit(sending, e) // answered as a duplicate, or as redacted
+							// That answer comes at once. With one thread, spinning senders would starve the leader's heartbeats.
+							runtime.Gosched()
 						}
 					})
 				}
