@@ -46,8 +46,14 @@ func TestCheckpointAfterRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	var outside atomic.Pointer[signing.Witness]
+	ready := make(chan struct{}) // closed once outside is set; the node may ask before that
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // what is missing is answered as malformed
+		select {
+		case <-ready:
+		case <-r.Context().Done():
+			return
+		}
 		a := checkpoints.AnswerWitness(outside.Load(), body)
 		w.Header().Set("Content-Type", a.ContentType)
 		w.WriteHeader(a.Status)
@@ -80,6 +86,7 @@ func TestCheckpointAfterRotation(t *testing.T) {
 	}
 	before := n.trust(t, ctx)
 	knows(before)
+	close(ready)
 	accepted := func(witnessed bool) {
 		t.Helper()
 		c, err := n.FinalCheckpoint(ctx, seq+1, witnessed)
