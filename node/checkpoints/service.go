@@ -309,6 +309,7 @@ func (s *Service) Run(ctx context.Context) error {
 	defer wg.Wait()
 	wg.Go(func() { s.replayer.run(ctx) })
 	wg.Go(func() { s.restore(ctx) })
+	wg.Go(func() { s.catchUp(ctx) })
 	defer s.save()
 	tick := time.NewTicker(s.cfg.Interval)
 	defer tick.Stop()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/signing"
 )
 
@@ -29,12 +30,35 @@ func (s *Service) hear(ctx context.Context) {
 		return
 	}
 	// Ignore the caller's deadline: it must not make this node sign without asking first.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), hearing)
+	s.askMembers(context.WithoutCancel(ctx), 0)
+	s.heard.Store(new(time.Now()))
+}
+
+// catchUp asks the members whenever this node has waited a whole hearEvery for a final checkpoint of its
+// newest entries, until ctx ends. The leader sends each checkpoint only once. On an idle ledger, a node
+// that has missed the last one would otherwise never notice that its chain has forked.
+func (s *Service) catchUp(ctx context.Context) {
+	var before uint64
+	for wait.For(ctx, hearEvery) {
+		var final uint64
+		if f := s.Final(); f != nil {
+			final = f.Note.Checkpoint.Size
+		}
+		if final == before && final < s.cfg.Tree.Size() {
+			s.askMembers(ctx, final+1)
+		}
+		before = final
+	}
+}
+
+// askMembers receives the other members' newest final checkpoints, if they have at least size entries.
+func (s *Service) askMembers(ctx context.Context, size uint64) {
+	ctx, cancel := context.WithTimeout(ctx, hearing)
 	defer cancel()
 	members := s.cfg.Members()
 	answers := make(chan []byte, len(members))
 	for _, id := range members {
-		go func() { // ends with ctx; hear doesn't wait for members that hang
+		go func() { // ends with ctx; nobody waits for members that hang
 			b, err := s.cfg.Call(ctx, id, MethodFinal, nil)
 			if err != nil {
 				s.cfg.Log.Debug("failed to get a member's final checkpoint", "member", id, "error", err)
@@ -52,14 +76,13 @@ func (s *Service) hear(ctx context.Context) {
 			continue // the member has none, or did not respond
 		}
 		note, err := checkpoint.ParseNote(answer)
-		if err == nil {
+		if err == nil && note.Checkpoint.Size >= size {
 			err = s.receive(note)
 		}
 		if err != nil {
 			s.cfg.Log.Debug("rejected a member's final checkpoint", "error", err)
 		}
 	}
-	s.heard.Store(new(time.Now()))
 }
 
 // Installed makes the node ask the members before it cosigns again. It is called after a snapshot
