@@ -70,6 +70,7 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 			Tree:        tree,
 			Grown:       n.store.growth.beyond,
 			Consistency: tree.ConsistencyProof,
+			Prefix:      n.prefix,
 			Records: func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
 				// The replay may be behind the sweeps. It must pass what a lost history has erased, since the sweep that
 				// settles those payloads needs a final checkpoint.
@@ -111,6 +112,16 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 		})
 	}
 	return n.openWitness()
+}
+
+// prefix implements checkpoints.Ledger.Prefix.
+func (n *notary) prefix(ctx context.Context, size, of uint64) (root chain.Hash, proof []chain.Hash, err error) {
+	tree := n.store.read(ctx)
+	if proof, err = tree.ConsistencyProof(size, of); err != nil {
+		return root, nil, err
+	}
+	root, err = tree.RootAt(size)
+	return root, proof, err
 }
 
 // recorded implements checkpoints.Ledger.RecordedFrom. It ends at a damaged entry, which must not prevent the

@@ -44,7 +44,7 @@ func (d *Dir) startForked(known []*damage.Error) error {
 	why := "it contradicts the final checkpoint in " + forkedFile
 	text, _ := os.ReadFile(d.Path(forkedFile)) // only the message needs it
 	if note, err := checkpoint.ParseNote(text); err == nil {
-		why = fmt.Sprintf("a final checkpoint of %d entries has root %v, this node's entries have another", note.Checkpoint.Size, note.Checkpoint.Root)
+		why = fmt.Sprintf("a final checkpoint of %d entries has root %v, and this node's entries contradict it", note.Checkpoint.Size, note.Checkpoint.Root)
 	}
 	d.Board.Update(func(b *damage.State) { b.Forked = why })
 	d.Log.Error(ErrForked.Error()+"; it serves only its status", "error", why, "hint", "run `exonode status`; "+keepForked)

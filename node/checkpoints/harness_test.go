@@ -197,7 +197,7 @@ func (m *member) start(configure func(string, *Config)) {
 	m.c.t.Helper()
 	cfg := Config{
 		Identity: identity(m.id), Chain: testID, Keys: "keys", Signed: "signed", FS: m.disk,
-		Ledger: Ledger{View: m.fsm.View, Tree: m, Records: m.records, RecordedFrom: m.recorded, Grown: m.grown, Consistency: m.consistency},
+		Ledger: Ledger{View: m.fsm.View, Tree: m, Records: m.records, RecordedFrom: m.recorded, Grown: m.grown, Consistency: m.consistency, Prefix: m.prefix},
 		Cluster: Cluster{
 			Leading: func() bool { return m.c.leader() == m.id }, Leader: func() string { return nodeID(m.c.leader()) },
 			Members: func() []string {
@@ -281,6 +281,17 @@ func (m *member) consistency(from, to uint64) ([]chain.Hash, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return chain.ConsistencyProof(from, to, m.tree.Reader(nil))
+}
+
+func (m *member) prefix(_ context.Context, size, of uint64) (root chain.Hash, proof []chain.Hash, err error) {
+	if of > m.Size() {
+		return root, nil, chain.ErrBeyond
+	}
+	if proof, err = m.consistency(size, of); err != nil {
+		return root, nil, err
+	}
+	root, err = m.RootAt(size)
+	return root, proof, err
 }
 
 func (m *member) grown(size uint64) <-chan struct{} {

@@ -134,6 +134,9 @@ type Ledger struct {
 	Grown func(size uint64) <-chan struct{}
 	// Consistency returns the RFC 6962 proof between two sizes that this node has applied.
 	Consistency func(from, to uint64) ([]chain.Hash, error)
+	// Prefix, if not nil, returns the root of the first size entries, and its consistency proof for a larger tree.
+	// These entries may be old, so it can take a download.
+	Prefix func(ctx context.Context, size, of uint64) (chain.Hash, []chain.Hash, error)
 	// TallyRoot, if not nil, computes the root for the chain.tally.begin with a sequence.
 	TallyRoot func(ctx context.Context, begin uint64) (chain.Hash, error)
 }
@@ -300,6 +303,7 @@ func (s *Service) Handlers() map[string]func(ctx context.Context, from string, r
 		MethodStatus: func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(s.Status()) },
 		MethodOffer:  func(_ context.Context, from string, b []byte) ([]byte, error) { return nil, s.serveOffer(from, b) },
 		MethodKey:    func(_ context.Context, from string, _ []byte) ([]byte, error) { return s.serveKey(from) },
+		methodPrefix: func(ctx context.Context, _ string, b []byte) ([]byte, error) { return s.servePrefix(ctx, b) },
 	}
 }
 

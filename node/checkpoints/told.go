@@ -10,7 +10,6 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/signing"
 )
 
@@ -32,23 +31,6 @@ func (s *Service) hear(ctx context.Context) {
 	// Ignore the caller's deadline: it must not make this node sign without asking first.
 	s.askMembers(context.WithoutCancel(ctx), 0)
 	s.heard.Store(new(time.Now()))
-}
-
-// catchUp asks the members whenever this node has waited a whole hearEvery for a final checkpoint of its
-// newest entries, until ctx ends. The leader sends each checkpoint only once. On an idle ledger, a node
-// that has missed the last one would otherwise never notice that its chain has forked.
-func (s *Service) catchUp(ctx context.Context) {
-	var before uint64
-	for wait.For(ctx, hearEvery) {
-		var final uint64
-		if f := s.Final(); f != nil {
-			final = f.Note.Checkpoint.Size
-		}
-		if final == before && final < s.cfg.Tree.Size() {
-			s.askMembers(ctx, final+1)
-		}
-		before = final
-	}
 }
 
 // askMembers receives the other members' newest final checkpoints, if they have at least size entries.
@@ -163,10 +145,14 @@ func (s *Service) holds(note *checkpoint.Note) error {
 		return nil
 	}
 	why := fmt.Errorf("a final checkpoint of %d entries has root %v, this node's entries have %v", p.Size, p.Root, root)
-	if s.cfg.Forked != nil {
-		s.cfg.Forked(note.Bytes(), why)
-	}
+	s.reportFork(note, why)
 	return fmt.Errorf("%w: %w: %w", signing.ErrContradicts, chain.ErrProof, why)
+}
+
+func (s *Service) reportFork(final *checkpoint.Note, why error) {
+	if s.cfg.Forked != nil {
+		s.cfg.Forked(final.Bytes(), why)
+	}
 }
 
 // refuted returns an error if a quorum has signed a different chain. This node then cosigns

@@ -1,12 +1,10 @@
 package checkpoints
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"log/slog"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -157,55 +155,6 @@ func TestNewVotersAlone(t *testing.T) {
 		}
 		if f := n1.Final().Note.Checkpoint.Size; f != before {
 			t.Errorf("%d entries are final, %d were", f, before)
-		}
-	})
-}
-
-// TestMissedCheckpoint lets a member miss the last checkpoint before the ledger goes idle. It must
-// still get that checkpoint, and learn whether its own chain contradicts it.
-func TestMissedCheckpoint(t *testing.T) {
-	for _, forged := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t, 3, nil)
-			time.Sleep(time.Minute)
-			n1, n3 := c.members["n1"], c.members["n3"]
-			n3.down.Store(true)
-			n3.stop()
-			c.seal(c.event("agent.exit", "x", `{"by":"alice"}`), "n1", "n2")
-			last := c.logs[len(c.logs)-1]
-			if forged {
-				last.Data = bytes.Replace(last.Data, []byte("alice"), []byte("carol"), 1)
-			}
-			n3.apply(&last)
-			var forked atomic.Bool
-			n3.start(func(_ string, cfg *Config) {
-				cfg.Forked = func([]byte, error) { forked.Store(true) }
-			})
-			time.Sleep(time.Minute)
-
-			n3.down.Store(false)
-			time.Sleep(hearEvery + hearing)
-			if forked.Load() != forged {
-				t.Errorf("forged: %v, but fork reported: %v", forged, forked.Load())
-			}
-			if final := n3.Status().Size; (final == n1.Size()) == forged {
-				t.Errorf("forged: %v, and %d of %d entries are final", forged, final, n1.Size())
-			}
-		})
-	}
-}
-
-// TestStalledCheckpointAges checks that a checkpoint doesn't look new because a member has sent it again.
-func TestStalledCheckpointAges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, nil)
-		time.Sleep(time.Minute)
-		c.members["n1"].down.Store(true)
-		before := c.members["n3"].Status().At
-		c.grow(1)
-		time.Sleep(time.Minute)
-		if after := c.members["n3"].Status().At; !after.Equal(before) {
-			t.Errorf("the checkpoint of %v now dates from %v", before, after)
 		}
 	})
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/signing"
@@ -260,6 +261,31 @@ func TestForkedFollower(t *testing.T) {
 	c.checkIdentical()
 }
 
+// TestForkedAndShorter cuts entries out of a node's chain. It never reaches the size of a final checkpoint again, since
+// nobody writes. It must still stop serving.
+func TestForkedAndShorter(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Nodes: 3})
+	c.await("the newest rules, and the first recorded checkpoint", func(ctx context.Context) (bool, error) {
+		s, err := c.client.Status(ctx)
+		return s.Rules == gates.NewestRules && c.count(catalog.KindChainCheckpoint) > 0, err
+	})
+	c.pump("honest", 200, 50)
+	c.final("n3", c.appendOne("last").Sequence+1)
+	c.stop("n3")
+	rewrite(t, filepath.Join(c.DataDir("n3"), "ledger"), func(r chain.Record, h *chain.Header) []byte {
+		if h.Workspace != catalog.SystemWorkspace {
+			return nil
+		}
+		return r.Envelope
+	})
+	c.signOwnChain("n3", c.final("n1", 1).Checkpoint.Origin)
+	must(t, c.Start("n3"))
+	c.await("n3 to learn of its fork", func(ctx context.Context) (bool, error) { return c.forked(ctx, "n3") })
+	c.logged("n3", "in a final checkpoint of")
+	c.fenced("n3")
+}
+
 // forked reports whether a node knows that its chain has forked.
 func (c *cluster) forked(ctx context.Context, name string) (bool, error) {
 	v, err := c.tryMetric(ctx, name, "exonode_forked")
@@ -394,8 +420,14 @@ func (c *cluster) forge(name string, at uint64, checkpoints bool) {
 	c.t.Helper()
 	origin := c.final(name, 1).Checkpoint.Origin
 	c.stop(name)
+	fork(c.t, filepath.Join(c.DataDir(name), "ledger"), at, checkpoints)
+	c.signOwnChain(name, origin)
+}
+
+// signOwnChain makes a stopped node remember that it has signed its whole chain, and nothing else.
+func (c *cluster) signOwnChain(name, origin string) {
+	c.t.Helper()
 	forged, signed := filepath.Join(c.DataDir(name), "ledger"), filepath.Join(c.DataDir(name), "signed")
-	fork(c.t, forged, at, checkpoints)
 	c.forget(name, "*")
 	l, err := ledger.Open(forged, ledger.Options{})
 	must(c.t, err)
@@ -413,6 +445,30 @@ func (c *cluster) forge(name string, at uint64, checkpoints bool) {
 // contradict the fork.
 func fork(t *testing.T, dir string, at uint64, checkpoints bool) {
 	t.Helper()
+	rewrite(t, dir, func(r chain.Record, h *chain.Header) []byte {
+		if r.Sequence > at && h.Kind == catalog.KindChainCheckpoint && !checkpoints {
+			return nil
+		}
+		if r.Sequence != at {
+			return r.Envelope
+		}
+		e, err := chain.DecodeEnvelope(bytes.Clone(r.Envelope))
+		must(t, err)
+		if e.Payload[len(e.Payload)-1] != '}' {
+			t.Fatalf("entry %d has payload %q", at, e.Payload)
+		}
+		e.Payload = append(e.Payload[:len(e.Payload)-1], `,"forged":true}`...)
+		env, err := e.MarshalBinary()
+		must(t, err)
+		h.Envelope.Hash, h.Envelope.Size = chain.EnvelopeHash(env), uint64(len(e.Payload))
+		return env
+	})
+}
+
+// rewrite rebuilds the ledger of a stopped node with valid hashes. change may edit an entry's header. It returns the
+// envelope, or nil to omit the entry.
+func rewrite(t *testing.T, dir string, change func(chain.Record, *chain.Header) []byte) {
+	t.Helper()
 	old, err := ledger.Open(dir, ledger.Options{})
 	must(t, err)
 	meta := old.Meta()
@@ -424,22 +480,11 @@ func fork(t *testing.T, dir string, at uint64, checkpoints bool) {
 		must(t, err)
 		h, err := chain.DecodeHeader(r.Header)
 		must(t, err)
-		if r.Sequence > at && h.Kind == catalog.KindChainCheckpoint && !checkpoints {
+		env := bytes.Clone(change(r, &h))
+		if env == nil {
 			continue
 		}
 		h.Sequence = uint64(len(u.Entries))
-		env := bytes.Clone(r.Envelope)
-		if r.Sequence == at {
-			e, err := chain.DecodeEnvelope(env)
-			must(t, err)
-			if e.Payload[len(e.Payload)-1] != '}' {
-				t.Fatalf("entry %d has payload %q", at, e.Payload)
-			}
-			e.Payload = append(e.Payload[:len(e.Payload)-1], `,"forged":true}`...)
-			env, err = e.MarshalBinary()
-			must(t, err)
-			h.Envelope.Hash, h.Envelope.Size = chain.EnvelopeHash(env), uint64(len(e.Payload))
-		}
 		h.Previous = previous
 		header, err := h.MarshalBinary()
 		must(t, err)
