@@ -46,6 +46,9 @@ func TestForkedNodeIsFenced(t *testing.T) {
 		}
 		defer c.Close()
 		status, answer, err := c.ClusterAnswer(ctx)
+		for err == nil && slices.ContainsFunc(status.Members, func(m client.Member) bool { return m.Storage == nil }) {
+			status, answer, err = c.ClusterAnswer(ctx) // after a stall, a member's answer came too late
+		}
 		if err != nil {
 			t.Fatal(err)
 		}

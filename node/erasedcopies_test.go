@@ -45,7 +45,7 @@ func TestFindCopies(t *testing.T) {
 	}
 	kept := destinations("all", "bare payloads: false", "other filter: {workspace: other}")
 	first, former, archive := append(destinations("dropped"), kept...), t.TempDir(), t.TempDir()
-	nodes := startCluster(t, gates.Development, 2, func(c *node.Config) { c.Forward, c.Storage.Tiers.Archive = first, former })
+	nodes := startSteady(t, gates.Development, 2, func(c *node.Config) { c.Forward, c.Storage.Tiers.Archive = first, former })
 	n := leader(t, ctx, nodes)
 	removed := nodes[1-slices.Index(nodes, n)]
 	seq, err := n.append(ctx, event("s", 1))

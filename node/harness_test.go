@@ -158,6 +158,7 @@ func startCluster(t testing.TB, env gates.Environment, n int, change func(*node.
 	}
 	if n > 1 {
 		elect(t, nodes)
+		awaitAcquainted(t, nodes)
 	}
 	return nodes
 }
@@ -185,6 +186,29 @@ func elect(t testing.TB, nodes []*testNode) {
 			t.Fatal(err)
 		} else if began {
 			return
+		}
+	}
+}
+
+// awaitAcquainted waits for what a new cluster usually has at once, but gets later if a node was slow to answer:
+// the newest rules version, and each member's name and address on every node.
+func awaitAcquainted(t testing.TB, nodes []*testNode) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	held := slices.ContainsFunc(nodes, func(n *testNode) bool { return n.cfg.HoldRules })
+	unheard := func(m nodeapi.Member) bool { return m.Gossip != "alive" }
+	for _, n := range nodes {
+		for {
+			status, err := n.Status(ctx)
+			rules := n.View().Rules()
+			heardAll := err == nil && len(status.Members) == len(nodes) && !slices.ContainsFunc(status.Members, unheard)
+			if heardAll && (held || rules == gates.NewestRules) {
+				break
+			}
+			if !wait.For(ctx, 10*time.Millisecond) {
+				t.Fatalf("%s has rules version %d, and members %+v: %v", n.cfg.Name, rules, status.Members, err)
+			}
 		}
 	}
 }

@@ -27,8 +27,6 @@ func TestLargeCommands(t *testing.T) {
 			defer cancel()
 			nodes := startSteady(t, gates.Development, 2, c.change)
 			lead := leader(t, ctx, nodes)
-			for !lead.cfg.HoldRules && lead.View().Rules() < gates.LargeCommandRules && wait.For(ctx, 10*time.Millisecond) {
-			}
 			sameChains(t, ctx, nodes)
 			for i, n := range nodes {
 				// A member may fail to answer in time, which rightly counts as a refusal.

@@ -273,9 +273,7 @@ func TestPlantedFalseCount(t *testing.T) {
 		ctx := t.Context()
 		nodes := startSteady(t, gates.Development, 3, nil)
 		p := &provider{testNode: leader(t, ctx, nodes), t: t}
-		for view := p.ready(t, ctx); view.Rules() < gates.TallyRules; view = p.View() {
-			p.must(p.AwaitSize(ctx, view.Head().Size+1))
-		}
+		p.ready(t, ctx)
 		for _, n := range nodes {
 			if lies(n) {
 				n.PlantFalseCount()
