@@ -60,7 +60,12 @@ func crashesOf(t *testing.T, ctx context.Context, n *testNode) uint64 {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.AskMembers(ctx, &status)
+	// If the machine stalls for longer than the status waits, the count is left out.
+	for stalled := true; stalled && ctx.Err() == nil; {
+		began := time.Now()
+		n.AskMembers(ctx, &status)
+		stalled = time.Since(began) >= node.AskFor
+	}
 	return status.Members[0].Crashes
 }
 
