@@ -12,8 +12,8 @@ import (
 	"github.com/exonode/exonode/internal/wait"
 )
 
-// This file lets a node notice its fork while nobody writes. No further checkpoint comes then, so the last one must
-// do, even if the node has missed it, or has too few entries to compute its root.
+// This file lets a node notice its fork on an idle ledger. There will be no further checkpoint, so it must use the
+// last one, even if it has missed that, or has too few entries to compute its root.
 
 // methodPrefix takes a prefixRequest, and returns a prefixAnswer. It is called from gates.BarRules on.
 const methodPrefix = "checkpoint.prefix"

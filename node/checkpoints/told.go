@@ -40,7 +40,7 @@ func (s *Service) askMembers(ctx context.Context, size uint64) {
 	members := s.cfg.Members()
 	answers := make(chan []byte, len(members))
 	for _, id := range members {
-		go func() { // ends with ctx; nobody waits for members that hang
+		go func() { // ends with ctx; askMembers doesn't wait for members that hang
 			b, err := s.cfg.Call(ctx, id, MethodFinal, nil)
 			if err != nil {
 				s.cfg.Log.Debug("failed to get a member's final checkpoint", "member", id, "error", err)

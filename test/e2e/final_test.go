@@ -262,7 +262,7 @@ func TestForkedFollower(t *testing.T) {
 }
 
 // TestForkedAndShorter cuts entries out of a node's chain. It never reaches the size of a final checkpoint again, since
-// nobody writes. It must still stop serving.
+// the ledger is idle. It must still stop serving.
 func TestForkedAndShorter(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{Nodes: 3})
