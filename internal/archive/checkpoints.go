@@ -95,7 +95,7 @@ type Judge struct {
 }
 
 // Compare returns the size of the largest published tree of the chain's epoch. If another history of that epoch uses the
-// archive, the error is a *ForeignError. An archive that belongs to another epoch isn't compared.
+// archive, the error is a *ForeignError. An archive that another epoch has claimed isn't compared.
 func (j *Judge) Compare(ctx context.Context, b Bucket, l *Listing, c Chain) (published uint64, err error) {
 	if l.Owners > 0 && l.Owner != c.Epoch {
 		*j = Judge{after: b.afterCheckpoints()}
@@ -120,6 +120,20 @@ func (j *Judge) Compare(ctx context.Context, b Bucket, l *Listing, c Chain) (pub
 		return 0, &ForeignError{Location: b.String(), Object: j.claim + contestedSuffix}
 	}
 	return max(k.published, j.taken.size), cmp.Or(k.failure, ctx.Err())
+}
+
+// Owner returns the epoch to which the archive belongs, by the listing that Compare saw last. If the claim is lost, that
+// is the epoch of the largest checkpoint. If there is no checkpoint either, it is the caller's own.
+func (j *Judge) Owner(l *Listing, own uint64) uint64 {
+	if l.Owners > 0 {
+		return l.Owner
+	}
+	for _, p := range slices.Backward(l.Checkpoints) {
+		if t := j.trees[p]; t != nil && t.size > 0 {
+			return t.epoch
+		}
+	}
+	return own
 }
 
 // comparison is the state of one call of Compare.

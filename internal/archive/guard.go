@@ -53,7 +53,8 @@ func (r *round) confirm(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if foreign != nil || l.Owners != r.listing.Owners || l.Owner != r.listing.Owner {
+	owner := r.checkpoints.Owner(l, r.epoch)
+	if foreign != nil || l.Owners != r.listing.Owners || owner != r.owner {
 		return errOvertaken
 	}
 	return nil

@@ -22,8 +22,9 @@ type snapshot struct {
 	now time.Time
 	// head is the chain's size, and size includes the staged entries.
 	head, size uint64
-	epoch      uint64
-	leads      bool
+	// epoch is the chain's, and owner is the one to which the archive belongs.
+	epoch, owner uint64
+	leads        bool
 	// foreign is set if the archive has a checkpoint that the chain lacks. unjudged says why that isn't known.
 	foreign  *ForeignError
 	unjudged error
@@ -66,7 +67,7 @@ const (
 	inspect                 // download a leftover, to see what its history has erased
 	replace                 // upload a pack's objects again
 	dropVersions            // make sure that its payloads have no old versions, which only the leader deletes
-	claim                   // become the owner of an archive that has none
+	claim                   // write this epoch's claim to an archive that has none
 	contest                 // tell all histories that more than one uses the archive
 	upload                  // add a pack for some entries
 	publish                 // upload the final checkpoint
@@ -103,7 +104,7 @@ func (s *snapshot) plan() (p plan) {
 		if s.incumbent && s.owns() && !l.Contested {
 			p.transfers = append(p.transfers, action{kind: contest})
 		}
-	case l.Owners > 0 && !s.owns() && s.head > 0:
+	case s.owner != s.epoch && s.head > 0:
 		p.clean = len(l.Packs) == 0
 		p.problems.add(OtherOwner, s.otherOwner())
 	case s.unjudged != nil:
@@ -140,11 +141,11 @@ func (s *snapshot) plan() (p plan) {
 	return p
 }
 
-// owns reports whether the archive is this epoch's.
-func (s *snapshot) owns() bool { return s.listing.Owners > 0 && s.listing.Owner == s.epoch }
+// owns reports whether the archive has this epoch's claim.
+func (s *snapshot) owns() bool { return s.listing.Owners > 0 && s.owner == s.epoch }
 
 func (s *snapshot) otherOwner() error {
-	return fmt.Errorf("%s belongs to epoch %d, so this cluster, in epoch %d, changes nothing in it", s.location, s.listing.Owner, s.epoch)
+	return fmt.Errorf("%s belongs to epoch %d, so this cluster, in epoch %d, changes nothing in it", s.location, s.owner, s.epoch)
 }
 
 // emptied reports whether the archive has lost its owner and all its packs. It may be a share that isn't mounted, so

@@ -95,6 +95,7 @@ func TestPlan(t *testing.T) {
 		leader, follower string
 	}{
 		{"no owner yet", verified, func(s *snapshot, _ *pack) { s.listing.Owners = 0 }, "claim clean", "clean"},
+		{"another owner, whose claim is lost", verified, func(s *snapshot, _ *pack) { s.listing.Owners, s.owner = 0, 7 }, "problem:owner", "problem:owner"},
 		{"another owner", verified, func(s *snapshot, _ *pack) { s.epoch = 7 }, "problem:owner", "problem:owner"},
 		{"another owner, and a surplus", surplus, func(s *snapshot, _ *pack) { s.epoch = 7 }, "problem:owner", "problem:owner"},
 		{"a checkpoint is due", verified, func(s *snapshot, _ *pack) { s.due, s.window = 100, Window{} }, "publish clean", "clean"},

@@ -93,7 +93,7 @@ func (a *Archiver) Refill(ctx context.Context, request Refill) (result Refilled,
 	return result, nil
 }
 
-// beginRefill surveys an archive that this history may change. The leader claims one that has lost its owner.
+// beginRefill surveys an archive that this history may change. The leader renews a claim that is lost.
 func (a *Archiver) beginRefill(ctx context.Context, request Refill) (r *round, err error) {
 	r = &round{Archiver: a, entitled: request.Current}
 	a.suspects.add(request.Suspects...)
@@ -111,7 +111,7 @@ func (a *Archiver) beginRefill(ctx context.Context, request Refill) (r *round, e
 			return nil, r.foreign
 		case r.owns():
 			return r, nil
-		case r.listing.Owners > 0 || claimed:
+		case r.owner != r.epoch || claimed:
 			return nil, r.otherOwner()
 		case !r.leads || r.seemsUnmounted(ctx, request):
 			return nil, fmt.Errorf("%s has no owner as this node sees it: if it is a share, mount it", r.location)

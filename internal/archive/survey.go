@@ -44,6 +44,7 @@ func (a *Archiver) survey(ctx context.Context) (s *snapshot, err error) {
 	}
 	s.now = time.Now()
 	s.epoch = a.Epoch()
+	s.owner = a.checkpoints.Owner(s.listing, s.epoch)
 	s.damaged = a.Store.Damaged()
 	s.incumbent = a.agreed == s.listing.Owners
 	if s.packs, err = a.knownPacks(s.listing); err != nil {

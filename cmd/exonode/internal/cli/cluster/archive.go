@@ -65,6 +65,7 @@ func takeArchive(a *cli.App, cmd *cobra.Command, location bucket.Bucket, yes boo
 	}
 	// The head must be newer than the listing, or the cluster's own checkpoints could seem foreign. A checkpoint that
 	// can't be compared stops the leader too.
+	var judge archive.Judge
 	var foreign error
 	compare := func(ctx context.Context, c *client.Client) error {
 		if err := readHead(ctx, c); err != nil {
@@ -74,15 +75,16 @@ func takeArchive(a *cli.App, cmd *cobra.Command, location bucket.Bucket, yes boo
 			proof, err := c.At(client.Linearizable).ConsistencyProof(ctx, size, head.Size)
 			return proof.FromRoot, err
 		}
-		_, foreign = new(archive.Judge).Compare(ctx, b, listing, archive.Chain{Epoch: head.Epoch, Size: head.Size, Root: root})
+		_, foreign = judge.Compare(ctx, b, listing, archive.Chain{Epoch: head.Epoch, Size: head.Size, Root: root})
 		return nil
 	}
 	if err := a.WithClient(cmd, compare); err != nil {
 		return err
 	}
 	text := fmt.Sprintf("%v already belongs to this cluster, in epoch %d.", b, head.Epoch)
-	if listing.Owner != head.Epoch || foreign != nil {
-		from := fmt.Sprint("epoch ", listing.Owner)
+	owner := judge.Owner(listing, head.Epoch)
+	if owner != head.Epoch || foreign != nil {
+		from := fmt.Sprint("epoch ", owner)
 		if foreign != nil {
 			from = "another history"
 			a.Note("%s", cli.Visible(foreign.Error()))
@@ -95,6 +97,6 @@ func takeArchive(a *cli.App, cmd *cobra.Command, location bucket.Bucket, yes boo
 		}
 		text = fmt.Sprintf("%v now belongs to this cluster, in epoch %d. The nodes notice within a minute.", b, head.Epoch)
 	}
-	result := map[string]any{"archive": b.String(), "chain": b.ChainID, "epoch": head.Epoch, "previous_epoch": listing.Owner}
+	result := map[string]any{"archive": b.String(), "chain": b.ChainID, "epoch": head.Epoch, "previous_epoch": owner}
 	return a.Show(result, func(p *cli.Page) { p.Printf("%s\n", text) })
 }
