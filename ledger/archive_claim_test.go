@@ -46,7 +46,7 @@ func TestLostClaim(t *testing.T) {
 	}
 }
 
-// TestLostClaimAfterHandover checks that the archive doesn't go back to the previous epoch.
+// TestLostClaimAfterHandover checks that the new owner's larger checkpoint keeps out an epoch that has missed the handover.
 func TestLostClaimAfterHandover(t *testing.T) {
 	old := newMember(t, nil, nil)
 	old.expect("", 1500, false)
@@ -62,4 +62,26 @@ func TestLostClaimAfterHandover(t *testing.T) {
 	restored.redact(11)
 	restored.expect("", 1500, false)
 	restored.hasRightObjects()
+}
+
+// TestLostClaimOfShorterHistory lets the previous epoch have the largest checkpoint. Neither epoch may then claim the archive.
+func TestLostClaimOfShorterHistory(t *testing.T) {
+	old := newMember(t, nil, nil)
+	old.hold()
+	old.expect("", 1500, false)
+	restored := newMember(t, old.bucket, nil)
+	restored.epoch = 7
+	restored.take()
+	restored.expect("", 1500, false)
+	old.redact(10)
+	old.expect("owner: memory belongs to epoch 7", 1500, true)
+
+	restored.loseClaims()
+	old.unchanged(func() {
+		old.expect("owner: memory belongs to epoch 7", 1500, true)
+		restored.expect("owner: memory belongs to epoch 0", 1500, false)
+	})
+	restored.take()
+	restored.expect("", 1500, false)
+	restored.readsAll()
 }

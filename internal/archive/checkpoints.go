@@ -92,14 +92,19 @@ type Judge struct {
 	trees   map[Published]*tree
 	// after is where the next listing may begin.
 	after string
+	// other is the epoch of the last claim that was listed, unless that was the chain's own.
+	other *uint64
 }
 
 // Compare returns the size of the largest published tree of the chain's epoch. If another history of that epoch uses the
 // archive, the error is a *ForeignError. An archive that another epoch has claimed isn't compared.
 func (j *Judge) Compare(ctx context.Context, b Bucket, l *Listing, c Chain) (published uint64, err error) {
 	if l.Owners > 0 && l.Owner != c.Epoch {
-		*j = Judge{after: b.afterCheckpoints()}
+		*j = Judge{after: b.afterCheckpoints(), other: new(l.Owner)}
 		return 0, nil
+	}
+	if l.Owners > 0 {
+		j.other = nil
 	}
 	if err := j.readClaim(ctx, b, l); err != nil {
 		return 0, err
@@ -123,10 +128,14 @@ func (j *Judge) Compare(ctx context.Context, b Bucket, l *Listing, c Chain) (pub
 }
 
 // Owner returns the epoch to which the archive belongs, by the listing that Compare saw last. If the claim is lost, that
-// is the epoch of the largest checkpoint. If there is no checkpoint either, it is the caller's own.
+// is the other epoch that was seen to have it, or else the epoch of the largest checkpoint. An archive that has no
+// checkpoint either is the caller's own.
 func (j *Judge) Owner(l *Listing, own uint64) uint64 {
 	if l.Owners > 0 {
 		return l.Owner
+	}
+	if j.other != nil && len(l.Checkpoints) > 0 {
+		return *j.other
 	}
 	for _, p := range slices.Backward(l.Checkpoints) {
 		if t := j.trees[p]; t != nil && t.size > 0 {
@@ -299,7 +308,7 @@ func (j *Judge) readClaim(ctx context.Context, b Bucket, l *Listing) error {
 			return err
 		}
 	}
-	*j = Judge{claim: name, taken: &tree{epoch: l.Owner}, trees: map[Published]*tree{}}
+	*j = Judge{claim: name, taken: &tree{epoch: l.Owner}, trees: map[Published]*tree{}, other: j.other}
 	for line := range strings.Lines(string(content)) {
 		switch words := strings.Fields(line); {
 		case len(words) == 3 && words[0] == "tree":

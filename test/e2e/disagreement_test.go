@@ -99,6 +99,40 @@ func TestRefillArchive(t *testing.T) {
 	c.evictAll(c.submitSecret("later"))
 }
 
+// TestTakeArchiveWithoutClaim runs take-archive in the two cases in which a leader doesn't replace a lost claim: the
+// checkpoints are another epoch's, or all segments are gone too.
+func TestTakeArchiveWithoutClaim(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Nodes: 1, Archive: true, Args: []string{"--local-window", "1s"}})
+	c.evictAll(c.submitSecret("kept"))
+	chains, err := filepath.Glob(filepath.Join(c.Archive(), "[0-9a-f]*"))
+	must(t, err)
+	owners := filepath.Join(chains[0], "owners")
+	takes := func(want string, flags ...string) {
+		t.Helper()
+		args := append([]string{"cluster", "take-archive", c.Archive()}, flags...)
+		c.contains(c.cli(0, "n1", args...), want)
+		claims, err := os.ReadDir(owners)
+		if err != nil || len(claims) != 1 {
+			t.Fatalf("the archive has the claims %v: %v", claims, err)
+		}
+	}
+
+	c.stop("n1")
+	must(t, os.RemoveAll(owners))
+	c.recovers(0, "--data-dir", c.DataDir("n1"), "--reason", "a drill", "--yes")
+	c.start("n1")
+	c.archiveProblems("n1", api.ArchiveOwner)
+	takes("now belongs to this cluster", "--yes")
+
+	c.evictAll(c.submitSecret("later"))
+	c.stop("n1")
+	must(t, os.RemoveAll(owners))
+	must(t, os.RemoveAll(filepath.Join(chains[0], "segments")))
+	c.start("n1")
+	takes("has been renewed")
+}
+
 // TestSoleVoterGoesBack reverts a node to a snapshot from before a redaction.
 func TestSoleVoterGoesBack(t *testing.T) {
 	t.Parallel()

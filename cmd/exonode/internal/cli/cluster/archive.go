@@ -96,6 +96,11 @@ func takeArchive(a *cli.App, cmd *cobra.Command, location bucket.Bucket, yes boo
 			return err
 		}
 		text = fmt.Sprintf("%v now belongs to this cluster, in epoch %d. The nodes notice within a minute.", b, head.Epoch)
+	} else if listing.Owners == 0 {
+		if err := b.Claim(cmd.Context(), listing, head.Epoch); err != nil {
+			return err
+		}
+		text += " Its claim was missing, and has been renewed."
 	}
 	result := map[string]any{"archive": b.String(), "chain": b.ChainID, "epoch": head.Epoch, "previous_epoch": owner}
 	return a.Show(result, func(p *cli.Page) { p.Printf("%s\n", text) })
