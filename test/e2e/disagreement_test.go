@@ -99,38 +99,37 @@ func TestRefillArchive(t *testing.T) {
 	c.evictAll(c.submitSecret("later"))
 }
 
-// TestTakeArchiveWithoutClaim runs take-archive in the two cases in which a leader doesn't replace a lost claim: the
-// checkpoints are another epoch's, or all segments are gone too.
+// TestTakeArchiveWithoutClaim checks that take-archive replaces a lost claim for any epoch, but only after asking.
 func TestTakeArchiveWithoutClaim(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, lab.Config{Nodes: 1, Archive: true, Args: []string{"--local-window", "1s"}})
-	c.evictAll(c.submitSecret("kept"))
-	chains, err := filepath.Glob(filepath.Join(c.Archive(), "[0-9a-f]*"))
-	must(t, err)
-	owners := filepath.Join(chains[0], "owners")
-	takes := func(want string, flags ...string) {
+	c := startCluster(t, lab.Config{Nodes: 1, Archive: true})
+	find := func(location, pattern string) []string {
+		names, err := filepath.Glob(filepath.Join(location, "[0-9a-f]*", pattern))
+		must(t, err)
+		return names
+	}
+	takes := func(location string) {
 		t.Helper()
-		args := append([]string{"cluster", "take-archive", c.Archive()}, flags...)
-		c.contains(c.cli(0, "n1", args...), want)
-		claims, err := os.ReadDir(owners)
-		if err != nil || len(claims) != 1 {
-			t.Fatalf("the archive has the claims %v: %v", claims, err)
+		c.contains(c.cli(2, "n1", "cluster", "take-archive", location), "has lost its owner's claim")
+		c.contains(c.cli(0, "n1", "cluster", "take-archive", location, "--yes"), "now belongs to this cluster")
+		if claims := find(location, "owners/*"); len(claims) != 1 {
+			t.Fatalf("the archive has the claims %q", claims)
 		}
 	}
+	c.await("a checkpoint", func(context.Context) (bool, error) { return find(c.Archive(), "checkpoints/*.txt") != nil, nil })
+	c.stop("n1")
+	copied := t.TempDir() // no leader claims this copy by itself
+	must(t, os.CopyFS(copied, os.DirFS(c.Archive())))
+	must(t, os.RemoveAll(find(copied, "owners")[0]))
+	c.start("n1")
+	takes(copied)
 
 	c.stop("n1")
-	must(t, os.RemoveAll(owners))
+	must(t, os.RemoveAll(find(c.Archive(), "owners")[0]))
 	c.recovers(0, "--data-dir", c.DataDir("n1"), "--reason", "a drill", "--yes")
 	c.start("n1")
 	c.archiveProblems("n1", api.ArchiveOwner)
-	takes("now belongs to this cluster", "--yes")
-
-	c.evictAll(c.submitSecret("later"))
-	c.stop("n1")
-	must(t, os.RemoveAll(owners))
-	must(t, os.RemoveAll(filepath.Join(chains[0], "segments")))
-	c.start("n1")
-	takes("has been renewed")
+	takes(c.Archive())
 }
 
 // TestSoleVoterGoesBack reverts a node to a snapshot from before a redaction.

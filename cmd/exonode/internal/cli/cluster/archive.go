@@ -83,8 +83,12 @@ func takeArchive(a *cli.App, cmd *cobra.Command, location bucket.Bucket, yes boo
 	}
 	text := fmt.Sprintf("%v already belongs to this cluster, in epoch %d.", b, head.Epoch)
 	owner := judge.Owner(listing, head.Epoch)
-	if owner != head.Epoch || foreign != nil {
+	if listing.Owners == 0 || owner != head.Epoch || foreign != nil {
 		from := fmt.Sprint("epoch ", owner)
+		if listing.Owners == 0 {
+			from = "any other history"
+			a.Note("%v has lost its owner's claim.", b)
+		}
 		if foreign != nil {
 			from = "another history"
 			a.Note("%s", cli.Visible(foreign.Error()))
@@ -96,11 +100,6 @@ func takeArchive(a *cli.App, cmd *cobra.Command, location bucket.Bucket, yes boo
 			return err
 		}
 		text = fmt.Sprintf("%v now belongs to this cluster, in epoch %d. The nodes notice within a minute.", b, head.Epoch)
-	} else if listing.Owners == 0 {
-		if err := b.Claim(cmd.Context(), listing, head.Epoch); err != nil {
-			return err
-		}
-		text += " Its claim was missing, and has been renewed."
 	}
 	result := map[string]any{"archive": b.String(), "chain": b.ChainID, "epoch": head.Epoch, "previous_epoch": owner}
 	return a.Show(result, func(p *cli.Page) { p.Printf("%s\n", text) })
