@@ -188,11 +188,8 @@ func (k *caller) call(ctx context.Context, method string, request []byte) ([]byt
 		r := <-ch // the answer arrived at the same moment
 		return r.payload, r.err
 	}
-	// Best effort, without waiting: the peer may well be gone.
-	cancelled, cancel := context.WithCancel(context.Background())
-	cancel()
 	cancelFrame := callFrame{typ: frameCancel, number: number}
-	_ = k.w.add(cancelled, cancelFrame.append)
+	k.w.offer(cancelFrame.append) // without waiting: the peer may well be gone
 	return nil, fmt.Errorf("transport: call %s to %s: %w", method, k.c.peer.NodeID, ctx.Err())
 }
 
@@ -284,7 +281,7 @@ func (k *caller) write(l Limits) error {
 				return errSilent
 			case now.Sub(heard) >= l.Ping:
 				ping := callFrame{typ: framePing}
-				_ = k.w.add(context.Background(), ping.append) // fails with the connection
+				k.w.offer(ping.append) // if the queue is full, the next tick tries again
 			}
 		}
 	}

@@ -194,6 +194,23 @@ func TestLargeCallsPassBothWays(t *testing.T) {
 	})
 }
 
+// A request may fill the connection's queue just as a ping is due. The scheduler decides which comes
+// first, so the test has many rounds.
+func TestLargeCallMeetsPing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ping = time.Second
+		a, b := newWorld(t).pair(t, func(c *transport.Config) { c.Limits.Ping = ping })
+		b.Handle(transport.ClassCall, "drop", func(context.Context, transport.Peer, []byte) ([]byte, error) { return nil, nil })
+		request := make([]byte, 4<<20)
+		for round := range 40 {
+			if _, _, err := a.Call(t.Context(), transport.ClassCall, b.ref(), "drop", request); err != nil {
+				t.Fatalf("round %d: %v", round, err)
+			}
+			time.Sleep(ping) // in the bubble: the next call begins with the connection's next tick
+		}
+	})
+}
+
 // TestHalfOpenPeerIsDetected checks that a caller detects a peer that accepts data but stays
 // silent, like a stopped process or a cut cable. It must not take until the caller's deadline, and
 // the caller must recover.

@@ -24,7 +24,8 @@ func newFrameWriter(c *conn) *frameWriter {
 }
 
 // add queues a frame. encode appends the frame, without its length, to the given buffer. An error
-// means that nothing was queued.
+// means that nothing was queued. If the queue is full, add waits for flush, so the goroutine that
+// calls flush must use offer instead.
 func (w *frameWriter) add(ctx context.Context, encode func([]byte) []byte) error {
 	w.mu.Lock()
 	for len(w.buf) >= maxQueued {
@@ -54,6 +55,13 @@ func (w *frameWriter) add(ctx context.Context, encode func([]byte) []byte) error
 	default:
 	}
 	return nil
+}
+
+// offer queues a frame if there is room, and drops it otherwise.
+func (w *frameWriter) offer(encode func([]byte) []byte) {
+	cancelled, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = w.add(cancelled, encode) // the frame is optional
 }
 
 // flush writes frames until the queue is empty. It uses spare as the buffer for new frames, and
