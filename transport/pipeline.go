@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -49,6 +50,10 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 		return nil, p.c.err
 	case <-p.closed:
 		return nil, raft.ErrPipelineShutdown
+	case <-time.After(2 * p.r.t.cfg.Limits.RPC):
+		// Every append in flight would have timed out by now, so finish is waiting for raft. After a
+		// rejected append, raft reads no more answers, but may go on sending (replication.go, pipelineDecode).
+		return nil, errors.New("transport: raft no longer reads the pipeline's answers")
 	}
 	f := &appendFuture{start: time.Now(), req: req, resp: resp, done: make(chan struct{})}
 	err := p.c.send(req, &rpcWait{
