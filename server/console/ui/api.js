@@ -30,8 +30,9 @@ async function call(path, options, repeatable) {
 		if (repeatable) await connected(options.signal);
 		else if (session.state !== "connected") throw new ApiError("unreachable", "No node answers, so nothing was sent");
 		const { token } = session;
+		const givenUp = repeatable ? session.failover : session.afterGrace;
 		try {
-			return await request(session.base, path, { ...options, token, failover: session.failover.signal });
+			return await request(session.base, path, { ...options, token, failover: givenUp.signal });
 		} catch (error) {
 			if (!(error instanceof ApiError)) throw error;
 			if (error.status === 401) token === session.token && signOut(error); // not after a new sign-in

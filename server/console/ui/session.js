@@ -57,14 +57,19 @@ export const session = {
 	 * @type {ApiError | null}
 	 */
 	error: null,
-	/** Aborts when the calls to a node are given up. */
+	/** Aborts when the reads from a node are given up. */
 	failover: new AbortController(),
+	/** Aborts when the other calls are given up too. They can't be repeated, and the node may only be slow. */
+	afterGrace: new AbortController(),
 };
 
 export const changes = new EventTarget();
 
 /** How long a node may take to answer, in milliseconds. The current one gets more if no other can replace it. */
 const [patience, lastPatience] = [2500, 6000];
+
+/** How long a node may still take to answer a change after the page has left it, in milliseconds. */
+const grace = 15_000;
 
 /** Returns the caller's roles. */
 export const roles = () => [...new Set(session.me?.principal.grants?.map((g) => g.role))];
@@ -144,11 +149,22 @@ async function choose() {
 	return Promise.any(led).catch(() => found ?? Promise.any(probes)).catch(() => first);
 }
 
+/**
+ * Ends the calls in progress: reads now, and changes after a delay.
+ * @param {number} delay  In milliseconds.
+ */
+function giveUpCalls(delay) {
+	const { failover, afterGrace } = session;
+	failover.abort();
+	setTimeout(() => afterGrace.abort(), delay);
+	session.failover = new AbortController();
+	session.afterGrace = new AbortController();
+}
+
 /** @param {Partial<typeof session>} fields */
 function change(fields) {
 	if ((fields.base ?? session.base) !== session.base || fields.state !== "connected") {
-		session.failover.abort();
-		session.failover = new AbortController();
+		giveUpCalls(fields.state === "signed-out" ? 0 : grace);
 	}
 	Object.assign(session, fields);
 	session.leaderless = session.state === "connected" && session.status && !session.status.leader ? session.leaderless || Date.now() : 0;
