@@ -53,7 +53,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	case <-time.After(2 * p.r.t.cfg.Limits.RPC):
 		// Every append in flight would have timed out by now, so finish is waiting for raft. After a
 		// rejected append, raft reads no more answers, but may go on sending (replication.go, pipelineDecode).
-		return nil, errors.New("transport: raft no longer reads the pipeline's answers")
+		return nil, errors.New("transport: no append of the pipeline has finished in time")
 	}
 	f := &appendFuture{start: time.Now(), req: req, resp: resp, done: make(chan struct{})}
 	err := p.c.send(req, &rpcWait{

@@ -1,6 +1,7 @@
 package transport_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -20,6 +21,9 @@ func TestUnreadPipelineFails(t *testing.T) {
 		defer p.Close()
 		for range 100 {
 			if _, err := p.AppendEntries(appendRequest(a), new(raft.AppendEntriesResponse)); err != nil {
+				if !strings.Contains(err.Error(), "no append of the pipeline has finished") {
+					t.Errorf("the append failed for another reason: %v", err)
+				}
 				return
 			}
 		}
