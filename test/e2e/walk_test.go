@@ -47,9 +47,9 @@ func walk(t *testing.T) (steps []pageStep) {
 }
 
 // TestChaosWalk runs the commands of docs/guides/break-a-cluster.md, as they stand there, in a
-// shell, and holds that one sees what the page shows.
+// shell, and holds that one sees what the page shows. It isn't parallel: nodes that compete with other
+// clusters for the processor miss their heartbeats, and hold elections that the page doesn't show.
 func TestChaosWalk(t *testing.T) {
-	t.Parallel()
 	steps := walk(t)
 	if len(steps) < 10 {
 		t.Errorf("the walk has %d steps", len(steps))
