@@ -87,7 +87,7 @@ func (c *cluster) cloneBeside() (addrs []string) {
 func TestAdviceRecoveredTwice(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
-	c.awaitLogKey("n1", "n2")
+	c.awaitKeys()
 	for _, name := range c.running() {
 		c.stop(name)
 	}

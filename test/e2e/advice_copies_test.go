@@ -48,7 +48,7 @@ func (c *cluster) joinAnew(names ...string) (addrs []string) {
 func TestAdviceCopyStopped(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
-	c.awaitLogKey("n1", "n2", "n3")
+	c.awaitKeys()
 	c.copyRunning("n3", "n4")
 	clone := c.join("n4")
 	clone.ended("copied_node")
@@ -85,7 +85,7 @@ func TestAdviceCloneRefused(t *testing.T) {
 	t.Parallel()
 	names := []string{"n1", "n2", "n3"}
 	c := startCluster(t, lab.Config{})
-	c.awaitLogKey(names...)
+	c.awaitKeys()
 	c.stopAll()
 	var clones []*outsider
 	for _, name := range names {
@@ -126,7 +126,7 @@ func TestAdviceCloneRefused(t *testing.T) {
 func TestAdviceDiskReverted(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
-	c.awaitLogKey("n1", "n2")
+	c.awaitKeys()
 	c.copyRunning("n3", "snapshot")
 	c.stop("n3")
 	c.start("n3")
@@ -153,7 +153,7 @@ func TestAdviceDiskReverted(t *testing.T) {
 func TestAdviceDiskRevertedWithoutRepair(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{Args: []string{"--no-repair"}})
-	c.awaitLogKey("n1", "n2")
+	c.awaitKeys()
 	c.copyRunning("n3", "snapshot")
 	c.stop("n3")
 	c.start("n3")
@@ -174,7 +174,7 @@ func TestAdviceDisksReverted(t *testing.T) {
 	t.Parallel()
 	names := []string{"n1", "n3", "n2"}
 	c := startCluster(t, lab.Config{})
-	c.awaitLogKey(names...)
+	c.awaitKeys()
 	for _, name := range names {
 		c.appendOne("before the snapshot of " + name)
 		c.stop(name) // it saves what it has seen
@@ -207,7 +207,7 @@ func TestAdviceDisksReverted(t *testing.T) {
 // and makes it final. All nodes are stopped afterwards. It returns the first sequence that can differ.
 func (c *cluster) forkWithClone() (split uint64) {
 	c.t.Helper()
-	c.awaitLogKey("n1", "n2", "n3")
+	c.awaitKeys()
 	c.stopAll()
 	c.copyData("n2", "clone")
 	split = min(c.verifyDisk("n1").Head.Size, c.verifyDisk("n2").Head.Size, c.verifyDisk("n3").Head.Size)

@@ -82,7 +82,7 @@ func TestAdviceLostDisk(t *testing.T) {
 func TestAdviceQuorumLost(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
-	c.awaitLogKey("n1")
+	c.awaitKeys()
 	c.kill("n2")
 	c.kill("n3")
 	a := c.advice(health.CodeQuorumLost)

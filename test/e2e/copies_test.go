@@ -109,7 +109,7 @@ func TestClonedNode(t *testing.T) {
 func TestRevertedNode(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
-	c.awaitLogKey("n1", "n2") // or they would refuse to replace the node with the only copy
+	c.awaitKeys()
 	c.stop("n3")
 	c.copyData("n3", "snapshot")
 	c.lead("n2") // so that it meets n3's next run
@@ -254,7 +254,7 @@ func TestWokenSoleVoter(t *testing.T) {
 func TestBarByCopyEnds(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{Nodes: 2})
-	c.awaitLogKey("n1", "n2")
+	c.awaitKeys()
 	c.stop("n2")
 	must(t, c.Pause("n1"))
 	cloneOf := func(name string, args ...string) *outsider {

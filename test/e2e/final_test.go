@@ -42,12 +42,18 @@ func (c *cluster) final(name string, size uint64) *checkpoint.Note {
 }
 
 // policy returns the cluster's trust policy, once it has the keys of all named nodes.
-func (c *cluster) policy(names ...string) (p *checkpoint.Policy) {
+func (c *cluster) policy(names ...string) *checkpoint.Policy {
+	c.t.Helper()
+	return c.policyAt(c.Nodes()[0].Name, len(names))
+}
+
+// policyAt returns a node's trust policy, once it has the keys of a number of voters.
+func (c *cluster) policyAt(name string, voters int) (p *checkpoint.Policy) {
 	c.t.Helper()
 	c.await("a policy with all keys", func(ctx context.Context) (bool, error) {
 		var err error
-		p, err = c.on(c.Nodes()[0].Name).TrustPolicy(ctx)
-		return err == nil && len(p.Groups) == len(names)+1, err
+		p, err = c.on(name).TrustPolicy(ctx)
+		return err == nil && len(p.Groups) == voters+1, err
 	})
 	return p
 }

@@ -27,7 +27,7 @@ func TestRestore(t *testing.T) {
 		}
 	}
 	c.final("n1", c.appendOne("kept").Sequence+1)
-	c.awaitLogKey("n1")
+	c.awaitKeys()
 	c.stop("n1")
 	copied(data, backup)
 	must(t, os.RemoveAll(filepath.Join(backup, "signed")))
@@ -71,13 +71,15 @@ func TestRestore(t *testing.T) {
 	c.final("n1", c.appendOne("with n4").Sequence+1)
 }
 
-// awaitLogKey waits until nodes have the log's key. In a cluster's first moments, only its first leader has it.
-func (c *cluster) awaitLogKey(names ...string) {
+// awaitKeys waits until each node has the log's key, and the entries with all nodes' keys and names. A new cluster is
+// ready a moment before that. A disk that is copied in between can't sign checkpoints, or knows its peers only by ID.
+func (c *cluster) awaitKeys() {
 	c.t.Helper()
-	for _, name := range names {
-		c.await(name+" to have the log's key", func(context.Context) (bool, error) {
-			keys, err := filepath.Glob(filepath.Join(c.DataDir(name), "keys", "log-*.key"))
+	for _, n := range c.Nodes() {
+		c.await(n.Name+" to have the log's key", func(context.Context) (bool, error) {
+			keys, err := filepath.Glob(filepath.Join(c.DataDir(n.Name), "keys", "log-*.key"))
 			return len(keys) > 0, err
 		})
+		c.policyAt(n.Name, len(c.Nodes()))
 	}
 }
