@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-BASELINE=4c3aa11275cfb8dc4a3ef91c7bbb2c1d30b0fe84
+BASELINE=64c7dd962776a9891e16804fe28869b86664986c
 APIDIFF=v0.0.0-20261211212107-2c960c75c82f
 
 module=$(go list -m)
