@@ -39,7 +39,7 @@ type StorageStatus struct {
 	LastRepairAt time.Time `json:"last_repair_at,omitzero"`
 	// Rejoining is set if the node has set its state aside, and hasn't caught up yet.
 	Rejoining bool `json:"rejoining,omitempty"`
-	// Forked says how the node's chain differs from a final checkpoint, or is "".
+	// Forked says how the node's chain differs from a final checkpoint or from its leader's, or is "".
 	Forked string `json:"forked,omitempty"`
 	// Copies are the hosts that the node has recently found to use another's identity, or nil. The pointer keeps
 	// this type comparable.

@@ -74,6 +74,10 @@ func (n *network) accused(a runs.Accusation) (end func()) {
 // restartFor returns the error that restarts the process. It notes a shutdown in the outbox, so that the restart doesn't
 // count as a crash. The note reaches the chain only if the node keeps its ID.
 func (n *network) restartFor(reason error) error {
+	// The node may join again only if the cluster has all that its ledger has.
+	if err := errors.Join(n.host.applyCommitted(), n.store.ledger.Flush()); err != nil {
+		n.log.Warn("failed to complete the ledger before the restart", "error", err)
+	}
 	head := n.store.head()
 	note := catalog.BootShutdown{NodeID: n.id, Reason: "stopped", HeadSeq: int64(head.Size) - 1, HeadHash: head.Hash.String()}
 	if err := n.journal.record("shutdown", "", note); err != nil {

@@ -37,7 +37,7 @@ func (c *condition) Collect(ch chan<- prometheus.Metric) {
 		prometheus.NewDesc("exonode_repairs_total", "Repairs of damaged files since the process started.", nil, nil), prometheus.CounterValue, float64(s.Repairs))
 	moment("exonode_repair_time_seconds", "Time of the last repair, in Unix seconds; 0 if there is none.", s.LastRepairAt)
 	flag("exonode_rejoining", "1 if the node has set its state aside, and hasn't caught up yet.", s.Rejoining)
-	flag("exonode_forked", "1 if the node's chain differs from a final checkpoint. The node then serves only its status.", s.Forked != "")
+	flag("exonode_forked", "1 if the node's chain differs from a final checkpoint or from its leader's. The node then serves only its status.", s.Forked != "")
 	flag("exonode_join_impossible", "1 if a recorded loss includes data that a new node needs, so that no node can join.", c.store.blockingLoss() != nil)
 	gauge("exonode_node_copies", "Hosts that this node has found to use another's identity, within the last ten minutes.", lengthOf(s.Copies))
 	gauge("exonode_refused_peers", "Processes with a member's identity that this node refuses, such as those of a cloned cluster.", lengthOf(s.Refusals))

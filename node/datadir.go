@@ -33,7 +33,7 @@ var (
 	// ErrRestart is passed to Config.Fatal if a running node has found damage that its next start repairs, or if a
 	// bar begins or ends. The process should start again at once.
 	ErrRestart = datadir.ErrRestart
-	// ErrForked means that the node's chain contradicts a final checkpoint. Keep its data directory as evidence.
+	// ErrForked means that the node's chain contradicts a final checkpoint, or its leader's chain. Keep its data directory as evidence.
 	// New returns it only if the directory is damaged too. Otherwise, the node's status says what to do.
 	ErrForked = datadir.ErrForked
 	// ErrCopy means that another process has the node's identity, and that the cluster counts that one. Let the machine

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/hashicorp/raft"
 )
@@ -32,6 +33,9 @@ func (n *Node) runFenced(ctx context.Context) error {
 	}
 	if err := n.host.stop(); err != nil {
 		return err
+	}
+	if err := n.store.ledger.Flush(); err != nil { // no later start applies raft's log
+		return fmt.Errorf("sync the ledger: %w", err)
 	}
 	for _, s := range n.net.servers() { // raft may never have run
 		if s.ID != n.host.id {

@@ -24,6 +24,7 @@ import (
 //     13).
 //   - If entries are missing, the node fetches them in the background. The leader waits as long
 //     as it can, and is then told to retry.
+//   - If the snapshot belongs to another history, the node stops as forked.
 func (h *raftHost) guardInstall(ctx context.Context, req *raft.InstallSnapshotRequest, data io.Reader) (bool, io.Reader, *raft.InstallSnapshotResponse, error) {
 	if req.Size > raftstore.MaxManifestSize {
 		return false, nil, nil, fmt.Errorf("manifest of %d bytes, limit %d", req.Size, raftstore.MaxManifestSize)
@@ -35,6 +36,11 @@ func (h *raftHost) guardInstall(ctx context.Context, req *raft.InstallSnapshotRe
 	b, err := io.ReadAll(io.LimitReader(data, req.Size))
 	if err != nil {
 		return false, nil, nil, err
+	}
+	if req.Term >= current.CurrentTerm() { // raft ignores a former leader
+		if err := h.checkHistory(ctx, fsm.NodeID(string(req.ID)), b); err != nil {
+			return false, nil, nil, err
+		}
 	}
 	decision, err := h.fsm.AdmitWithin(ctx, fsm.Install{
 		LastLogIndex: req.LastLogIndex, LastLogTerm: req.LastLogTerm, Manifest: b,
@@ -48,6 +54,18 @@ func (h *raftHost) guardInstall(ctx context.Context, req *raft.InstallSnapshotRe
 	}
 	term := current.CurrentTerm()
 	return true, nil, &raft.InstallSnapshotResponse{Term: term, Success: req.Term >= term}, nil
+}
+
+// checkHistory returns an error if a leader's manifest belongs to another history.
+func (h *raftHost) checkHistory(ctx context.Context, leader string, manifest []byte) error {
+	if h.checkSnapshot == nil {
+		return nil
+	}
+	m, err := fsm.DecodeManifest(manifest)
+	if err != nil {
+		return fmt.Errorf("install snapshot: %w", err)
+	}
+	return h.checkSnapshot(ctx, leader, m)
 }
 
 // errNoRaft is returned to the leader before raft runs: raft's transport session starts

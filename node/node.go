@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -246,6 +247,9 @@ func (n *Node) connect() (err error) {
 	}
 	checkpoints := n.notary.checkpoints
 	plans.checkpoints = checkpoints
+	host.checkSnapshot = n.notary.checkSnapshot
+	signed := checkpoints.Committed()
+	host.applyCommitted = sync.OnceValue(func() error { return store.dir.ApplyCommitted(signed) })
 	n.net.planner = plans
 	serveReplacements(plans)
 	if err := n.net.openMembership(); err != nil {
@@ -407,6 +411,9 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	}
 	if err := n.net.enterCluster(ctx); err != nil {
 		return err
+	}
+	if n.board.State().Fenced() { // raft may not have started
+		return nil
 	}
 	run("membership", n.net.runMembership)
 	run("cards", n.net.runCards)

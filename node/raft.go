@@ -70,10 +70,16 @@ type raftHost struct {
 	// attach starts a session of the transport.
 	attach func() (raftSession, error)
 	logger *slog.Logger
-	// metrics and pause are set before start.
+	// forked stops the node, because a leader lacks entries that it has committed.
+	forked func(why error)
+	// metrics and pause are set before start, like the next two functions. Each may be nil.
 	metrics *metrics
 	pause   func() (resume func())
-	gate    *commitGate
+	// checkSnapshot returns an error, and stops the node, if a leader's snapshot belongs to another history.
+	checkSnapshot func(ctx context.Context, leader string, m *fsm.Manifest) error
+	// applyCommitted applies what the node can prove to be committed. Only its first call does anything.
+	applyCommitted func() error
+	gate           *commitGate
 	// observed gets raft's observations about leaders and heartbeats. restarts requests a restart, and says why.
 	observed chan raft.Observation
 	restarts chan string
@@ -97,6 +103,7 @@ func newRaftHost(s *storage, restored func()) *raftHost {
 		id:       transport.ServerID(s.id, s.incarn),
 		stores:   s.stores,
 		logger:   s.log,
+		forked:   s.dir.ForkedFromLeader,
 		observed: make(chan raft.Observation, 256),
 		restarts: make(chan string, 1),
 		gate:     newCommitGate(s.faults.Now),
@@ -140,10 +147,18 @@ func (h *raftHost) config() *raft.Config {
 	return c
 }
 
-// start creates the raft instance. It continues from the stores' state, if there is any.
+// start creates the raft instance, unless the node has been fenced. It continues from the stores' state, if there is any.
 func (h *raftHost) start() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.stopped {
+		return nil
+	}
+	if h.applyCommitted != nil {
+		if err := h.applyCommitted(); err != nil {
+			return fmt.Errorf("apply the committed part of raft's log: %w", err)
+		}
+	}
 	log := h.stores.Log
 	if h.metrics != nil {
 		log = timedLog{log, h.metrics.syncs, &h.syncs}
@@ -158,7 +173,8 @@ func (h *raftHost) startLocked() error {
 	if err != nil {
 		return fmt.Errorf("attach raft to the transport: %w", err)
 	}
-	r, err := raft.NewRaft(h.config(), h.fsm, rootedLog{h.log, h.stores.Manifests}, h.stores.Vote, snapshots{h.stores.Manifests, &h.unreadable}, checkedSession{session, h.log})
+	kept := keptLog{LogStore: h.log, manifests: h.stores.Manifests, view: h.fsm.View, forked: h.forked}
+	r, err := raft.NewRaft(h.config(), h.fsm, rootedLog{kept, h.stores.Manifests}, h.stores.Vote, snapshots{h.stores.Manifests, &h.unreadable}, checkedSession{session, h.log})
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), session.Close())
 	}

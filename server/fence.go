@@ -13,7 +13,7 @@ import (
 var (
 	// errFenced answers requests that arrive after the fork was found.
 	errFenced = &api.Error{
-		Code: api.NotReady, Message: "the node has stopped serving because its chain differs from a final checkpoint, or its disk has gone back",
+		Code: api.NotReady, Message: "the node has stopped serving because its chain differs from a final checkpoint or from its leader's, or its disk has gone back",
 		Hint: "use another node, and run `exonode status`",
 	}
 	// errInterrupted ends requests that were running. Their events may have reached the leader.

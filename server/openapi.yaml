@@ -2636,7 +2636,7 @@ components:
         last_repair: {type: string}
         last_repair_at: {$ref: '#/components/schemas/Time'}
         rejoining: {type: boolean, description: "The node has set its damaged state aside, and hasn't caught up yet."}
-        forked: {type: string, description: How the node's chain differs from a final checkpoint.}
+        forked: {type: string, description: How the node's chain differs from a final checkpoint or from its leader's.}
         disk_free_bytes: {$ref: '#/components/schemas/Count'}
         disk_size_bytes: {$ref: '#/components/schemas/Count', description: 0 if it is unknown.}
         disk_full_seconds: {type: integer, format: int64, description: The time until the disk is full at the current rate.}

@@ -157,7 +157,7 @@ groups:
         expr: exonode_forked{job="exonode"} == 1
         labels: {severity: critical, code: forked}
         annotations:
-          summary: The chain of {{ $labels.instance }} differs from a final checkpoint, so the node has stopped serving.
+          summary: The chain of {{ $labels.instance }} has forked, so the node has stopped serving.
           description: Keep its data directory, which is evidence and may hold the only copy of events. Let the machine join as a new node.
 
       - alert: ExonodeNodeBarred

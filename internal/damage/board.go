@@ -19,7 +19,7 @@ type State struct {
 	Rejoining bool
 	// RevertedAt is when the node set its state aside because its disk had gone back, or zero.
 	RevertedAt time.Time
-	// Forked says how the node's chain differs from a final checkpoint, or is "".
+	// Forked says how the node's chain differs from a final checkpoint or from its leader's, or is "".
 	Forked string
 	// Barred is set if the node has started on a disk that is older than its peers know it to be.
 	Barred bool

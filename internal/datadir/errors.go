@@ -15,7 +15,7 @@ var (
 	ErrDataAccess   = errors.New("data directory cannot be read or written")
 	ErrDamaged      = errors.New("cannot repair the data directory")
 	ErrRestart      = errors.New("restarting to repair damage")
-	ErrForked       = errors.New("this node's chain contradicts a final checkpoint")
+	ErrForked       = errors.New("this node's chain has forked")
 	ErrCopy         = errors.New("this node runs on a copy of another node's data directory")
 	ErrOlderDisk    = errors.New("this node's disk is older than its peers know it to be")
 	ErrRestoring    = errors.New("a restore from a backup was interrupted")

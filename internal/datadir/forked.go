@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/internal/damage"
@@ -12,10 +13,22 @@ import (
 const keepForked = "the data directory is evidence, and may hold the only copy of some events, so keep it; " +
 	"`exonode export --data-dir DIR` reads its entries, with --to N if it finds that entry N contradicts them"
 
-// Forked implements checkpoints.Config.Forked. The checkpoint on disk fences each later start too.
-// The node serves nothing from here on. It never repairs a
-// fork, and it stays up, so that its status and metrics can raise the alarm.
+// Forked implements checkpoints.Config.Forked.
 func (d *Dir) Forked(final []byte, why error) {
+	d.fenceForked("this node's chain contradicts a final checkpoint", why, final)
+}
+
+// ForkedFromLeader stops a node that has committed entries which its leader lacks.
+func (d *Dir) ForkedFromLeader(why error) {
+	d.fenceForked("this node's chain has forked from its leader's", why, []byte(withoutCheckpoint+why.Error()+"\n"))
+}
+
+// withoutCheckpoint begins a forkedFile that has a reason in place of a checkpoint.
+const withoutCheckpoint = "forked: "
+
+// fenceForked stores the evidence of a fork, which fences each later start too. The node serves nothing from here on.
+// It never repairs a fork, and it stays up, so that its status and metrics can raise the alarm.
+func (d *Dir) fenceForked(what string, why error, evidence []byte) {
 	first := false
 	d.Board.Update(func(b *damage.State) {
 		first = b.Forked == ""
@@ -26,9 +39,9 @@ func (d *Dir) Forked(final []byte, why error) {
 	if !first {
 		return
 	}
-	d.Log.Error(ErrForked.Error()+"; it stops serving", "error", why, "hint", "run `exonode status`; "+keepForked)
-	if err := d.Replace(forkedFile, final); err != nil {
-		d.Log.Error("failed to store the checkpoint that shows the fork", "error", err)
+	d.Log.Error(what+"; it stops serving", "error", why, "hint", "run `exonode status`; "+keepForked)
+	if err := d.Replace(forkedFile, evidence); err != nil {
+		d.Log.Error("failed to store the evidence of the fork", "error", err)
 	}
 }
 
@@ -41,18 +54,27 @@ func (d *Dir) startForked(known []*damage.Error) error {
 	if found := seen.withoutBar().found; len(found) > 0 {
 		return fmt.Errorf("%w; also, %v", d.forkedError(), found[0])
 	}
-	why := "it contradicts the final checkpoint in " + forkedFile
-	text, _ := os.ReadFile(d.Path(forkedFile)) // only the message needs it
-	if note, err := checkpoint.ParseNote(text); err == nil {
-		why = fmt.Sprintf("a final checkpoint of %d entries has root %v, and this node's entries contradict it", note.Checkpoint.Size, note.Checkpoint.Root)
-	}
+	why := d.readForked()
 	d.Board.Update(func(b *damage.State) { b.Forked = why })
 	d.Log.Error(ErrForked.Error()+"; it serves only its status", "error", why, "hint", "run `exonode status`; "+keepForked)
 	return nil
 }
 
+// readForked says why an earlier run has stopped as forked.
+func (d *Dir) readForked() string {
+	text, _ := os.ReadFile(d.Path(forkedFile)) // only messages need it
+	if why, ok := strings.CutPrefix(string(text), withoutCheckpoint); ok {
+		return strings.TrimSpace(why)
+	}
+	note, err := checkpoint.ParseNote(text)
+	if err != nil {
+		return "its data directory has the file " + forkedFile
+	}
+	return fmt.Sprintf("a final checkpoint of %d entries has root %v, and this node's entries contradict it", note.Checkpoint.Size, note.Checkpoint.Root)
+}
+
 func (d *Dir) forkedError() error {
-	return fmt.Errorf("%w, which is in %s; %s", ErrForked, d.Path(forkedFile), keepForked)
+	return fmt.Errorf("%w, as %s shows; %s", ErrForked, d.Path(forkedFile), keepForked)
 }
 
 // CheckUsable returns an error if no node may serve on the directory as it is.

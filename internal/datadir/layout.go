@@ -394,7 +394,7 @@ func init() { // the rows' functions use layout
 		},
 		{
 			paths:   forkedFile,
-			purpose: "if this node's chain has forked, the checkpoint that the chain contradicts",
+			purpose: "if this node's chain has forked, the checkpoint that the chain contradicts, or another reason",
 			stays:   true,
 			checked: "not checked; the node serves only its status while it exists",
 			note:    "none; keep the directory as evidence",

@@ -211,11 +211,7 @@ func (d *Dir) confirmPending() error {
 	}
 	meta := d.Ledger.Meta()
 	for _, p := range pending {
-		b, err := d.readManifest(p.ID)
-		if err != nil {
-			return err
-		}
-		m, err := fsm.DecodeManifest(b)
+		m, err := d.decodeManifest(p.ID)
 		if err != nil {
 			return err
 		}
@@ -260,6 +256,14 @@ func (d *Dir) newestManifest() ([]byte, error) {
 		return nil, err
 	}
 	return d.readManifest(metas[0].ID)
+}
+
+func (d *Dir) decodeManifest(id string) (*fsm.Manifest, error) {
+	b, err := d.readManifest(id)
+	if err != nil {
+		return nil, err
+	}
+	return fsm.DecodeManifest(b)
 }
 
 func (d *Dir) readManifest(id string) ([]byte, error) {

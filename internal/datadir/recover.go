@@ -57,6 +57,8 @@ type survivor struct {
 	// disk.
 	decision recoveryDecision
 	begun    bool
+	// overwritten is set if raft's log belongs to another history than the ledger.
+	overwritten bool
 	// damaged has the damaged files that the recovery drops, and accepted the damage that it accepts as it is.
 	damaged, accepted []*damage.Error
 }
@@ -179,7 +181,7 @@ func (s *survivor) readDecision() error {
 // ledger, and completes an upgrade. Both may drop parts of raft's log, so nothing may be decided
 // earlier.
 func (s *survivor) openState() error {
-	if err := s.repair(s.checkBoot); err != nil {
+	if err := s.repair(s.checkStores); err != nil {
 		return err
 	}
 	id, err := s.chainID()

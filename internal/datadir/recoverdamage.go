@@ -50,7 +50,7 @@ func (s *survivor) describeDamage() (lines []string) {
 		switch {
 		case d.Path == s.Path(olderFile):
 			continue // RecoveryPlan.Barred says that
-		case slices.Contains(s.accepted, d):
+		case slices.Contains(s.accepted, d) && !s.overwritten:
 			line += "; if raft's log has lost its end, acknowledged events are lost with it, so prefer another node"
 		case d.Path == s.Path(SecretFile):
 			line += "; the secret in the cluster file will be in force, even if it was retired, so start the node with the newest file"

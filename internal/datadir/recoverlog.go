@@ -16,8 +16,12 @@ import (
 // This file reads a survivor's raft log, and finds out how much of it is committed.
 
 // end returns the position of the last entry in raft's log, or of the snapshot that replaced
-// it.
+// it. If that log was overwritten, the position isn't before the ledger's.
 func (s *survivor) end() (index, term uint64, err error) {
+	if s.overwritten {
+		meta := s.Ledger.Meta()
+		return max(meta.Applied, s.state.LastLog), meta.AppliedTerm, nil
+	}
 	if s.state.LastLog <= s.state.SnapshotIndex {
 		return s.state.SnapshotIndex, s.state.SnapshotTerm, nil
 	}
@@ -65,19 +69,17 @@ func (s *survivor) chainID() (chain.ID, error) {
 	return id, err
 }
 
-// behind yields the entries of raft's log that are not applied yet. None is missing: checkBoot
-// made sure that the log, the snapshot and the ledger fit together.
+// behind yields the entries of raft's log that the recovery has yet to apply.
 func (s *survivor) behind(yield func(*raft.Log) error) error {
-	if s.sealed() {
+	if s.sealed() || s.overwritten {
 		return nil
 	}
-	for i := max(s.Ledger.Meta().Applied, s.state.SnapshotIndex) + 1; i <= s.state.LastLog; i++ {
-		l := new(raft.Log)
-		if err := s.Stores.Log.GetLog(i, l); err != nil {
-			return fmt.Errorf("read entry %d of raft's log: %w", i, err)
+	for l, err := range s.unapplied() {
+		if err != nil {
+			return err
 		}
 		if err := yield(l); err != nil {
-			return fmt.Errorf("entry %d of raft's log: %w", i, err)
+			return fmt.Errorf("entry %d of raft's log: %w", l.Index, err)
 		}
 	}
 	return nil
@@ -117,7 +119,9 @@ func (s *survivor) applyCommitted() error {
 // shown returns an index and a chain size up to which raft's log is known to be committed. It
 // uses what the node had applied when it was killed, and what the log itself proves.
 func (s *survivor) shown() (index, size uint64, err error) {
-	index = s.Stores.Applied()
+	if index, err = s.markedApplied(); err != nil {
+		return 0, 0, err
+	}
 	size = 1 // every epoch has a first entry
 	members := s.FSM.View().Configuration()
 	alone := false
@@ -153,7 +157,7 @@ func (s *survivor) shown() (index, size uint64, err error) {
 // apply applies raft's log up to an index, and further until the chain has the given size.
 func (s *survivor) apply(index, size uint64) error {
 	return s.behind(func(l *raft.Log) error {
-		if l.Index > index && s.Ledger.Meta().Head.Size >= size || l.Type != raft.LogCommand && l.Type != raft.LogConfiguration {
+		if l.Index > index && s.Ledger.Meta().Head.Size >= size || !concernsLedger(l) {
 			return nil
 		}
 		if h, halted := s.FSM.Apply(l).(*fsm.Halted); halted {

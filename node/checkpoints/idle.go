@@ -7,9 +7,9 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/node/signing"
 )
 
 // This file lets a node notice its fork on an idle ledger. There will be no further checkpoint, so it must use the
@@ -68,7 +68,7 @@ func (s *Service) checkPrefix(ctx context.Context) {
 		return
 	}
 	for _, id := range s.cfg.Members() {
-		proven, err := s.provenRoot(ctx, id, size, final)
+		proven, err := s.ProvenRoot(ctx, id, size, signing.Head{Size: final.Size, Root: final.Root})
 		if err != nil {
 			s.cfg.Log.Debug("failed to get a proof from a member", "member", id, "error", err)
 			continue
@@ -81,9 +81,10 @@ func (s *Service) checkPrefix(ctx context.Context) {
 	}
 }
 
-// provenRoot asks a member for the root of a checkpoint's first size entries, and verifies the answer.
-func (s *Service) provenRoot(ctx context.Context, member string, size uint64, final *checkpoint.Checkpoint) (chain.Hash, error) {
-	request, _ := json.Marshal(prefixRequest{Size: size, Of: final.Size}) // numbers always encode
+// ProvenRoot asks a member for the root of a tree's first size entries, and verifies the answer. Members answer from
+// gates.BarRules on.
+func (s *Service) ProvenRoot(ctx context.Context, member string, size uint64, tree signing.Head) (chain.Hash, error) {
+	request, _ := json.Marshal(prefixRequest{Size: size, Of: tree.Size}) // numbers always encode
 	answer, err := s.call(ctx, member, methodPrefix, request)
 	if err != nil {
 		return chain.Hash{}, err
@@ -92,7 +93,7 @@ func (s *Service) provenRoot(ctx context.Context, member string, size uint64, fi
 	if err := json.Unmarshal(answer, &p); err != nil {
 		return chain.Hash{}, err
 	}
-	return p.Root, chain.VerifyConsistency(size, final.Size, p.Root, final.Root, p.Proof)
+	return p.Root, chain.VerifyConsistency(size, tree.Size, p.Root, tree.Root, p.Proof)
 }
 
 // servePrefix handles methodPrefix.

@@ -1,10 +1,12 @@
 package checkpoints
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/internal/durable"
@@ -51,6 +53,14 @@ func Signed(dir string, fsys durable.FS, origin string) (size uint64, err error)
 		size = max(size, note.Checkpoint.Size)
 	}
 	return size, nil
+}
+
+// Committed returns the trees that this node has last signed, and the final one that its previous run has saved, largest
+// first. It had applied all their entries. Call it before Run.
+func (s *Service) Committed() []signing.Head {
+	trees := slices.Concat(s.own.memory.Heads(), s.logged.Heads(), SignedTrees(s.cfg.Signed, s.cfg.FS))
+	slices.SortFunc(trees, func(a, b signing.Head) int { return cmp.Compare(b.Size, a.Size) })
+	return slices.Compact(trees)
 }
 
 // SignedTrees returns the newest final tree that a stopped node has saved, and the last tree of that log

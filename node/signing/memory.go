@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/exonode/exonode/chain"
@@ -121,6 +122,13 @@ func (m *Memory) Last(origin string) (Head, bool) {
 	defer m.mu.Unlock()
 	h, ok := m.heads[origin]
 	return h, ok
+}
+
+// Heads returns the last signed tree of each log, in no particular order.
+func (m *Memory) Heads() []Head {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Collect(maps.Values(m.heads))
 }
 
 // Advance records that a tree is about to be signed, and returns once the record is on disk. The
