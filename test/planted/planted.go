@@ -19,7 +19,9 @@ import (
 // A Bug is a set of edits, and the checkers that must fail because of them.
 type Bug struct {
 	Checkers []string
-	Edits    []struct{ In, Find, Before, Replace, After string }
+	// Forks is set, in place of Checkers, if the bug shows only after a fork. The simulation must then find a loss.
+	Forks bool
+	Edits []struct{ In, Find, Before, Replace, After string }
 }
 
 var (

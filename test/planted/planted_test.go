@@ -75,7 +75,7 @@ func overlay(t *testing.T, dir string) string {
 func TestCheckers(t *testing.T) {
 	var got, want []string
 	for name, bug := range Bugs {
-		if len(bug.Checkers) == 0 {
+		if len(bug.Checkers) == 0 && !bug.Forks {
 			t.Errorf("no checker must catch %s", name)
 		}
 		got = append(got, bug.Checkers...)
@@ -99,6 +99,7 @@ func TestPlanted(t *testing.T) {
 		t.Skip("it takes a while: `make planted` runs it")
 	case "all":
 		names = slices.Sorted(maps.Keys(Bugs))
+		names = slices.DeleteFunc(names, func(name string) bool { return Bugs[name].Forks })
 	default:
 		names = strings.Split(*bugs, ",")
 	}

@@ -75,6 +75,8 @@ type Config struct {
 	started func(*life)
 	// unseated, if not nil, is called for each node that is taken for a copy or an older disk. Otherwise, that is a problem.
 	unseated func(*machine, error)
+	// mayFork is set if the story can excuse a fork. Otherwise, a node that stops as forked is a problem.
+	mayFork bool
 	// amend, if not nil, changes the history before it is checked.
 	amend func(*history.History)
 }
@@ -104,6 +106,8 @@ type Outcome struct {
 	Pictures map[string][]byte
 	// Problems lists why the simulation failed. It is empty on success.
 	Problems []string
+	// Losses has those problems that no fork excuses: a disk lacks entries that its node has cosigned.
+	Losses []string
 	// Virtual is the elapsed time in the bubble, and Real that on the machine.
 	Virtual, Real time.Duration
 	// Passed counts the rare situations that nodes came through, according to their logs.
@@ -164,6 +168,10 @@ func Run(t *testing.T, cfg Config) *Outcome {
 		out.Problems = append(out.Problems, c.problems...)
 		c.mu.Unlock()
 		out.Problems = append(out.Problems, c.shapes.problems...)
+		out.Problems = append(out.Problems, out.Losses...)
+		if c.seen.forked.Load() && !cfg.mayFork {
+			out.Problems = append(out.Problems, "false alarm: nothing could fork the chain, but a node has stopped as forked")
+		}
 		out.Passed = c.seen.counts
 		for i, what := range []string{"requests approved", "requests rejected", "requests withdrawn"} {
 			out.Passed[what] = int(c.decided[i].Load())
@@ -323,6 +331,7 @@ func (c *cluster) quiet(f func()) {
 // run runs the simulation from beginning to end.
 func (c *cluster) run(out *Outcome) {
 	defer c.down()
+	defer func() { out.Losses = c.lossesAfterFork() }()
 	for _, m := range c.all() {
 		if err := m.boot(); err != nil {
 			c.problem("%v", err)

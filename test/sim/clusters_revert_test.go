@@ -81,6 +81,7 @@ func revertCluster(s *story, t *testing.T, nodes int) *Outcome {
 	s.plan = p
 	w := &rollback{story: s, revertPlan: p}
 	cfg := s.config(t, p.nodes, w.play)
+	cfg.mayFork = true
 	cfg.unseated = func(m *machine, err error) {
 		m.c.say("%s: %v", m.name, err)
 		if errors.Is(err, node.ErrCopy) {

@@ -16,29 +16,31 @@ import (
 	"github.com/exonode/exonode/internal/wait"
 )
 
-// TestCopiesOfClusters tells one story per seed: a whole cluster is cloned, all its nodes are reverted, or an old process
-// wakes up. Each story's file has its rules. They know nothing of the nodes' marks. .ci/nightly runs a thousand seeds.
+// TestCopiesOfClusters tells one story per seed: a whole cluster is cloned, all its nodes are reverted, an old process
+// wakes up, or a node returns with the only copy of some events. Each story's file has its rules. They know nothing of the
+// nodes' marks. .ci/nightly runs a thousand seeds.
 func TestCopiesOfClusters(t *testing.T) {
 	wanted := []string{
 		cloneWasLonger, cloneWasShorter, cloneConnected, cloneMetRestart, soleVotersMet,
 		revertedWorks, revertedKeptOut, revertedRecovered,
 		voterWoke, leaderWoke, soleVoterWoke, soleVoterWokeAlone, soleVoterWasWriting,
+		keptFromAppend, keptFromSnapshot, keptUnflushed, keptChosen, otherChosen,
 	}
-	eachSeed(t, "sim-clusters", 5, enoughSeeds, wanted, func(t *testing.T, seed uint64) seedResult {
-		s := &story{seed: seed, rng: rand.New(rand.NewPCG(seed, 6)), reached: map[string]bool{}}
+	eachSeed(t, "sim-clusters", 6, enoughSeeds, wanted, func(t *testing.T, seed uint64) seedResult {
+		s := newStory(seed)
 		next := stories[(seed-1)%uint64(len(stories))]
 		o := next.tell(s, t, next.nodes)
 		return seedResult{plan: s.plan, problems: o.Problems, reached: s.reached}
 	})
 }
 
-// stories has what the seeds tell, in turn. The first five cover all rules. Large clusters are rare, since they cost most.
+// stories has what the seeds tell, in turn. The first six cover all rules. Large clusters are rare, since they cost most.
 var stories = []struct {
 	tell  func(s *story, t *testing.T, nodes int) *Outcome
 	nodes int
 }{
-	{cloneCluster, 3}, {revertCluster, 3}, {wakeOldProcess, 1}, {cloneCluster, 1}, {wakeOldProcess, 3},
-	{cloneCluster, 3}, {revertCluster, 3}, {wakeOldProcess, 1}, {cloneCluster, 3}, {cloneCluster, 5},
+	{cloneCluster, 3}, {revertCluster, 3}, {wakeOldProcess, 1}, {cloneCluster, 1}, {wakeOldProcess, 3}, {keepOnlyCopy, 3},
+	{cloneCluster, 3}, {revertCluster, 3}, {wakeOldProcess, 1}, {cloneCluster, 3}, {cloneCluster, 5}, {keepOnlyCopy, 3},
 	{cloneCluster, 3}, {revertCluster, 3}, {wakeOldProcess, 1}, {cloneCluster, 1}, {wakeOldProcess, 5},
 	{cloneCluster, 3}, {revertCluster, 3}, {wakeOldProcess, 3}, {cloneCluster, 3}, {revertCluster, 5},
 }
@@ -52,6 +54,10 @@ type story struct {
 
 	mu      sync.Mutex // guards reached
 	reached map[string]bool
+}
+
+func newStory(seed uint64) *story {
+	return &story{seed: seed, rng: rand.New(rand.NewPCG(seed, 6)), reached: map[string]bool{}}
 }
 
 func (s *story) reach(what string) {

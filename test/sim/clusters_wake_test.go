@@ -60,6 +60,7 @@ func wakeOldProcess(s *story, t *testing.T, nodes int) *Outcome {
 	cfg := s.config(t, p.nodes, w.play)
 	cfg.WriteTimeout = time.Minute // the simulation's timers go on during a pause
 	cfg.unseated = w.unseated
+	cfg.mayFork = p.nodes == 1 && p.cutOff
 	cfg.adapt = func(l *life, cfg *node.Config) {
 		// The seeds name the spare machine from the start.
 		cfg.Discovery.Seeds = append(cfg.Discovery.Seeds, net.JoinHostPort(firstHost(p.nodes), peerPort))
@@ -189,6 +190,7 @@ func (w *succession) splitBrain(wall *wrong) {
 		c.giveUp("%s reaches no other process, but takes no events", w.old.name)
 		return
 	}
+	c.seen.forked.Store(true)
 	c.net.end(wall)
 	if c.within(stopsWithin, c.over.Load) {
 		return

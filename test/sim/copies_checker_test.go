@@ -69,8 +69,10 @@ type twins struct {
 	// copyCounted is when a peer first counted the copy, and split is set once the committed logs differ.
 	copyCounted time.Duration
 	split       bool
-	reached     map[string]bool
-	problems    []string
+	// judged is set after the last look at a cluster that has forked. played is set once the plan has ended.
+	judged, played bool
+	reached        map[string]bool
+	problems       []string
 }
 
 type twin struct {
@@ -218,6 +220,8 @@ type standing struct {
 	candidate            []byte
 	// barred is set if the process serves only its status, and so doesn't claim the seat.
 	barred bool
+	// forked is set if the process has stopped as forked.
+	forked bool
 }
 
 func standingOf(m *machine, l *life) (s standing) {
@@ -229,6 +233,7 @@ func standingOf(m *machine, l *life) (s standing) {
 		status, _ := l.node.Status(context.Background()) // a node that is ending has no leader
 		s.term, s.leader, s.size, s.commit = status.Term, status.Leader, status.Head.Size, status.CommitIndex
 		s.barred = status.Storage != nil && status.Storage.Bar != nil
+		s.forked = status.Storage != nil && status.Storage.Forked != ""
 	}
 	return s
 }
@@ -239,6 +244,11 @@ func (s standing) votedFor(id string) bool { return bytes.Contains(s.candidate, 
 func (w *twins) look() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.judged {
+		return
+	}
+	w.checkStopped()
+	w.judged = w.forked > 0
 	var now [2]standing
 	var grew [2]bool
 	for i, tw := range w.twin {
@@ -292,6 +302,51 @@ func (w *twins) look() {
 			w.check(own.votedFor(w.id) && only(own.voteTerm), dealing{p, i, own.voteTerm, true}, own.life)
 			w.check(own.leader == w.id && only(own.term), dealing{p, i, own.term, false}, own.life)
 		}
+	}
+}
+
+// checkStopped checks the nodes that have stopped as forked. They may do so before the other history has an entry of its
+// own. The caller holds w.mu.
+func (w *twins) checkStopped() {
+	if w.forked > 0 || !w.c.seen.forked.Load() {
+		return
+	}
+	for _, m := range w.c.all() {
+		s := standingOf(m, m.running())
+		switch {
+		case !s.forked:
+		case w.c.contradicts(s.life):
+			w.say("%s has applied an entry that another log lacks", m.name)
+			w.noteFork()
+			return
+		default:
+			w.blame("false alarm: %s has stopped as forked, but no log contradicts what it has applied", m.name)
+		}
+	}
+}
+
+// contradicts reports whether some log has another entry in place of one that a node has applied.
+func (c *cluster) contradicts(l *life) bool {
+	applied := l.node.View().Meta().Applied
+	return slices.ContainsFunc(c.all(), func(other *machine) bool {
+		other.mu.Lock()
+		log := other.disk.log
+		other.mu.Unlock()
+		index := min(applied, log.end().index)
+		var ours, theirs raft.Log
+		if l.disk.log.GetLog(index, &ours) != nil || log.GetLog(index, &theirs) != nil {
+			return false
+		}
+		return ours.Term != theirs.Term
+	})
+}
+
+// noteFork notes that the chain has forked. The plan goes on, so that the histories meet. The caller holds w.mu.
+func (w *twins) noteFork() {
+	w.forked = w.c.now()
+	w.c.seen.forked.Store(true)
+	if w.played {
+		w.c.over.Store(true)
 	}
 }
 
@@ -357,6 +412,9 @@ func (w *twins) check(happened bool, d dealing, peer *life) {
 func (w *twins) unseated(m *machine, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.judged {
+		return
+	}
 	i := slices.IndexFunc(w.twin[:], func(tw *twin) bool { return tw.active && tw.m == m })
 	if i < 0 || !w.twin[1].active {
 		m.c.problem("false alarm: %s has no twin, but: %v", m.name, err)
@@ -421,8 +479,8 @@ func (w *twins) follow(l *life) {
 						w.hashes[rec.Sequence] = hash
 					} else if first != hash && w.forked == 0 {
 						w.say("%s has another entry %d", l.m.name, rec.Sequence)
-						w.forked, forks = c.now(), true
-						c.over.Store(true)
+						forks = true
+						w.noteFork()
 					}
 				})
 				if forks { // the election may have been only milliseconds ago
@@ -451,8 +509,12 @@ func (w *twins) excuseReads(h *history.History) {
 
 // judge completes the problems and situations, after the run. A fork is excused only if the logs diverged before any twin was
 // stopped, and a peer counted the copy. check has made sure that this peer didn't reach the original, and hadn't seen more of it.
+// A loss is never excused.
 func (w *twins) judge(o *Outcome) {
 	counted := slices.ContainsFunc(w.peers, func(p *peer) bool { return p.of[1].counted })
+	if w.forked > 0 {
+		w.problems = append(w.problems, o.Losses...)
+	}
 	switch {
 	case w.forked == 0:
 		w.problems = append(w.problems, o.Problems...)

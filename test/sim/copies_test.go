@@ -66,6 +66,17 @@ func TestForkExcuse(t *testing.T) {
 	}
 }
 
+// TestLossHasNoExcuse checks that an excused fork doesn't excuse a loss.
+func TestLossHasNoExcuse(t *testing.T) {
+	w := newTwins(twinPlan{})
+	w.forked = 2
+	w.peers = []*peer{{of: [2]contact{1: {counted: true}}}}
+	w.judge(&Outcome{Losses: []string{"a loss"}})
+	if !slices.Equal(w.problems, []string{"a loss"}) || w.reached[forkExcused] {
+		t.Errorf("reached %v, with the problems %q", w.reached, w.problems)
+	}
+}
+
 // TestReadExcuse checks which stale reads are excused.
 func TestReadExcuse(t *testing.T) {
 	for _, c := range []struct {
@@ -155,7 +166,7 @@ func runTwins(t *testing.T, plan twinPlan, without node.Without) *twins {
 	w := newTwins(plan)
 	cfg := Config{
 		Seed: plan.seed, Nodes: plan.nodes, Dir: t.TempDir(), Clients: 2, Think: 400 * time.Millisecond, Checkpoints: 5 * time.Second,
-		Whole: true, Without: without, Steps: w.play, started: w.follow, unseated: w.unseated, amend: w.excuseReads,
+		Whole: true, Without: without, Steps: w.play, started: w.follow, unseated: w.unseated, amend: w.excuseReads, mayFork: true,
 	}
 	if *nodeLog {
 		cfg.Log = os.Stdout
@@ -263,9 +274,43 @@ func (w *twins) play(c *cluster) {
 		first.start()
 	}
 	phase(seconds(3, 7))
+	if c.seen.forked.Load() { // the two histories meet with what a crash has left of them
+		faults.Wait()
+		c.crashAndStart(anyOf(rng, near, far))
+	}
 	recut(noCut, false)
 	faults.Wait()
 	w.remedy()
+	w.locked(func() { w.played = true })
+	if c.seen.forked.Load() {
+		w.endFork()
+	}
+}
+
+// endFork gives each history the chance to destroy the other, and then ends the seed with a power failure.
+func (w *twins) endFork() {
+	c := w.c
+	c.within(meetWithin, c.over.Load)
+	w.look()
+	c.crashAndStart(c.all())
+	c.within(meetWithin, c.over.Load)
+	c.over.Store(true)
+	c.crashAndStart(c.all())
+}
+
+// meetWithin is the time in which nodes elect a leader, and that reaches its followers.
+const meetWithin = 6 * time.Second
+
+// crashAndStart crashes some machines, and starts them again unless the seed is over.
+func (c *cluster) crashAndStart(ms []*machine) {
+	for _, m := range ms {
+		if l := m.running(); l != nil {
+			m.crash(l)
+		}
+	}
+	for _, m := range ms {
+		m.start()
+	}
 }
 
 // copyDisk copies the disk of a life, which may have stopped.
@@ -291,7 +336,7 @@ func (m *machine) restore(image diskCopy) {
 // that they are copies, it empties the original's disk, as their message says.
 func (w *twins) remedy() {
 	c, why := w.c, ""
-	for end := time.Now().Add(3 * time.Minute); !c.over.Load(); time.Sleep(500 * time.Millisecond) {
+	for end := time.Now().Add(3 * time.Minute); !c.over.Load() && !c.seen.forked.Load(); time.Sleep(500 * time.Millisecond) {
 		if w.retireTold() == 2 && !w.reach("both twins were told, so an operator emptied a disk") {
 			m := w.twin[0].m
 			m.wipe()
@@ -308,7 +353,7 @@ func (w *twins) remedy() {
 		}
 	}
 	for _, tw := range w.twin {
-		if tw.m.running() == nil {
+		if tw.m.running() == nil && !c.seen.forked.Load() {
 			tw.m.setGone(true)
 		}
 	}

@@ -195,6 +195,7 @@ func (l *life) setAside() error {
 	l.m.expectDamage("sets its state aside")
 	l.m.c.seen.add("nodes rejoined")
 	d := l.disk
+	d.formerlyCosigned = append(d.formerlyCosigned, d.cosigned()...)
 	d.log.mu.Lock()
 	d.log.entries = nil
 	d.log.mu.Unlock()

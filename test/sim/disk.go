@@ -16,6 +16,7 @@ import (
 
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/node/raftstore"
+	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/outbox"
 )
 
@@ -27,6 +28,8 @@ type disk struct {
 	vote  *raftVote
 	rng   *source
 	bug   Bug
+	// formerlyCosigned has what the node had cosigned when it set its state aside.
+	formerlyCosigned []signing.Head
 }
 
 // source is a random source that several goroutines draw from.
@@ -97,14 +100,22 @@ func must(err error) {
 	}
 }
 
+// crashLoss draws the loss of a crash.
+func (s *source) crashLoss() crashLoss {
+	return crashLoss{surviving: [...]int{0, 0, 50, 90, 100}[s.intN(5)], mark: s.intN(2) == 0}
+}
+
 // crash returns the disk as a crash at this moment leaves it. Nothing may be running
 // in the bubble but the caller.
-func (d *disk) crash() *disk {
-	percent := [...]int{0, 0, 50, 90, 100}[d.rng.intN(5)]
+func (d *disk) crash() *disk { return d.crashLeaving(d.rng.crashLoss().surviving) }
+
+// crashLeaving is crash, with the percentage of unsynced data that survives.
+func (d *disk) crashLeaving(percent int) *disk {
 	d.rng.mu.Lock()
 	files := d.files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: d.rng.rng})
 	d.rng.mu.Unlock()
 	after := &disk{files: files, log: d.log.crash(), vote: d.vote.crash(), rng: d.rng, bug: d.bug}
+	after.formerlyCosigned = slices.Clone(d.formerlyCosigned)
 	if d.bug == UnsyncedLog {
 		after.log.entries = after.log.entries[:max(0, len(after.log.entries)-20)]
 	}

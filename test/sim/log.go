@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -21,8 +23,14 @@ var passages = map[string]string{
 	"restarting raft in place":                                    "rafts restarted in place",
 }
 
+// stopsForked ends the line that a node logs when it stops as forked.
+const stopsForked = "; it stops serving"
+
 // seen counts passages.
 type seen struct {
+	// forked is set once a node has stopped as forked, or a story has seen the chain fork.
+	forked atomic.Bool
+
 	mu     sync.Mutex // guards counts
 	counts map[string]int
 }
@@ -84,6 +92,9 @@ func (h handler) Enabled(_ context.Context, l slog.Level) bool {
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
 	if what, ok := passages[r.Message]; ok {
 		h.seen.add(what)
+	}
+	if strings.HasSuffix(r.Message, stopsForked) {
+		h.seen.forked.Store(true)
 	}
 	if r.Level >= slog.LevelInfo { // showing the debug lines must not change a seed's result
 		if err := h.json.Handle(ctx, r); err != nil {

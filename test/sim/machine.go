@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
@@ -261,19 +262,33 @@ func (l *life) alive() bool {
 	}
 }
 
-// crash ends a life at this moment. Once the bubble is idle, it copies the disk, from which the next
+// crashLoss says what a crash does to the writes that weren't synced.
+type crashLoss struct {
+	// surviving is their share that survives, in percent. With mark, the file that says how far the node has applied its
+	// log is empty afterwards.
+	surviving int
+	mark      bool
+}
+
+// crash ends a life at this moment, with a random loss.
+func (m *machine) crash(l *life) { m.crashLeaving(l, l.disk.rng.crashLoss()) }
+
+// crashLeaving ends a life at this moment. Once the bubble is idle, it copies the disk, from which the next
 // life starts, and disconnects the node. Late writes of the old life go to the old disk.
-func (m *machine) crash(l *life) {
+func (m *machine) crashLeaving(l *life, loss crashLoss) {
 	m.c.quiet(func() {
 		if !l.alive() {
 			return
 		}
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.disk = l.disk.crash()
+		m.disk = l.disk.crashLeaving(loss.surviving)
 		m.life = nil
 		m.ready = true
 		must(copyDir(l.dir, m.dirOf(m.lives+1)))
+		if loss.mark {
+			loseMark(m.dirOf(m.lives + 1))
+		}
 		m.last = fmt.Sprintf("crashed at %v", m.c.now())
 		if fatal := l.fatal.Load(); fatal != nil {
 			m.last += fmt.Sprintf(": %v", *fatal)
@@ -286,6 +301,13 @@ func (m *machine) crash(l *life) {
 	case <-l.dying:
 		close(l.released)
 	default:
+	}
+}
+
+// loseMark empties the file that says how far a node has applied its log, as a power failure may.
+func loseMark(dir string) {
+	if err := os.Truncate(filepath.Join(dir, datadir.AppliedFile), 0); !errors.Is(err, fs.ErrNotExist) {
+		must(err)
 	}
 }
 

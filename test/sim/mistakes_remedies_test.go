@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"path"
 	"slices"
 	"strings"
@@ -14,15 +13,11 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/losses"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/segments"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/outbox"
 )
 
 // This file is the operator of TestMistakes, who follows docs/guides/archive.md and the nodes' status.
@@ -207,24 +202,11 @@ func (m *machine) setGone(gone bool) {
 
 // recover runs `exonode cluster recover` on a machine that is down.
 func (m *machine) recover(epoch uint64, archive bucket.Bucket) error {
-	// The recovery is a life of its own, since it needs the real files and the ledger in one directory.
+	cfg, _ := m.offline(archive)
 	m.mu.Lock()
-	d, before, dir, ready := m.disk, m.dirOf(m.lives), m.dirOf(m.lives+1), m.ready
-	m.lives, m.ready, m.last = m.lives+1, false, "was recovered"
+	m.last = "was recovered"
 	m.mu.Unlock()
-	if !ready {
-		must(copyDir(before, dir))
-	}
-	d.moveLedger(before, dir)
-	_, err := datadir.Recover(datadir.Config{
-		DataDir: dir, Signing: flat{d.files, signingDir}, NoChecksums: true,
-		Raft: raftstore.Config{Model: &raftstore.Model{Log: d.log, Stable: d.vote, Files: flat{d.files, manifestDir}}},
-		LedgerOptions: func() ledger.Options {
-			return ledger.Options{FS: d.files, CacheBytes: 1 << 20, MemTableBytes: 256 << 10, OpenBucket: func(string) (bucket.Bucket, error) { return archive, nil }}
-		},
-		OutboxOptions: outbox.Options{Wrap: func(outbox.FS) outbox.FS { return queueFiles{d.files} }},
-		Board:         damage.NewBoard(), Now: time.Now, Log: slog.New(slog.DiscardHandler),
-	}, datadir.Recovery{Epoch: epoch})
+	_, err := datadir.Recover(cfg, datadir.Recovery{Epoch: epoch})
 	return err
 }
 

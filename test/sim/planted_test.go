@@ -18,6 +18,10 @@ func TestPlanted(t *testing.T) {
 		t.Skip("no bug is planted: `make sim-planted` plants them")
 	}
 	defer func(began time.Time) { t.Logf("in %v", time.Since(began).Round(time.Millisecond)) }(time.Now())
+	if planted.Bugs[bug].Forks {
+		findLoss(t, bug)
+		return
+	}
 	want := planted.Bugs[bug].Checkers
 	if want == nil {
 		t.Fatalf("no bug is named %q", bug)
@@ -45,4 +49,15 @@ func TestPlanted(t *testing.T) {
 		}
 	}
 	t.Errorf("planted: %s: %s failed with ten seeds, want %s", bug, found, want)
+}
+
+// findLoss tells the story of the only copy until a disk lacks what its node has cosigned.
+func findLoss(t *testing.T, bug string) {
+	for seed := uint64(1); seed <= 20; seed++ {
+		if o := keepOnlyCopy(newStory(seed), t, 3); len(o.Losses) > 0 {
+			t.Logf("planted: %s is found by the check for losses after %d seeds: %s", bug, seed, o.Losses[0])
+			return
+		}
+	}
+	t.Errorf("planted: %s: twenty seeds show no loss", bug)
 }

@@ -82,6 +82,13 @@ outcast: # Node n3 exits because it believes that it was removed.
     before: |
       if planted("outcast") && n.cfg.Name == "n3" && n.store.head().Size > 100 { return removed }
 
+overwrite: # A leader may cut committed entries from a follower's log.
+  forks: true
+  edits:
+  - in: node
+    find: "if !d.destroys() {"
+    replace: 'if planted("overwrite") || !d.destroys() {'
+
 reorder: # Like lost_ack, whose edit it shares, but the leader proposes the events later.
   checkers: [acknowledged, real-time-order, linearizable, porcupine]
 
@@ -135,6 +142,14 @@ unapproved: # An escalated event is sealed at once, as if it had been approved.
         granted.Verdict = &verdict
         return a.sealEvent(b, &granted)
       }
+
+unflushed: # After a power failure, a node ignores what it has cosigned.
+  forks: true
+  edits:
+  - in: internal/datadir
+    find: "for _, tree := range signed {"
+    before: |
+      if planted("unflushed") { signed = nil }
 
 unheld: # A legal hold doesn't prevent redaction.
   checkers: [redactions]
