@@ -195,7 +195,7 @@ e2e: build ## run the long scripts, and test clusters of processes that are kill
 	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E|TestThirteenMonths|TestEveryCommandPassesAStrictProxy' -skip 'TestScriptsE2E/^interrupted$$' ./cmd/exonode
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m -skip '^($(E2E_LIMITS)|$(E2E_REPEATS)|TestAdvice.*)$$' ./test/e2e -args -binary="$(CURDIR)/$(BIN)"
 
-advice: build ## cause each problem that exonode status reports, and follow its advice (needs jq; ARGS="-run TestAdviceNodeDown")
+advice: build ## cause each problem that exonode status reports, and follow its advice (ARGS="-run TestAdviceNodeDown")
 	$(INMEM) $(GOTEST) -count=1 -timeout 40m -run '^TestAdvice' $(ARGS) ./test/e2e -args -binary="$(CURDIR)/$(BIN)"
 
 e2e-limits: ## run the process tests that limit pauses and rates; a busy machine can fail them

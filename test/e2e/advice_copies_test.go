@@ -1,10 +1,8 @@
 package e2e
 
 import (
-	"bytes"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -264,14 +262,12 @@ func TestAdviceChainSplit(t *testing.T) {
 	a.resolved()
 	c.cli(0, "n1", "verify")
 
-	_, filter, _ := strings.Cut(string(contents(t, "../../docs/guides/recover.md")), "```jq")
-	filter, _, _ = strings.Cut(filter, "```")
-	events, err := exec.Command("jq", "-c", filter, saved).Output()
-	must(t, err)
-	submit := a.shell("submit", "--file", "-")
-	submit.Stdin = bytes.NewReader(events)
-	if out, err := submit.CombinedOutput(); err != nil {
-		t.Fatalf("submit the saved events: %v: %s", err, out)
+	for _, want := range []string{"0 refused", " 0 sealed"} { // the second run repeats the first
+		out, err := a.shell("submit", "--file", saved).CombinedOutput()
+		if err != nil {
+			t.Fatalf("submit the saved events: %v: %s", err, out)
+		}
+		c.contains(string(out), want)
 	}
 	c.contains(c.cli(0, "n1", "list", "--kind", "app.side.n3"), "app.side.n3")
 }

@@ -57,7 +57,7 @@ var accepted = map[string][]fileSort{
 	"--key-file": {sortKey}, "--sign": {sortKey}, "--client-key": {sortKey}, "--tls-key": {sortKey},
 	"--tls-ca": {sortCertificate}, "--tls-cert": {sortCertificate}, "--client-cert": {sortCertificate},
 	"--checkpoint": {sortCheckpoint}, "cluster recover --checkpoint": {sortCheckpoint, sortReceipt},
-	"--file": {sortExport}, "submit --file": {sortEvents, sortExport}, "backup --after": {sortBackup},
+	"--file": {sortExport}, "submit --file": {sortEvents, sortExport, sortExtract}, "backup --after": {sortBackup},
 	"verify --file": {sortExport, sortExtract}, "--previous": {sortExtract},
 	"--data-dir": {sortDataDir, sortDirectory}, "--data": {sortPayload},
 	"--config": {"a file of settings in YAML"}, "--schema": {"a JSON Schema"},

@@ -2,6 +2,7 @@ package submit
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -32,7 +33,7 @@ func (r *linesRun) check(ctx context.Context, in *eventInput) (err error) {
 	own := sync.OnceValue(func() []string { return r.ownKinds(ctx) })
 	refuse := func(h *inputRecord, err error) {
 		malformed++
-		r.refuse(r.placeOf(h.at()), err)
+		r.refuse(r.placeOf(h), err)
 	}
 	// Payloads that may vary are compared in a second pass, so that only those of repeated IDs stay in memory.
 	varies := r.mapping != nil && r.mapping.File().Varies != ""
@@ -94,14 +95,13 @@ func (r *linesRun) checkEach(ctx context.Context, in *eventInput, visit func(*in
 }
 
 func (r *linesRun) checkInput(ctx context.Context, in *eventInput, visit func(*inputRecord)) error {
-	r.input = in
-	text, err := r.remainingText(in)
+	grows := r.state.path != ""
+	remaining, err := r.remainingRecords(ctx, in, grows)
 	if err != nil {
 		return err
 	}
-	grows := r.state.path != ""
 	answered := r.state.Last
-	for h, err := range r.read(text, grows) {
+	for h, err := range remaining {
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -153,19 +153,20 @@ func (seen firstUses) check(h *inputRecord, own func() []string) error {
 }
 
 // snapshot fixes the input's end, and returns a function that rewinds it. It copies a pipe to a temporary
-// file.
+// file, once.
 func (in *eventInput) snapshot(a *cli.App) (rewind func(), err error) {
-	file := in.file
+	file := cmp.Or(in.file, in.copy)
 	if file == nil {
 		scratch, err := a.PipeCopy()
 		if err != nil {
-			return nil, fmt.Errorf("copy the input for --check: %w", err)
+			return nil, fmt.Errorf("copy the input to check it: %w", err)
 		}
 		pipe := in.Closer
 		file = scratch.File
+		in.copy = file
 		in.Closer = closer(func() error { return errors.Join(pipe.Close(), scratch.Close()) })
 		if in.size, err = io.Copy(file, in.r); err != nil {
-			return nil, fmt.Errorf("copy the input for --check: %w", err)
+			return nil, fmt.Errorf("copy the input to check it: %w", err)
 		}
 	}
 	rewind = func() {

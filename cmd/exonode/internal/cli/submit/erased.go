@@ -21,7 +21,7 @@ type erasedLine struct {
 func (r *linesRun) skipErased(h *inputRecord, seq uint64) error {
 	if r.f.acks && h.unreadable == nil {
 		ev := &h.Event
-		if err := r.printErased(erasedLine{r.placeOf(h.at()), "erased", seq, ev.Workspace, ev.Source, ev.ID}); err != nil {
+		if err := r.printErased(erasedLine{r.placeOf(h), "erased", seq, ev.Workspace, ev.Source, ev.ID}); err != nil {
 			return err
 		}
 	}

@@ -204,7 +204,7 @@ func (r *linesRun) visitFile(ctx context.Context, file *listedFile, visit func(*
 	if err != nil {
 		return err
 	}
-	defer in.Close()
+	defer func() { in.Close() }() // snapshot may replace the Closer
 	in.r = io.NewSectionReader(in.r.(io.ReaderAt), 0, file.info.Size())
 	in.size = file.info.Size()
 	if now, _ := os.Stat(file.path); !os.SameFile(now, file.info) || now.Size() < in.size {

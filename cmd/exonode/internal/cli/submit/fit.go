@@ -90,7 +90,7 @@ func (r *linesRun) keepRefusal(f *fit, h inputRecord) {
 		return
 	}
 	e := *api.AsError(h.Err)
-	e.Message = fmt.Sprintf("%v: %s", r.placeOf(h.at()), e.Message)
+	e.Message = fmt.Sprintf("%v: %s", r.placeOf(&h), e.Message)
 	if needsSetting {
 		f.needs = &e
 	} else if h.Event.Payload != nil && string(r.state.Syntax) == plaintext.Lines {

@@ -273,11 +273,13 @@ func samePayload(a, b []byte) bool {
 func (r *linesRun) withConflictHint(h *inputRecord, refusal error) error {
 	code := api.CodeOf(refusal)
 	idTaken := code == api.Conflict || code == api.NotComparable
-	if r.mapping == nil || !idTaken || h.meetsErased {
+	if r.mapping == nil && h.exported == nil || !idTaken || h.meetsErased {
 		return refusal
 	}
 	e := *api.AsError(refusal)
 	switch reason := api.ReasonOf(refusal); {
+	case h.exported != nil:
+		e.Hint = exportConflictHint(h, refusal)
 	case reason == api.EventRefused:
 		e.Hint = "the record was refused before, and its ID stays taken: once the policy allows it, import only such records with a new `--source`"
 	case code == api.NotComparable:

@@ -18,6 +18,7 @@ import (
 type eventInput struct {
 	countingReader
 	file *os.File // nil if it isn't a regular file
+	copy *os.File // of any other input, after snapshot
 	size int64    // -1 if it isn't known
 	io.Closer
 }

@@ -36,6 +36,8 @@ type linesRun struct {
 	places      map[[16]byte]int32
 	rights      *rights // nil if no record can have an ID
 	otherForms  int     // the number of duplicates that differ from their entries
+	// exports is nil until the run has read an export.
+	exports *exportReport
 	// reads caches mayRead. erasedConflicts counts the refused lines that differ from an erased entry with their ID.
 	reads           *bool
 	erasedConflicts uint64
@@ -76,6 +78,9 @@ type inputRecord struct {
 	more       bool
 	// meetsErased is set if the record conflicts with an entry whose payload is gone.
 	meetsErased bool
+	// exported is nil unless the input is an export. compared is set once the entry that has the event's ID was read.
+	exported *exportedEntry
+	compared bool
 }
 
 func (h *inputRecord) at() client.LinePosition { return client.LinePosition(h.At) }
@@ -94,19 +99,28 @@ type linePlace struct {
 	Line uint64 `json:"line"`
 	// Item counts the events that begin on the line. It is 0 for the first one.
 	Item uint64 `json:"item,omitempty"`
+	// Entry is the event's sequence in an export. Entry 0 is never an event.
+	Entry uint64 `json:"export_entry,omitempty"`
 }
 
-func (r *linesRun) placeOf(at client.LinePosition) linePlace {
-	if at.Object == 0 {
-		return linePlace{File: r.reading, Line: at.Line}
+func (r *linesRun) placeOf(h *inputRecord) linePlace {
+	p := linePlace{File: r.reading, Line: h.At.Line}
+	if h.At.Object > 0 {
+		p.Item = h.At.Object + 1
 	}
-	return linePlace{r.reading, at.Line, at.Object + 1}
+	if h.exported != nil {
+		p.Entry = h.exported.sequence
+	}
+	return p
 }
 
 func (p linePlace) String() string {
 	text := fmt.Sprintf("line %d", p.Line)
 	if p.Line == 0 {
 		return p.File
+	}
+	if p.Entry > 0 {
+		text = fmt.Sprintf("exported entry %d", p.Entry)
 	}
 	if p.File != "" {
 		text = p.File + ", " + text
@@ -144,11 +158,12 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 		if in, err = f.openOnly(ctx, a); err != nil {
 			return err
 		}
-		defer func() { in.Close() }() // check may replace the Closer
+		defer func() { in.Close() }() // snapshot may replace the Closer
 		if f.check {
 			if err := r.check(ctx, in); err != nil {
 				return err
 			}
+			r.exports = nil // the submission counts again
 		}
 	}
 	if r.c, err = a.Connect(ctx); err != nil {
@@ -204,6 +219,7 @@ func (r *linesRun) run(ctx context.Context, in *eventInput) error {
 		return cmp.Or(r.summary(result), r.unrecordedError())
 	}
 	r.advise(result)
+	r.noteExports(ctx)
 	return r.finish(ctx, result)
 }
 
@@ -218,11 +234,10 @@ func (r *linesRun) submitAll(ctx context.Context, in *eventInput) error {
 
 // submit submits the rest of an input. If the input grows, a last line without an end waits for the next run.
 func (r *linesRun) submit(ctx context.Context, in *eventInput, grows bool) error {
-	text, err := r.remainingText(in)
+	remaining, err := r.remainingRecords(ctx, in, grows)
 	if err != nil {
 		return err
 	}
-	r.input = in
 	r.lines = nil
 	if !r.f.follow {
 		r.bar = r.a.NewProgress("submitting", in.size, true)
@@ -237,7 +252,7 @@ func (r *linesRun) submit(ctx context.Context, in *eventInput, grows bool) error
 		}
 		return err
 	}
-	records := r.probeLocalKeys(pumping, r.records(text, grows))
+	records := r.probeLocalKeys(pumping, r.records(remaining, grows))
 	_, err = r.c.Pump(pumping, r.events(records), client.PumpOptions{
 		Acked:      func(_ uint64, ack client.Ack, err error) error { return stop(r.acked(ctx, ack, err)) },
 		Checkpoint: func(done uint64) error { return stop(r.checkpoint(done)) },
@@ -256,7 +271,13 @@ func (r *linesRun) acked(ctx context.Context, ack client.Ack, err error) error {
 	r.lines[0] = inputRecord{}
 	r.lines = r.lines[1:]
 	r.mu.Unlock()
-	if h.unreadable == nil && api.CodeOf(err) == api.Conflict {
+	switch conflict := api.CodeOf(err) == api.Conflict; {
+	case errors.Is(err, errShared):
+		ack = *h.exported.shared
+		err = nil
+	case conflict && h.exported != nil:
+		ack, err = r.resolveExportConflict(ctx, &h, err)
+	case conflict && h.unreadable == nil:
 		ack, err = r.resolveConflict(ctx, &h, err)
 	}
 	if unanswered(err) {
@@ -274,7 +295,7 @@ func (r *linesRun) acked(ctx context.Context, ack client.Ack, err error) error {
 	}
 	// Print before counting: the next run prints what this one can't.
 	if err == nil && r.f.acks {
-		if err := r.accept(r.placeOf(h.at()), ack); err != nil {
+		if err := r.accept(r.placeOf(&h), ack); err != nil {
 			return err
 		}
 	}
@@ -295,7 +316,7 @@ func (r *linesRun) count(h *inputRecord, ack client.Ack, err error) {
 		if h.meetsErased {
 			r.erasedConflicts++
 		}
-		r.refuse(r.placeOf(h.at()), r.withConflictHint(h, err))
+		r.refuse(r.placeOf(h), r.withConflictHint(h, err))
 	case ack.Duplicate:
 		r.state.Duplicates++
 	default:

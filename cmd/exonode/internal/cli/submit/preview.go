@@ -41,7 +41,7 @@ func preview(ctx context.Context, a *cli.App, flags submitFlags) error {
 	if err != nil {
 		return err
 	}
-	defer in.Close()
+	defer func() { in.Close() }() // snapshot may replace the Closer
 	r := &linesRun{a: a, f: &flags, state: state, mapping: m}
 	f := new(fit)
 	failed := r.eachInput(ctx, in, func(in *eventInput) error { return r.sampleInput(ctx, in, f, previewRecords) })
@@ -57,7 +57,7 @@ func preview(ctx context.Context, a *cli.App, flags submitFlags) error {
 	for _, h := range f.first {
 		ev := &h.Event
 		r.reading = h.file
-		v := previewedLine{linePlace: r.placeOf(h.at()), Kind: ev.Kind, ID: ev.ID, Subject: ev.Subject, Actor: ev.Actor()}
+		v := previewedLine{linePlace: r.placeOf(&h), Kind: ev.Kind, ID: ev.ID, Subject: ev.Subject, Actor: ev.Actor()}
 		if ev.ClientTime != 0 {
 			v.Time = view.Time(ev.ClientTime)
 		}
@@ -85,6 +85,7 @@ func preview(ctx context.Context, a *cli.App, flags submitFlags) error {
 	if a.Output != "json" && len(f.first) > 0 {
 		_, err = fmt.Fprint(a.Stdout, cli.Render(func(p *cli.Page) { p.Table(rows) }))
 	}
+	r.noteExports(ctx)
 	warnOfAddresses(ctx, a, f.first)
 	if madeUpIDs {
 		a.Note("records without an ID get other IDs in each run, unless you pass --run")
@@ -92,7 +93,7 @@ func preview(ctx context.Context, a *cli.App, flags submitFlags) error {
 	if err := cmp.Or(failed, err, context.Cause(ctx)); err != nil {
 		return err
 	}
-	if len(f.first) == 0 {
+	if len(f.first) == 0 && r.exports == nil {
 		return cli.Failf(cli.CodeFailed, "check the program that writes it", "the input has no events")
 	}
 	if f.verdict != nil {

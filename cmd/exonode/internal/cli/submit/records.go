@@ -1,6 +1,7 @@
 package submit
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -34,15 +35,28 @@ func (r *linesRun) events(records iter.Seq2[inputRecord, error]) iter.Seq2[chain
 	}
 }
 
-// records yields the records that the run hasn't answered yet.
-func (r *linesRun) records(text io.Reader, grows bool) iter.Seq2[inputRecord, error] {
+// remainingRecords returns the records of an input from the run's position.
+func (r *linesRun) remainingRecords(ctx context.Context, in *eventInput, grows bool) (iter.Seq2[inputRecord, error], error) {
+	r.input = in
+	if form := r.exportForm(in); form != noExport {
+		return r.readExport(ctx, in, form)
+	}
+	text, err := r.remainingText(in)
+	if err != nil {
+		return nil, err
+	}
+	return r.read(text, grows), nil
+}
+
+// records yields those of the remaining records that the run hasn't answered yet.
+func (r *linesRun) records(remaining iter.Seq2[inputRecord, error], grows bool) iter.Seq2[inputRecord, error] {
 	s := r.state
 	return func(yield func(inputRecord, error) bool) {
 		toSkip := s.linesToSkip()
 		line := uint64(0)
 		lastID := s.LastID
 		equal := equalLines{s.Equal.Own, maps.Clone(s.Equal.Counts)}
-		for h, err := range r.read(text, grows) {
+		for h, err := range remaining {
 			if err != nil {
 				yield(inputRecord{}, err)
 				return
@@ -103,6 +117,9 @@ func (r *linesRun) sendToPump(h inputRecord, yield func(chain.Event, error) bool
 		}
 		return yield(ev, err)
 	}
+	if h.exported != nil && h.exported.shared != nil {
+		return give(h.Event, errShared)
+	}
 	if h.Err == nil || !r.f.follow {
 		return give(h.Event, h.Err)
 	}
@@ -159,6 +176,9 @@ func (r *linesRun) read(text io.Reader, grows bool) iter.Seq2[inputRecord, error
 				if name := recognised(r.f.file); name != "" {
 					r.a.Note("the input looks like a format that `--raw --mapping %s` knows", name)
 				}
+			}
+			if it.Err != nil && r.mapping == nil && !r.f.follow {
+				it.Err = explainExportLine(it.Text, it.Err)
 			}
 			first = false
 			r.subjects = r.subjects || it.Event.Subject != ""

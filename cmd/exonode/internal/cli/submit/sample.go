@@ -41,10 +41,30 @@ func (r *linesRun) sampleInput(ctx context.Context, in *eventInput, f *fit, keep
 	if f.verdict != nil {
 		return nil
 	}
+	if form := r.exportForm(in); form != noExport {
+		return r.sampleExport(ctx, in, form, f, keep)
+	}
 	*f = fit{first: f.first, earlier: f.earlier + f.records}
 	err := r.sample(ctx, in, f, keep)
 	f.verdict = r.verdict(f)
 	return err
+}
+
+// sampleExport keeps the first records of an export in f. It reads on, so that the report on the export is complete.
+func (r *linesRun) sampleExport(ctx context.Context, in *eventInput, form exportForm, f *fit, keep int) error {
+	records, err := r.readExport(ctx, in, form)
+	if err != nil {
+		return err
+	}
+	for h, err := range records {
+		if err != nil || ctx.Err() != nil {
+			return err
+		}
+		if len(f.first) < keep {
+			f.first = append(f.first, h)
+		}
+	}
+	return nil
 }
 
 // sample adds the first records of an input to f, and keeps some of them there.

@@ -53,7 +53,7 @@ func Command(a *cli.App) *cobra.Command {
 	var files []string
 	cmd := &cobra.Command{
 		Use:   "submit",
-		Short: "Submit one event, or many from JSON lines, CSV or a log",
+		Short: "Submit one event, or many from JSON lines, CSV, a log or an export",
 		Long: `Submit one event, which the flags describe. Or submit many, as JSON lines from --file or
 standard input. Each line is either a CloudEvents 1.0 event (with "specversion"), or a
 plain event:
@@ -80,6 +80,13 @@ interruption, or to submit the lines that were added since. A half-written last 
 for the next run. With --follow, the command keeps reading new lines, even if the log is
 rotated.
 
+The input may also be a file from "exonode export", such as the other history of a fork.
+The command checks its hashes first, and then submits each event with its own ID, fields
+and exact payload. The chain names you as the submitter, and the policy applies again.
+Signatures, approvals and causes that the chain lacks don't carry over. The command says
+which entries it left out: events that were erased, expired, denied or never approved, and
+the workspace system. Repeat acts such as grants, holds, erasures and amendments by hand.
+
 With --raw, the input isn't events, but another program's records. Each JSON object, CSV
 row or line of text becomes the payload of an event. Flags such as --id-from say where a
 record has the event's other fields. They take a path (.request.id), or a text with paths
@@ -98,6 +105,7 @@ event is still committed once that request is approved. To wait for the decision
   exonode submit --kind agent.spawn --effect risk=0.3,privacy=0.1 --data @spawn.json
   exonode submit --kind agent.kill --wait decided --data @kill.json
   exonode submit --file events.jsonl --resume events.state
+  exonode submit --file saved.jsonl
   exonode submit --raw --file orders.csv --kind order.placed --id-from .order --preview
   exonode submit --raw --file orders.csv --kind order.placed --id-from .order --check
   exonode submit --raw --file app.log --kind app.log --follow --resume app.state

@@ -26,6 +26,8 @@ type linesResult struct {
 	Seconds    float64 `json:"seconds"`
 	// Histories is set if more than one has acknowledged events.
 	Histories []historyView `json:"histories,omitempty"`
+	// Export is set if an input was an export.
+	Export *exportReport `json:"export,omitempty"`
 	covered
 }
 
@@ -65,10 +67,14 @@ func (r *linesRun) finish(ctx context.Context, result linesResult) (err error) {
 			"when you repeat the command, pass `--run "+cli.Quoted([]string{r.state.Run})+"`: it then skips what is recorded",
 			"%d of %s could not be read to the end", r.failedFiles, plural.Of(len(r.f.files), "file"))
 	}
+	if err := r.exports.missingError(); err != nil {
+		return err
+	}
 	if result.Refused > 0 {
 		return cli.ErrSilent
 	}
-	if r.f.resume == "" && sealed+result.Queued == 0 {
+	mayBeEmpty := r.f.resume != "" || r.exports != nil
+	if !mayBeEmpty && sealed+result.Queued == 0 {
 		return cli.Failf(cli.CodeFailed, "check the program that writes it; with --resume, the input may be empty", "the input has no events")
 	}
 	return nil
@@ -93,6 +99,7 @@ func (r *linesRun) summary(s linesResult) error {
 	}
 	if r.a.Output == "json" {
 		s.Histories = r.histories()
+		s.Export = r.exports
 		return r.a.EmitLine(s)
 	}
 	total := s.Sealed + s.Duplicates + s.Erased + s.Refused + s.Queued + s.Unreadable
@@ -131,7 +138,9 @@ func (r *linesRun) summary(s linesResult) error {
 		return nil
 	}
 	mapsIDs := r.mapping != nil && r.mapping.File().IDFrom != ""
-	if s.Refused < total && !r.otherFlag {
+	if r.exports != nil {
+		r.a.Note("once the cluster can accept the refused events, run %s: it skips the others", r.repeatCommand())
+	} else if s.Refused < total && !r.otherFlag {
 		r.a.Note("correct the refused lines in place, then run %s: it skips the others", r.repeatCommand())
 	} else if s.Sealed > 0 && !mapsIDs {
 		r.a.Note("if you repeat the command with other flags, add `--run %s`: otherwise it records the sealed lines again", cli.Quoted([]string{s.Run}))

@@ -66,7 +66,7 @@ func (r *linesRun) resolveConflict(ctx context.Context, h *inputRecord, conflict
 // recordUnreadable takes the answer for a part of a record that couldn't be read, or the refusal of a record's form. It then
 // submits the record as unreadable.
 func (r *linesRun) recordUnreadable(ctx context.Context, h *inputRecord, ack client.Ack, answer error) error {
-	at := r.placeOf(h.at())
+	at := r.placeOf(h)
 	reason := h.Err
 	if h.unreadable != nil {
 		if err := r.settleUnreadable(ctx, at, *h.unreadable, ack, answer); err != nil || h.more {
