@@ -52,7 +52,7 @@ func (r *linesRun) readExport(ctx context.Context, in *eventInput, form exportFo
 	if r.exports == nil {
 		r.exports = newExportReport()
 	}
-	r.exports.extract = r.exports.extract || form == linesExtract
+	r.exports.extract = r.exports.extract || plan.extract
 	return r.exportRecords(file, plan), nil
 }
 
@@ -71,14 +71,15 @@ func (r *linesRun) planExport(ctx context.Context, in *eventInput, form exportFo
 	bar := r.a.NewProgress("checking", in.size, true)
 	defer bar.Done()
 	plan := newExportPlan()
+	plan.extract = form == linesExtract
 	for e, err := range file.entries {
 		if err == nil {
-			err = plan.learn(&e.Entry)
+			err = plan.learn(e)
 		}
 		if err != nil || ctx.Err() != nil {
 			return nil, damagedExport(ctx, err)
 		}
-		if err := shared.add(ctx, &e.Entry); err != nil {
+		if err := shared.add(ctx, e); err != nil {
 			return nil, err
 		}
 		bar.Set(in.n)
@@ -116,7 +117,7 @@ func (r *linesRun) exportRecords(file *exportFile, plan *exportPlan) iter.Seq2[i
 				r.exports.leaveOut(&e.Header, why)
 				continue
 			}
-			h := inputRecord{Item: &intake.Item{Event: plan.event(&e.Entry)}, from: from, file: r.reading}
+			h := inputRecord{Item: &intake.Item{Event: plan.event(e)}, from: from, file: r.reading}
 			h.At.Line = line
 			h.local.ID = e.Hash.String() // so that a state file can't fit another history
 			h.exported = &exportedEntry{sequence: e.Header.Sequence}

@@ -18,7 +18,6 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/extract"
 )
 
 func released(t *testing.T, name string) []byte {
@@ -31,7 +30,7 @@ func released(t *testing.T, name string) []byte {
 }
 
 // entriesOf reads a file as a pipe gives it.
-func entriesOf(t *testing.T, content []byte) (entries []*extract.Entry, _ error) {
+func entriesOf(t *testing.T, content []byte) (entries []*chain.Entry, _ error) {
 	t.Helper()
 	in := &eventInput{countingReader: countingReader{r: iotest.HalfReader(bytes.NewReader(content))}, size: -1}
 	form := in.detectExport()
@@ -78,7 +77,7 @@ func TestSavedExports(t *testing.T) {
 			"gzip":            compressed(powerShell),
 		} {
 			got, err := entriesOf(t, content)
-			same := slices.EqualFunc(got, want, func(a, b *extract.Entry) bool { return a.Hash == b.Hash })
+			same := slices.EqualFunc(got, want, func(a, b *chain.Entry) bool { return a.Hash == b.Hash })
 			if err != nil || !same {
 				t.Errorf("%s with %s: %d entries, want %d: %v", name, variant, len(got), len(want), err)
 			}
@@ -102,7 +101,7 @@ func TestDamagedExports(t *testing.T) {
 	withoutLine := func(content []byte, i int) []byte {
 		return bytes.Join(slices.Delete(bytes.SplitAfter(content, []byte("\n")), i, i+1), nil)
 	}
-	otherID := func(e *extract.Entry) []byte {
+	otherID := func(e *chain.Entry) []byte {
 		return edited(e.Record.Header[bytes.Index(e.Record.Header, []byte(e.Header.ID)):])
 	}
 	var indented bytes.Buffer
@@ -146,9 +145,9 @@ func TestOtherInputIsNoExport(t *testing.T) {
 	}
 }
 
-func act(seq uint64, kind, principal, payload string) *extract.Entry {
+func act(seq uint64, kind, principal, payload string) *chain.Entry {
 	h := chain.Header{Sequence: seq, Workspace: catalog.SystemWorkspace, Kind: kind, Principal: principal}
-	return &extract.Entry{Entry: chain.Entry{Header: h, Envelope: &chain.Envelope{Payload: []byte(payload)}}}
+	return &chain.Entry{Header: h, Envelope: &chain.Envelope{Payload: []byte(payload)}}
 }
 
 // TestRemovedPayloads checks events whose payloads were exported before a later entry removed them, and the reverse.
@@ -160,27 +159,24 @@ func TestRemovedPayloads(t *testing.T) {
 	present := entries[76]
 	absent := *present
 	absent.Envelope = nil
-	withheld := absent
-	withheld.Withheld = true
 	erase := act(100, catalog.KindChainErase, "op", `{"entries":"76"}`)
 	sweep := &chain.Sweep{Size: 90, Clock: present.Header.Time + 2, Rules: []chain.Cutoff{{What: "*", Before: present.Header.Time + 1}}}
 	for name, c := range map[string]struct {
-		event *extract.Entry
-		later []*extract.Entry
+		event *chain.Entry
+		later []*chain.Entry
 		want  omission
 	}{
 		"kept":          {present, nil, notOmitted},
-		"redacted":      {present, []*extract.Entry{act(100, catalog.KindChainRedact, "op", `{"target_seq":76}`)}, omitErased},
-		"being erased":  {present, []*extract.Entry{erase}, omitErased},
-		"held":          {present, []*extract.Entry{erase, act(101, catalog.KindChainEraseEnd, "node:n", `{"erasure":100}`)}, notOmitted},
-		"swept":         {present, []*extract.Entry{act(100, catalog.KindChainExpire, "node:n", string(sweep.Encode()))}, omitExpired},
-		"lost":          {&absent, []*extract.Entry{act(100, catalog.KindChainLoss, "op", `{"ranges":[{"first":76,"last":76,"headers":false}]}`)}, omitLost},
-		"withheld":      {&withheld, nil, omitWithheld},
+		"redacted":      {present, []*chain.Entry{act(100, catalog.KindChainRedact, "op", `{"target_seq":76}`)}, omitErased},
+		"being erased":  {present, []*chain.Entry{erase}, omitErased},
+		"held":          {present, []*chain.Entry{erase, act(101, catalog.KindChainEraseEnd, "node:n", `{"erasure":100}`)}, notOmitted},
+		"swept":         {present, []*chain.Entry{act(100, catalog.KindChainExpire, "node:n", string(sweep.Encode()))}, omitExpired},
+		"lost":          {&absent, []*chain.Entry{act(100, catalog.KindChainLoss, "op", `{"ranges":[{"first":76,"last":76,"headers":false}]}`)}, omitLost},
 		"simply absent": {&absent, nil, omitMissing},
 	} {
 		plan := newExportPlan()
 		for _, e := range c.later {
-			if err := plan.learn(&e.Entry); err != nil {
+			if err := plan.learn(e); err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
 		}
@@ -190,6 +186,9 @@ func TestRemovedPayloads(t *testing.T) {
 		if fails := report.missingError() != nil; got != c.want || fails != (c.want == omitMissing) {
 			t.Errorf("%s: left out as %q, want %q; %v", name, got, c.want, report.missingError())
 		}
+	}
+	if got := (&exportPlan{extract: true}).omission(&absent); got != omitAbsent {
+		t.Errorf("an extract's absent payload is left out as %q", got)
 	}
 }
 

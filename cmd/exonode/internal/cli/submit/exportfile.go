@@ -108,7 +108,7 @@ type exportFile struct {
 	start *chain.Start
 	// entries yields the entries, which the caller may keep. An error ends the sequence. An edit may show only at a later
 	// entry, or at the file's end.
-	entries iter.Seq2[*extract.Entry, error]
+	entries iter.Seq2[*chain.Entry, error]
 }
 
 // openExport reads the beginning of a file, however it was saved.
@@ -122,13 +122,13 @@ func openExport(ctx context.Context, form exportForm, file io.Reader) (*exportFi
 		if err != nil {
 			return nil, err
 		}
-		return &exportFile{chain: r.Chain, entries: r.Entries()}, nil
+		return &exportFile{chain: r.Chain, entries: withoutMarks(r.Entries())}, nil
 	}
 	r, err := export.NewReader(text)
 	if err != nil {
 		return nil, err
 	}
-	entries := func(yield func(*extract.Entry, error) bool) {
+	entries := func(yield func(*chain.Entry, error) bool) {
 		if err := checkEntries(ctx, r, yield); err != nil {
 			yield(nil, err)
 		}
@@ -136,9 +136,24 @@ func openExport(ctx context.Context, form exportForm, file io.Reader) (*exportFi
 	return &exportFile{chain: r.Info().ChainID, start: r.Info().Start, entries: entries}, nil
 }
 
+// withoutMarks yields an extract's entries without the exporter's claims about them.
+func withoutMarks(entries iter.Seq2[*extract.Entry, error]) iter.Seq2[*chain.Entry, error] {
+	return func(yield func(*chain.Entry, error) bool) {
+		for e, err := range entries {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if !yield(&e.Entry, nil) {
+				return
+			}
+		}
+	}
+}
+
 // checkEntries yields an export's entries while their hashes fit. Unlike export.Verify, it accepts any absent payload, as an
 // export from an archive may have.
-func checkEntries(ctx context.Context, r *export.Reader, yield func(*extract.Entry, error) bool) error {
+func checkEntries(ctx context.Context, r *export.Reader, yield func(*chain.Entry, error) bool) error {
 	info := r.Info()
 	var head chain.Head
 	tree := new(chain.Tree)
@@ -166,7 +181,7 @@ func checkEntries(ctx context.Context, r *export.Reader, yield func(*extract.Ent
 		}
 		head = chain.Head{Size: h.Sequence + 1, Hash: e.Hash, Time: h.Time}
 		tree.Append(record.Header, nil)
-		if !yield(&extract.Entry{Entry: e}, nil) {
+		if !yield(&e, nil) {
 			return nil
 		}
 	}

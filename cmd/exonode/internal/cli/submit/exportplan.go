@@ -9,7 +9,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/about"
-	"github.com/exonode/exonode/internal/extract"
 	"github.com/exonode/exonode/internal/seqlist"
 )
 
@@ -27,7 +26,7 @@ const (
 	omitErased     omission = "erased"
 	omitExpired    omission = "expired"
 	omitLost       omission = "lost"
-	omitWithheld   omission = "withheld"
+	omitAbsent     omission = "absent"
 	omitMissing    omission = "missing"
 )
 
@@ -41,6 +40,8 @@ var decisions = []string{
 // exportPlan decides what becomes of each entry of an export. Later entries affect earlier ones, so it must see the whole file
 // first. It keeps about one bit per redacted entry and per settled request.
 type exportPlan struct {
+	// extract is set if the file is one. It may withhold a payload, or lack the entry that has removed it.
+	extract bool
 	// shared is the number of entries that the export's history has in common with the cluster's chain.
 	shared uint64
 	// settled has the requests whose event was committed or denied.
@@ -120,7 +121,7 @@ func (p *exportPlan) learnRemoval(e *chain.Entry) error {
 }
 
 // omission returns the reason to leave an entry out, or notOmitted.
-func (p *exportPlan) omission(e *extract.Entry) omission {
+func (p *exportPlan) omission(e *chain.Entry) omission {
 	h := &e.Header
 	switch {
 	case h.Workspace == catalog.SystemWorkspace:
@@ -133,11 +134,12 @@ func (p *exportPlan) omission(e *extract.Entry) omission {
 		return omitExpired
 	case e.Envelope != nil:
 		return notOmitted
-	case e.Withheld:
-		return omitWithheld
 	}
 	if _, lost := p.losses.Of(h.Sequence, false); lost {
 		return omitLost
+	}
+	if p.extract {
+		return omitAbsent
 	}
 	return omitMissing
 }

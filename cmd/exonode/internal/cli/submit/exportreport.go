@@ -99,7 +99,7 @@ var omissions = []struct {
 	{omitErased, "erased"},
 	{omitExpired, "expired"},
 	{omitLost, "recorded as lost"},
-	{omitWithheld, "withheld by the exporter"},
+	{omitAbsent, "without a payload in the extract: erased, expired or withheld"},
 	{omitMissing, "without a payload, for an unknown reason"},
 	{omitAct, "in the workspace system, with acts that you must repeat by hand if they should apply here"},
 }
