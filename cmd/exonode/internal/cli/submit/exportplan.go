@@ -30,9 +30,9 @@ const (
 	omitMissing    omission = "missing"
 )
 
-// decisions are the acts that concern one request, permit or review. They can't be repeated in another history.
+// decisions are the acts that concern one request, permit or review, besides vetoes. They can't be repeated in another history.
 var decisions = []string{
-	catalog.KindGovernanceApprove, catalog.KindGovernanceReject, catalog.KindGovernanceWithdraw, catalog.KindGovernanceVeto,
+	catalog.KindGovernanceApprove, catalog.KindGovernanceReject, catalog.KindGovernanceWithdraw,
 	catalog.KindGovernanceRetract, catalog.KindGovernancePermit, catalog.KindGovernanceWarn, catalog.KindGovernanceStart,
 	catalog.KindGovernanceForgo, catalog.KindGovernanceReviewClose, catalog.KindChainEmergency,
 }
@@ -83,11 +83,10 @@ func (p *exportPlan) learn(e *chain.Entry) error {
 
 // learnRemoval takes an act, which may remove payloads.
 func (p *exportPlan) learnRemoval(e *chain.Entry) error {
+	if target, ok := e.Redacts(); ok {
+		p.redacted.add(target)
+	}
 	switch e.Header.Kind {
-	case catalog.KindChainRedact:
-		if target, ok := e.Redacts(); ok {
-			p.redacted.add(target)
-		}
 	case catalog.KindChainErase:
 		var erasure catalog.ChainErase
 		if err := json.Unmarshal(e.Envelope.Payload, &erasure); err != nil {
@@ -156,7 +155,7 @@ func (p *exportPlan) actOmission(h *chain.Header) omission {
 		return omitUnapproved
 	case h.Sequence < p.shared || !byCaller:
 		return omitSystem
-	case slices.Contains(decisions, h.Kind):
+	case slices.Contains(decisions, h.Kind) || gates.IsVeto(h.Workspace, h.Kind):
 		return omitDecision
 	}
 	return omitAct
