@@ -20,6 +20,7 @@ type choice struct {
 	names     map[string]string // what the call calls each secret
 	programs  map[string]bool   // the programs that the call runs
 	expanded  map[string]bool   // the variables that may become a word of a command, in lower case
+	started   map[string]bool   // the variables that a setting uses as its program, in lower case
 }
 
 // choose returns the secrets that can be masked without hiding what the call does.
@@ -37,6 +38,7 @@ func choose(all []text) secrets {
 		names:     map[string]string{},
 		programs:  map[string]bool{},
 		expanded:  map[string]bool{},
+		started:   map[string]bool{},
 	}
 	for _, t := range all {
 		c.collect(t)
@@ -74,6 +76,15 @@ func (c *choice) collect(t text) {
 		c.programs[t.value] = true
 		c.programs[name] = true
 	}
+	for _, program := range launched(t.before + t.value) {
+		for part := range strings.SplitSeq(strings.ToLower(program), "/") {
+			if variable, ok := strings.CutPrefix(part, "$"); ok {
+				c.started[strings.Trim(variable, "{}")] = true
+			} else if part != "" {
+				c.programs[part] = true
+			}
+		}
+	}
 	if c.parsed && t.field == ".command" { // the parser has replaced the variables that it knows
 		return
 	}
@@ -90,6 +101,9 @@ func (c *choice) collect(t text) {
 func (c *choice) dropCommandWords(t text) {
 	for _, at := range t.found {
 		secret := t.value[at.start:at.end]
+		if at.name != "" && c.started[strings.ToLower(at.name)] {
+			delete(c.set, secret)
+		}
 		if certain(secret) {
 			continue
 		}

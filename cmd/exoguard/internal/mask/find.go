@@ -113,6 +113,9 @@ func find(s string, env bool) (found []span) {
 				name = "?key"
 			}
 			sure, likely := suffixedName(name)
+			if likely && launches(name) {
+				sure, likely = false, false
+			}
 			if likely {
 				at, whole, valueEnd = assigned(s, i, end, name, sure)
 			}

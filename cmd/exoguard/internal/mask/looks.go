@@ -78,12 +78,16 @@ func expands(s string) bool {
 			if named || strings.HasPrefix(rest, "${{") {
 				return true
 			}
-		case strings.HasPrefix(rest, "$("), strings.HasPrefix(rest, "<("):
+		case strings.HasPrefix(rest, "$("):
+			if beginsCommand(rest[2:]) || beginsAnyProgram(rest[2:]) {
+				return true
+			}
+		case strings.HasPrefix(rest, "<("), strings.HasPrefix(rest, ">("):
 			if beginsCommand(rest[2:]) {
 				return true
 			}
 		case rest[0] == '`':
-			if beginsCommand(rest[1:]) && strings.Contains(rest[1:], "`") {
+			if strings.Contains(rest[1:], "`") {
 				return true
 			}
 		case rest[0] == '$' && i == 0:
@@ -102,6 +106,17 @@ func beginsCommand(s string) bool {
 	end := skip(s, 0, func(c byte) bool { return lower(c) || among(c, "./~_-") })
 	end = skip(s, end, digit)
 	return strings.HasPrefix(s, "…") || end >= 2 && (end == len(s) || among(s[end], " )`;|&<>"))
+}
+
+// beginsAnyProgram reports whether the text after "$(" begins with a name, a path or a variable in any case, which ends
+// at the closing bracket or at a space. An unquoted value has already ended at that space.
+func beginsAnyProgram(s string) bool {
+	s = strings.TrimLeft(s, " ")
+	end := skip(s, 0, func(c byte) bool { return inWord[c] || among(c, `./~$"'\`) })
+	if end == len(s) {
+		return end > 3
+	}
+	return end > 0 && among(s[end], " )")
 }
 
 // mayBeGenerated reports whether a value could be a generated secret, and isn't a reference, a URL or a file.

@@ -76,6 +76,30 @@ func TestCalls(t *testing.T) {
 	}
 }
 
+// TestLaunchedProgramsStay puts programs in each form of each setting that starts one.
+func TestLaunchedProgramsStay(t *testing.T) {
+	names := strings.Fields("GIT_ASKPASS SUDO_ASKPASS SSH_ASKPASS_2 askPass core.askpass credential.helper credential_process apiKeyHelper BORG_PASSCOMMAND")
+	for _, word := range mask.Launchers {
+		names = append(names, "DB_PASSWORD_"+strings.ToUpper(word), "GIT_"+strings.ToUpper(word), "API_TOKEN_"+strings.ToUpper(word)+"_PROD", "password-"+word)
+	}
+	forms := []string{
+		"$ NAME='§' tool", `$ export NAME="§"; tool`, "$ env 'NAME=§' tool", "$ docker run -e NAME='§' image", "$ git -c NAME='§' push",
+		"$ tool --NAME '§'", `$ ssh host "NAME='§' tool"`, "% NAME=§", "NAME: §", "NAME = §", `{"env": {"NAME": "§"}}`,
+		`{"env": ["NAME=§"]}`, `{"env": [{"name": "NAME", "value": "§"}]}`, `{"args": ["--NAME", "§"]}`,
+	}
+	m := mask.New(t.TempDir())
+	for _, name := range names {
+		for _, form := range forms {
+			for _, program := range []string{"fetch-login", "get2Pass9x7Q", "/opt/aB3dE6gH9/kL2mN5pQ8rS1", "vault read db1"} {
+				input := strings.NewReplacer("NAME", name, "§", program).Replace(form)
+				if got := call(t, m, tool(input)).Arguments; masks.Match(got) {
+					t.Errorf("%s\n got %s", input, got)
+				}
+			}
+		}
+	}
+}
+
 func TestMasksFollowSecretAndKey(t *testing.T) {
 	state := t.TempDir()
 	arguments := func(state, password string) string {

@@ -62,7 +62,7 @@ func (g generator) text(alphabet string, n int) string {
 }
 
 // mustStay finds what GUARD.md says is never masked: a command, a variable, a path, a URL, or another field.
-var mustStay = regexp.MustCompile(`[$<]\([a-z./~_-]{2}|\$\{\w|^\$\w{4}|^[.~]+/|://|[;|&,<>]([a-z./~_-]{4}|[a-zA-Z./~_-]{3,}[=:])`)
+var mustStay = regexp.MustCompile(`[$<>]\([a-z./~_-]{2}|\$\([\w./~$-]+(\)|$)|\$\{\w|^\$\w{4}|^[.~]+/|://|[;|&,<>]([a-z./~_-]{4}|[a-zA-Z./~_-]{3,}[=:])`)
 
 // password returns a text with any punctuation but quotes and backslashes.
 func (g generator) password() string {
