@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/internal/logtail"
+	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/pipeline"
@@ -55,6 +56,8 @@ type Config struct {
 	// Checkpoints configures how often a leader makes a checkpoint, and how this node cosigns.
 	Checkpoints Checkpoints
 	Receivers
+	// Files has every file that the node follows, such as ForwardFile. The node records their changes. It may be nil.
+	Files  *reread.Set
 	Logger *slog.Logger
 	// Fatal must end the process at once. It is called if a store has failed. The disk's
 	// contents are unknown then, so an orderly shutdown would be wrong. If the error wraps
@@ -286,8 +289,8 @@ func isHost(text string) bool {
 	return err == nil
 }
 
-// hash returns a hash of every setting that affects how the node behaves, without secrets.
-func (c *Config) hash() (string, error) {
+// hash returns a hash of every setting that affects how the node behaves, without secrets. followed has those of Files.
+func (c *Config) hash(followed ...string) (string, error) {
 	b, err := json.Marshal(struct {
 		Genesis     string
 		Listen      Listen
@@ -303,9 +306,10 @@ func (c *Config) hash() (string, error) {
 		HoldRules   bool                   `json:",omitempty"`
 		Forward     []*forward.Destination `json:",omitempty"`
 		Rehearsal   bool                   `json:",omitempty"`
+		Followed    []string               `json:",omitempty"`
 	}{
 		c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits,
-		c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules, c.Forward, c.Rehearsal,
+		c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules, c.Forward, c.Rehearsal, followed,
 	})
 	if err != nil {
 		return "", err

@@ -48,6 +48,9 @@ func TestFindCopies(t *testing.T) {
 	nodes := startSteady(t, gates.Development, 2, func(c *node.Config) { c.Forward, c.Storage.Tiers.Archive = first, former })
 	n := leader(t, ctx, nodes)
 	removed := nodes[1-slices.Index(nodes, n)]
+	for _, each := range nodes { // these must not hide the destinations
+		must(each.RecordNewSecret(ctx))
+	}
 	seq, err := n.append(ctx, event("s", 1))
 	must(err)
 	must(n.Remove(ctx, local, removed.NodeID()))

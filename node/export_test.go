@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/transport"
@@ -103,4 +104,10 @@ func (n *Node) AllowsLargeCommands(ctx context.Context, answering ...*Node) bool
 	}
 	n.planner.serverStats(ctx, ids)
 	return n.planner.largeCommands.Load()
+}
+
+// RecordNewSecret commits the short boot.config of a node with many destinations.
+func (n *Node) RecordNewSecret(ctx context.Context) error {
+	short := catalog.BootConfig{NodeID: n.id, Sources: []string{"reloaded a secret", sourcesUnchanged}}
+	return n.journal.commit(ctx, n.pipeline, n.store.view().Gates(), nodeapi.Act{ID: n.journal.id("secret"), Payload: short})
 }

@@ -5,12 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/acts"
@@ -37,37 +34,13 @@ func (n *Node) openForwarder() {
 	n.host.pause = n.forwarder.Pause
 }
 
-// followDestinations applies the changes of the file of destinations. It records each in another boot.config first, so
-// that no entry goes to a destination that the chain won't show. Every rules version accepts that from any node.
+// followDestinations applies the changes of the file of destinations. The configRecorder has recorded them already.
 func (n *Node) followDestinations(ctx context.Context) error {
 	file := n.cfg.ForwardFile
-	for change := 1; file != nil && wait.On(ctx, file.Changed()); change++ {
-		cfg := n.cfg
-		cfg.Forward = file.Destinations()
-		hash, err := cfg.hash()
-		if err != nil {
-			return fmt.Errorf("hash the configuration: %w", err)
-		}
-		if err := n.journal.record(fmt.Sprintf("config/forward/%d", change), "", catalog.BootConfig{NodeID: n.id, ConfigHash: hash, Sources: cfg.recordedSources()}); err != nil {
-			return err
-		}
-		n.forwarder.Replace(cfg.Forward)
+	for file != nil && wait.On(ctx, file.Changed()) {
+		n.forwarder.Replace(file.Destinations())
 	}
 	return nil
-}
-
-// unusableFiles returns the flags whose files have a change that the node can't use. The reasons stay in the log, since
-// they can quote the files.
-func (c *Config) unusableFiles() (flags []string) {
-	if c.ForwardFile != nil && c.ForwardFile.Unusable() {
-		flags = append(flags, "--forward")
-	}
-	if c.API.HookFile != nil {
-		if _, problem := c.API.HookFile.State(); problem != nil {
-			flags = append(flags, "--hooks")
-		}
-	}
-	return flags
 }
 
 // forwardChain implements forward.Chain.
@@ -101,21 +74,6 @@ func (c forwardChain) Header(sequence uint64) (chain.Header, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), optionalRead)
 	defer cancel()
 	return c.storage.header(ctx, sequence)
-}
-
-// recordedSources returns the sources for boot.config. They name each destination and the archive, so that the chain
-// shows where its entries go.
-func (c *Config) recordedSources() []string {
-	sources := slices.Clone(c.Sources)
-	for _, d := range c.Forward {
-		sources = append(sources, forwardSource(d.Name, d.Target, d.Settings))
-	}
-	if at := c.Storage.Tiers.location(); at != "" {
-		if b, err := bucket.Open(at); err == nil { // validate has reported the error
-			sources = append(sources, archiveSource+b.String())
-		}
-	}
-	return sources
 }
 
 // archiveSource comes before an archive's location.

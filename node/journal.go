@@ -86,12 +86,7 @@ func (j *journal) write(kind, cause, subject string, payload any) error {
 
 // put is like write, for an event with an ID of its own.
 func (j *journal) put(kind, id, subject string, payload any) error {
-	n := note{Kind: kind, ID: id, Subject: subject, Time: j.clock().UnixNano()}
-	var err error
-	if n.Payload, err = j.encode(kind, payload); err == nil {
-		item, _ := json.Marshal(n) // strings and valid JSON always encode
-		_, err = j.outbox.Append(item)
-	}
+	err := j.append(kind, id, subject, payload)
 	if errors.Is(err, outbox.ErrFull) {
 		// The outbox fills up if there is no leader for a long time. The node must keep
 		// running: it may be the one that brings a leader back.
@@ -102,6 +97,18 @@ func (j *journal) put(kind, id, subject string, payload any) error {
 		return fmt.Errorf("record %s: %w", kind, err)
 	}
 	return nil
+}
+
+// append is like put, but fails if the outbox is full.
+func (j *journal) append(kind, id, subject string, payload any) error {
+	b, err := j.encode(kind, payload)
+	if err != nil {
+		return err
+	}
+	n := note{Kind: kind, ID: id, Subject: subject, Time: j.clock().UnixNano(), Payload: b}
+	item, _ := json.Marshal(n) // strings and valid JSON always encode
+	_, err = j.outbox.Append(item)
+	return err
 }
 
 // id returns the ID of an event of this boot. It hashes a cause that is too long: causes

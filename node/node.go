@@ -135,14 +135,11 @@ func (n *Node) initialise(known []*damage.Error) (err error) {
 	return n.journal.record("init", "", catalog.BootInit{NodeID: n.id, Version: n.cfg.Version, Build: n.cfg.Build, GoVersion: runtime.Version()})
 }
 
-// configure runs phase CONFIG. It records a hash of the configuration.
+// configure runs phase CONFIG. It records the configuration, and from then on each change of its files.
 func (n *Node) configure() error {
 	n.enter(Conf)
-	hash, err := n.cfg.hash()
-	if err != nil {
-		return fmt.Errorf("hash the configuration: %w", err)
-	}
-	return n.journal.record("config", "", catalog.BootConfig{NodeID: n.id, ConfigHash: hash, Sources: n.cfg.recordedSources()})
+	n.emptied = &emptiedFiles{log: n.log, states: make(map[listFile]listState)}
+	return n.cfg.Files.Record(newConfigRecorder(n.process).record)
 }
 
 // openServices runs phase SERVICES.
@@ -460,6 +457,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 		return err
 	}
 	run("repairs", n.store.recordRepairs)
+	run("emptied files", n.store.findEmptiedFiles)
 	n.tokens.Begin(time.Since(n.started))
 	n.enter(Ready)
 	head := n.store.head()

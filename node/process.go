@@ -36,6 +36,7 @@ type process struct {
 	started time.Time
 	faults  *faults.Set // nil unless the node was started for chaos tests
 	journal *journal
+	emptied *emptiedFiles
 	board   *damage.Board
 	phase   atomic.Value // Phase
 	waiting atomic.Value // string: what the node waits for before READY

@@ -65,7 +65,7 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 		}
 	}
 	s.Destinations = o.forwarder.Status()
-	s.UnusableFiles = o.cfg.unusableFiles()
+	s.UnusableFiles = o.unusableFiles()
 	s.Storage = o.condition.status()
 	s.WebhookFailure = webhookFailure(o.webhook)
 	if s.Leader == "" {

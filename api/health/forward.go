@@ -96,13 +96,20 @@ func framings(c *cluster) (out []Problem) {
 	return out
 }
 
-// unusableFiles reports nodes that keep their old hooks or destinations.
+// unusableFiles reports nodes that keep their old hooks or destinations, or that have lost them to an empty file.
 func unusableFiles(c *cluster) (out []Problem) {
 	for _, n := range c.nodes {
 		for _, flag := range n.own.GetUnusableFiles() {
+			if flag == "--forward" && len(n.own.GetDestinations()) == 0 {
+				out = append(out, Problem{
+					CodeFileUnusable, Warning, n.title(), fmt.Sprintf("%s has no destinations, since its --forward file is empty or invalid", n.title()),
+					"Correct the file. Each destination then continues where it stopped. If you want no destinations, write {} in the file.",
+				})
+				continue
+			}
 			out = append(out, Problem{
-				CodeFileUnusable, Notice, n.title(), fmt.Sprintf("%s can't use the change in its %s file, and keeps the old settings", n.title(), flag),
-				"Its log has the reason, after \"failed to use a replaced file\". Correct the file before the node's next start, which can fail otherwise.",
+				CodeFileUnusable, Notice, n.title(), fmt.Sprintf("%s can't use the change in its %s file", n.title(), flag),
+				"Its log has the reason, after \"failed to use a replaced file\" or \"has become empty\". Correct the file soon: a node keeps the old settings only until its next start.",
 			})
 		}
 	}

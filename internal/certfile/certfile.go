@@ -4,6 +4,7 @@ package certfile
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -116,6 +117,10 @@ func pair(cert, key string) reread.Source[*tls.Certificate] {
 	first := true
 	return reread.Source[*tls.Certificate]{
 		What: "certificate in " + cert, Paths: []string{cert, key}, Check: valid,
+		Describe: func(c *tls.Certificate, _ [][]byte) []reread.Setting {
+			name := fmt.Sprintf("certificate %x in %s, valid until %s", sha256.Sum256(c.Leaf.Raw), cert, c.Leaf.NotAfter.Format(time.RFC3339))
+			return []reread.Setting{{Name: name, Private: string(bytes.Join(c.Certificate, nil))}}
+		},
 		Parse: func(b [][]byte) (*tls.Certificate, error) {
 			c, err := tls.X509KeyPair(b[0], b[1])
 			if err == nil && !first {
@@ -153,10 +158,24 @@ func complete(text []byte) error {
 	return nil
 }
 
+// certificatesDigest returns the SHA-256 of the certificates in PEM text. It leaves out keys and other text.
+func certificatesDigest(text []byte) []byte {
+	sum := sha256.New()
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			sum.Write(block.Bytes)
+		}
+	}
+	return sum.Sum(nil)
+}
+
 func authorities(path string) reread.Source[*x509.CertPool] {
 	first := true
 	return reread.Source[*x509.CertPool]{
 		What: "authorities in " + path, Paths: []string{path}, Trial: true,
+		Describe: func(_ *x509.CertPool, b [][]byte) []reread.Setting {
+			return []reread.Setting{{Name: fmt.Sprintf("authorities %x in %s", certificatesDigest(b[0]), path)}}
+		},
 		Parse: func(b [][]byte) (*x509.CertPool, error) {
 			pool := x509.NewCertPool()
 			if !pool.AppendCertsFromPEM(b[0]) {

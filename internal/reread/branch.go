@@ -3,9 +3,9 @@ package reread
 import "context"
 
 // Branch returns a set for files that the program may stop using, such as those that another file names. It reports
-// through s, which doesn't keep it: its owner calls Poll from a step of s, for as long as it uses the files.
+// and records through s, which doesn't keep it: its owner calls Poll from a step of s, for as long as it uses the files.
 func (s *Set) Branch() *Set {
-	branch := new(Set)
+	branch := &Set{parent: s}
 	if s != nil {
 		branch.report = func(what string, err error) {
 			s.mu.Lock()

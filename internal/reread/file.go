@@ -20,7 +20,7 @@ var ErrUndecided = errors.New("no verdict")
 
 // Source describes a value in one or more files.
 type Source[T any] struct {
-	// What names the value in messages, such as "token in app.token".
+	// What names the value in messages and records, such as "token in app.token".
 	What  string
 	Paths []string
 	// Read returns the content of a path. The default is its text, of at most smallfile.Secret bytes.
@@ -30,6 +30,11 @@ type Source[T any] struct {
 	// Check, if not nil, returns why a replacement can't work now. It isn't called for the first value, since
 	// there is no better one.
 	Check func(T) error
+	// Describe returns all that a value configures, with a different name for each part. Only a replacement that changes
+	// the result is recorded. Leave it nil for a secret: each replacement is then recorded, with nothing but What.
+	Describe func(value T, contents [][]byte) []Setting
+	// Late means that the program has run without the value, so the first one is recorded too.
+	Late bool
 	// Trial means that only another party can tell whether a replacement works. It then has to pass Try.
 	Trial bool
 	// TrialFor, if not 0, is the time after which a replacement applies without having passed.
@@ -40,16 +45,18 @@ type digest = [sha256.Size]byte
 
 // version is one content of the files.
 type version[T any] struct {
-	value  T
-	digest digest
-	found  time.Time
+	value    T
+	settings []Setting
+	digest   digest
+	found    time.Time
 }
 
 // File is a value that follows its files. Safe for concurrent use.
 type File[T any] struct {
-	set    *Set
-	source Source[T]
-	fixed  bool // the files can't be read again
+	set     *Set
+	source  Source[T]
+	fixed   bool // the files can't be read again
+	listing listing
 	// warned needs no lock, so that Unusable doesn't wait for a slow disk.
 	warned atomic.Bool
 
@@ -80,14 +87,33 @@ func Load[T any](set *Set, source Source[T]) (*File[T], error) {
 	if err != nil {
 		return nil, err
 	}
-	f.working = &version[T]{value: value, digest: sum}
+	f.working = &version[T]{value: value, settings: f.describe(value, contents), digest: sum}
 	f.newest = f.working
+	if source.Late {
+		if err := f.admit(f.working); err != nil {
+			return nil, err
+		}
+	}
+	f.listing.settings = f.working.settings
+	set.list(&f.listing)
 	set.OnCheck(func(_ context.Context, asked bool) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.check(asked)
 	})
 	return f, nil
+}
+
+func (f *File[T]) describe(value T, contents [][]byte) []Setting {
+	if f.source.Describe == nil {
+		return nil
+	}
+	return f.source.Describe(value, contents)
+}
+
+// admit records a version. Nothing may use it earlier.
+func (f *File[T]) admit(v *version[T]) error {
+	return f.set.admit(f.source.What, &f.listing, v.settings, f.source.Describe != nil)
 }
 
 // special reports whether a path is something else than a file. Reading it again could block for ever.
@@ -117,6 +143,9 @@ func (f *File[T]) check(asked bool) {
 	}
 	f.checked = time.Now()
 	next, err := f.next()
+	if err == nil && next != f.newest {
+		err = f.admit(next)
+	}
 	if err != nil {
 		// A file may be in the middle of a write. So wait for a second check, unless the user has asked.
 		if asked || f.unusable == next.digest {
@@ -154,6 +183,9 @@ func (f *File[T]) next() (*version[T], error) {
 	}
 	if next.value, err = f.source.Parse(contents); err == nil && f.source.Check != nil {
 		err = f.source.Check(next.value)
+	}
+	if err == nil {
+		next.settings = f.describe(next.value, contents)
 	}
 	return next, err
 }

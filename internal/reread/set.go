@@ -1,6 +1,6 @@
 // Package reread follows files that other programs replace while this one runs: tokens, certificates,
-// secrets and trust policies. It enforces one rule: a replacement that can't work never displaces one
-// that does.
+// secrets and trust policies. It enforces two rules: a replacement that can't work never displaces one
+// that does, and a set that records changes does so before they take effect.
 //
 // It compares contents, not times or inodes. So it doesn't matter whether a file is renamed, rewritten
 // in place, or reached through a link that changes, as in Kubernetes.
@@ -20,6 +20,12 @@ const checkEvery = time.Second
 // Set holds the files of one program. The zero value is usable, and a nil Set reports nothing. Safe for
 // concurrent use.
 type Set struct {
+	parent *Set // of a branch
+
+	recording sync.Mutex // guards record and listed, and is held while record runs
+	record    func(Change) error
+	listed    []*listing
+
 	mu     sync.Mutex // guards the fields below
 	report func(what string, err error)
 	checks []func(ctx context.Context, asked bool)

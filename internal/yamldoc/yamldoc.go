@@ -23,6 +23,9 @@ var (
 
 // Parse returns the root of the document in text.
 func Parse(text []byte) (*yaml.Node, error) {
+	if len(bytes.TrimSpace(text)) == 0 { // YAML forbids a tab even in an empty line
+		return nil, ErrEmpty
+	}
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	var doc yaml.Node
 	switch err := d.Decode(&doc); {

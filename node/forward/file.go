@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/internal/smallfile"
 	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/yamldoc"
 )
 
 // polledDestinations is the most destinations whose secrets and certificates are read every second. With more, the leader
@@ -53,7 +55,7 @@ func Follow(set *reread.Set, path, cluster string) (*File, error) {
 	var starting atomic.Bool
 	starting.Store(set != nil)
 	file, err := reread.Load(set, reread.Source[[]*Destination]{
-		What: "destinations in " + path, Paths: []string{path}, Read: r.read,
+		What: "destinations in " + path, Paths: []string{path}, Read: r.read, Describe: describe,
 		Parse: func(contents [][]byte) ([]*Destination, error) {
 			if starting.Swap(false) {
 				return parseUnready(set, contents[0], dir, cluster)
@@ -81,6 +83,21 @@ func Follow(set *reread.Set, path, cluster string) (*File, error) {
 		}
 	})
 	return f, nil
+}
+
+// describe returns the settings of a file's destinations. Released nodes parse their texts.
+func describe(all []*Destination, contents [][]byte) (settings []reread.Setting) {
+	for _, d := range all {
+		details := fmt.Sprintf(" to %s, settings %s", d.Target, d.Settings)
+		settings = append(settings, reread.Setting{Name: "forward " + d.Name, Details: details, Private: d.written})
+	}
+	if len(all) > 0 {
+		return settings
+	}
+	if _, err := yamldoc.Parse(contents[0]); errors.Is(err, yamldoc.ErrEmpty) {
+		return []reread.Setting{reread.Empty("--forward")}
+	}
+	return nil
 }
 
 // settledReader only accepts a change once it has read it twice. Half of a file can be valid, but lack a filter or

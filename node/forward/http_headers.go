@@ -18,6 +18,8 @@ type headersFile struct {
 	path string
 	// loaded is nil until load has succeeded.
 	loaded *reread.File[http.Header]
+	// failed is set once load has failed.
+	failed bool
 }
 
 func (s *settings) headers() (*headersFile, error) {
@@ -36,10 +38,11 @@ func (h *headersFile) load() (err error) {
 		return nil
 	}
 	h.loaded, err = reread.Load(h.set, reread.Source[http.Header]{
-		What: "headers in " + h.path, Paths: []string{h.path},
+		What: "headers in " + h.path, Paths: []string{h.path}, Late: h.failed,
 		Parse: func(contents [][]byte) (http.Header, error) { return parseHeaders(string(contents[0])) },
 	})
 	if err != nil {
+		h.failed = true
 		return fmt.Errorf("headers-file: %w", err)
 	}
 	return nil

@@ -173,6 +173,12 @@ func TestAdviceForwardFiles(t *testing.T) {
 	f.logged("n2", "failed to use a replaced file")
 	f.edit("n2", shared)
 	a.resolved()
+
+	f.edit("n2", "# Managed by a template")
+	a = f.advice(health.CodeFileUnusable)
+	a.says("n2", "Correct the file", "write {}")
+	f.edit("n2", shared)
+	a.resolved()
 }
 
 // TestAdviceUnreachableAPI cuts the operator off from the address that the leader announces. A proxy still reaches it.

@@ -124,8 +124,15 @@ func (a *App) loginToken() (*reread.File[string], error) {
 // PolicyFile reads a trust file, and follows its changes. check, if not nil, refuses unsuitable files. With trial, a
 // replacement has to pass reread.File.Try.
 func (a *App) PolicyFile(path string, trial bool, check func(*checkpoint.Policy) error) (*reread.File[*checkpoint.Policy], error) {
-	return reread.Load(&a.Files, reread.Source[*checkpoint.Policy]{
-		What: "trust file " + path, Paths: []string{path}, Trial: trial,
+	source := a.PolicySource(path, check)
+	source.Trial = trial
+	return reread.Load(&a.Files, source)
+}
+
+// PolicySource describes a trust file. check, if not nil, refuses unsuitable files.
+func (a *App) PolicySource(path string, check func(*checkpoint.Policy) error) reread.Source[*checkpoint.Policy] {
+	return reread.Source[*checkpoint.Policy]{
+		What: "trust file " + path, Paths: []string{path},
 		Read: func(path string) ([]byte, error) {
 			p, err := a.ReadTrustPolicy(path)
 			if err != nil {
@@ -140,5 +147,5 @@ func (a *App) PolicyFile(path string, trial bool, check func(*checkpoint.Policy)
 			}
 			return p, err
 		},
-	})
+	}
 }

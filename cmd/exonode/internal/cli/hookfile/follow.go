@@ -3,6 +3,8 @@ package hookfile
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -29,8 +31,8 @@ type File struct {
 	needsToken bool
 	log        *slog.Logger
 	hooks      *reread.File[map[string]server.Hook]
-	// reports logs the replacements of secrets. It never runs: a Set would keep checking those of removed hooks.
-	reports reread.Set
+	// branch reports and records the replacements of secrets. It is never polled, since it keeps those of removed hooks.
+	branch *reread.Set
 
 	mu sync.Mutex // guards the fields below; hooks may hold its own lock meanwhile
 	// secrets outlive a reload, so that a replacement on trial doesn't displace the secret that works.
@@ -52,9 +54,10 @@ type secret interface {
 // Load reads a hooks file, and adds it to a set, which may be nil. needsToken is set if the node refuses callers
 // without a token.
 func Load(set *reread.Set, path string, needsToken bool, log *slog.Logger) (_ *File, err error) {
-	f := &File{path: path, needsToken: needsToken, log: log, secrets: make(map[secretKey]secret)}
-	f.reports.OnChange(reread.LogTo(log))
-	f.hooks, err = reread.Load(set, reread.Source[map[string]server.Hook]{What: "hooks in " + path, Paths: []string{path}, Read: f.read, Parse: f.parse})
+	f := &File{path: path, needsToken: needsToken, log: log, branch: set.Branch(), secrets: make(map[secretKey]secret)}
+	f.hooks, err = reread.Load(set, reread.Source[map[string]server.Hook]{
+		What: "hooks in " + path, Paths: []string{path}, Read: f.read, Parse: f.parse, Describe: describe,
+	})
 	if err != nil {
 		return nil, Invalid(path, err)
 	}
@@ -139,6 +142,23 @@ func (f *File) parse(contents [][]byte) (hooks map[string]server.Hook, err error
 	return hooks, nil
 }
 
+// describe returns the settings of the hooks that parse has returned. The digest covers the mapping, and the names of
+// the files with secrets.
+func describe(hooks map[string]server.Hook, contents [][]byte) (settings []reread.Setting) {
+	text, _, _ := bytes.Cut(contents[0], []byte{0})
+	if len(bytes.TrimSpace(text)) == 0 {
+		return []reread.Setting{reread.Empty("--hooks")}
+	}
+	written, _ := Parse(text) // parse has accepted it
+	for _, name := range slices.Sorted(maps.Keys(hooks)) {
+		h := hooks[name]
+		all, _ := json.Marshal([]any{written[name], h.Mapping.File()}) // strings always encode
+		details := fmt.Sprintf(" into workspace %s, source %s, settings %.8x", h.Workspace, h.Source, sha256.Sum256(all))
+		settings = append(settings, reread.Setting{Name: "hook " + name, Details: details})
+	}
+	return settings
+}
+
 // hook returns a hook with its secrets, and adds those to used.
 func (f *File) hook(name string, s Settings, used map[secretKey]secret) (server.Hook, error) {
 	dir := filepath.Dir(f.path)
@@ -182,7 +202,7 @@ func (f *File) hook(name string, s Settings, used map[secretKey]secret) (server.
 func loadSecret[T any](f *File, used map[secretKey]secret, key secretKey, setting string, trialFor time.Duration, parse func(server.Secret) (T, error)) (_ *reread.File[T], err error) {
 	file, known := f.secrets[key].(*reread.File[T])
 	if !known {
-		file, err = reread.Load(&f.reports, reread.Source[T]{
+		file, err = reread.Load(f.branch, reread.Source[T]{
 			What: setting + " of hook " + key.hook, Paths: []string{key.path}, Trial: true, TrialFor: trialFor,
 			Read: func(path string) ([]byte, error) {
 				b, err := smallfile.Text(path, smallfile.Secret)

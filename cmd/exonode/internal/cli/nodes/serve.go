@@ -18,7 +18,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
@@ -357,7 +356,12 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 	if !f.exitWithStdin { // the nodes of local clusters and the lab are meant to be temporary
 		cfg.Ephemeral = ephemeral(f.data)
 	}
-	if err := f.witnessing(a, &cfg.Checkpoints); err != nil {
+	cfg.Files = &a.Files
+	outside := cfg.Files
+	if f.rehearsal { // it ignores these files, so its chain must not list them
+		outside = new(reread.Set)
+	}
+	if err := f.witnessing(a, outside, &cfg.Checkpoints); err != nil {
 		return cfg, err
 	}
 	timing := map[string]func() node.Timing{"lan": node.LAN, "loopback": node.Loopback}[f.timing]
@@ -369,7 +373,7 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 	if cfg.Storage.Tiers, err = f.tiers.tiers(f.data); err != nil {
 		return cfg, err
 	}
-	if cfg.Webhook, err = f.webhook.endpoint(&a.Files); err != nil {
+	if cfg.Webhook, err = f.webhook.endpoint(outside); err != nil {
 		return cfg, err
 	}
 	if cfg.ConsoleURL, err = f.webhook.consoleURL(); err != nil {
@@ -381,9 +385,11 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 		}
 		return cfg, err
 	}
-	if cfg.Forward, cfg.ForwardFile, err = f.forward.follow(&a.Files, cfg.Cluster.Genesis.ClusterName); err != nil {
+	if cfg.Forward, cfg.ForwardFile, err = f.forward.follow(outside, cfg.Cluster.Genesis.ClusterName); err != nil {
 		return cfg, err
 	}
+	watchBucketCredentials(outside, cfg.Storage.Tiers, cfg.ForwardFile)
+	watchKubernetesAccount(cfg.Files, f.kubernetesAccount)
 	if f.hooks != "" {
 		hooks, err := hookfile.Load(&a.Files, f.hooks, len(cfg.Cluster.Genesis.Grants) > 0 && f.withoutToken == "", logger)
 		if err != nil {
@@ -405,44 +411,6 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 		}
 	}
 	return cfg, nil
-}
-
-// witnessing reads the files of --witnesses and --witness-logs.
-func (f *serveFlags) witnessing(a *cli.App, cfg *node.Checkpoints) error {
-	if f.witnesses != "" {
-		file, err := a.PolicyFile(f.witnesses, false, func(p *checkpoint.Policy) error {
-			if err := checkpoints.CheckWitnesses(p); err != nil {
-				return cli.Misuse(cli.CodePolicy, "the file needs a line `witness NAME VKEY URL` per outside witness, and a quorum of them; logs that this node cosigns belong in --witness-logs",
-					fmt.Errorf("--witnesses %s: %w", f.witnesses, err))
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		cfg.Witnesses = file.Value()
-		cfg.RenewWitnesses = file.Value
-	}
-	if f.witnessLogs == "" {
-		return nil
-	}
-	file, err := a.PolicyFile(f.witnessLogs, false, func(p *checkpoint.Policy) error {
-		if len(p.Logs) == 0 {
-			return cli.Misuse(cli.CodePolicy, "add a line `log VKEY` for each log that this node cosigns", fmt.Errorf("trust file %s names no log", f.witnessLogs))
-		}
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	cfg.RenewWitnessLogs = func() (keys []checkpoint.Key) {
-		for _, l := range file.Value().Logs {
-			keys = append(keys, l.Key)
-		}
-		return keys
-	}
-	cfg.WitnessLogs = cfg.RenewWitnessLogs()
-	return nil
 }
 
 // NewLogger returns the logger of a node, which hides secrets.
