@@ -38,7 +38,7 @@ var may = map[string][]string{
 	exonode + "cli/events":  {exonode + "cli/submit", "audit"},
 	exonode + "cli/govern":  {exonode + "cli/hookfile", exonode + "enrol"},
 	exonode + "cli/nodes":   {exonode + "cli/hookfile", "bench", "bridge", exonode + "preflight"},
-	exonode + "cli":         {"node", "chaos", exonode + "founders", exonode + "livechain", exonode + "permission", "internal/outfile", "internal/proxyflag", "internal/renew"},
+	exonode + "cli":         {"node", "chaos", exonode + "founders", exonode + "livechain", exonode + "nodeuser", exonode + "permission", "internal/outfile", "internal/proxyflag", "internal/renew"},
 
 	// Parts of groups
 	exonode + "cli/submit":   {exonode + "cli", exonode + "logfollow"},
@@ -50,6 +50,7 @@ var may = map[string][]string{
 	exonode + "enrol":      {"client", "fsm", exonode + "credential"},
 	exonode + "founders":   {"fsm", exonode + "credential"},
 	exonode + "logfollow":  {"client"},
+	exonode + "nodeuser":   {"chain"},
 	exonode + "period":     {"audit", "ledger"},
 	exonode + "permission": nil,
 	"internal/outfile":     {"internal/durable"},

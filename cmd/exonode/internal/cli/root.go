@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
 	"github.com/exonode/exonode/internal/proxyflag"
 	"github.com/exonode/exonode/internal/reread"
 )
@@ -52,6 +53,8 @@ type App struct {
 	rules uint64
 	// unhook, if not nil, ends what accompany has started.
 	unhook func()
+	// beside has the places of nodes in which the command may write.
+	beside []nodeuser.Place
 }
 
 // Group is a section of the program's help.
@@ -95,6 +98,7 @@ verify the chain with "exonode verify".`,
 			}
 			a.started = true
 			a.accompany(cmd)
+			a.noteDataDir(cmd)
 			if cmd.Flags().Lookup("peer-listen") == nil { // serve and check report these themselves
 				for _, w := range OpenSecrets(cmd) {
 					a.Note("warning: %s", w)

@@ -25,6 +25,7 @@ func (a *App) Run(ctx context.Context, args []string) int {
 	if a.unhook != nil {
 		a.unhook()
 	}
+	a.settleBeside()
 	if err == nil || a.queued(err) {
 		return ExitOK
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
 	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/bucket"
 )
@@ -39,6 +40,7 @@ deletes nothing. See docs/guides/archive.md.`,
 			if err != nil {
 				return cli.Usagef("%v", err)
 			}
+			a.WritesBeside(nodeuser.Archive(args[0]))
 			return takeArchive(a, cmd, b, yes)
 		},
 	}

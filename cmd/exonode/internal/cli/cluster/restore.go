@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
 	"github.com/exonode/exonode/cmd/exonode/internal/preflight"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/outfile"
@@ -80,7 +81,7 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 			if v.File, err = chooseClusterFile(&cfg, file, dirs[0]); err != nil {
 				return err
 			}
-			if v.Nodes, err = restore(cmd.Context(), a, cfg, dirs); err != nil {
+			if v.Nodes, err = restore(cmd.Context(), a, cfg, dirs, file); err != nil {
 				return err
 			}
 			if err := v.File.create(); err != nil {
@@ -120,8 +121,8 @@ func checkRestoreFlags(cfg *node.RestoreConfig, dirs []string) error {
 	return nil
 }
 
-// restore checks all directories, and then restores them.
-func restore(ctx context.Context, a *cli.App, cfg node.RestoreConfig, dirs []string) (_ []node.Restored, err error) {
+// restore checks all directories, and then restores them. clusterFile is the value of --cluster.
+func restore(ctx context.Context, a *cli.App, cfg node.RestoreConfig, dirs []string, clusterFile string) (_ []node.Restored, err error) {
 	configs := make([]node.RestoreConfig, len(dirs))
 	for i, dir := range dirs {
 		configs[i] = cfg
@@ -133,6 +134,7 @@ func restore(ctx context.Context, a *cli.App, cfg node.RestoreConfig, dirs []str
 	}
 	nodes := make([]node.Restored, len(dirs))
 	for i, cfg := range configs {
+		a.WritesBeside(nodeuser.NewDataDir(cfg.DataDir, clusterFile))
 		bar := a.LongProgress("restoring "+cfg.DataDir, cfg.Head.Size)
 		cfg.Progress = bar.Set
 		nodes[i], err = node.Restore(ctx, cfg)

@@ -21,6 +21,7 @@ import (
 	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
+	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
 	"github.com/exonode/exonode/cmd/exonode/internal/permission"
 	"github.com/exonode/exonode/cmd/exonode/internal/preflight"
 	"github.com/exonode/exonode/internal/certfile"
@@ -109,6 +110,9 @@ docs/guides/deploy.md.`,
 			}
 			logStart(cfg)
 			fitHost(cfg)
+			if os.Geteuid() == 0 { // other users may share an archive for good, and must not search it at each stop
+				a.WritesBeside(nodeuser.Archive(cfg.Storage.Tiers.Archive))
+			}
 			for _, w := range cli.OpenSecrets(cmd) {
 				logger.Warn(w)
 			}
