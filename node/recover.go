@@ -81,6 +81,8 @@ type RecoveryPlan struct {
 	Damage []string `json:"damage,omitempty"`
 	// Barred is set if a peer has seen more of this node than its disk has.
 	Barred bool `json:"barred,omitempty"`
+	// Forked is set if the node has stopped because of a fork. The recovery continues this node's history.
+	Forked bool `json:"forked,omitempty"`
 	// Resumed is set if this recovery completes an interrupted attempt. The reason and the grants
 	// of that attempt apply.
 	Resumed bool `json:"resumed,omitempty"`
@@ -150,6 +152,7 @@ func planOf(p datadir.RecoveryPlan, err error) (RecoveryPlan, error) {
 		GrantEpoch: p.GrantEpoch,
 		Damage:     p.Damage,
 		Barred:     p.Barred,
+		Forked:     p.Forked,
 		Resumed:    p.Resumed,
 		Lost:       make([]LostNode, len(p.Lost)),
 	}

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -37,12 +38,15 @@ func TestRecoverOverwrittenLog(t *testing.T) {
 		copyTree(t, original.cfg.DataDir, intact)
 		overwriteLog(t, original.cfg.DataDir, 5, replacements)
 		appendTail(t, original.cfg.DataDir, foreign)
+		if err := os.WriteFile(filepath.Join(original.cfg.DataDir, "forked.txt"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
 
 		plan, err := node.Recover(node.RecoverConfig{DataDir: original.cfg.DataDir})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !strings.Contains(strings.Join(plan.Damage, "\n"), "overwritten") || plan.Commands > 0 {
+		if !strings.Contains(strings.Join(plan.Damage, "\n"), "overwritten") || plan.Commands > 0 || !plan.Forked {
 			t.Errorf("the plan is %+v", plan)
 		}
 		n := original.again()

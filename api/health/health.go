@@ -161,7 +161,7 @@ func (r *Report) summary(c *cluster) string {
 	case r.State == Degraded:
 		return fmt.Sprintf("The cluster works but needs attention. It keeps working if %s.", fail(r.Survives))
 	case len(forks(c)) > 0:
-		return "The chain has forked: a node has entries that contradict a final checkpoint."
+		return "The chain has forked: a node has entries that contradict a final checkpoint, or its leader's."
 	case c.tooManyReverted():
 		return "The cluster is down: too many of its disks have gone back in time."
 	case c.view == nil:

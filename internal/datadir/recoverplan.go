@@ -29,7 +29,7 @@ type RecoveryPlan struct {
 	Ahead                     time.Duration
 	Grants                    []gates.Regrant
 	Damage                    []string
-	Barred                    bool
+	Barred, Forked            bool
 }
 
 // LostNode is node.LostNode.
@@ -59,6 +59,7 @@ func (s *survivor) plan() (RecoveryPlan, error) {
 		Resumed:   s.begun,
 		Damage:    s.describeDamage(),
 		Barred:    s.Has(olderFile),
+		Forked:    s.Has(forkedFile),
 		Grants:    s.decision.Grants,
 	}
 	if s.decision.GrantLater {

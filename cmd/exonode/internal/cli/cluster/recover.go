@@ -246,11 +246,19 @@ its epoch. You can also pass a receipt or a monitor's state.json.
 		p.Printf("\nDone. Start the node as usual; it runs alone. Others join it with empty data directories.\nNever start the nodes that were given up with their old data.\n")
 		return
 	}
-	p.Printf(`
+	if v.Forked {
+		p.Printf(`
+Nothing was done. This node's chain has forked. To continue its history instead of the
+other, follow "After a fork" in docs/guides/recover.md: stop all nodes, and save the other
+history. Then run:
+`)
+	} else {
+		p.Printf(`
 Nothing was done. If the quorum is lost for good, and no survivor's log ends with a
 greater (term, index), make sure that no other node runs. Then run:
-
-  exonode cluster recover --data-dir %s --epoch %d`, data, v.Epoch)
+`)
+	}
+	p.Printf("\n  exonode cluster recover --data-dir %s --epoch %d", data, v.Epoch)
 	for _, g := range v.Grants {
 		p.Printf(" --grant %s", cli.GrantText(g))
 	}
