@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/framed"
+	"github.com/exonode/exonode/internal/outbound"
 )
 
 // trialEvery is the shortest time between two background trials at a host.
@@ -20,7 +21,8 @@ const trialEvery = time.Minute
 // every proxy accepts, until a trial of HTTP/2 succeeds. A trial carries none of the caller's data. It runs once a node
 // has repeated the mark (see framed.Mark), or if the host seems to lack HTTP/1.1.
 type cleartext struct {
-	http1, http2 *http.Transport
+	http1, http2 *outbound.Transport
+	dial         outbound.DialFunc
 
 	ctx    context.Context // of the background trials
 	cancel context.CancelFunc
@@ -39,18 +41,27 @@ type hostState struct {
 	nextTrial time.Time
 }
 
-func newCleartext(http1, http2 *http.Transport) *cleartext {
-	dial := http1.DialContext
-	http1.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dial(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		return &http1Conn{Conn: conn}, nil
-	}
-	t := &cleartext{http1: http1, http2: http2, hosts: make(map[string]hostState)}
+func newCleartext(configure func(*http.Transport), dial outbound.DialFunc) *cleartext {
+	t := &cleartext{dial: dial, hosts: make(map[string]hostState)}
+	t.http1 = outbound.New(func(s *http.Transport) {
+		configure(s)
+		s.DialContext = t.dialHTTP1
+	})
+	t.http2 = outbound.New(func(s *http.Transport) {
+		configure(s)
+		s.Protocols = new(http.Protocols)
+		s.Protocols.SetUnencryptedHTTP2(true)
+	})
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
+}
+
+func (t *cleartext) dialHTTP1(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := t.dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return &http1Conn{Conn: conn}, nil
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -168,7 +179,7 @@ func (t *cleartext) trial(ctx context.Context, host string) bool {
 func (t *cleartext) speaksTLS(ctx context.Context, host string) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	conn, err := t.http2.DialContext(ctx, "tcp", host)
+	conn, err := t.dial(ctx, "tcp", host)
 	if err != nil {
 		return false
 	}
@@ -202,11 +213,6 @@ func (t *cleartext) endTrials() {
 	t.cancel()
 	t.mu.Unlock()
 	t.trials.Wait()
-}
-
-func (t *cleartext) closeIdle() {
-	t.http1.CloseIdleConnections()
-	t.http2.CloseIdleConnections()
 }
 
 // http1Conn is a connection for HTTP/1.1. It fails if the server's first bytes belong to another protocol.

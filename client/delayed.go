@@ -57,6 +57,11 @@ func (u unwrapper) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
+// asksForSigns reports whether a request has passed an unwrapper, and got its header.
+func asksForSigns(r *http.Request) bool {
+	return strings.HasSuffix(r.Header.Get("Accept"), api.DelayedType)
+}
+
 // unwrap turns a delayed response into the one that it contains.
 func unwrap(res *http.Response) error {
 	rest := bufio.NewReaderSize(res.Body, maxDelayedHead)

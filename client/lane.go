@@ -157,6 +157,7 @@ func (l *lane) run() {
 		if ctx.Err() != nil {
 			break
 		}
+		l.c.noteSilence(err)
 		served := l.answered() != before
 		if served {
 			pace.reset()

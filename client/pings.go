@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httptrace"
 	"time"
 )
 
@@ -21,8 +22,14 @@ func (t *cleartext) overHTTP1(r *http.Request) (*http.Response, error) {
 	ctx, abort := context.WithCancelCause(r.Context())
 	p := pinger{over: t.http1, base: "http://" + r.URL.Host, ctx: ctx, abort: abort}
 	// Any other host may be a proxy that holds the signs back.
-	if h := t.state(r.URL.Host); h.marked || h.probed {
+	h := t.state(r.URL.Host)
+	if h.marked || h.probed {
 		stop := p.start()
+		defer stop()
+	}
+	if h.marked && asksForSigns(r) {
+		var stop func()
+		ctx, stop = expectSign(ctx, abort)
 		defer stop()
 	}
 	//exonode:exempt it only carries requests, and the cluster records what they change
@@ -33,6 +40,20 @@ func (t *cleartext) overHTTP1(r *http.Request) (*http.Response, error) {
 	}
 	res.Body = pingedBody{res.Body, p}
 	return res, nil
+}
+
+// expectSign aborts a request if not even a sign of life follows it. A ping may succeed on a new connection, although a
+// firewall has dropped the request's. Every node that repeats the mark sends signs. Call stop once the response has begun.
+func expectSign(ctx context.Context, abort context.CancelCauseFunc) (_ context.Context, stop func()) {
+	waiting, stop := context.WithCancel(ctx)
+	trace := &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) {
+		go func() {
+			if sleep(waiting, signsSilence) == nil {
+				abort(errStalled)
+			}
+		}()
+	}}
+	return httptrace.WithClientTrace(ctx, trace), stop
 }
 
 // pinger aborts one request if its host stops.

@@ -3,12 +3,16 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/exonode/exonode/internal/outbound"
 )
 
 const (
@@ -22,7 +26,7 @@ const (
 
 // transport is an HTTP transport that tracks its connections.
 type transport struct {
-	dialer func(ctx context.Context, network, address string) (net.Conn, error)
+	dialer outbound.DialFunc
 	config func() *tls.Config                    // for new connections
 	proxy  func(*http.Request) (*url.URL, error) // Config.Proxy
 	// cleartext carries the requests that use neither TLS nor Config.Proxy.
@@ -32,23 +36,18 @@ type transport struct {
 	conns  map[*trackedConn]struct{}
 	closed bool
 	// pool has the connections that were made with the configuration pooled. It is nil before the first request.
-	pool   *http.Transport
+	pool   *outbound.Transport
 	pooled *tls.Config
 }
 
 func newTransport(config func() *tls.Config, proxy func(*http.Request) (*url.URL, error)) *transport {
-	dialer := net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}
 	t := &transport{
-		dialer: dialer.DialContext,
+		dialer: outbound.Dialer(dialTimeout, 15*time.Second),
 		config: config,
 		proxy:  proxy,
 		conns:  make(map[*trackedConn]struct{}),
 	}
-	var h2c http.Protocols
-	h2c.SetUnencryptedHTTP2(true)
-	http2 := t.newPool()
-	http2.Protocols = &h2c
-	t.cleartext = newCleartext(t.newPool(), http2)
+	t.cleartext = newCleartext(t.configure, t.dial)
 	return t
 }
 
@@ -61,15 +60,17 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	t.mu.Lock()
 	old := t.pool
 	if cfg := t.config(); old == nil || cfg != t.pooled {
-		t.pool = t.newPool()
-		t.pool.TLSClientConfig = cfg.Clone()
-		t.pool.Proxy = t.proxy
+		t.pool = outbound.New(func(s *http.Transport) {
+			t.configure(s)
+			s.TLSClientConfig = cfg
+			s.Proxy = t.proxy
+		})
 		t.pooled = cfg
 	}
 	pool := t.pool
 	t.mu.Unlock()
 	if old != nil && old != pool {
-		old.CloseIdleConnections()
+		old.Retire()
 	}
 	return pool.RoundTrip(r)
 }
@@ -88,13 +89,31 @@ func (c *Client) redial() {
 }
 
 func (t *transport) closeIdle() {
-	t.mu.Lock()
-	pool := t.pool
-	t.mu.Unlock()
-	t.cleartext.closeIdle()
-	if pool != nil {
+	for _, pool := range t.pools() {
 		pool.CloseIdleConnections()
 	}
+}
+
+// noteSilence makes later requests use new connections if an attempt has ended in silence. A pool sees only its own
+// requests: neither the framed protocol, nor that Config.Stall was a time limit.
+func (c *Client) noteSilence(err error) {
+	silent := errors.Is(err, errStalled) || errors.Is(err, os.ErrDeadlineExceeded)
+	if !silent || c.ownHTTP == nil {
+		return
+	}
+	for _, pool := range c.ownHTTP.pools() {
+		pool.Retire()
+	}
+}
+
+func (t *transport) pools() []*outbound.Transport {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	pools := []*outbound.Transport{t.cleartext.http1, t.cleartext.http2}
+	if t.pool != nil {
+		pools = append(pools, t.pool)
+	}
+	return pools
 }
 
 // direct reports that a request doesn't go through Config.Proxy.
@@ -106,29 +125,28 @@ func (t *transport) direct(r *http.Request) bool {
 	return u == nil && err == nil
 }
 
-// newPool returns a pool that uses HTTP/1.1, unless TLS negotiates HTTP/2.
-func (t *transport) newPool() *http.Transport {
-	var protocols http.Protocols
-	protocols.SetHTTP1(true)
-	protocols.SetHTTP2(true)
-	return &http.Transport{
-		DialContext:         t.dial,
-		TLSHandshakeTimeout: dialTimeout,
-		IdleConnTimeout:     idleTimeout,
-		MaxIdleConnsPerHost: 64,
-		Protocols:           &protocols,
-		HTTP2: &http.HTTP2Config{
-			SendPingTimeout: pingAfter,
-			PingTimeout:     pingTimeout,
-			// Large frames: pages of entries come in few of them.
-			MaxReadFrameSize: 256 << 10,
-		},
-		OnProxyConnectResponse: func(_ context.Context, _ *url.URL, _ *http.Request, res *http.Response) error {
-			if res.StatusCode != http.StatusOK {
-				return &ProxyError{Status: res.StatusCode}
-			}
-			return nil
-		},
+// configure sets up a pool that uses no proxy, and HTTP/1.1 unless TLS negotiates HTTP/2.
+func (t *transport) configure(s *http.Transport) {
+	s.Proxy = nil
+	s.DialContext = t.dial
+	s.TLSHandshakeTimeout = dialTimeout
+	s.IdleConnTimeout = idleTimeout
+	s.MaxIdleConns = 0
+	s.MaxIdleConnsPerHost = 64
+	s.Protocols = new(http.Protocols)
+	s.Protocols.SetHTTP1(true)
+	s.Protocols.SetHTTP2(true)
+	s.HTTP2 = &http.HTTP2Config{
+		SendPingTimeout: pingAfter,
+		PingTimeout:     pingTimeout,
+		// Large frames: pages of entries come in few of them.
+		MaxReadFrameSize: 256 << 10,
+	}
+	s.OnProxyConnectResponse = func(_ context.Context, _ *url.URL, _ *http.Request, res *http.Response) error {
+		if res.StatusCode != http.StatusOK {
+			return &ProxyError{Status: res.StatusCode}
+		}
+		return nil
 	}
 }
 

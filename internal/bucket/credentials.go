@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/exonode/exonode/internal/outbound"
 )
 
 var errNoCredentials = errors.New("no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
@@ -79,7 +81,11 @@ func (k *keyring) RetrieveWithCredContext(cc *credentials.CredContext) (credenti
 	} else if err := profileError(err); err != nil {
 		return v, err
 	}
-	local := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}, CheckRedirect: stay} // no proxy
+	direct := outbound.New(func(s *http.Transport) {
+		s.Proxy = nil
+		s.DisableKeepAlives = true
+	})
+	local := &http.Client{Timeout: 5 * time.Second, Transport: direct, CheckRedirect: stay}
 	if os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") != "" || os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "" {
 		return role("get the credentials of the container's role", &credentials.IAM{Client: local})
 	}

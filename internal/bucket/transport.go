@@ -9,38 +9,54 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"github.com/exonode/exonode/internal/outbound"
 )
 
 // stall is how long a server may neither send nor accept a byte. Tests shorten it.
 var stall = 30 * time.Second
 
 // newTransport speaks only HTTP/1.1, where a connection that stalls is a request that stalls.
-func newTransport() (*http.Transport, error) {
+func newTransport() (*outbound.Transport, error) {
+	secure, err := trusted()
+	if err != nil {
+		return nil, err
+	}
 	stall := stall
-	t := &http.Transport{
-		Proxy: http.ProxyFromEnvironment,
-		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := (&net.Dialer{Timeout: stall}).DialContext(ctx, network, address)
+	return outbound.New(func(s *http.Transport) {
+		dial := s.DialContext
+		s.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dial(ctx, network, address)
 			if err != nil {
 				return nil, err
 			}
 			return watchedConn{conn, stall}, nil
-		},
-		MaxIdleConnsPerHost: 256, // planned reads of the archive send that many requests at once
-		IdleConnTimeout:     stall / 2,
-		DisableCompression:  true,
-	}
-	if path := os.Getenv("AWS_CA_BUNDLE"); path != "" {
-		pem, err := os.ReadFile(path)
-		if err != nil {
-			return nil, fmt.Errorf("read AWS_CA_BUNDLE: %v", err)
 		}
-		t.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("AWS_CA_BUNDLE: %s has no certificate in PEM format", path)
-		}
+		s.TLSClientConfig = secure
+		s.TLSHandshakeTimeout = 0 // watchedConn limits it
+		s.ForceAttemptHTTP2 = false
+		s.MaxIdleConns = 0
+		s.MaxIdleConnsPerHost = 256 // planned reads of the archive send that many requests at once
+		s.IdleConnTimeout = stall / 2
+		s.DisableCompression = true
+	}), nil
+}
+
+// trusted returns a configuration with the authorities of AWS_CA_BUNDLE, or nil if that isn't set.
+func trusted() (*tls.Config, error) {
+	path := os.Getenv("AWS_CA_BUNDLE")
+	if path == "" {
+		return nil, nil
 	}
-	return t, nil
+	pem, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("read AWS_CA_BUNDLE: %v", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("AWS_CA_BUNDLE: %s has no certificate in PEM format", path)
+	}
+	return &tls.Config{RootCAs: roots}, nil
 }
 
 // watchedConn fails when it stalls. A write also extends the deadline of a pending read, since

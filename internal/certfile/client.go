@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/exonode/exonode/internal/outbound"
 	"github.com/exonode/exonode/internal/reread"
 )
 
@@ -31,18 +32,26 @@ func NewClient() *Client {
 	return &Client{pair: reread.Fixed[*tls.Certificate](nil), roots: reread.Fixed[*x509.CertPool](nil), configs: make(map[parts]*tls.Config)}
 }
 
-// LoadPair reads the client's certificate and key, in PEM form.
-func (c *Client) LoadPair(set *reread.Set, cert, key string) (err error) {
+// LoadPair reads the client's certificate and key, in PEM form. After an error, the client is unchanged.
+func (c *Client) LoadPair(set *reread.Set, cert, key string) error {
 	source := pair(cert, key)
 	source.Trial = true
-	c.pair, err = reread.Load(set, source)
-	return err
+	loaded, err := reread.Load(set, source)
+	if err != nil {
+		return err
+	}
+	c.pair = loaded
+	return nil
 }
 
-// LoadAuthorities reads the certificates to trust instead of the system's.
-func (c *Client) LoadAuthorities(set *reread.Set, path string) (err error) {
-	c.roots, err = reread.Load(set, authorities(path))
-	return err
+// LoadAuthorities reads the certificates to trust instead of the system's. After an error, the client is unchanged.
+func (c *Client) LoadAuthorities(set *reread.Set, path string) error {
+	loaded, err := reread.Load(set, authorities(path))
+	if err != nil {
+		return err
+	}
+	c.roots = loaded
+	return nil
 }
 
 // Config returns the configuration in use, or nil if the client has no files. It returns the same
@@ -103,23 +112,24 @@ type Transports struct {
 
 	mu   sync.Mutex // guards the fields below
 	cfg  *tls.Config
-	last *http.Transport
+	last *outbound.Transport
 }
 
-// For returns the default transport with a configuration, which may be nil.
-func (t *Transports) For(cfg *tls.Config) *http.Transport {
+// For returns a transport with a configuration, which may be nil.
+func (t *Transports) For(cfg *tls.Config) *outbound.Transport {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.last == nil || t.cfg != cfg {
 		if t.last != nil {
-			t.last.CloseIdleConnections()
+			t.last.Retire()
 		}
 		t.cfg = cfg
-		t.last = http.DefaultTransport.(*http.Transport).Clone()
-		t.last.TLSClientConfig = cfg.Clone()
-		if t.Proxy != nil {
-			t.last.Proxy = t.Proxy
-		}
+		t.last = outbound.New(func(s *http.Transport) {
+			s.TLSClientConfig = cfg
+			if t.Proxy != nil {
+				s.Proxy = t.Proxy
+			}
+		})
 	}
 	return t.last
 }

@@ -17,7 +17,7 @@ func GitHub(ctx context.Context, requestURL, requestToken, audience string) (str
 	query.Set("audience", audience)
 	req.URL.RawQuery = query.Encode()
 	req.Header.Set("Authorization", "Bearer "+requestToken)
-	res, err := clientFor(requestURL, http.DefaultTransport).Do(req)
+	res, err := clientFor(requestURL, network).Do(req)
 	if err != nil {
 		return "", fmt.Errorf("request the job's ID token: %w", err)
 	}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
+
+	"github.com/exonode/exonode/internal/outbound"
 )
 
 // Limits on a request to a provider.
@@ -78,6 +80,9 @@ func checkRedirect(r *http.Request, via []*http.Request) error {
 	}
 	return nil
 }
+
+// network carries the requests to all providers, except those with a Kubernetes account.
+var network = outbound.New(nil)
 
 func clientFor(provider string, next http.RoundTripper) *http.Client {
 	return &http.Client{Transport: transport{provider, next}, CheckRedirect: checkRedirect, Timeout: requestTimeout}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/exonode/exonode/internal/outbound"
 	"github.com/exonode/exonode/internal/smallfile"
 )
 
@@ -19,14 +20,14 @@ type account string
 // transportFor returns the account if it belongs to an issuer. Otherwise, or with an error, it returns the default.
 func (a account) transportFor(issuer string) (http.RoundTripper, error) {
 	if a == "" {
-		return http.DefaultTransport, nil
+		return network, nil
 	}
 	token, err := a.read("token")
 	if err != nil {
-		return http.DefaultTransport, err
+		return network, err
 	}
 	if own, _ := Issuer(token); own != issuer {
-		return http.DefaultTransport, fmt.Errorf("the node's Kubernetes account is for issuer %.200q", own)
+		return network, fmt.Errorf("the node's Kubernetes account is for issuer %.200q", own)
 	}
 	return a, nil
 }
@@ -56,5 +57,11 @@ func (a account) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+token)
-	return (&http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}).RoundTrip(r)
+	once := outbound.New(func(s *http.Transport) {
+		s.Proxy = nil
+		s.TLSClientConfig = &tls.Config{RootCAs: roots}
+		s.ForceAttemptHTTP2 = false
+		s.DisableKeepAlives = true
+	})
+	return once.RoundTrip(r)
 }

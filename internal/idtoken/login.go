@@ -37,7 +37,7 @@ type flow struct {
 
 // start discovers the provider's endpoints. Calls of the flow's cfg must use the returned context.
 func (l Login) start(ctx context.Context) (context.Context, *flow, error) {
-	p, err := discover(ctx, l.Issuer, http.DefaultTransport)
+	p, err := discover(ctx, l.Issuer, network)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -84,7 +84,7 @@ func (f *flow) RoundTrip(r *http.Request) (*http.Response, error) {
 		r = r.Clone(r.Context())
 		r.SetBasicAuth(url.QueryEscape(f.ClientID), url.QueryEscape(f.ClientSecret))
 	}
-	return http.DefaultTransport.RoundTrip(r)
+	return network.RoundTrip(r)
 }
 
 // visit calls Visit, unless the provider named something other than a secure web page.

@@ -56,7 +56,7 @@ func (e *endpoint) post(ctx context.Context, body []byte) error {
 }
 
 // exchange follows no redirect, since that would let a receiver choose where the node sends the headers.
-func (e *endpoint) exchange(ctx context.Context, transport *http.Transport, body []byte) (*answer, error) {
+func (e *endpoint) exchange(ctx context.Context, transport http.RoundTripper, body []byte) (*answer, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url, bytes.NewReader(body))
 	if err != nil {
 		return nil, errHTTP

@@ -2,6 +2,7 @@ package forward
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/exonode/exonode/internal/outbound/outboundtest"
 )
 
 // httpDestination parses settings in a directory whose file h has some headers.
@@ -166,5 +169,19 @@ func FuzzHTTPInput(f *testing.F) {
 				t.Errorf("%s would move on after a 401", name)
 			}
 		}
+	})
+}
+
+func TestHTTPLeavesSilentConnection(t *testing.T) {
+	dir := t.TempDir()
+	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: outboundtest.Certificate().Leaf.Raw})
+	outboundtest.Check(t, func(http.ResponseWriter, *http.Request) {}, func(t *testing.T, url string) func(context.Context) error {
+		settings := "http: '" + url + "', format: json, filter: {}"
+		if strings.HasPrefix(url, "https:") {
+			settings += ", ca: h"
+		}
+		d, err := httpDestination(t, dir, settings, string(authority))
+		must(t, err)
+		return func(ctx context.Context) error { return d.sink.(*httpSink).post(ctx, []byte("[]")) }
 	})
 }

@@ -238,3 +238,41 @@ func TestSyslogSize(t *testing.T) {
 		}
 	}
 }
+
+// TestSyslogLeavesSilentConnection checks that a batch on a dropped connection isn't confirmed, and that the next one arrives.
+func TestSyslogLeavesSilentConnection(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer l.Close()
+	dropped, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	received := make(chan []byte, 1)
+	go func() {
+		defer close(received)
+		silent, err := l.Accept()
+		if err != nil {
+			return
+		}
+		defer silent.Close()
+		_, _ = io.ReadAll(silent)
+		giveUp()
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		text, _ := io.ReadAll(conn)
+		received <- text
+	}()
+	s := newSyslog(l.Addr().String(), nil, "c", byLines)
+	batch := []message{{json: []byte(`{"n":1}`)}}
+	if s.send(dropped, batch) == nil {
+		t.Error("a silence has confirmed the batch")
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	must(t, s.send(ctx, batch))
+	if text := <-received; !strings.Contains(string(text), `{"n":1}`) {
+		t.Errorf("the new connection got %q", text)
+	}
+}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/httpanswer"
+	"github.com/exonode/exonode/internal/outbound"
 	"github.com/exonode/exonode/internal/reread"
 )
 
@@ -38,7 +39,7 @@ type Endpoint struct {
 	url    *url.URL
 	format Format
 	key    *reread.File[[]byte] // nil if messages aren't signed
-	client http.Client
+	client *http.Client
 }
 
 // NewEndpoint returns the endpoint with a URL and a signing secret.
@@ -87,7 +88,8 @@ func newEndpoint(address string, secret func() (*reread.File[[]byte], error)) (*
 		return nil, err
 	}
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	return &Endpoint{url: u, format: JSON, key: key, client: http.Client{Timeout: timeout, CheckRedirect: stay}}, nil
+	client := &http.Client{Transport: outbound.New(nil), Timeout: timeout, CheckRedirect: stay}
+	return &Endpoint{url: u, format: JSON, key: key, client: client}, nil
 }
 
 func parseSecret(secret string) ([]byte, error) {

@@ -20,7 +20,7 @@ const exonode, exoguard = "cmd/exonode/internal/", "cmd/exoguard/internal/"
 // named internal needs its own. docs/ARCHITECTURE.md says what each package is for.
 var may = map[string][]string{
 	// Programs and tests
-	"test":     {"cmd", "cmd/exoguard", "scripts", "client/clienttest", "internal/property", "internal/strictproxy"},
+	"test":     {"cmd", "cmd/exoguard", "scripts", "client/clienttest", "internal/outbound/outboundtest", "internal/property", "internal/strictproxy"},
 	"cmd":      {exonode + "cli/nodes", exonode + "cli/events", exonode + "cli/govern", exonode + "cli/audit", exonode + "cli/cluster", "internal/provenance"},
 	"scripts":  {"chaos"},
 	"examples": {"client"},
@@ -69,7 +69,7 @@ var may = map[string][]string{
 	"client/clienttest":   {"client", "node/single"},
 	"client/credentials":  {"internal/renew"},
 	"client/web/wasm":     {"internal/extract"},
-	"client":              {"catalog", "outbox", "internal/auditrun", "internal/backoff", "internal/extract", "internal/framed"},
+	"client":              {"catalog", "outbox", "internal/auditrun", "internal/backoff", "internal/extract", "internal/framed", "internal/outbound"},
 
 	// A node, and its parts
 	"node/single": {"node"},
@@ -90,7 +90,7 @@ var may = map[string][]string{
 	"node/signing":      {"chain", "internal/durable"},
 	"node/tallies":      {"internal/nodeapi", "internal/wait"},
 	"node/tokenuse":     {"node/shared", "internal/nodeapi"},
-	"node/webhook":      {"catalog", "node/shared", "chain", "internal/backoff", "internal/httpanswer", "internal/reread", "internal/wording"},
+	"node/webhook":      {"catalog", "node/shared", "chain", "internal/backoff", "internal/httpanswer", "internal/outbound", "internal/reread", "internal/wording"},
 	"server":            {"api/health", "internal/calls", "internal/extract", "internal/forecast", "internal/intake", "internal/losses", "internal/nodeapi", "internal/conns", "internal/framed", "internal/httpgzip", "internal/latency", "internal/logdedup", "internal/spelling", "internal/wording"},
 	"internal/forecast": {"internal/losses", "internal/seek"},
 	"internal/losses":   {"internal/lastcopy"},
@@ -130,8 +130,8 @@ var may = map[string][]string{
 	// Helpers
 	"internal/auditrun":  nil,
 	"internal/backoff":   nil,
-	"internal/bucket":    {"internal/backoff", "internal/outfile"},
-	"internal/certfile":  {"internal/reread"},
+	"internal/bucket":    {"internal/backoff", "internal/outbound", "internal/outfile"},
+	"internal/certfile":  {"internal/outbound", "internal/reread"},
 	"internal/codec":     nil,
 	"internal/ordered":   nil,
 	"internal/seqlist":   nil,
@@ -144,11 +144,12 @@ var may = map[string][]string{
 	"internal/handover":  nil,
 	"internal/hostinfo":  {"internal/diskspace"},
 	"internal/httpgzip":  nil,
-	"internal/idtoken":   {"internal/smallfile"},
+	"internal/idtoken":   {"internal/outbound", "internal/smallfile"},
 	"internal/lanes":     nil,
 	"internal/latency":   nil,
 	"internal/logdedup":  nil,
 	"internal/logtail":   nil,
+	"internal/outbound":  nil,
 	"internal/pagecache": nil,
 	"internal/plaintext": nil,
 	"internal/plural":    nil,
@@ -165,6 +166,8 @@ var may = map[string][]string{
 	"internal/httpanswer":  nil,
 	"internal/provenance":  nil,
 	"internal/strictproxy": nil,
+
+	"internal/outbound/outboundtest": {"internal/outbound"},
 }
 
 // foreign restricts a dependency to some rules of may, and to test. "x/..." stands for x and the

@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/outbound"
 	"github.com/exonode/exonode/internal/wait"
 )
 
@@ -160,7 +161,13 @@ func (p *readiness) get(ctx context.Context, u *url.URL, cfg *tls.Config) (statu
 	if err != nil {
 		return 0, "", err
 	}
-	c := http.Client{Transport: &http.Transport{Proxy: p.proxy, TLSClientConfig: cfg, DisableKeepAlives: true}, Timeout: answerTimeout}
+	once := outbound.New(func(s *http.Transport) {
+		s.Proxy = p.proxy
+		s.TLSClientConfig = cfg
+		s.ForceAttemptHTTP2 = false
+		s.DisableKeepAlives = true
+	})
+	c := http.Client{Transport: once, Timeout: answerTimeout}
 	res, err := c.Do(req)
 	if err != nil {
 		return 0, "", err

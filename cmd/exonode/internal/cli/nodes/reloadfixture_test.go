@@ -172,7 +172,7 @@ func (s *site) configure(log *slog.Logger, more ...string) (*cli.App, node.Confi
 	must(s.t, cmd.ParseFlags(append(args, more...)))
 	a := new(cli.App)
 	cfg, err := f.config(a, log)
-	collectorTLS(&a.Files, func(name string) string { return env[name] })
+	collectorClient(&a.Files, func(name string) string { return env[name] })
 	return a, cfg, err
 }
 

@@ -49,7 +49,7 @@ func startTracing(ctx context.Context, files *reread.Set, version string, logger
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
 		filter.Log(logger, "", slog.LevelWarn, "failed to export traces", slog.Any("error", err))
 	}))
-	exporter, err := otlptracehttp.New(ctx, collectorTLS(files, os.Getenv)...)
+	exporter, err := otlptracehttp.New(ctx, otlptracehttp.WithHTTPClient(collectorClient(files, os.Getenv)))
 	if err != nil {
 		return nil, nil, fmt.Errorf("start the trace exporter: %w", err)
 	}
@@ -70,24 +70,24 @@ func startTracing(ctx context.Context, files *reread.Set, version string, logger
 	}, nil
 }
 
-// collectorTLS returns the options that make the exporter follow the files of OpenTelemetry's variables. It would
-// read them only once. If a file can't be used, there are none: the exporter reports that itself.
-func collectorTLS(files *reread.Set, getenv func(string) string) []otlptracehttp.Option {
+// collectorClient returns a client that follows the files of OpenTelemetry's variables. The exporter would read them
+// only once. As in the exporter, a file that can't be used is left out, and the exporter reports it.
+func collectorClient(files *reread.Set, getenv func(string) string) *http.Client {
 	get := func(name string) string {
 		return cmp.Or(getenv("OTEL_EXPORTER_OTLP_TRACES_"+name), getenv("OTEL_EXPORTER_OTLP_"+name))
 	}
 	secure := certfile.NewClient()
-	ca := get("CERTIFICATE")
-	cert := get("CLIENT_CERTIFICATE")
-	key := get("CLIENT_KEY")
-	if ca != "" && secure.LoadAuthorities(files, ca) != nil || cert != "" && secure.LoadPair(files, cert, key) != nil || secure.Config() == nil {
-		return nil
+	if ca := get("CERTIFICATE"); ca != "" {
+		_ = secure.LoadAuthorities(files, ca)
+	}
+	if cert := get("CLIENT_CERTIFICATE"); cert != "" {
+		_ = secure.LoadPair(files, cert, get("CLIENT_KEY"))
 	}
 	timeout := 10 * time.Second // OpenTelemetry's default
 	if set, err := time.ParseDuration(get("TIMEOUT") + "ms"); err == nil {
 		timeout = set
 	}
-	return []otlptracehttp.Option{otlptracehttp.WithHTTPClient(&http.Client{Transport: &collector{files: secure}, Timeout: timeout})}
+	return &http.Client{Transport: &collector{files: secure}, Timeout: timeout}
 }
 
 // collector sends requests with the certificates that work.

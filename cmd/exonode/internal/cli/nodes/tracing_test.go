@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"context"
 	"crypto/ed25519"
 	"crypto/tls"
 	"crypto/x509"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/certfile"
+	"github.com/exonode/exonode/internal/outbound/outboundtest"
 )
 
 func TestWantsTraces(t *testing.T) {
@@ -78,4 +80,28 @@ func TestCollectorRefusesCertificate(t *testing.T) {
 			t.Errorf("after a certificate that gets %d: %s, want %d", c.replacement, res.Status, c.want)
 		}
 	}
+}
+
+func TestTracesLeaveSilentConnection(t *testing.T) {
+	authority := filepath.Join(t.TempDir(), "ca.pem")
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: outboundtest.Certificate().Leaf.Raw})
+	if err := os.WriteFile(authority, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	// A file that can't be used must not affect the others.
+	env := map[string]string{"OTEL_EXPORTER_OTLP_CERTIFICATE": authority, "OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE": authority + ".missing"}
+	outboundtest.Check(t, func(http.ResponseWriter, *http.Request) {}, func(_ *testing.T, url string) func(context.Context) error {
+		client := collectorClient(nil, func(name string) string { return env[name] })
+		return func(ctx context.Context) error {
+			r, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader("spans"))
+			if err != nil {
+				return err
+			}
+			res, err := client.Do(r)
+			if err != nil {
+				return err
+			}
+			return res.Body.Close()
+		}
+	})
 }
