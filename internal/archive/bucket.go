@@ -89,15 +89,13 @@ func (b Bucket) afterCheckpoints() string {
 func (b Bucket) read(ctx context.Context, after string, whole bool) (*Listing, error) {
 	l := &Listing{}
 	packs := map[string]*Pack{}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stalled := time.AfterFunc(listTimeout, func() { cancel(fmt.Errorf("%v has not answered within %v", b.Bucket, listTimeout)) })
-	defer stalled.Stop()
+	ctx, answered, stop := limitSilence(ctx, b.Bucket, listTimeout)
+	defer stop()
 	for object, err := range b.List(ctx, b.ChainID+"/", after) {
 		if err != nil {
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}
-		stalled.Reset(listTimeout)
+		answered()
 		folder, file, _ := strings.Cut(strings.TrimPrefix(object.Name, b.ChainID+"/"), "/")
 		base, suffix, _ := strings.Cut(file, ".")
 		dash := max(0, strings.LastIndexByte(base, '-'))

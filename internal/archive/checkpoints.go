@@ -279,17 +279,21 @@ func (b Bucket) readCheckpoint(ctx context.Context, p Published) (*tree, error) 
 
 // readSmall returns the beginning of an object, or nothing if it is missing.
 func (b Bucket) readSmall(ctx context.Context, name string, limit int64) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
+	ctx, _, stop := limitSilence(ctx, b.Bucket, requestTimeout)
+	defer stop()
 	body, err := b.Get(ctx, name, 0, limit)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	defer body.Close() // nothing was written
-	return io.ReadAll(body)
+	content, err := io.ReadAll(body)
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
+	}
+	return content, nil
 }
 
 // readClaim reads the owner's object if it is new.

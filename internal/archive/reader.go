@@ -31,10 +31,23 @@ func NewReader(b bucket.Bucket) *Reader {
 // Close ends the requests in progress, and fails later ones.
 func (r *Reader) Close() { r.cancel() }
 
+// limitSilence returns a context that ends if a bucket doesn't answer for some time. The wait for a busy store doesn't
+// count. Call answered to start the time afresh.
+func limitSilence(ctx context.Context, b bucket.Bucket, limit time.Duration) (_ context.Context, answered, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(limit, func() { cancel(fmt.Errorf("%v has not answered within %v", b, limit)) })
+	answered = func() { timer.Reset(limit) }
+	stop = func() {
+		timer.Stop()
+		cancel(nil)
+	}
+	return bucket.OnBusy(ctx, answered), answered, stop
+}
+
 // ask runs one request. If that times out, the error wraps no context's error, which callers would take for their own.
-func (r *Reader) ask(request func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(r.ctx, requestTimeout)
-	defer cancel()
+func (r *Reader) ask(ctx context.Context, request func(context.Context) error) error {
+	ctx, _, stop := limitSilence(ctx, r.bucket, requestTimeout)
+	defer stop()
 	err := request(ctx)
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%v has not answered within %v", r.bucket, requestTimeout)
@@ -49,7 +62,7 @@ func (r *Reader) ask(request func(context.Context) error) error {
 
 // Size implements segments.Archive.
 func (r *Reader) Size(name string) (size int64, err error) {
-	err = r.ask(func(ctx context.Context) error {
+	err = r.ask(r.ctx, func(ctx context.Context) error {
 		object, err := r.bucket.Stat(ctx, name)
 		size = object.Size
 		return err
@@ -59,7 +72,16 @@ func (r *Reader) Size(name string) (size int64, err error) {
 
 // ReadAt implements segments.Archive.
 func (r *Reader) ReadAt(name string, b []byte, at int64) error {
-	return r.ask(func(ctx context.Context) error {
+	return r.read(r.ctx, name, b, at)
+}
+
+// ReadAhead is ReadAt for a plan. At a busy store, it yields to other reads until needed returns true.
+func (r *Reader) ReadAhead(name string, b []byte, at int64, needed func() bool) error {
+	return r.read(bucket.Ahead(r.ctx, needed), name, b, at)
+}
+
+func (r *Reader) read(ctx context.Context, name string, b []byte, at int64) error {
+	return r.ask(ctx, func(ctx context.Context) error {
 		body, err := r.bucket.Get(ctx, name, at, int64(len(b)))
 		if err != nil {
 			return err

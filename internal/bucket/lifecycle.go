@@ -46,13 +46,16 @@ type filterXML struct {
 
 // Lifecycle returns the enabled rules that can apply to objects that Put writes into a folder.
 func (s *S3) Lifecycle(ctx context.Context, folder string) (rules []Rule, _ error) {
-	answer := &recorder{RoundTripper: s.transport}
+	answer := &recorder{RoundTripper: s.throttle.next}
 	recorded, err := connectWith(s.location, answer)
 	if err != nil {
 		return nil, err
 	}
 	var config struct{ Rule []ruleXML }
-	_, err = recorded.core.GetBucketLifecycle(ctx, s.bucket)
+	err = recorded.persist(ctx, func() error {
+		_, err := recorded.core.GetBucketLifecycle(ctx, s.bucket)
+		return err
+	})
 	if err == nil {
 		err = xml.Unmarshal(answer.body.Bytes(), &config)
 	}

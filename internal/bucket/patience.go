@@ -28,8 +28,8 @@ type patience struct {
 	reached atomic.Bool
 }
 
-// WithPatience returns a context whose requests outlast a store that is busy or briefly down. Other requests fail within
-// seconds. waiting is called once for each request that has to wait.
+// WithPatience returns a context whose requests outlast a store that is briefly down, or refuses everything. Other requests
+// then fail within seconds. waiting is called once for each request that has to wait.
 func WithPatience(ctx context.Context, waiting func(cause error)) context.Context {
 	return context.WithValue(ctx, patienceKey{}, &patience{waiting: waiting})
 }
@@ -43,6 +43,8 @@ const (
 	writeInterval = time.Second
 	// writeWaits is how often a write waits for its turn. Several nodes may write one name.
 	writeWaits = 4
+	// writeFor is how long a write waits for a store that serves other requests. The writer may lose its right meanwhile.
+	writeFor = time.Minute
 )
 
 // change is send for a request that changes an object. Even without patience, it waits if the store limits writes to the name.
@@ -51,9 +53,12 @@ func (s *S3) change(ctx context.Context, request func() error) error {
 	if _, patient := ctx.Value(patienceKey{}).(*patience); patient {
 		return s.send(ctx, request)
 	}
+	began := time.Now()
 	for waits := 0; ; waits++ {
 		err := request()
-		if !tooSoon(minio.ToErrorResponse(err)) || waits == writeWaits {
+		awaitsTurn := tooSoon(minio.ToErrorResponse(err)) && waits < writeWaits
+		throttled := s.throttled(err) && time.Since(began) < writeFor
+		if !awaitsTurn && !throttled {
 			return err
 		}
 		if backoff.Sleep(ctx, writeInterval+rand.N(writeInterval/4)) != nil {
@@ -67,16 +72,32 @@ func tooSoon(answer minio.ErrorResponse) bool {
 	return answer.StatusCode == http.StatusTooManyRequests || answer.Code == "SlowDown" || answer.Code == "ConditionalRequestConflict"
 }
 
-// send makes a request, and repeats it if the context asks for patience. The caller explains the error.
+// throttled reports whether a request was refused by a store that still serves others.
+func (s *S3) throttled(err error) bool {
+	return slowDown(minio.ToErrorResponse(err)) && !s.throttle.hopeless()
+}
+
+// persist makes a request, and repeats it while it is throttled, for up to Patience. The throttle spaces the attempts.
+func (s *S3) persist(ctx context.Context, request func() error) error {
+	began := time.Now()
+	for {
+		err := request()
+		if !s.throttled(err) || ctx.Err() != nil || time.Since(began) >= Patience {
+			return err
+		}
+	}
+}
+
+// send is persist, but also repeats a request after other failures if the context asks for patience. The caller explains the error.
 func (s *S3) send(ctx context.Context, request func() error) error {
 	p, patient := ctx.Value(patienceKey{}).(*patience)
 	if !patient {
-		return request()
+		return s.persist(ctx, request)
 	}
 	delays := backoff.Delays{First: time.Second, Max: 15 * time.Second, Rand: rand.Float64}
 	began := time.Now()
 	for first := true; ; first = false {
-		err := request()
+		err := s.persist(ctx, request)
 		answer, refused := errors.AsType[minio.ErrorResponse](err)
 		if err == nil || refused {
 			p.reached.Store(true)
@@ -108,7 +129,7 @@ func busy(answer minio.ErrorResponse) bool {
 	switch status := answer.StatusCode; {
 	case full(answer) || status == http.StatusNotImplemented:
 		return false
-	case status >= 500 || tooSoon(answer) || status == http.StatusRequestTimeout:
+	case status >= 500 || tooSoon(answer) || slowDown(answer) || status == http.StatusRequestTimeout:
 		return true
 	}
 	return slices.Contains([]string{"InternalError", "ServiceUnavailable", "RequestTimeout"}, answer.Code)

@@ -19,11 +19,11 @@ import (
 // forwarding need in place of file locks and open files.
 type S3 struct {
 	location
-	core      *minio.Core
-	keys      *keyring
-	router    *router
-	transport http.RoundTripper
-	lockable  atomic.Bool // checkLockable has passed
+	core     *minio.Core
+	keys     *keyring
+	router   *router
+	throttle *throttle
+	lockable atomic.Bool // checkLockable has passed
 }
 
 // OpenS3 is Open for a location that starts with s3://.
@@ -63,7 +63,8 @@ const attempts = 4
 
 func connectWith(at location, transport http.RoundTripper) (*S3, error) {
 	keys := &keyring{route: at.route, client: &http.Client{Transport: transport, CheckRedirect: stay}}
-	router := &router{location: at, keys: keys, next: transport}
+	throttle := &throttle{next: transport}
+	router := &router{location: at, keys: keys, next: throttle}
 	lookup := minio.BucketLookupPath
 	if at.subdomain {
 		lookup = minio.BucketLookupDNS
@@ -85,7 +86,7 @@ func connectWith(at location, transport http.RoundTripper) (*S3, error) {
 		// This setting only makes the library keep the host, which saves the router a signature. It refuses buckets with dots.
 		core.SetS3TransferAccelerate(at.endpoint.Host)
 	}
-	return &S3{location: at, core: core, keys: keys, router: router, transport: transport}, nil
+	return &S3{location: at, core: core, keys: keys, router: router, throttle: throttle}, nil
 }
 
 // String implements Bucket.
@@ -187,7 +188,7 @@ func (s *S3) head(ctx context.Context, name string) (info minio.ObjectInfo, _ er
 func (s *S3) List(ctx context.Context, prefix, after string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
 		last := after
-		err := s.send(ctx, func() error { // a repetition continues after the last object
+		request := func() error { // a repetition continues after the last object
 			options := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true}
 			after := last
 			if canStartAfter(prefix, after) {
@@ -207,7 +208,13 @@ func (s *S3) List(ctx context.Context, prefix, after string) iter.Seq2[Object, e
 				}
 			}
 			return nil
-		})
+		}
+		began := last
+		err := s.send(ctx, request)
+		for last != began && s.throttled(err) { // a long listing may outlast Patience
+			began = last
+			err = s.send(ctx, request)
+		}
 		if err != nil {
 			yield(Object{}, s.explain(listing, prefix, err))
 		}

@@ -136,7 +136,8 @@ func TestPatienceEnds(t *testing.T) {
 		patient         bool
 		deadline, lasts time.Duration
 	}{
-		"a node":           {503, "SlowDown", false, time.Hour, 0},
+		"a node":           {503, "SlowDown", false, time.Hour, 5 * time.Second},
+		"a broken store":   {500, "InternalError", false, time.Hour, 0},
 		"too long":         {503, "SlowDown", true, time.Hour, bucket.Patience},
 		"an interruption":  {503, "SlowDown", true, 10 * time.Second, 10 * time.Second},
 		"a refusal":        {403, "AccessDenied", true, time.Hour, 0},

@@ -67,7 +67,7 @@ func (s *S3) try(ctx context.Context, name string, lock time.Duration) (t Trial)
 		}
 	}
 	// Without the permission to ask, a default retention shows itself below.
-	if _, mode, _, _, err := s.core.GetObjectLockConfig(ctx, s.bucket); err == nil && mode != nil && mode.IsValid() {
+	if _, mode, err := s.lockConfig(ctx); err == nil && mode != nil && mode.IsValid() {
 		t.Erase = fmt.Errorf("%v has a default retention, which locks old versions: remove it, or use another bucket; "+
 			"writing wasn't tried, since the scratch object would be locked too", s)
 		return t
@@ -104,7 +104,11 @@ func (s *S3) tryLock(ctx context.Context, name string, lock time.Duration) error
 		return err
 	}
 	options := minio.PutObjectOptions{Mode: minio.Compliance, RetainUntilDate: time.Now().Add(lock).UTC()}
-	id, err := s.core.NewMultipartUpload(ctx, s.bucket, s.prefix+name, options)
+	var id string
+	err := s.change(ctx, func() (err error) {
+		id, err = s.core.NewMultipartUpload(ctx, s.bucket, s.prefix+name, options)
+		return err
+	})
 	if err == nil {
 		s.abort(ctx, s.prefix+name, id)
 	}

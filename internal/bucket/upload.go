@@ -147,12 +147,21 @@ func (p *parts) next() ([]byte, error) {
 	return p.buffer[:filled], nil
 }
 
+// lockConfig returns the state of the bucket's Object Lock, and the mode of its default retention, which may be nil.
+func (s *S3) lockConfig(ctx context.Context) (state string, mode *minio.RetentionMode, _ error) {
+	err := s.persist(ctx, func() (err error) {
+		state, mode, _, _, err = s.core.GetObjectLockConfig(ctx, s.bucket)
+		return err
+	})
+	return state, mode, err
+}
+
 // checkLockable returns an error unless the bucket has Object Lock. Some stores would ignore the request for a lock.
 func (s *S3) checkLockable(ctx context.Context) error {
 	if s.lockable.Load() {
 		return nil
 	}
-	enabled, _, _, _, err := s.core.GetObjectLockConfig(ctx, s.bucket)
+	enabled, _, err := s.lockConfig(ctx)
 	const remedy = "the bucket has no Object Lock: enable it, or ask for no lock"
 	answer := minio.ToErrorResponse(err)
 	switch {

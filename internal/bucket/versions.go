@@ -31,7 +31,10 @@ func (s *S3) versions(ctx context.Context, name string) (v versions, err error) 
 		return v, err
 	}
 	for _, header := range versionHeaders {
-		v, err = s.listVersions(ctx, name, header)
+		err = s.persist(ctx, func() (err error) {
+			v, err = s.listVersions(ctx, name, header)
+			return err
+		})
 		if !errors.Is(err, errUnclear) {
 			break
 		}
@@ -90,7 +93,11 @@ func (s *S3) unversioned(ctx context.Context, name string) bool {
 	if info, err := s.head(ctx, name); err == nil && info.VersionID == "" {
 		return true
 	}
-	config, err := s.core.GetBucketVersioning(ctx, s.bucket)
+	var config minio.BucketVersioningConfiguration
+	err := s.persist(ctx, func() (err error) {
+		config, err = s.core.GetBucketVersioning(ctx, s.bucket)
+		return err
+	})
 	return err == nil && config.Status == ""
 }
 

@@ -27,6 +27,12 @@ type Archive interface {
 	ReadAt(object string, b []byte, at int64) error
 }
 
+// readsAhead is an Archive that may have to slow down. It then prefers the reads that a reader waits for.
+type readsAhead interface {
+	// ReadAhead is like ReadAt. needed reports whether a reader waits, and doesn't block.
+	ReadAhead(object string, b []byte, at int64, needed func() bool) error
+}
+
 // Copy describes a pack in the archive.
 type Copy struct {
 	// Name is the name of its objects, without their suffixes.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -64,6 +65,8 @@ type download struct {
 	err    error
 	// merged is set if its request has other blocks too.
 	merged bool
+	// needed is that of its request.
+	needed *atomic.Bool
 
 	// These are guarded by downloads.mu. wanted is when the block arrived, or when a plan last asked for it.
 	arrived bool
@@ -76,11 +79,13 @@ type request struct {
 	from, to int64
 	blocks   []*download
 	done     chan struct{}
+	// needed is set once a reader waits for one of the blocks. It has its own memory, so that no block pins the others.
+	needed *atomic.Bool
 }
 
 func newRequest(b objectBlock) *request {
-	r := &request{object: b.object, from: b.offset, to: b.end(), done: make(chan struct{})}
-	r.blocks = []*download{{objectBlock: b, done: r.done}}
+	r := &request{object: b.object, from: b.offset, to: b.end(), done: make(chan struct{}), needed: new(atomic.Bool)}
+	r.blocks = []*download{{objectBlock: b, done: r.done, needed: r.needed}}
 	return r
 }
 
@@ -95,17 +100,29 @@ func (r *request) extend(b objectBlock) bool {
 	}
 	r.from = from
 	r.to = to
-	r.blocks = append(r.blocks, &download{objectBlock: b, done: r.done})
+	r.blocks = append(r.blocks, &download{objectBlock: b, done: r.done, needed: r.needed})
 	return true
 }
 
 // memory is at least that of the request's blocks.
 func (r *request) memory() int64 { return r.to - r.from + int64(len(r.blocks))*itemBytes }
 
+// ReadAt implements io.ReaderAt for the request's object.
+func (r *request) ReadAt(b []byte, at int64) (int, error) {
+	archive, ok := r.object.files.archive.(readsAhead)
+	if !ok {
+		return objectReader{r.object, nil, r.to}.ReadAt(b, at)
+	}
+	if err := archive.ReadAhead(r.object.name, b, at, r.needed.Load); err != nil {
+		return 0, err
+	}
+	return len(b), nil
+}
+
 // send runs the request, and gives each block its bytes or the error.
 func (r *request) send() {
 	b := make([]byte, r.to-r.from)
-	err := readFull(objectReader{r.object, nil, r.to}, b, r.from)
+	err := readFull(r, b, r.from)
 	for _, d := range r.blocks {
 		d.err = err
 		d.merged = len(r.blocks) > 1
@@ -122,6 +139,7 @@ func (r *request) send() {
 // read returns the bytes of a block. It joins a download of the block, or else sends its own request.
 func (ds *downloads) read(b objectBlock) ([]byte, error) {
 	d, own := ds.claim(b)
+	d.needed.Store(true)
 	if own != nil {
 		own.send()
 		ds.finish(own, room{})
@@ -129,6 +147,7 @@ func (ds *downloads) read(b objectBlock) ([]byte, error) {
 	<-d.done
 	if d.merged && errors.Is(d.err, errMalformed) { // the object is too short, but perhaps only for another block
 		alone := newRequest(b)
+		alone.needed.Store(true)
 		alone.send()
 		d = alone.blocks[0]
 	}

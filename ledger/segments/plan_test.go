@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -448,4 +449,33 @@ func BenchmarkArchivedEntry(b *testing.B) {
 		f.cache.drop(func(key cacheKey) bool { return key.what != cachedStub && key.what != cachedList })
 		sure(0, f.Read(r.From, r.To, false, Beside, 1<<20, func(uint64, *Entry) {}))
 	}
+}
+
+// busyArchive serves a request only once a reader needs it, or once it is released.
+type busyArchive struct {
+	*distantArchive
+	released *atomic.Bool
+}
+
+func (a busyArchive) ReadAhead(name string, b []byte, at int64, needed func() bool) error {
+	for began := time.Now(); !needed() && !a.released.Load(); <-time.After(trip) {
+		if time.Since(began) > time.Hour {
+			return errors.New("no reader has needed the request")
+		}
+	}
+	return a.ReadAt(name, b, at)
+}
+
+func TestBusyArchiveLearnsWhatIsNeeded(t *testing.T) {
+	e := typicalPacks()
+	e.run(t, "", func(t *testing.T, f *Files, a *distantArchive) {
+		busy := busyArchive{a, new(atomic.Bool)}
+		defer busy.released.Store(true)
+		f.archive = busy
+		f.reader().Plan(slices.Values(scattered), false, Beside)
+		check(t, f, e.list, Beside, int(scattered[2].From), 0, 1)
+		if n := a.requests(); n != 2 {
+			t.Errorf("%d requests were needed for one entry", n)
+		}
+	})
 }
