@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -100,7 +101,7 @@ type conn struct {
 	closed chan struct{}
 }
 
-// packet is the data of one write, with its time of arrival.
+// packet is the data of one write, or a part of it, with its time of arrival.
 type packet struct {
 	data []byte
 	due  time.Time
@@ -126,7 +127,9 @@ func (c *conn) Write(p []byte) (int, error) {
 			}
 			return c.Conn.Write(p)
 		case c.size < maxHeld:
-			c.hold(p, &l)
+			for packet := range slices.Chunk(p, l.packetSize(len(p))) {
+				c.hold(packet, &l)
+			}
 			c.mu.Unlock()
 			return len(p), nil
 		}
@@ -155,6 +158,15 @@ func (c *conn) hold(p []byte, l *Link) {
 		c.pumping = true
 		go c.pump()
 	}
+}
+
+// packetSize returns the size of the packets of a write. A link with a limited rate delivers a large write bit by bit,
+// as a network does. Otherwise it would be silent for as long as the write takes.
+func (l *Link) packetSize(write int) int {
+	if l.Rate > 0 {
+		return 1460
+	}
+	return max(write, 1)
 }
 
 // await waits until a buffered packet has left.

@@ -156,6 +156,20 @@ func TestRate(t *testing.T) {
 	})
 }
 
+func TestSlowLinkIsNotSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := newSet(t)
+		p := connect(s, "n2")
+		apply(t, s, toTwo(faults.Link{Rate: 14_600}))
+		p.write(t, strings.Repeat("x", 14_600))
+		time.Sleep(time.Minute)
+		got := p.end()
+		if first, last := got[0].at, got[len(got)-1].at; first != 100*time.Millisecond || last != time.Second {
+			t.Errorf("a write of one second arrived from %v to %v", first, last)
+		}
+	})
+}
+
 // A writer waits once the send buffer is full, until its deadline, and no longer.
 func TestFullLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -85,7 +85,7 @@ func (t *Transport) caller(ctx context.Context, class Class, to PeerRef) (*calle
 	}
 	t.callers.mu.Lock()
 	k := t.callers.m[key]
-	if k == nil {
+	if k == nil || k.failed() {
 		k = &caller{ready: make(chan struct{}), calls: make(map[uint64]chan result)}
 		t.callers.m[key] = k
 		if !t.spawn(func() { t.runCaller(key, k, to) }) {
@@ -103,11 +103,23 @@ func (t *Transport) caller(ctx context.Context, class Class, to PeerRef) (*calle
 	}
 }
 
+// failed reports whether the connection was open, and has been closed.
+func (k *caller) failed() bool {
+	select {
+	case <-k.ready:
+		return k.c != nil && k.c.failed() != nil
+	default:
+		return false
+	}
+}
+
 // runCaller opens a connection and runs it until it ends.
 func (t *Transport) runCaller(key callerKey, k *caller, to PeerRef) {
 	forget := func() {
 		t.callers.mu.Lock()
-		delete(t.callers.m, key)
+		if t.callers.m[key] == k {
+			delete(t.callers.m, key)
+		}
 		t.callers.mu.Unlock()
 	}
 	var target raft.ServerID
@@ -125,37 +137,21 @@ func (t *Transport) runCaller(key callerKey, k *caller, to PeerRef) {
 	k.w = newFrameWriter(c)
 	close(k.ready)
 	var writing sync.WaitGroup
-	writing.Go(func() { c.fail(k.write(t.cfg.Limits)) })
+	onSilence := func(since time.Time) { t.closeIdle(c.peer.NodeID, since) }
+	writing.Go(func() { c.fail(k.write(t.cfg.Limits, onSilence)) })
 	c.fail(k.read(t.cfg.Limits))
-	forget() // before the calls fail, so that a retry gets a new connection
+	forget()
 	k.end()
 	writing.Wait()
 	t.unregister(c)
 }
 
-// closeSilent closes the idle connections on which a node has sent nothing since it left one of raft's
-// RPCs unanswered. They have probably died too, and the next call would wait for that to show, and end
-// with an unknown outcome.
-func (cs *callers) closeSilent(nodeID string, since time.Time) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	for _, k := range cs.m {
-		select {
-		case <-k.ready:
-		default:
-			continue // still being opened
-		}
-		k.mu.Lock()
-		if k.c.peer.NodeID == nodeID && len(k.calls) == 0 && k.c.lastRead.Load() < since.UnixNano() {
-			k.c.fail(errSilent)
-			k.ended = true
-		}
-		k.mu.Unlock()
-	}
-}
-
 // call sends a request and waits for the answer.
 func (k *caller) call(ctx context.Context, method string, request []byte) ([]byte, error) {
+	if !k.c.activity.begin() {
+		return nil, fmt.Errorf("transport: %w: %w", ErrUnreachable, errSilent)
+	}
+	defer k.c.activity.end()
 	ch := make(chan result, 1)
 	k.mu.Lock()
 	if k.ended {
@@ -202,13 +198,6 @@ func (k *caller) take(number uint64) chan result {
 	return ch
 }
 
-// waiting returns the number of calls that wait for an answer.
-func (k *caller) waiting() int {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return len(k.calls)
-}
-
 // end fails all waiting calls, and refuses new ones.
 func (k *caller) end() {
 	k.mu.Lock()
@@ -223,7 +212,7 @@ func (k *caller) end() {
 // read passes answers to their calls until the connection ends.
 func (k *caller) read(l Limits) error {
 	for {
-		b, err := readFrame(k.c.br, l.CallFrame+frameOverhead+maxText)
+		b, err := k.c.readAnswer(l.CallFrame + frameOverhead + maxText)
 		if err != nil {
 			return err
 		}
@@ -247,39 +236,36 @@ func (k *caller) read(l Limits) error {
 	}
 }
 
-// write writes requests, and checks whether a silent peer is still alive.
-func (k *caller) write(l Limits) error {
-	tick := time.NewTicker(l.Ping)
+// write writes requests, and pings a silent peer. Before it gives a connection up, it calls onSilence with the start
+// of the silence.
+func (k *caller) write(l Limits, onSilence func(since time.Time)) error {
+	tick := time.NewTicker(l.signEvery())
 	defer tick.Stop()
 	var spare []byte
 	var err error
 	used := time.Now()
-	var asked time.Time // time of the first write since the last read
 	for {
-		heard := time.Unix(0, k.c.lastRead.Load())
 		select {
 		case <-k.w.wake:
 			used = time.Now()
-			if !asked.After(heard) {
-				asked = used
-			}
 			if spare, err = k.w.flush(spare); err != nil {
 				return err
 			}
 		case <-k.c.done:
 			return k.c.err
 		case now := <-tick.C:
-			heard = time.Unix(0, k.c.lastRead.Load())
+			// While something is unanswered, the connection isn't idle, even if the caller has
+			// given up: the next call would get no answer either.
+			s, waiting := k.c.activity.silence()
 			switch {
-			case k.waiting() == 0 && !asked.After(heard):
-				// While something is unanswered, the connection isn't idle, even if the caller has
-				// given up: the next call would get no answer either.
+			case !waiting:
 				if now.Sub(used) > l.Idle {
 					return errIdle
 				}
-			case asked.After(heard) && now.Sub(asked) >= 3*l.Ping:
+			case now.Sub(s.since) >= 3*l.Ping:
+				onSilence(s.since)
 				return errSilent
-			case now.Sub(heard) >= l.Ping:
+			case now.Sub(s.since) >= l.signEvery():
 				ping := callFrame{typ: framePing}
 				k.w.offer(ping.append) // if the queue is full, the next tick tries again
 			}
@@ -287,7 +273,4 @@ func (k *caller) write(l Limits) error {
 	}
 }
 
-var (
-	errIdle   = errors.New("connection idle")
-	errSilent = errors.New("peer silent")
-)
+var errIdle = errors.New("connection idle")

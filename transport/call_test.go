@@ -307,8 +307,8 @@ func TestSilenceAfterImpatientCall(t *testing.T) {
 			t.Fatalf("a slow call: %v", err)
 		}
 		time.Sleep(time.Minute) // in the bubble
-		if made := old.made.Load(); made != 2 {
-			t.Errorf("%d connections were made, want 2", made)
+		if made := old.made.Load(); made != 3 {
+			t.Errorf("%d connections were made, want the dead one, a probe and the live one", made)
 		}
 		if n := a.Stats().Connections; n != 1 {
 			t.Errorf("%d connections are left, want the live one", n)

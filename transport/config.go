@@ -126,8 +126,9 @@ type Limits struct {
 	RPC time.Duration
 	// Beat limits heartbeats, votes and TimeoutNow: 2 s.
 	Beat time.Duration
-	// Ping is how long a connection may be silent before it is pinged, if a call is open or was
-	// given up without an answer. After three times as long, the peer counts as gone: 2 s.
+	// Ping sets the pace at which silence is noticed: 2 s. Pings and signs of life are sent ten times as often. If a
+	// connection waits for half as long without a byte, it is replaced, provided that a new one works. Otherwise,
+	// calls fail after three times as long.
 	Ping time.Duration
 	// Call limits a call whose context has no deadline: 30 s.
 	Call time.Duration
@@ -138,7 +139,8 @@ type Limits struct {
 
 	// Pending is the maximum number of connections in their handshake: 128.
 	Pending int
-	// PerPeer is the maximum number of open connections from one peer to this node: 32.
+	// PerPeer is the maximum number of open connections from one peer to this node: 32. At that
+	// limit, a new connection replaces a silent one.
 	PerPeer int
 	// Handlers is the maximum number of calls in progress per connection, and HandlerBytes the
 	// maximum total size of their requests: 4,096 and 64 MiB.

@@ -18,8 +18,8 @@ const (
 	keepBuffer = 1 << 20
 )
 
-// conn is a connection to an identified peer. It has one reader and one writer at a time. Any
-// goroutine may call fail.
+// conn is a connection to an identified peer. It has one reader at a time. Any goroutine may call
+// write and fail.
 type conn struct {
 	net.Conn          // TLS, inside Config.Conn's wrapper
 	raw      net.Conn // the connection below TLS
@@ -29,8 +29,13 @@ type conn struct {
 	stats    *classCounters
 
 	br *bufio.Reader
-	// lastRead is when bytes last arrived, in Unix nanoseconds.
-	lastRead atomic.Int64
+	// writing keeps a sign of life out of the middle of another frame. It holds a token during a write.
+	writing  chan struct{}
+	activity *activity
+	// signs is set if the acceptor sends signs of life.
+	signs bool
+	// patient is set while silence is no reason to replace the connection.
+	patient atomic.Bool
 	// run identifies the peer's process. It is nil during the handshake, and unless Config.Runs applies.
 	run atomic.Pointer[string]
 
@@ -39,10 +44,12 @@ type conn struct {
 	err  error // the reason; written before done is closed
 }
 
-func newConn(c, raw net.Conn, peer Peer, inbound bool, limits *Limits, stats *classCounters) *conn {
-	nc := &conn{Conn: c, raw: raw, peer: peer, inbound: inbound, limits: limits, stats: stats, done: make(chan struct{})}
+func newConn(c net.Conn, raw audibleConn, peer Peer, inbound bool, limits *Limits, stats *classCounters) *conn {
+	nc := &conn{
+		Conn: c, raw: raw.Conn, activity: raw.activity, peer: peer, inbound: inbound, limits: limits, stats: stats,
+		writing: make(chan struct{}, 1), done: make(chan struct{}),
+	}
 	nc.br = bufio.NewReaderSize(countingReader{nc}, readBuffer)
-	nc.lastRead.Store(time.Now().UnixNano())
 	return nc
 }
 
@@ -76,7 +83,10 @@ func (c *conn) failed() error {
 // write writes b in chunks, each with its own deadline. So a slow link has time for a large
 // message, but a dead link fails early. After an error, the connection is closed.
 func (c *conn) write(b []byte) error {
+	c.writing <- struct{}{}
+	defer func() { <-c.writing }()
 	for len(b) > 0 {
+		c.activity.writing()
 		n := min(len(b), writeChunk)
 		_ = c.SetWriteDeadline(time.Now().Add(c.limits.RPC))
 		if _, err := c.Conn.Write(b[:n]); err != nil {
@@ -89,13 +99,12 @@ func (c *conn) write(b []byte) error {
 	return nil
 }
 
-// countingReader is the source of conn.br. It counts the bytes read, and updates lastRead.
+// countingReader is the source of conn.br. It counts the bytes read.
 type countingReader struct{ c *conn }
 
 func (r countingReader) Read(p []byte) (int, error) {
 	n, err := r.c.Conn.Read(p)
 	if n > 0 {
-		r.c.lastRead.Store(time.Now().UnixNano())
 		r.c.stats.bytesIn.Add(uint64(n))
 	}
 	return n, err

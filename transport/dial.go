@@ -16,9 +16,28 @@ import (
 // failure, up to Limits.Backoff.
 const minBackoff = 25 * time.Millisecond
 
-// dial opens a connection and registers it. The caller must unregister it. If a recent attempt
-// failed, dial returns at once. Its errors wrap ErrUnreachable.
+// dial is like connect, and also watches the connection for silence.
 func (t *Transport) dial(ctx context.Context, class Class, to PeerRef, target raft.ServerID) (*conn, error) {
+	c, err := t.connect(ctx, class, to, target)
+	if err != nil || !c.signs {
+		return c, err
+	}
+	probe := func() error {
+		fresh, err := t.connect(ctx, class, to, target)
+		if err != nil {
+			return err
+		}
+		fresh.fail(ErrClosed)
+		t.unregister(fresh)
+		return nil
+	}
+	t.spawn(func() { t.watch(c, probe) }) // if the transport is closed, so is c
+	return c, nil
+}
+
+// connect opens a connection and registers it. The caller must unregister it. If a recent attempt
+// failed, connect returns at once. Its errors wrap ErrUnreachable.
+func (t *Transport) connect(ctx context.Context, class Class, to PeerRef, target raft.ServerID) (*conn, error) {
 	key := backoffKey{class: class, peer: to.NodeID}
 	if to.NodeID == "" {
 		key.peer = to.Addr

@@ -22,6 +22,9 @@
 // Tag and proof are empty on raft and call connections, on which a meeting may follow (see Runs). Every frame is a big-endian uint32 length
 // followed by that many bytes. The length excludes its own four bytes.
 //
+// An acceptor that is slow to answer sends signs of life (signs.go), and a dialer replaces a connection that stays
+// silent (silence.go).
+//
 // The package makes no decisions about membership, and holds no state except its connections. It
 // knows nothing about entries or commands: the payloads of calls are opaque. Package node
 // constructs it and is its only caller.

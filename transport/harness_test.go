@@ -21,6 +21,8 @@ type world struct {
 	net     *transporttest.Network
 	secret  transport.Secret
 	genesis [32]byte
+	// change, if not nil, applies to the settings of every node.
+	change func(*transport.Config)
 
 	mu    sync.Mutex
 	hosts map[string]string // node id -> host
@@ -148,6 +150,9 @@ func (w *world) start(tb testing.TB, host string, change ...func(*transport.Conf
 		},
 		Logger: slog.New(slog.DiscardHandler),
 		Dial:   w.net.Dialer(host),
+	}
+	if w.change != nil {
+		w.change(&cfg)
 	}
 	for _, f := range change {
 		f(&cfg)

@@ -80,6 +80,11 @@ func (p *pipeline) finish(f *appendFuture, err error) {
 	f.err = err
 	close(f.done)
 	<-p.slots
+	if len(p.ready) == cap(p.ready) {
+		// This goroutine can't hear the peer while it waits for raft.
+		p.c.patient.Store(true)
+		defer p.c.patient.Store(false)
+	}
 	select {
 	case p.ready <- f:
 	case <-p.closed:

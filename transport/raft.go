@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -150,7 +149,7 @@ const appendRetry = 50 * time.Millisecond
 func (r *RaftTransport) appendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	deadline := time.Now().Add(r.t.cfg.Limits.RPC)
 	for {
-		err := r.roundTrip(id, target, kindAppend, req, resp, r.t.cfg.Limits.RPC)
+		err := r.roundTripWithRetry(id, target, kindAppend, req, resp, r.t.cfg.Limits.RPC)
 		if !errors.Is(err, ErrUnreachable) || errors.Is(err, ErrClosed) || time.Until(deadline) < appendRetry {
 			return err
 		}
@@ -173,12 +172,12 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 
 // RequestVote implements raft.Transport.
 func (r *RaftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return r.roundTrip(id, target, kindVote, req, resp, r.t.cfg.Limits.Beat)
+	return r.roundTripWithRetry(id, target, kindVote, req, resp, r.t.cfg.Limits.Beat)
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (r *RaftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return r.roundTrip(id, target, kindPreVote, req, resp, r.t.cfg.Limits.Beat)
+	return r.roundTripWithRetry(id, target, kindPreVote, req, resp, r.t.cfg.Limits.Beat)
 }
 
 // TimeoutNow implements raft.Transport.
@@ -231,14 +230,25 @@ func (r *RaftTransport) roundTrip(id raft.ServerID, target raft.ServerAddress, k
 	if err != nil {
 		return err
 	}
-	w := newWait(k, resp, timeout)
-	if err := c.send(req, w); err != nil {
-		r.putConn(id, c)
+	defer r.putConn(id, c)
+	return c.exchange(k, req, resp, timeout)
+}
+
+// roundTripWithRetry is like roundTrip, but repeats the RPC on a new connection if the first one is dead. Otherwise,
+// a lost vote would cost an election. The retry gets its whole time, so an append also crosses a link that always stalls.
+func (r *RaftTransport) roundTripWithRetry(id raft.ServerID, target raft.ServerAddress, k kind, req, resp any, timeout time.Duration) error {
+	err := r.roundTrip(id, target, k, req, resp, timeout)
+	if !errors.Is(err, errDead) {
 		return err
 	}
-	err = <-w.done
-	r.putConn(id, c)
-	return err
+	c, err := r.dial(id, target)
+	if err != nil {
+		return err
+	}
+	defer r.putConn(id, c)
+	c.patient.Store(true)
+	defer c.patient.Store(false)
+	return c.exchange(k, req, resp, timeout)
 }
 
 // getConn returns an idle connection to a server, or a new one.
@@ -289,7 +299,7 @@ func (r *RaftTransport) dial(id raft.ServerID, target raft.ServerAddress) (*raft
 		return nil, err
 	}
 	c := &raftConn{conn: nc}
-	if !r.t.spawn(func() { r.run(id, c) }) {
+	if !r.t.spawn(func() { r.run(c) }) {
 		nc.fail(ErrClosed)
 		r.t.unregister(nc)
 		return nil, ErrClosed
@@ -298,32 +308,16 @@ func (r *RaftTransport) dial(id raft.ServerID, target raft.ServerAddress) (*raft
 }
 
 // run passes answers to their RPCs until the connection ends. It then fails the unanswered RPCs.
-func (r *RaftTransport) run(id raft.ServerID, c *raftConn) {
+func (r *RaftTransport) run(c *raftConn) {
 	c.receive()
 	r.t.unregister(c.conn)
 	unanswered := c.end()
 	if len(unanswered) > 0 && errors.Is(c.err, os.ErrDeadlineExceeded) {
-		r.closeSilent(id, unanswered[0].sent) // before the RPCs fail, so that a retry gets a new connection
-		r.t.callers.closeSilent(c.peer.NodeID, unanswered[0].sent)
+		r.t.closeIdle(c.peer.NodeID, unanswered[0].sent)
 	}
 	for _, w := range unanswered {
 		w.finish(fmt.Errorf("transport: RPC to %s: %w: %w", c.peer.NodeID, ErrInterrupted, c.err))
 	}
-}
-
-// closeSilent closes the idle connections on which a server has sent nothing since it left a
-// request unanswered. If packets of old connections get lost, as after a firewall restarts, appends
-// would otherwise try these connections one after another, each for as long as an RPC may take.
-func (r *RaftTransport) closeSilent(id raft.ServerID, since time.Time) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.idle[id] = slices.DeleteFunc(r.idle[id], func(c *raftConn) bool {
-		dead := c.lastRead.Load() < since.UnixNano()
-		if dead {
-			c.fail(errSilent)
-		}
-		return dead
-	})
 }
 
 // raftConn is an outgoing raft connection. Requests are answered in order.
@@ -354,6 +348,15 @@ func newWait(k kind, resp any, timeout time.Duration) *rpcWait {
 	return w
 }
 
+// exchange sends a request, and waits for its answer.
+func (c *raftConn) exchange(k kind, req, resp any, timeout time.Duration) error {
+	w := newWait(k, resp, timeout)
+	if err := c.send(req, w); err != nil {
+		return err
+	}
+	return <-w.done
+}
+
 // send writes a request. If it returns an error, nothing was sent. Otherwise w.finish gets the
 // outcome. Only one goroutine may send at a time.
 func (c *raftConn) send(req any, w *rpcWait) error {
@@ -368,6 +371,10 @@ func (c *raftConn) send(req any, w *rpcWait) error {
 	if c.ended {
 		c.mu.Unlock()
 		return fmt.Errorf("transport: %w: %w", ErrUnreachable, c.err)
+	}
+	if !c.activity.begin() {
+		c.mu.Unlock()
+		return fmt.Errorf("transport: %w: %w", ErrUnreachable, errSilent)
 	}
 	c.pending = append(c.pending, w)
 	if len(c.pending) == 1 {
@@ -395,7 +402,7 @@ func (c *raftConn) end() []*rpcWait {
 // receive passes answers to their RPCs until the connection ends.
 func (c *raftConn) receive() {
 	for {
-		frame, err := readFrame(c.br, c.limits.RaftFrame)
+		frame, err := c.readAnswer(c.limits.RaftFrame)
 		if err != nil {
 			c.fail(err)
 			return
@@ -423,6 +430,7 @@ func (c *raftConn) popPending() *rpcWait {
 	}
 	w := c.pending[0]
 	c.pending = c.pending[1:]
+	c.activity.end()
 	var next time.Time // no deadline: a connection may be idle
 	if len(c.pending) > 0 {
 		next = c.pending[0].deadline

@@ -60,6 +60,7 @@ func (s *raftServer) read() error {
 		if err != nil {
 			return fmt.Errorf("%w: raft RPC: %w", ErrProtocol, err)
 		}
+		s.c.activity.begin() // only outgoing connections refuse requests
 		if err := s.handle(kind(frame[0]), req); err != nil {
 			return err
 		}
@@ -281,6 +282,7 @@ func (s *raftServer) writeAnswers() error {
 				return ErrClosed
 			}
 		}
+		s.c.activity.end()
 		start := len(buf)
 		b, err := appendResponse(beginFrame(buf), a.kind, resp.Response, resp.Error)
 		if err != nil {

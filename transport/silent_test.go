@@ -14,12 +14,13 @@ import (
 )
 
 // If all of a leader's connections to a follower die at once and new ones work, appends must not
-// try the old ones in turn. RPCs in progress keep their own deadlines, since the follower may just
-// be slow.
+// try the old ones in turn. RPCs in progress keep their own deadlines, since a follower without signs
+// of life may just be slow.
 func TestOldConnectionsEndTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var old oldConns
 		_, a, b, client, server := rpcPair(t, old.of("a"))
+		b.WithoutSigns()
 		asked := make(chan struct{})
 		serve(t, server, func(raft.RPC) (any, error) { <-asked; return &raft.AppendEntriesResponse{Success: true}, nil })
 		send := func(req *raft.AppendEntriesRequest) error {

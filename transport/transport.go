@@ -26,6 +26,8 @@ type Transport struct {
 	counters counters
 	// peerRules is the highest rules version in force that a peer has reported.
 	peerRules atomic.Uint64
+	// withoutSigns is set by tests, in which the node then agrees on the same protocols as version 0.3.0.
+	withoutSigns atomic.Bool
 
 	// ctx ends when the transport closes.
 	ctx    context.Context
@@ -139,6 +141,9 @@ func (t *Transport) serve(raw net.Conn) {
 		return
 	}
 	defer t.unregister(c)
+	if c.signs {
+		t.spawn(c.sendSigns) // if the transport is closed, so is c
+	}
 	if c.peer.Class == ClassRaft {
 		err = t.serveRaft(c)
 	} else {
@@ -220,22 +225,41 @@ func (t *Transport) register(c *conn) error {
 		t.mu.Unlock()
 		return ErrClosed
 	}
+	var evicted *conn
 	if c.inbound {
-		n := 0
-		for other := range t.conns {
-			if other.inbound && other.peer.NodeID == c.peer.NodeID {
-				n++
-			}
-		}
+		n, quietest := t.inboundFrom(c.peer.NodeID)
 		if n >= t.cfg.Limits.PerPeer {
-			t.mu.Unlock()
-			return ErrBusy
+			// The peer may have replaced dead connections, which stay open at this end for minutes.
+			if quietest == nil || time.Since(quietest.activity.heard()) < t.cfg.Limits.Ping/2 {
+				t.mu.Unlock()
+				return ErrBusy
+			}
+			evicted = quietest
+			delete(t.conns, evicted)
 		}
 	}
 	t.conns[c] = struct{}{}
 	t.mu.Unlock()
+	if evicted != nil {
+		evicted.fail(errSilent)
+	}
 	// Members may have changed, and Recheck may have run, since the peer was last checked.
 	return t.checkConn(c)
+}
+
+// inboundFrom returns the number of connections from a node, and the one that has been silent for longest.
+// The caller holds mu.
+func (t *Transport) inboundFrom(nodeID string) (n int, quietest *conn) {
+	for c := range t.conns {
+		if !c.inbound || c.peer.NodeID != nodeID {
+			continue
+		}
+		n++
+		if quietest == nil || c.activity.heard().Before(quietest.activity.heard()) {
+			quietest = c
+		}
+	}
+	return n, quietest
 }
 
 func (t *Transport) unregister(c *conn) {

@@ -1,0 +1,83 @@
+package transport
+
+import (
+	"net"
+	"strings"
+	"time"
+)
+
+// Signs of life let a dialer tell a slow peer from a dead connection. A sign is an empty frame. The acceptor sends one
+// at short intervals, while it works on one of raft's RPCs, or has sent nothing since bytes arrived. So a slow disk
+// and a large request on a slow link both keep their connection audible. The dialer of a slow call sends pings instead.
+//
+// The two ends agree on signs in the TLS handshake. Version 0.3.0 knows no signs, and ignores the offer.
+
+// signsSuffix turns a class into the TLS application protocol of that class with signs.
+const signsSuffix = "+signs"
+
+// protocols returns the application protocols of some classes, with the preferred ones first.
+func (t *Transport) protocols(classes ...Class) []string {
+	var names []string
+	for _, class := range classes {
+		if !t.withoutSigns.Load() {
+			names = append(names, string(class)+signsSuffix)
+		}
+		names = append(names, string(class))
+	}
+	return names
+}
+
+// parseProtocol returns the class of an application protocol, and whether the acceptor sends signs.
+func parseProtocol(name string) (class Class, signs bool) {
+	name, signs = strings.CutSuffix(name, signsSuffix)
+	return Class(name), signs
+}
+
+// signEvery returns the interval between two signs of life, and between two pings.
+func (l *Limits) signEvery() time.Duration { return l.Ping / 10 }
+
+// sendSigns sends signs of life on an accepted connection, until it ends.
+func (c *conn) sendSigns() {
+	sign := endFrame(beginFrame(nil), 0)
+	tick := time.NewTicker(c.limits.signEvery())
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-c.done:
+			return
+		}
+		if c.activity.owesSign() {
+			_ = c.write(sign) // an error closes done
+		}
+	}
+}
+
+// readAnswer returns the acceptor's next frame that isn't a sign of life.
+func (c *conn) readAnswer(limit int) ([]byte, error) {
+	for {
+		frame, err := readFrame(c.br, limit)
+		if err != nil {
+			return nil, err
+		}
+		isSign := c.signs && len(frame) == 0
+		if !isSign {
+			c.activity.answered()
+			return frame, nil
+		}
+	}
+}
+
+// audibleConn notes when bytes arrive. It lies below TLS, since a whole record may take seconds on a slow link.
+type audibleConn struct {
+	net.Conn
+	activity *activity
+}
+
+func (c audibleConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.activity.received()
+	}
+	return n, err
+}
