@@ -25,12 +25,17 @@ export class Exchange {
 	/** @type {AsyncIterator<string> | undefined} */
 	#chunks;
 	#unread = "";
-	/** @type {Error | undefined} Why this side has ended the exchange. */
+	/** @type {Error | undefined} Why the exchange has failed. */
 	#failure;
+	#onLoss;
 
-	/** @param {boolean} secure @param {https.RequestOptions} options @param {number} silence */
-	constructor(secure, options, silence) {
+	/**
+	 * @param {boolean} secure @param {https.RequestOptions} options @param {number} silence
+	 * @param {() => void} onLoss  Is called before the exchange fails, if the network may have lost its connection.
+	 */
+	constructor(secure, options, silence, onLoss) {
 		this.silence = silence;
+		this.#onLoss = onLoss;
 		this.#request = (secure ? https : http).request(options);
 	}
 
@@ -117,6 +122,9 @@ export class Exchange {
 
 	/** Ends any wait. If the answer was read to its end, the connection stays open for other requests. */
 	close() {
+		// A caller with a short time limit gives up before the silence is long enough to count.
+		const unanswered = this.status === 0 && !this.#request.destroyed && !this.#failure;
+		if (unanswered) this.#onLoss();
 		this.#request.destroy();
 	}
 
@@ -131,13 +139,18 @@ export class Exchange {
 	async #wait(step, waited = 0) {
 		const giveUp = () => {
 			this.#failure = new Silent(`no answer for ${Math.round(this.silence)} ms`);
+			this.#onLoss();
 			this.close();
 		};
 		const timer = setTimeout(giveUp, Math.max(0, this.silence - waited));
 		try {
 			return await step;
 		} catch (error) {
-			throw this.#failure ?? (error instanceof ExonodeError ? error : networkFailure(/** @type {Error} */ (error)));
+			if (this.#failure || error instanceof ExonodeError) throw this.#failure ?? error;
+			this.#failure = networkFailure(/** @type {Error} */ (error));
+			const brokeWhileIdle = this.status === 0 && this.#request.reusedSocket;
+			if (brokeWhileIdle) this.#onLoss();
+			throw this.#failure;
 		} finally {
 			clearTimeout(timer);
 		}

@@ -19,6 +19,7 @@ import { abortable, backoff, onAbort, pause, Slots } from "./waiting.js";
  * @property {string | undefined} [body]
  * @property {Record<string, string>} [headers]
  * @property {boolean} [slow]  The node may take long, so wait for as long as it sends signs of life.
+ * @property {boolean} [fresh]  Use a new connection, so that a silence can't be due to an old one.
  *
  * @typedef {(request: Request) => Promise<Exchange>} Send
  */
@@ -63,6 +64,10 @@ export class Transport {
 		if (this.nodes[this.#current] === node) this.#current = (this.#current + 1) % this.nodes.length;
 	}
 
+	/**
+	 * Closes the idle connections to all nodes. That also happens after a silence, so that the next attempt uses a new
+	 * connection. A firewall that has dropped one connection has probably dropped them all.
+	 */
 	close() {
 		const idle = [this.#plain, this.#secure].flatMap((agent) => Object.values(agent.freeSockets).flat());
 		for (const socket of idle) socket?.destroy();
@@ -150,7 +155,7 @@ export class Transport {
 		/** @type {Send} */
 		const send = async (request) => {
 			signal.throwIfAborted();
-			exchange = new Exchange(node.secure, this.#requestOptions(request, node, token), silence);
+			exchange = new Exchange(node.secure, this.#requestOptions(request, node, token), silence, () => this.close());
 			await exchange.begin(request.body, request.slow ?? false);
 			return exchange;
 		};
@@ -165,10 +170,11 @@ export class Transport {
 	}
 
 	/** @param {Request} request @param {Address} node @param {string} token */
-	#requestOptions({ path, body, headers }, node, token) {
+	#requestOptions({ path, body, headers, fresh }, node, token) {
 		return {
 			...node.target,
 			...(node.secure ? { agent: this.#secure, ...this.#settings.tls() } : { agent: this.#plain }),
+			...(fresh && { agent: false }),
 			path,
 			method: body ? "POST" : "GET",
 			headers: {

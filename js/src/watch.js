@@ -104,7 +104,7 @@ export class Watch {
 			...(this.position && { "last-event-id": this.position }),
 			...(this.#polled.has(node) && { accept: "*/*, application/vnd.exonode.poll" }),
 		};
-		const exchange = await send({ path: this.#path, headers });
+		const exchange = await send({ path: this.#path, headers, fresh: !this.#polled.has(node) });
 		await exchange.expect("text/event-stream");
 		if (exchange.headers["exonode-stale"] && this.#options.consistency !== "stale") {
 			throw errorOf({ code: "not_ready", reason: "node_stale", message: "the node is stale" });

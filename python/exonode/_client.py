@@ -222,4 +222,4 @@ class Client:
     def _erasure(self, path: str, request: object) -> dict[str, Any]:
         body = None if request is None else json.dumps(request).encode()
         # The node reads every entry concerned before it answers, so one attempt may take the whole timeout.
-        return self._transport.retry(lambda node, _: node.json(path, self._transport.timeout, "state", body))
+        return self._transport.retry(lambda node, _: node.json(path, self._transport.timeout, "state", body, fresh=True))

@@ -198,10 +198,7 @@ class Watch(Iterator[Entry]):
     def _follow(self, node: Node, path: str, limit: float) -> Generator[Entry | None, None, None]:
         """Yields None once the stream has started, and then its entries. Only a poll, or closing, ends it without an error."""
         with contextlib.ExitStack() as stack:
-            connection = node.connection()
-            stack.callback(connection.close)
-            connection.timeout = limit
-            connection.connect()
+            connection = stack.enter_context(node.stream(limit))
             self._node, self._socket = node, connection.sock
             sock = connection.sock  # the connection forgets it if the response has no length
             if self._closed.is_set():

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import http.client
 import json
 import os
@@ -52,16 +51,16 @@ def download(transport: Transport, path: File, selection: Mapping[str, str], pre
 
 def _lines(node: Node, path: str, limit: float, body: bytes | None) -> Iterator[bytes]:
     """Yields b"" once the node has begun to answer, and then the lines. It raises an error unless they are complete."""
-    with contextlib.closing(node.connection()) as connection:
-        connection.timeout = limit
-        connection.connect()
-        sock = connection.sock  # the connection forgets it if the response has no length
-        with node.send(connection, path, limit, body, {"Content-Type": "application/json"} if body else None) as response:
-            if response.status != 200 or response.headers.get_content_type() != "application/x-ndjson":
-                raise failure(response, read(response))
-            sock.settimeout(SILENCE)
-            yield b""
-            with contextlib.suppress(OSError, http.client.HTTPException):
+    begun = False
+    try:
+        with node.stream(limit) as connection:
+            sock = connection.sock  # the connection forgets it if the response has no length
+            with node.send(connection, path, limit, body, {"Content-Type": "application/json"} if body else None) as response:
+                if response.status != 200 or response.headers.get_content_type() != "application/x-ndjson":
+                    raise failure(response, read(response))
+                sock.settimeout(SILENCE)
+                begun = True
+                yield b""
                 for line in response:
                     if not line.endswith(b"\n"):
                         break
@@ -71,4 +70,7 @@ def _lines(node: Node, path: str, limit: float, body: bytes | None) -> Iterator[
                         yield line
                     if line.startswith(b'{"size":'):
                         return
+    except (OSError, http.client.HTTPException):
+        if not begun:
+            raise
     raise Unavailable(f"{node.address} stopped before the end of the extract")

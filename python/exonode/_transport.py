@@ -61,12 +61,37 @@ class Node:
     def __init__(self, address: Address, token: Callable[[], str], tls: Callable[[], ssl.SSLContext] | None) -> None:
         self.address, self._token, self._tls = address, token, tls if address.scheme == "https" else None
         self._idle: Idle = []
+        self._all_idle = [self._idle]  # those of all the client's nodes
         weakref.finalize(self, _close, self._idle)
 
     def close(self) -> None:
         _close(self._idle)
 
-    def connection(self) -> http.client.HTTPConnection:
+    def share_network(self, nodes: Sequence[Node]) -> None:
+        self._all_idle = [node._idle for node in nodes]
+
+    @contextlib.contextmanager
+    def _noticing_silence(self) -> Iterator[None]:
+        """Closes the idle connections to all nodes after a silence, so that the next attempt uses a new connection.
+
+        A firewall that has dropped one connection has probably dropped them all.
+        """
+        try:
+            yield
+        except (socket.timeout, TimeoutError):  # they differ before Python 3.10
+            for idle in self._all_idle:
+                _close(idle)
+            raise
+
+    @contextlib.contextmanager
+    def stream(self, limit: float) -> Iterator[http.client.HTTPConnection]:
+        """Opens a new connection for one long response."""
+        with self._noticing_silence(), contextlib.closing(self._connection()) as connection:
+            connection.timeout = limit
+            connection.connect()
+            yield connection
+
+    def _connection(self) -> http.client.HTTPConnection:
         """Returns a new connection, which connects on first use."""
         scheme, host, port = self.address
         if self._tls:
@@ -96,20 +121,26 @@ class Node:
         return response
 
     def request(self, path: str, limit: float, body: bytes | None = None,
-                media: str = "application/json") -> tuple[http.client.HTTPResponse, bytes]:
-        """Sends a GET, or a POST if there is a body. Returns the response and its body."""
+                media: str = "application/json", fresh: bool = False) -> tuple[http.client.HTTPResponse, bytes]:
+        """Sends a GET, or a POST if there is a body. Returns the response and its body.
+
+        fresh: use a new connection, since the limit leaves no time to find out that an old one is dead.
+        """
+        if fresh:
+            self.close()
         owner = os.getpid(), self._tls and self._tls()  # a forked child and a new certificate need new connections
         while True:
             try:
                 was, connection = self._idle.pop()
             except IndexError:
-                was, connection = None, self.connection()
+                was, connection = None, self._connection()
             if was not in (None, owner):
                 connection.close()
                 continue
             try:
-                response = self.send(connection, path, limit, body, None if body is None else {"Content-Type": media})
-                answer = read(response)
+                with self._noticing_silence():
+                    response = self.send(connection, path, limit, body, None if body is None else {"Content-Type": media})
+                    answer = read(response)
             except BaseException as error:
                 connection.close()
                 if was and isinstance(error, (ConnectionError, ssl.SSLEOFError)):  # it was closed while idle
@@ -122,9 +153,9 @@ class Node:
             return response, answer
 
     def json(self, path: str, limit: float, member: str, body: bytes | None = None, media: str = "application/json",
-             parse_float: Callable[[str], Any] = float) -> dict[str, Any]:
+             parse_float: Callable[[str], Any] = float, fresh: bool = False) -> dict[str, Any]:
         """Returns the answer, which must be a JSON object with the member. Raises the node's error otherwise."""
-        response, answer = self.request(path, limit, body, media)
+        response, answer = self.request(path, limit, body, media, fresh)
         return _expect(response, answer, member, parse_float)
 
     def write(self, path: str, limit: float, member: str, body: bytes,
@@ -204,6 +235,8 @@ class Transport:
         self.nodes, self.timeout = nodes, timeout
         self.histories = histories
         self._current = 0
+        for node in nodes:
+            node.share_network(nodes)
 
     def leave(self, node: Node) -> None:
         """Makes the next request start at another node."""
