@@ -98,7 +98,7 @@ var scenarios = []scenario{
 			}
 		}
 	}},
-	{name: "half-open", nodes: 3, silence: 20 * time.Second, rate: 5, play: func(s *stage) {
+	{name: "half-open", nodes: 3, silence: 15 * time.Second, rate: 5, play: func(s *stage) {
 		// The connections of now are dead in one direction, and nobody was told;
 		// new ones work. First what the leader sends is lost, then what it hears,
 		// and what the clients send.
@@ -111,6 +111,9 @@ var scenarios = []scenario{
 		s.noticed(peers)
 		s.noticed(clients)
 	}},
+	{name: "dropped", nodes: 3, silence: lostLeader, rate: 5, play: func(s *stage) { s.dropInEveryOrder(0) }},
+	{name: "dropped-apart", nodes: 3, silence: lostLeader, rate: 5, play: func(s *stage) { s.dropInEveryOrder(2500 * time.Millisecond) }},
+	{name: "dropped-pipelines", nodes: 3, silence: lostLeader, rate: 5, play: (*stage).dropPipelines},
 	{name: "gossip-loss", nodes: 3, silence: 10 * time.Second, rate: 20, quiet: true, play: func(s *stage) {
 		for _, n := range s.nodes {
 			s.must(n.host.Lose(s.ctx, 0.3, "-p", "udp", "--dport", strconv.Itoa(gossipPort)))
@@ -147,7 +150,7 @@ type stage struct {
 
 func (sc scenario) run(t *testing.T) {
 	t.Parallel() // most of it is waiting, and each has a network of its own
-	ctx := bounded(t, 3*time.Minute)
+	ctx := bounded(t, 5*time.Minute)
 	s := &stage{scenario: sc, t: t, ctx: ctx, c: newCluster(ctx, t, newNet(ctx, t))}
 	var hosts []*netns.Host
 	for i := range sc.nodes {
@@ -340,21 +343,24 @@ type dead struct {
 func (s *stage) halfOpen(p *process, on *netns.Host, port uint16, sent bool, to ...*nodeAt) dead {
 	s.t.Helper()
 	cut := dead{of: p}
+	matches := make(map[*netns.Host][]string)
 	for _, c := range established(s.t, p) {
 		i := slices.IndexFunc(to, func(n *nodeAt) bool { return n.host.At(port) == c.peer || n.host.At6(port) == c.peer })
 		if i < 0 {
 			continue
 		}
-		local, remote := strconv.Itoa(int(c.local)), strconv.Itoa(int(port))
 		if sent {
-			s.must(to[i].host.Drop(s.ctx, "-p", "tcp", "--sport", local, "--dport", remote))
+			matches[to[i].host] = append(matches[to[i].host], fmt.Sprintf("-p tcp --sport %d --dport %d", c.local, port))
 		} else {
-			s.must(on.Drop(s.ctx, "-p", "tcp", "--sport", remote, "--dport", local))
+			matches[on] = append(matches[on], fmt.Sprintf("-p tcp --sport %d --dport %d", port, c.local))
 		}
 		cut.conns = append(cut.conns, c)
 	}
 	if len(cut.conns) == 0 {
 		s.t.Fatal("there was no connection to cut")
+	}
+	for host, list := range matches {
+		s.must(host.DropAll(s.ctx, list))
 	}
 	cut.since = time.Now()
 	return cut

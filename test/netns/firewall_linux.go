@@ -34,6 +34,20 @@ func (h *Host) Firewall(ctx context.Context, open ...Port) error {
 		}
 		rules = append(rules, chain+"-p udp --sport 5353 -j DROP", chain+"-j "+blockedChain)
 	}
+	return h.restore(ctx, rules)
+}
+
+// DropAll is like Drop for several matches, whose rules take effect together. Each match is one line of arguments.
+func (h *Host) DropAll(ctx context.Context, matches []string) error {
+	rules := []string{"*filter"}
+	for _, match := range matches {
+		rules = append(rules, "-A "+cutChain+" "+match+" -j DROP")
+	}
+	return h.restore(ctx, rules)
+}
+
+// restore adds rules in the format of iptables-restore.
+func (h *Host) restore(ctx context.Context, rules []string) error {
 	for _, tool := range h.filters() {
 		cmd, err := h.net.Exec(ctx, h.name, tool+"-restore", "--noflush")
 		if err != nil {
