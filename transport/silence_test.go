@@ -290,6 +290,16 @@ func TestSlownessIsNotSilence(t *testing.T) {
 	}
 }
 
+// While no new connection works, nothing shows that the old one is dead.
+func TestUnreachablePeerKeepsItsConnections(t *testing.T) {
+	forEach(t, []string{"AppendEntriesPipeline"}, func(t *testing.T, l *link, name string) {
+		l.warm(t)
+		l.w.net.Isolate("a", "b")
+		time.AfterFunc(8*time.Second, func() { l.w.net.Join("a", "b") })
+		l.must(t, name)
+	})
+}
+
 // A link that stalls at the start of every large append looks dead each time. The append must still get across.
 func TestRepeatedAppendGetsItsTime(t *testing.T) {
 	forEach(t, []string{"AppendEntries"}, func(t *testing.T, l *link, name string) {
