@@ -383,7 +383,7 @@ func dropInTwoSteps(t *testing.T, first int, gap time.Duration) {
 		time.Sleep(100 * time.Millisecond) // in the bubble
 	}
 	longest = max(longest, time.Since(last))
-	limit := 2*noticed
+	limit := 2 * noticed
 	if leader.raft.CurrentTerm() != term {
 		limit = 8 * time.Second // elections take a random time, but a dead pipeline would take longer
 	}
