@@ -120,7 +120,7 @@ var known = []struct {
 	{node.ErrClusterFile, CodeClusterFile, ""},
 	{membership.ErrWrongSecret, CodeWrongSecret, "copy the file again from a node of this cluster: its secret is wrong, or was rotated"},
 	{membership.ErrForeignCluster, CodeOtherCluster, "correct --seeds, or use the other cluster's file: the seeds belong to it"},
-	{membership.ErrRemoved, CodeRemoved, "a removed node cannot rejoin; to reuse the machine, empty its data directory and join as a new node"},
+	{membership.ErrRemoved, CodeRemoved, `join as a new node with another data directory; if a disk was reverted or cloned while this node was down, the old directory may hold the only copy of some events: see "After a fork" in docs/guides/recover.md`},
 	{membership.ErrHasState, CodeHasState, ""},
 	{node.ErrRecovering, CodeRecovering, ""},
 	{node.ErrRestoring, CodeRestoring, ""},
