@@ -49,7 +49,7 @@ func (l keptLog) DeleteRange(from, to uint64) error {
 	if !d.destroys() {
 		return l.LogStore.DeleteRange(from, to)
 	}
-	why := fmt.Errorf("a leader lacks entries that this node has committed: its Raft log differs from index %d, and this node has committed up to index %d",
+	why := fmt.Errorf("a leader lacks entries that this node has committed: its Raft log differs at index %d, and this node has committed up to index %d",
 		from, d.committed)
 	l.forked(why)
 	return why

@@ -154,7 +154,7 @@ func reverts(c *cluster) (out []Problem) {
 			out = append(out, Problem{
 				CodeRevertRepaired, Notice, s.title,
 				fmt.Sprintf("%s took a new ID %s ago, since its disk had gone back to a snapshot, or a copy of it had run meanwhile", s.title, diskspace.Roughly(max(age, 0))),
-				"If only this node went back, no event was lost: once it votes, give your verifiers a new trust file (`exonode trust export`). " +
+				"If only this node went back, and no voter is down or has forked, no event was lost. Once it votes, give your verifiers a new trust file (`exonode trust export`). " +
 					"If you restored the other nodes too, the cluster may have lost final entries, and needs a new epoch: " +
 					`see "Snapshots of machines" in docs/guides/back-up.md.`,
 			})
