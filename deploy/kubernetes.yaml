@@ -92,7 +92,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: exonode}
       containers:
         - name: exonode
-          image: exonode:0.3.0
+          image: exonode:0.4.0-dev
           args:
             - serve
             - --cluster=/etc/exonode/cluster/cluster.json
