@@ -204,7 +204,7 @@ func (n *network) unlessFenced(h transport.Handler) transport.Handler {
 	return func(ctx context.Context, from transport.Peer, request []byte) ([]byte, error) {
 		switch state := n.board.State(); {
 		case state.Forked != "":
-			return nil, &transport.RemoteError{Code: "unavailable", Message: "the node's chain has forked"}
+			return nil, &transport.RemoteError{Code: "unavailable", Message: "the node's chain differs from a final checkpoint or from its leader's"}
 		case state.Barred:
 			return nil, &transport.RemoteError{Code: "unavailable", Message: "the node's disk is older than its peers know it to be"}
 		}
