@@ -217,13 +217,9 @@ func (n *network) look(ctx context.Context, missing, told []string) []string {
 	return told
 }
 
-// heard returns what gossip knows about a node, or the zero value.
+// heard returns what gossip knows about a node, or the zero value. It may describe a clone: see listing.
 func (n *network) heard(id string) membership.GossipMember {
-	return findGossiped(n.gossip.Members(), id)
-}
-
-func findGossiped(all []membership.GossipMember, id string) membership.GossipMember {
-	for _, g := range all {
+	for _, g := range n.gossip.Members() {
 		if g.NodeID == id {
 			return g
 		}

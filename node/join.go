@@ -271,9 +271,10 @@ func (n clusterView) Members() []membership.Member {
 		m := membership.Member{NodeID: id, ServerID: string(s.ID)}
 		if id == n.id {
 			m = n.handler.Self()
-		} else if addr, ok := n.members.resolve(id); ok {
-			m.PeerAddr = addr
-			m.GossipAddr = n.heard(id).Addr
+		} else {
+			l := n.listing(id)
+			m.PeerAddr = l.peer
+			m.GossipAddr = l.gossip.Addr
 		}
 		ms = append(ms, m)
 	}

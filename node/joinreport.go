@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
@@ -50,11 +51,17 @@ func (n *network) ownJoiner() (nodeapi.Joiner, bool) {
 
 // allJoiners returns this node if it waits, and the nodes that have reported to it.
 func (n *network) allJoiners() []nodeapi.Joiner {
-	all := n.joiners.current(time.Now())
+	all := slices.DeleteFunc(n.joiners.current(time.Now()), n.isFromRefused)
 	if own, waits := n.ownJoiner(); waits {
 		all = append(all, own)
 	}
 	return all
+}
+
+// isFromRefused reports whether a report comes from a process that has a member's ID, and that this node refuses.
+func (n *network) isFromRefused(j nodeapi.Joiner) bool {
+	refused := slices.ContainsFunc(n.currentRefusals(), func(r api.Refusal) bool { return r.NodeID == j.NodeID })
+	return refused && j.APIAddr != n.listing(j.NodeID).api
 }
 
 // runJoinReports watches the progress of fetches, and tells the members why this node waits.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"sync"
@@ -34,6 +35,8 @@ type serverStats struct {
 	Build      string
 	Rules      uint64
 	HoldsRules bool
+	// Version is "" from builds up to 0.3.0, which only gossip it.
+	Version string `json:",omitempty"`
 	// Storage is nil from builds that don't report it.
 	Storage *api.StorageStatus
 	// Webhook is nil unless the node leads and its webhook fails. Older builds ignore it.
@@ -47,6 +50,7 @@ func (s serverStats) copyTo(m *nodeapi.Member) {
 	m.State = s.State
 	m.Applied = s.Applied
 	m.Entries = s.Entries
+	m.Version = cmp.Or(s.Version, m.Version)
 	m.Build = s.Build
 	m.Rules = s.Rules
 	m.HoldsRules = s.HoldsRules
@@ -68,6 +72,7 @@ func (o *operator) localStats(context.Context, struct{}) (none serverStats, err 
 		Applied:       o.store.ledger.Meta().Applied,
 		Entries:       o.store.head().Size,
 		Clock:         o.faults.Now().UnixNano(),
+		Version:       o.cfg.Version,
 		Build:         o.cfg.Build,
 		Rules:         gates.NewestRules,
 		HoldsRules:    o.cfg.HoldRules,

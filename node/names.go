@@ -21,7 +21,7 @@ func (n *network) nameOf(id string) string {
 		return n.cfg.Name
 	}
 	rec, _ := n.store.view().Node(id)
-	return cmp.Or(n.heard(id).Meta.Name, rec.Name, short(id))
+	return cmp.Or(n.listing(id).gossip.Meta.Name, rec.Name, short(id))
 }
 
 // nodeFields lists the fields of payloads that hold a node's ID, with the prefix of the fields for its name and address.
@@ -73,7 +73,7 @@ func addNames(payload []byte, describe func(*nodeapi.Member)) []byte {
 
 // joinerName returns the name of a node that asks to join. Gossip rarely has it yet, so the node itself is asked.
 func (n *network) joinerName(ctx context.Context, m membership.Member) string {
-	if n.heard(m.NodeID).Meta.Name == "" && n.store.view().Rules() >= fsm.NameRules {
+	if n.listing(m.NodeID).gossip.Meta.Name == "" && n.store.view().Rules() >= fsm.NameRules {
 		ctx, cancel := context.WithTimeout(ctx, askFor)
 		defer cancel()
 		var about About

@@ -57,6 +57,7 @@ type network struct {
 
 	// runs decides which process is which member. copies and refusals have the others that were found.
 	runs     *runs.Book
+	cards    cards
 	copies   reports[api.Copy]
 	refusals reports[api.Refusal]
 	twins    twins

@@ -298,6 +298,9 @@ func (p *planner) sealPeer(ctx context.Context, m membership.Member) error {
 		return err
 	case !known:
 		g := p.net.heard(m.NodeID).Meta
+		if g.PeerAddr != m.PeerAddr { // gossip describes another process; the node records its addresses itself
+			g = membership.Meta{}
+		}
 		err = p.journal.commit(ctx, p.pipeline, p.store.view().Gates(), nodeapi.Act{ID: key.ID, Payload: catalog.ClusterPeerAdd{
 			NodeID: m.NodeID, ServerID: m.ServerID, Name: p.net.joinerName(ctx, m), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 			PeerAddr: m.PeerAddr, APIAddr: g.APIAddr,
@@ -337,7 +340,7 @@ func (p *planner) planInput() membership.PlanInput {
 		known, _ := view.Node(id)
 		// A plan uses name, address and order of joining to recognise a node that replaces another one. Gossip
 		// knows a node's name best; the chain remembers it.
-		meta := findGossiped(in.Gossip, id).Meta
+		meta := p.net.listing(id).gossip.Meta
 		server := membership.Server{
 			ServerID: string(s.ID), NodeID: id, Voter: s.Suffrage == raft.Voter, Joined: known.Sequence,
 			Name: cmp.Or(meta.Name, known.Name), PeerAddr: cmp.Or(meta.PeerAddr, known.PeerAddr),

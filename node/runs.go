@@ -72,6 +72,8 @@ func (n *network) openRuns() error {
 			}
 			return index, n.handler.Self().PeerAddr
 		},
+		API:     n.APIAddr,
+		Counted: n.keepCard,
 		Member: func(s raft.ServerID) bool {
 			member, _ := n.members.Member(fsm.NodeID(string(s)))
 			return member == s
@@ -164,7 +166,7 @@ func (n *network) answerCard(_ context.Context, from transport.Peer, request []b
 		return nil, err
 	}
 	n.runs.Hear(from, card)
-	return json.Marshal(runs.Card{Self: n.runs.Self(), Seen: n.runs.Mark(from.ServerID)})
+	return json.Marshal(n.runs.Card(from.ServerID))
 }
 
 // runCards exchanges cards with all members when the node starts, and whenever its chain has grown.
@@ -202,12 +204,12 @@ func (n *network) sendCards(ctx context.Context) {
 // exchangeCards sends this node's card to a member, and hears the member's.
 func (n *network) exchangeCards(ctx context.Context, nodeID string) {
 	server, _ := n.members.Member(nodeID)
-	card := runs.Card{Self: n.runs.Self(), Seen: n.runs.Mark(server)}
-	request, _ := json.Marshal(card) // strings and numbers always encode
+	request, _ := json.Marshal(n.runs.Card(server)) // strings and numbers always encode
 	reply, peer, err := n.trans.Call(ctx, transport.ClassCall, transport.PeerRef{NodeID: nodeID}, methodCard, request)
 	if err != nil {
 		return
 	}
+	var card runs.Card
 	if err := json.Unmarshal(reply, &card); err != nil {
 		return
 	}

@@ -125,7 +125,7 @@ func (o *operator) memberList(leader string) []nodeapi.Member {
 	return out
 }
 
-// describe adds what gossip and the chain know about a member.
+// describe adds a member's name, addresses and state in gossip.
 func (n *network) describe(m *nodeapi.Member) {
 	m.Name = n.nameOf(m.NodeID)
 	m.Gossip = "unknown"
@@ -137,18 +137,12 @@ func (n *network) describe(m *nodeapi.Member) {
 		m.Applied = n.store.ledger.Meta().Applied
 		return
 	}
-	if rec, ok := n.store.view().Node(m.NodeID); ok {
-		m.PeerAddr = rec.PeerAddr
-		m.APIAddr = rec.APIAddr
-	}
-	if g := n.heard(m.NodeID); g.NodeID != "" {
-		m.Gossip = string(g.State)
-		m.Version = g.Meta.Version
-		m.PeerAddr = g.Meta.PeerAddr
-		m.APIAddr = g.Meta.APIAddr
-	}
-	if addr, ok := n.members.resolve(m.NodeID); ok { // gossip is the last to learn that a node moved
-		m.PeerAddr = addr
+	l := n.listing(m.NodeID)
+	m.PeerAddr = l.peer
+	m.APIAddr = l.api
+	if l.gossip.NodeID != "" {
+		m.Gossip = string(l.gossip.State)
+		m.Version = l.gossip.Meta.Version
 	}
 }
 

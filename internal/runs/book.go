@@ -42,6 +42,10 @@ type Config struct {
 	// Rules returns the rules version in force. Self returns this run's Mark.Index and Mark.Addr.
 	Rules func() uint64
 	Self  func() (index uint64, addr string)
+	// API returns this run's Card.API.
+	API func() string
+	// Counted is called with each card of a run that this node counts.
+	Counted func(transport.Peer, Card)
 	// Member reports whether a server belongs to the cluster.
 	Member func(raft.ServerID) bool
 	// Ask calls Answer at an address. It fails if the process there isn't that node.

@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/transport"
 )
@@ -22,6 +24,13 @@ import (
 type Card struct {
 	Self Mark `json:"self"`
 	Seen Mark `json:"seen"`
+	// API is the address at which clients reach the sender. Builds up to 0.3.0 neither send nor read it.
+	API string `json:"api,omitempty"`
+}
+
+// Card returns this run's card for a member.
+func (b *Book) Card(to raft.ServerID) Card {
+	return Card{Self: b.Self(), Seen: b.Mark(to), API: b.cfg.API()}
 }
 
 // Report describes a peer's process that this node doesn't count.
@@ -43,6 +52,8 @@ type meetingState struct {
 	with transport.Peer
 	// mark is this node's mark of the peer before the meeting, and run is the peer's process.
 	mark, run Mark
+	// card is the peer's card.
+	card Card
 	// ownRival is the address that the peer has named, or "".
 	ownRival string
 	// peerRival is the process that has answered this node's challenge. Its addr is "" if there is none.
@@ -84,11 +95,13 @@ func (b *Book) Meet(peer transport.Peer, dialed bool, swap func([]byte) ([]byte,
 
 // gather exchanges a meeting's messages. After an error, the state has what was known by then.
 func (b *Book) gather(peer transport.Peer, swap func([]byte) ([]byte, error)) (*meetingState, error) {
-	m := &meetingState{with: peer, mark: b.Mark(peer.ServerID)}
-	card, err := exchange(swap, Card{Self: b.Self(), Seen: m.mark})
+	own := b.Card(peer.ServerID)
+	m := &meetingState{with: peer, mark: own.Seen}
+	card, err := exchange(swap, own)
 	if err != nil {
 		return m, err
 	}
+	m.card = card
 	m.run = card.Self
 	m.isOlder = !b.Covers(card.Seen)
 	m.barred = b.barred.Load()
@@ -159,7 +172,11 @@ func (b *Book) accept(m *meetingState, dialed bool) error {
 	} else if m.peerOrigin == counted {
 		run.Addr = b.Mark(m.with.ServerID).Addr // this node may have dialled it there
 	}
-	return b.count(m.with.ServerID, m.mark, run)
+	if err := b.count(m.with.ServerID, m.mark, run); err != nil {
+		return err
+	}
+	b.cfg.Counted(m.with, m.card)
+	return nil
 }
 
 func (m *meetingState) accusation() Accusation {
@@ -205,6 +222,7 @@ func (b *Book) Hear(peer transport.Peer, theirs Card) {
 	if mark.ID != theirs.Self.ID {
 		return // another run has just got the seat
 	}
+	b.cfg.Counted(peer, theirs)
 	run := theirs.Self
 	run.Addr = mark.Addr
 	_ = b.count(peer.ServerID, Mark{}, run) // it fails only if another run has just got the seat

@@ -63,7 +63,9 @@ func (w *world) start(d *disk, addr string) *process {
 	p := &process{w: w, disk: d, addr: addr}
 	var err error
 	p.Book, err = Open(Config{
-		FS: durable.OS{}, Path: d.path, LogEnd: d.logEnd, Rules: func() uint64 { return gates.BarRules },
+		API:     func() string { return "" },
+		Counted: func(transport.Peer, Card) {},
+		FS:      durable.OS{}, Path: d.path, LogEnd: d.logEnd, Rules: func() uint64 { return gates.BarRules },
 		Self: func() (uint64, string) { return p.index, addr }, Member: func(raft.ServerID) bool { return true },
 		Ask: func(_ context.Context, node, addr string, seen Mark) (Answer, error) {
 			w.mu.Lock()
