@@ -3,6 +3,7 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 
@@ -135,20 +136,57 @@ func sameStart(p, q *exonodev1.StorageStatus) bool {
 	return p.GetStarted().AsTime().Equal(q.GetStarted().AsTime())
 }
 
-// cloned reports whether two nodes have reached different processes that ran with one ID at the same time. After a
-// restart, the new process starts later than the old one has reported.
+// cloned reports whether two nodes have reached different processes that ran with one ID at the same time.
 func cloned(a, b *nodeView) bool {
-	startedBefore := func(p, q *exonodev1.StorageStatus) bool { return p.GetStarted().AsTime().Before(q.GetAt().AsTime()) }
 	for id, p := range a.processes {
-		q := b.processes[id]
-		if q == nil || sameStart(p, q) {
-			continue
-		}
-		if startedBefore(p, q) && startedBefore(q, p) {
+		if q := b.processes[id]; q != nil && overlap(p, q) {
 			return true
 		}
 	}
 	return false
+}
+
+// overlap reports whether two reports come from different processes that ran at the same time. After a restart, the new
+// process starts later than the old one has reported.
+func overlap(p, q *exonodev1.StorageStatus) bool {
+	startedBefore := func(p, q *exonodev1.StorageStatus) bool { return p.GetStarted().AsTime().Before(q.GetAt().AsTime()) }
+	return !sameStart(p, q) && startedBefore(p, q) && startedBefore(q, p)
+}
+
+// refuses reports whether v refuses the process that gave another answer, as part of a copy of the cluster. A fenced
+// process doesn't count, since it takes no events, and its answer says what to do.
+func (v *nodeView) refuses(other *nodeView) bool {
+	if v.fenced() || other.fenced() || together(v, other) {
+		return false
+	}
+	return slices.ContainsFunc(v.Status.GetStorage().GetRefusals(), func(r *exonodev1.NodeRefusal) bool {
+		return r.GetCloned() && r.GetNodeId() == other.id() && other.isAt(r.GetAddress())
+	})
+}
+
+// isAt reports whether the address in a refusal is that of v's process. Behind NAT, that has the host at which v was asked.
+func (v *nodeView) isAt(addr string) bool {
+	for _, m := range v.Status.GetMembers() {
+		if m.GetNodeId() == v.id() {
+			_, port, _ := net.SplitHostPort(m.GetPeerAddr())
+			host := hostOf(v.Address)
+			return addr == m.GetPeerAddr() || addr == net.JoinHostPort(host, port) || addr == host
+		}
+	}
+	return false
+}
+
+// Disowns reports whether a node's answer shows that another answer has a member's ID, but comes from a copy of that member.
+// Either the node refuses that process, or it has reached another one for the member.
+func Disowns(node, other Answer) bool {
+	v := newNodeView(node, 0)
+	o := newNodeView(other, 1)
+	if v.Status == nil || o.Status == nil || v.fenced() {
+		return false
+	}
+	reached := v.processes[o.id()]
+	answering := o.processes[o.id()]
+	return v.refuses(o) || reached != nil && answering != nil && overlap(reached, answering)
 }
 
 // apart reports whether two answers prove that they come from different clusters.
@@ -167,6 +205,8 @@ func apart(a, b *nodeView) bool {
 	case len(a.members) == 0 || len(b.members) == 0: // it may join either
 		return false
 	case cloned(a, b) && !a.fenced() && !b.fenced(): // a fenced copy is a problem of the cluster that has fenced it
+		return true
+	case a.refuses(b) || b.refuses(a):
 		return true
 	case listEachOther: // one may be about to apply a new epoch
 		return false

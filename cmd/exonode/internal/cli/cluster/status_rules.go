@@ -50,5 +50,5 @@ func (m *memberView) build() string {
 	if m.Build == "" || m.Build == "unknown" {
 		return cli.OrDash(m.Version)
 	}
-	return m.Version + "/" + m.Build[:min(len(m.Build), 7)]
+	return cli.OrDash(m.Version) + "/" + m.Build[:min(len(m.Build), 7)]
 }

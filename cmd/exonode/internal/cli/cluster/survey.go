@@ -33,12 +33,16 @@ const grace = 3 * time.Second
 // patience is how long a node may take to answer.
 const patience = 8 * time.Second
 
+var errCopyAnswers = errors.New("a copy of the node answers there, which the cluster doesn't count")
+
 // survey asks every node for the state of the cluster: first the nodes at addrs, and then the
 // members that they know, at their announced addresses. reach adds the scheme to such an address.
 // The answers are in the order of addrs, followed by those of the discovered nodes. Each process answers once, but
-// clones have the same node ID.
+// clones have the same node ID. If a copy of a member answers at that member's address, the address counts as silent.
 func survey(ctx context.Context, addrs []string, reach func(string) string, ask func(ctx context.Context, addr string) answer) (all []answer) {
 	asked := make(map[string]bool) // by address
+	// namedBy has the answer in which each announced address was found.
+	namedBy := make(map[string]health.Answer)
 	// known reports whether a node has answered. If its storage shows when it started, that must have been the same process.
 	known := func(id string, storage *api.StorageStatus) bool {
 		return slices.ContainsFunc(all, func(a answer) bool {
@@ -56,6 +60,9 @@ func survey(ctx context.Context, addrs []string, reach func(string) string, ask 
 				if stranger || known(a.NodeID, a.Storage) {
 					continue
 				}
+				if health.Disowns(namedBy[a.Answer.Address], a.Answer) {
+					a = answer{url: a.url, err: errCopyAnswers, Answer: health.Answer{Address: a.Answer.Address, Err: errCopyAnswers.Error()}}
+				}
 			}
 			all = append(all, a)
 		}
@@ -66,6 +73,7 @@ func survey(ctx context.Context, addrs []string, reach func(string) string, ask 
 			for _, m := range a.Members {
 				if m.APIAddr != "" && m.Suffrage != "none" && !known(m.NodeID, m.Storage) && !asked[m.APIAddr] {
 					asked[m.APIAddr] = true
+					namedBy[m.APIAddr] = a.Answer
 					addrs = append(addrs, reach(m.APIAddr))
 				}
 			}

@@ -37,6 +37,10 @@ func nodeAt(addr, id string, chainID byte, members ...client.Member) answer {
 // must omit a node that answers at a member's announced address but isn't that member.
 func TestSurvey(t *testing.T) {
 	members := []client.Member{{NodeID: "a", APIAddr: "a:1"}, {NodeID: "b", APIAddr: "b:1"}, {NodeID: "c", APIAddr: "c:1"}, {NodeID: "old", APIAddr: "old:1", Suffrage: "none"}}
+	refusing := nodeAt("a:1", "a", 1, members...)
+	refusing.Answer.Status.Storage = &exonodev1.StorageStatus{Refusals: []*exonodev1.NodeRefusal{{NodeId: "b", Address: "b:2", Cloned: true}}}
+	clone := nodeAt("b:1", "b", 1, members[1], client.Member{NodeID: "c", APIAddr: "clone:1"})
+	clone.Answer.Status.Members[0].PeerAddr = "b:2"
 	refused := &client.UnreachableError{Tried: []client.Attempt{{Address: "?", Err: errors.New("refused")}}}
 	for _, test := range []struct {
 		name   string
@@ -49,6 +53,7 @@ func TestSurvey(t *testing.T) {
 		{"the first is gone", []string{"a:1", "b:1"}, map[string]answer{"b:1": nodeAt("b:1", "b", 1, members...)}, "b", 2},
 		{"another cluster at an announced address", []string{"a:1"}, map[string]answer{"a:1": nodeAt("a:1", "a", 1, members...), "b:1": nodeAt("b:1", "x", 2)}, "a", 1},
 		{"the same node at an announced address", []string{"proxy:1"}, map[string]answer{"proxy:1": nodeAt("proxy:1", "a", 1, members...), "b:1": nodeAt("b:1", "a", 1, members...)}, "a", 1},
+		{"a refused clone at an announced address", []string{"a:1"}, map[string]answer{"a:1": refusing, "b:1": clone, "clone:1": nodeAt("clone:1", "c", 1)}, "a", 2},
 		{"two clusters", []string{"a:1", "x:1"}, map[string]answer{"a:1": nodeAt("a:1", "a", 1), "x:1": nodeAt("x:1", "x", 2)}, "--addr names nodes of 2 clusters: a:1 has chain 01", 0},
 		{"nobody", []string{"a:1", "b:1"}, nil, "no address answered: tried ? (refused), ? (refused)", 0},
 	} {
