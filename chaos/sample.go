@@ -79,5 +79,7 @@ func note(nodes []history.NodeSample, answers []client.Status, names map[string]
 		n.Term = st.Term
 		n.Size = st.Head.Size
 		n.Applied = st.AppliedIndex
+		n.NotReady = st.NotReady
+		n.Warning = st.Warning
 	}
 }

@@ -207,6 +207,9 @@ type NodeSample struct {
 	Term    uint64 `json:"term,omitempty"`
 	Size    uint64 `json:"size,omitempty"`
 	Applied uint64 `json:"applied,omitempty"`
+	// NotReady says why the node isn't ready, and Warning is a problem that it reports. Each may be "".
+	NotReady string `json:"not_ready,omitempty"`
+	Warning  string `json:"warning,omitempty"`
 }
 
 // Entry is an entry of the final chain.

@@ -456,23 +456,7 @@ func printLabStatus(a *cli.App, s chaos.LabStatus) error {
 		}
 		p.Table(lines)
 		printLinks(p, s)
-		var wrong []string
-		for _, f := range s.Faults {
-			line := fmt.Sprintf("%s (fault %d", f.Text, f.ID)
-			if !f.Until.IsZero() {
-				line += fmt.Sprintf(", heals in %v", max(time.Until(f.Until).Round(time.Second), time.Second))
-			}
-			wrong = append(wrong, line+")")
-		}
-		for _, name := range s.Damaged {
-			wrong = append(wrong, name+" is damaged, and has not completed its repair")
-		}
-		wrong = append(wrong, s.Ailing...)
-		if len(wrong) > 0 {
-			p.Printf("\nWrong:\n  %s\n", strings.Join(wrong, "\n  "))
-		} else {
-			p.Printf("\nNothing is wrong.\n")
-		}
+		printWrong(p, &s)
 	})
 }
 
