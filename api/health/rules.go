@@ -324,7 +324,8 @@ func small(c *cluster) []Problem {
 	for _, n := range c.nodes {
 		awaitsPromotion := n.working && !n.votes()
 		if awaitsPromotion && !c.fetchFails(n.GetNodeId()) && !c.finalityStalled() {
-			return []Problem{{CodeVoterPending, Notice, n.title(), few, fmt.Sprintf("Wait: %s has joined, and becomes a voter automatically.", n.title())}}
+			remedy := fmt.Sprintf("Wait: %s has joined, and becomes a voter automatically. Until then, trust files lack its key.", n.title())
+			return []Problem{{CodeVoterPending, Notice, n.title(), few, remedy}}
 		}
 	}
 	severity := Notice

@@ -20,15 +20,23 @@ rm /etc/netns/host1/exonode/cluster.json
 
 on host1 run 'exonode restore'
 start host1 'exonode serve'
+# The founder is healthy, but its trust file is too weak.
+eventually exonode trust export --addr host1:7482 --out early-trust.txt
+grep -q 'warning: the trust file requires only 1 signature, but the cluster needed 2' "$BLOCKS/eventually.log"
 for host in host2 host3; do
 	cp /etc/netns/host1/exonode/cluster.json /etc/netns/$host/exonode
 	start $host --seeds
 done
+# A reader who doesn't wait for the voters gets their keys all the same, or a warning.
+exonode trust export --out early-trust.txt >"$OUT" 2>&1
+grep -qE 'signatures of 2 of 3 voters$|^warning: ' "$OUT"
 eventually voters 3
 has saved
 if has lost; then die "the backup has a later event"; fi
 final
 run 'trust export'
+says 'requires the signatures of 2 of 3 voters'
+if grep -q warning "$OUT"; then die "the complete trust file has a warning"; fi
 exonode verify --trust new-trust.txt
 
 exonode checkpoint >newest.txt

@@ -294,36 +294,7 @@ func trustCommand(a *cli.App) *cobra.Command {
 		Short: "Export and update the trust file, which has the keys that you verify against",
 		Args:  cli.NoArgs,
 	}
-	var file string
-	export := &cobra.Command{
-		Use:   "export",
-		Short: "Export the public keys needed to verify this cluster",
-		Long: `Export the cluster's trust file, which you need to verify its receipts and exports. The
-file contains the log's public key and the voters' public keys. It also says how many
-voters must cosign a checkpoint. Its format is C2SP tlog-policy.
-
-All later verification relies on this file. So get it once, from a node that you trust,
-and over a connection that you trust.`,
-		Example: "  exonode trust export > trust.txt",
-		Args:    cli.NoArgs,
-		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
-			findCurrentNode(ctx, a, c, "keys")
-			p, err := c.TrustPolicy(ctx)
-			if err != nil {
-				return err
-			}
-			if file == "" {
-				return a.Say(map[string]string{"policy": p.String()}, "%s", p.String())
-			}
-			if err = writePolicy(ctx, file, p); err == nil && a.Output != "json" {
-				a.Note("wrote %s: the cluster's public keys, for --trust", file)
-			}
-			return err
-		}),
-	}
-	export.Flags().StringVar(&file, "out", "", "output `file` (default: standard output)")
-	cli.Formerly(export.Flags(), "out", "file")
-	cmd.AddCommand(export, trustFollowCommand(a))
+	cmd.AddCommand(trustExportCommand(a), trustFollowCommand(a))
 	return cmd
 }
 
