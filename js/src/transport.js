@@ -173,8 +173,8 @@ export class Transport {
 	#requestOptions({ path, body, headers, fresh }, node, token) {
 		return {
 			...node.target,
-			...(node.secure ? { agent: this.#secure, ...this.#settings.tls() } : { agent: this.#plain }),
-			...(fresh && { agent: false }),
+			...(node.secure && this.#settings.tls()),
+			agent: this.#agent(node, fresh),
 			path,
 			method: body ? "POST" : "GET",
 			headers: {
@@ -185,6 +185,15 @@ export class Transport {
 				accept: `${headers?.accept ?? "*/*"}, ${delayedType}`,
 			},
 		};
+	}
+
+	/**
+	 * A new connection gets its own agent. `agent: false` would take the class of the global agent, which may use a proxy.
+	 * @param {Address} node @param {boolean | undefined} fresh
+	 */
+	#agent(node, fresh) {
+		if (fresh) return node.secure ? new https.Agent() : new http.Agent();
+		return node.secure ? this.#secure : this.#plain;
 	}
 
 	/** @param {string} what @param {Map<Address, Unavailable>} failures */

@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import * as http from "node:http";
+import http from "node:http";
 import * as https from "node:https";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -171,4 +171,17 @@ test("a watch doesn't take a dropped connection for a proxy that holds answers",
 	watch.close();
 	assert.equal(wall.lost, 0);
 	assert.doesNotMatch(wall.accepts.join(), /poll/);
+});
+
+test("a watch doesn't use the program's global agent, which may lead to a forward proxy", async (t) => {
+	class ProxyAgent extends http.Agent {
+		createConnection() {
+			return assert.fail("the watch used the global agent");
+		}
+	}
+	const original = http.globalAgent;
+	t.after(() => (http.globalAgent = original));
+	http.globalAgent = new ProxyAgent();
+	const watch = await node.client().watch();
+	watch.close();
 });
