@@ -137,7 +137,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 // No node may be taken for a copy, or for an older disk.
 func TestUpgradeFromReleaseWithoutAlarm(t *testing.T) {
 	long(t)
-	for _, commit := range []string{"a88cfd9c", "4c3aa112"} {
+	for _, commit := range []string{"a88cfd9c", "4c3aa112", "64c7dd96"} {
 		t.Run(commit, func(t *testing.T) { upgradeWithoutAlarm(t, commit) })
 	}
 }
