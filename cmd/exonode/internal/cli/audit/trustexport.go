@@ -170,25 +170,17 @@ func (t trust) warnings(former int) (out []string) {
 	if names := t.lacks(); len(names) > 0 {
 		out = append(out, fmt.Sprintf("the trust file requires %s, and lacks the keys of %s; %s", t.requirement(), strings.Join(names, ", "), again))
 	}
-	switch required := t.voters().Threshold; {
-	case required < former:
+	if required := t.voters().Threshold; required < former {
 		out = append(out, fmt.Sprintf("the trust file requires only %s, but the cluster needed %d before it was restored or recovered; "+
 			"start the other nodes, and %s", plural.Of(required, "signature"), former, again))
-	case required == 1 && former == quorumUnknown:
-		out = append(out, "the trust file requires only 1 signature, and the cluster was restored or recovered; if more nodes will join, "+again)
 	}
 	return out
 }
 
-// quorumUnknown is the former quorum for a caller that can't read the cluster's configurations.
-const quorumUnknown = -1
-
 // formerQuorum returns how many signatures a checkpoint needed at the end of the previous epoch. It returns 0 in the first
-// epoch, and if the cluster has needed as many again: any later change was then deliberate.
+// epoch, and if the cluster has needed as many again: any later change was then deliberate. It also returns 0 if the
+// caller can't read the cluster's configurations.
 func formerQuorum(ctx context.Context, r client.Reader, epoch uint64) int {
-	if epoch == 0 {
-		return 0
-	}
 	ctx, cancel := context.WithTimeout(ctx, cli.AskTimeout)
 	defer cancel()
 	configs := client.ListQuery{Filter: chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindClusterConfig}, Reverse: true, PageSize: 16}
@@ -208,5 +200,5 @@ func formerQuorum(ctx context.Context, r client.Reader, epoch uint64) int {
 			return 0
 		}
 	}
-	return quorumUnknown
+	return 0
 }

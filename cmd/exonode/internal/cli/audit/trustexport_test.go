@@ -35,7 +35,6 @@ func TestTrustWarnings(t *testing.T) {
 		"no leader to promote it": {leaderless, 0, false, "lacks the keys of b;"},
 		"a node that joins":       {joining, 0, false, "lacks the keys of n2;"},
 		"a founder":               {led(), 2, false, "only 1 signature, but the cluster needed 2 before"},
-		"an unknown past":         {led(), quorumUnknown, false, "if more nodes will join"},
 		"no status":               {nil, 0, false, "may lack some"},
 	} {
 		file := trust{onlyA, test.status}
