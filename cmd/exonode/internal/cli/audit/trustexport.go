@@ -46,7 +46,12 @@ the cluster did before a restore or a recovery.`,
 		Args:    cli.NoArgs,
 		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
 			findCurrentNode(ctx, a, c, "keys")
-			t, err := settledTrust(ctx, a, c.Reader)
+			// A script may capture both streams as the file, so it gets only warnings.
+			note := func(string, ...any) {}
+			if a.Output != "json" && (file != "" || cli.IsTerminal(a.Stderr)) {
+				note = a.Note
+			}
+			t, err := settledTrust(ctx, c.Reader, note)
 			if err != nil {
 				return err
 			}
@@ -58,12 +63,10 @@ the cluster did before a restore or a recovery.`,
 			if err != nil {
 				return err
 			}
-			if a.Output != "json" {
-				if file != "" {
-					a.Note("wrote %s: the cluster's public keys, for --trust", file)
-				}
-				a.Note("the trust file requires %s", t.requirement())
+			if file != "" {
+				note("wrote %s: the cluster's public keys, for --trust", file)
 			}
+			note("the trust file requires %s", t.requirement())
 			for _, warning := range t.warnings(formerQuorum(ctx, c.Reader, t.status.GetHead().GetEpoch())) {
 				a.Note("warning: %s", warning)
 			}
@@ -93,14 +96,12 @@ func readTrust(ctx context.Context, r client.Reader) (t trust, err error) {
 }
 
 // settledTrust returns the trust file once no member is about to vote, or else the latest one. ctx must have a deadline.
-func settledTrust(ctx context.Context, a *cli.App, r client.Reader) (trust, error) {
+func settledTrust(ctx context.Context, r client.Reader, note func(format string, args ...any)) (trust, error) {
 	t, err := readTrust(ctx, r)
 	if err != nil || !t.changesSoon() {
 		return t, err
 	}
-	if a.Output != "json" {
-		a.Note("waiting for the keys of new voters: %s", strings.Join(t.lacks(), ", "))
-	}
+	note("waiting for the keys of new voters: %s", strings.Join(t.lacks(), ", "))
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, min(votersPatience, time.Until(deadline)*3/4))
 	defer cancel()
