@@ -55,9 +55,11 @@ func TestRootLeavesFilesToTheNode(t *testing.T) {
 		return cmd
 	}
 	// The archive belongs to another epoch. Links in the node's places must not make root give other files away.
+	// Root also keeps the files that it had there.
 	if out, err := command(`exonode backup --out backup; mkdir -p site/empty site/archive/$CHAIN/owners private
 		touch site/hooks.yaml site/archive/$CHAIN/owners/000001-7 private/file private/twin
-		ln -s ../../../private site/archive/$CHAIN/link; chown -R 65532:65532 site; ln private/twin site/archive/$CHAIN/twin`).CombinedOutput(); err != nil {
+		ln -s ../../../private site/archive/$CHAIN/link; chown -R 65532:65532 site; ln private/twin site/archive/$CHAIN/twin
+		touch site/archive/$CHAIN/roots`).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for i, line := range besideNode {
@@ -65,18 +67,26 @@ func TestRootLeavesFilesToTheNode(t *testing.T) {
 			break
 		}
 		line = strings.ReplaceAll(line, "LISTEN", "--peer-listen 127.0.0.1:0 --gossip-listen 127.0.0.1:0 --api-listen 127.0.0.1:0")
-		cmd := command("find site -name LOCK -delete; exec exonode " + line) // some backup programs leave out locks
+		prepare := "find site -name LOCK -delete; test ! -d site/new/data || touch site/new/data/roots" // some backups leave out locks
+		cmd := command(prepare + "; exec exonode " + line)
 		const warnings = 4
-		if out, err := cmd.CombinedOutput(); err != nil && cmd.ProcessState.ExitCode() != warnings {
+		out, err := cmd.CombinedOutput()
+		if err != nil && cmd.ProcessState.ExitCode() != warnings {
 			t.Errorf("%s: %v\n%s", line, err, out)
+		}
+		if strings.Contains(line, "site/archive --yes") && !strings.Contains(string(out), "/roots") {
+			t.Errorf("%s doesn't name the file that it has left:\n%s", line, out)
 		}
 		for folder, want := range map[string]uint32{"site": user, "private": 0} {
 			err := filepath.Walk(filepath.Join(dir, folder), func(path string, info fs.FileInfo, err error) error {
 				if err != nil {
 					return err
 				}
-				isTwin := want == user && info.Name() == "twin"
-				if got := info.Sys().(*syscall.Stat_t).Uid; got != want && !isTwin {
+				want := want
+				if info.Name() == "twin" || info.Name() == "roots" {
+					want = 0
+				}
+				if got := info.Sys().(*syscall.Stat_t).Uid; got != want {
 					t.Fatalf("after %s, %s belongs to user %d", line, path, got)
 				}
 				return nil

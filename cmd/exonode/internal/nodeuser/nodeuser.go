@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// Place is a file or a directory that a node uses. The caller must settle it.
+// Place is a file or a directory that a node uses. The caller must watch it before a command, and settle it afterwards.
 type Place struct {
 	Path string
 	// UID and GID are those of the node's files.
@@ -27,6 +27,8 @@ type Place struct {
 	name string
 	// shared is set if the nodes reach the place through their group.
 	shared bool
+	// earlier has the files that this process's user had before the command. It is nil until Watch has succeeded.
+	earlier map[string]bool
 }
 
 // like returns a name in a directory as a place for the owner of a reference in the same directory. It returns none if
@@ -91,19 +93,59 @@ func Archive(location string) (places []Place) {
 	return places
 }
 
-// Settle gives the node's user all files in the place that belong to root, and returns their number. Another user can't
-// give files away, and can only open them to the group of a shared archive.
-//
-// The node's user controls the place, so Settle follows no link, and skips files with a second name.
-func (p Place) Settle() (given int, _ error) {
+// Watch notes the files that this process's user already has in the place. Root may keep its own secrets there.
+func (p *Place) Watch() {
+	earlier := make(map[string]bool)
+	err := p.eachOwn(func(name string, _ fs.FileInfo) error {
+		earlier[name] = true
+		return nil
+	})
+	if err == nil { // Settle reports it
+		p.earlier = earlier
+	}
+}
+
+// Settled is the result of Settle.
+type Settled struct {
+	// Given is the number of files that the node's user has got.
+	Given int
+	// Kept has the paths that were root's before the command, and still are.
+	Kept []string
+}
+
+// Settle gives the node's user the files that root has added to the place since Watch. Another user can't give files
+// away, and can only open them to the group of a shared archive.
+func (p *Place) Settle() (s Settled, _ error) {
 	defer p.dir.Close()
+	if p.earlier == nil {
+		return s, errors.New("its files could not be listed")
+	}
+	err := p.eachOwn(func(name string, listed fs.FileInfo) error {
+		if p.earlier[name] {
+			if os.Geteuid() == 0 {
+				s.Kept = append(s.Kept, filepath.Join(p.dir.Name(), name))
+			}
+			return nil
+		}
+		changed, err := p.give(name, listed)
+		if changed {
+			s.Given++
+		}
+		return err
+	})
+	return s, err
+}
+
+// eachOwn visits the files and folders that this process could give away. The node's user controls the place, so it follows
+// no link, and skips files with a second name.
+func (p *Place) eachOwn(visit func(name string, info fs.FileInfo) error) error {
 	if os.Geteuid() != 0 && !p.shared {
-		return 0, nil
+		return nil
 	}
 	if info, err := p.dir.Lstat(p.name); err != nil || info.Mode()&fs.ModeSymlink != 0 {
-		return 0, ignoreMissing(err)
+		return ignoreMissing(err)
 	}
-	err := fs.WalkDir(p.dir.FS(), p.name, func(name string, e fs.DirEntry, err error) error {
+	return fs.WalkDir(p.dir.FS(), p.name, func(name string, e fs.DirEntry, err error) error {
 		switch {
 		case errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0: // a folder of the node's
 			return nil
@@ -112,13 +154,12 @@ func (p Place) Settle() (given int, _ error) {
 		case e.IsDir() && name == "lost+found":
 			return fs.SkipDir
 		}
-		changed, err := p.give(name)
-		if changed {
-			given++
+		info, err := p.dir.Lstat(name)
+		if err == nil && own(info) {
+			err = visit(name, info)
 		}
 		return ignoreMissing(err)
 	})
-	return given, err
 }
 
 // ignoreMissing allows for a running node, which removes files.
@@ -129,12 +170,8 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// give changes one file or folder, if it is this process's own.
-func (p Place) give(name string) (changed bool, _ error) {
-	listed, err := p.dir.Lstat(name)
-	if err != nil || !own(listed) {
-		return false, err
-	}
+// give changes one file or folder, unless it has been replaced since it was listed.
+func (p *Place) give(name string, listed fs.FileInfo) (changed bool, _ error) {
 	f, err := p.dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return false, err
