@@ -10,10 +10,10 @@ import (
 
 // launchers are the last words of such settings' names.
 var launchers = strings.Fields(`askpass gitaskpass sshaskpass sudoaskpass command passcommand proxycommand cmd passcmd helper program prog
-	process script exec executable bin binary wrapper eval passwordeval goauth rsh preload`)
+	process script exec executable wrapper passwordeval goauth rsh preload`)
 
-// tools are like launchers, as in GIT_SSH. But after a secret's name, they say what it is for, as in PASSWORD_SSH.
-var tools = strings.Fields("pager editor visual browser shell ssh")
+// tools are like launchers, as in GIT_SSH. But after a secret's name, they describe it, as in PASSWORD_SSH and SECRET_BINARY.
+var tools = strings.Fields("pager editor visual browser shell ssh bin binary eval")
 
 // launcherEnds has the last two letters of each.
 var launcherEnds = func() (ends pairs) {
