@@ -21,7 +21,6 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/outbound"
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/segments"
@@ -91,16 +90,11 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 		},
 		Witnesses:      n.cfg.Checkpoints.Witnesses,
 		RenewWitnesses: n.cfg.Checkpoints.RenewWitnesses,
-		// Report a witness's redirect instead of following it.
-		HTTP: &http.Client{
-			Transport:     outbound.New(nil),
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		},
-		Write:  n.journal.write,
-		Forked: n.store.dir.Forked,
-		Now:    n.faults.Now,
-		Faults: n.faults,
-		Log:    n.log,
+		Write:          n.journal.write,
+		Forked:         n.store.dir.Forked,
+		Now:            n.faults.Now,
+		Faults:         n.faults,
+		Log:            n.log,
 	})
 	if err != nil {
 		return err

@@ -25,8 +25,8 @@ import (
 	"github.com/exonode/exonode/node/webhook"
 )
 
-// This file tests the package's light users. Destinations and traces have the same test in their own packages, and
-// TestOnlyOutboundDials in test/arch finds code that bypasses the package.
+// This file tests the package's light users. Destinations, traces, witnesses, the relay and the guard have tests in their
+// own packages, and TestOnlyOutboundDials in test/arch finds code that bypasses the package.
 
 func init() { x509.SetFallbackRoots(outboundtest.Roots()) }
 
@@ -107,7 +107,7 @@ func TestBucket(t *testing.T) {
 	})
 }
 
-// TestClient also stands for the relay, the guard and the commands, which reach nodes only through package client.
+// TestClient also stands for the commands, which reach nodes only through package client.
 func TestClient(t *testing.T) {
 	outboundtest.Check(t, saying("application/proto", ""), func(t *testing.T, url string) attempt {
 		c, err := client.New(client.Config{Addresses: []string{url}})

@@ -99,7 +99,7 @@ type Config struct {
 	Cluster
 	// Witnesses contains the outside witnesses and their addresses, or is nil. A final checkpoint
 	// that a quorum of them has cosigned is called witnessed. HTTP is the client for their
-	// requests.
+	// requests, or nil for the default.
 	Witnesses *checkpoint.Policy
 	// RenewWitnesses, if not nil, returns the policy that replaces Witnesses: the same pointer while it is unchanged.
 	RenewWitnesses func() *checkpoint.Policy

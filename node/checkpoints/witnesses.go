@@ -2,9 +2,11 @@ package checkpoints
 
 import (
 	"context"
+	"net/http"
 	"sync"
 
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/internal/outbound"
 )
 
 // panel is the outside witnesses of one policy.
@@ -19,10 +21,19 @@ func (s *Service) newPanel(policy *checkpoint.Policy) *panel {
 	p := &panel{policy: policy}
 	if policy != nil {
 		for _, w := range policy.Witnesses {
-			p.outside = append(p.outside, newOutside(w, s.cfg.HTTP, s.cfg.Consistency))
+			p.outside = append(p.outside, newOutside(w, s.witnessClient(), s.cfg.Consistency))
 		}
 	}
 	return p
+}
+
+// witnessClient returns Config.HTTP, or else a client that reports a witness's redirect instead of following it.
+func (s *Service) witnessClient() *http.Client {
+	if s.cfg.HTTP != nil {
+		return s.cfg.HTTP
+	}
+	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &http.Client{Transport: outbound.New(nil), CheckRedirect: stay}
 }
 
 // Witnesses returns the policy of the outside witnesses, or nil.

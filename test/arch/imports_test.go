@@ -80,7 +80,7 @@ var may = map[string][]string{
 	"internal/datadir":  {"node/checkpoints", "node/raftstore", "ledger", "outbox", "internal/secretdir"}, // see also TestDataDirIsOffline
 	"internal/runs":     {"gates", "transport", "internal/wait"},
 	"node/acts":         {"node/pipeline", "internal/calls", "internal/losses", "transport", "internal/idtoken", "internal/wait"},
-	"node/checkpoints":  {"node/signing", "internal/nodeapi", "internal/verifier", "transport", "faults", "internal/wait"},
+	"node/checkpoints":  {"node/signing", "internal/nodeapi", "internal/outbound", "internal/verifier", "transport", "faults", "internal/wait"},
 	"node/clocks":       {"internal/wait"},
 	"node/forward":      {"node/webhook", "server", "internal/bucket", "internal/certfile"}, // it selects entries as a search does
 	"node/pipeline":     {"internal/nodeapi"},

@@ -129,10 +129,12 @@ func Check(t *testing.T, handler http.HandlerFunc, connect func(t *testing.T, ur
 		dialled := s.Dialled()
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // before any ping or idle timeout could help
 		defer cancel()
-		if attempt(ctx) == nil {
+		began := time.Now()
+		_ = attempt(ctx) // it succeeds if the user retries in time
+		if time.Since(began) < 100*time.Millisecond {
 			t.Fatal("the attempt used no old connection, so it shows nothing")
 		}
-		began := time.Now()
+		began = time.Now()
 		for range crowd {
 			succeed("after the silence")
 		}
