@@ -12,10 +12,8 @@ import (
 )
 
 const (
-	// sourcesUnchanged stands for the settings in the node's previous boot.config.
-	sourcesUnchanged = "other settings unchanged"
 	// maxRepeated is the most bytes of unchanged settings that a boot.config repeats. Hundreds of destinations may each
-	// get a new token every few minutes. Shorter lists are repeated, since version 0.3 reads only a node's newest entry.
+	// get a new token every few minutes.
 	maxRepeated = 2 << 10
 	// maxSources leaves room for the rest of a payload. It suffices for about 5,000 destinations.
 	maxSources = chain.DefaultMaxPayload - 4<<10
@@ -48,15 +46,18 @@ func (r *configRecorder) record(change reread.Change) error {
 	if err != nil {
 		return fmt.Errorf("hash the configuration: %w", err)
 	}
+	nodeID := r.journal.nodeID
 	settings := slices.Concat(r.fixed, change.Settings)
 	if hash == r.hash && fitting(settings, maxRepeated) < len(settings) {
-		settings = []string{sourcesUnchanged}
+		// Readers, among them version 0.3.0, take the newest entry with a node's ID for all its settings.
+		settings = []string{"other settings of node " + nodeID + " unchanged"}
+		nodeID = ""
 	}
 	sources := slices.Concat(change.Summary, settings)
 	if n := fitting(sources, maxSources); n < len(sources) {
 		sources = append(sources[:n], fmt.Sprintf("%d more lines don't fit", len(sources)-n))
 	}
-	payload := catalog.BootConfig{NodeID: r.journal.nodeID, ConfigHash: hash, Sources: sources}
+	payload := catalog.BootConfig{NodeID: nodeID, ConfigHash: hash, Sources: sources}
 	if len(change.Summary) == 0 {
 		err = r.journal.record("config", "", payload) // a full outbox must not keep the node from starting
 	} else {

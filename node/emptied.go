@@ -111,10 +111,11 @@ func (s *storage) hadItems(ctx context.Context, l listFile) bool {
 	for b := range s.recentConfigs(ctx) {
 		payload := fields.Read(b)
 		sources := fields.Texts[string](payload, "sources")
-		if len(sources) == 0 || l.isEmpty(sources) || slices.Contains(sources, sourcesUnchanged) {
+		id := payload.Text("node_id") // a shortened entry has none
+		if id == "" || len(sources) == 0 || l.isEmpty(sources) {
 			continue
 		}
-		if payload.Text("node_id") == s.id {
+		if id == s.id {
 			return l.hasItems(sources)
 		}
 		others = append(others, l.hasItems(sources))
@@ -172,5 +173,5 @@ func (p *process) unusableFiles() (flags []string) {
 			flags = append(flags, l.flag)
 		}
 	}
-	return flags
+	return append(flags, p.cfg.Files.UnusableFlags()...)
 }

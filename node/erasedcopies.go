@@ -268,12 +268,8 @@ func (s *copySearch) sourcesInChain(ctx context.Context) map[string]bool {
 	sources := make(map[string]bool)
 	for seq, m := range s.acts(ctx, catalog.KindBootConfig, 0, s.last) {
 		id := m.Text("node_id")
-		listed := fields.Texts[string](m, "sources")
-		if slices.Contains(listed, sourcesUnchanged) {
-			continue
-		}
 		if seq > s.first || s.nodes[id] {
-			for _, source := range listed {
+			for _, source := range fields.Texts[string](m, "sources") {
 				sources[source] = true
 			}
 		}

@@ -108,6 +108,6 @@ func (n *Node) AllowsLargeCommands(ctx context.Context, answering ...*Node) bool
 
 // RecordNewSecret commits the short boot.config of a node with many destinations.
 func (n *Node) RecordNewSecret(ctx context.Context) error {
-	short := catalog.BootConfig{NodeID: n.id, Sources: []string{"reloaded a secret", sourcesUnchanged}}
+	short := catalog.BootConfig{Sources: []string{"reloaded a secret"}}
 	return n.journal.commit(ctx, n.pipeline, n.store.view().Gates(), nodeapi.Act{ID: n.journal.id("secret"), Payload: short})
 }

@@ -96,7 +96,7 @@ func framings(c *cluster) (out []Problem) {
 	return out
 }
 
-// unusableFiles reports nodes that keep their old hooks or destinations, or that have lost them to an empty file.
+// unusableFiles reports nodes that keep the old content of a file, or that have lost their hooks or destinations to an empty one.
 func unusableFiles(c *cluster) (out []Problem) {
 	for _, n := range c.nodes {
 		for _, flag := range n.own.GetUnusableFiles() {

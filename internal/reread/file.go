@@ -96,6 +96,7 @@ func Load[T any](set *Set, source Source[T]) (*File[T], error) {
 	}
 	f.listing.settings = f.working.settings
 	set.list(&f.listing)
+	set.add(loaded{source.Paths, &f.warned})
 	set.OnCheck(func(_ context.Context, asked bool) {
 		f.mu.Lock()
 		defer f.mu.Unlock()

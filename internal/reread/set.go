@@ -29,6 +29,8 @@ type Set struct {
 	mu     sync.Mutex // guards the fields below
 	report func(what string, err error)
 	checks []func(ctx context.Context, asked bool)
+	files  []loaded
+	flags  []flagged
 	// warned has the content that caused the last warning, by Source.What.
 	warned map[string]digest
 }

@@ -68,9 +68,8 @@ func TestEveryReloadIsRecorded(t *testing.T) {
 	n.replace("forward.yaml", many.String())
 	want(n.nextConfig(), "added forward d59", "forward d59 to")
 	n.replace("account/token", "another")
-	if got := n.nextConfig(); got != "reloaded token in account/token; other settings unchanged" {
-		t.Errorf("got %.200s", got)
-	}
+	short := `["reloaded token in account/token","other settings of node ` + n.node.NodeID() + ` unchanged"]`
+	want(string(n.next(catalog.KindBootConfig)), short, `"node_id":""`)
 }
 
 func TestRehearsalRecordsNoReceivers(t *testing.T) {
@@ -115,6 +114,27 @@ func TestEmptyFileIsRefused(t *testing.T) {
 			}
 			s.write(f.name, f.content(0))
 		}
+	}
+}
+
+// TestEmptiedFileIsInStatus covers each flag whose file a node parses when it changes.
+func TestEmptiedFileIsInStatus(t *testing.T) {
+	s := newSite(t)
+	n := s.start()
+	n.next(catalog.KindBootReady)
+	for _, f := range s.files {
+		if !strings.HasPrefix(f.by, "--") || f.by == "--kubernetes-account" {
+			continue
+		}
+		n.replace(f.name, " \n")
+		want := strings.ReplaceAll(f.by, " ", " or ")
+		if got := n.status().UnusableFiles; !slices.Equal(got, []string{want}) {
+			t.Errorf("the unusable files are %q, want only %s", got, want)
+		}
+		n.replace(f.name, f.content(0))
+	}
+	if got := n.status().UnusableFiles; len(got) > 0 {
+		t.Errorf("%q are still unusable", got)
 	}
 }
 

@@ -361,6 +361,7 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 		cfg.Ephemeral = ephemeral(f.data)
 	}
 	cfg.Files = &a.Files
+	f.nameFiles(cfg.Files)
 	outside := cfg.Files
 	if f.rehearsal { // it ignores these files, so its chain must not list them
 		outside = new(reread.Set)

@@ -14,7 +14,15 @@ import (
 	"github.com/exonode/exonode/node/forward"
 )
 
-// A node reads some credentials anew for each request, without package reread. This file has a set record their
+// nameFiles has status report the files without which the next start would fail. --hooks and --forward report themselves.
+func (f *serveFlags) nameFiles(set *reread.Set) {
+	set.NameFlag("--tls-cert or --tls-key", f.tlsCert)
+	set.NameFlag("--webhook-secret-file", f.webhook.secretFile)
+	set.NameFlag("--witness-logs", f.witnessLogs)
+	set.NameFlag("--witnesses", f.witnesses)
+}
+
+// A node reads some credentials anew for each request, without package reread. The functions below have a set record their
 // replacements anyway, at its next check.
 
 // watch adds such a file to a set. A file that can't be read counts as empty: its user reports that.
