@@ -219,21 +219,7 @@ func (w *onlyCopy) choose(survivor *machine, final nodeapi.Checkpoint, situation
 	if len(c.checkKept()) > 0 {
 		return // the end of the run reports them
 	}
-	if err := survivor.recover(0, nil); err != nil {
-		c.giveUp("the recovery of %s fails: %v", survivor.name, err)
-		return
-	}
-	for _, m := range c.all() {
-		if m != survivor {
-			m.wipe()
-		}
-		m.setGone(false)
-		m.start()
-	}
-	if !c.within(adviceWithin, func() bool { return c.over.Load() || c.unusable() == "" }) {
-		c.giveUp("after the recovery of %s, %s", survivor.name, c.unusable())
-	}
-	if c.over.Load() {
+	if !c.rebuildFrom(survivor) {
 		return
 	}
 	for _, m := range c.all() {

@@ -248,9 +248,17 @@ func (w *rollback) recoverFrom(advice health.Problem) {
 			return
 		}
 	}
+	if c.rebuildFrom(survivor) {
+		w.reach(revertedRecovered)
+	}
+}
+
+// rebuildFrom recovers one machine, and starts the others with empty disks. It reports whether the cluster then works. All
+// machines must be down.
+func (c *cluster) rebuildFrom(survivor *machine) bool {
 	if err := survivor.recover(0, nil); err != nil {
 		c.giveUp("the recovery of %s fails: %v", survivor.name, err)
-		return
+		return false
 	}
 	for _, m := range c.all() {
 		if m != survivor {
@@ -262,9 +270,7 @@ func (w *rollback) recoverFrom(advice health.Problem) {
 	if !c.within(adviceWithin, func() bool { return c.over.Load() || c.unusable() == "" }) {
 		c.giveUp("after the recovery of %s, %s", survivor.name, c.unusable())
 	}
-	if !c.over.Load() {
-		w.reach(revertedRecovered)
-	}
+	return !c.over.Load()
 }
 
 // unusable returns "" if all machines vote, take events, and have the same final checkpoint of them. Otherwise, it says why not.
