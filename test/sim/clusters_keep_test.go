@@ -19,7 +19,8 @@ import (
 // In this story, events become final on two of three nodes. One of these, the keeper, goes down. The other is reverted, and
 // forms a quorum with the third node, which was away. Then the keeper returns with the only copy. The rules:
 //
-//   - The keeper stops as forked, and stays so after a crash. The status reports the fork.
+//   - The keeper stops as forked, and stays so after a power failure. The status reports the fork.
+//   - Its log stays as it is. Only a leader with the same term as its own may add to that.
 //   - No disk loses an entry that its node has cosigned.
 //   - A recovery of either history gives a cluster that works, and that has that history's events.
 
@@ -31,6 +32,9 @@ const (
 	keptChosen       = "the operator continued the history of the only copy"
 	otherChosen      = "the operator continued the history without the only copy"
 )
+
+// logOverwritten is part of the problem that a missing check causes first.
+const logOverwritten = "its log was overwritten"
 
 // ending is the way in which the keeper goes down.
 type ending string
@@ -176,19 +180,29 @@ func (w *onlyCopy) endKeeper(kept nodeapi.Checkpoint) {
 	}
 }
 
-// returnKeeper starts the keeper twice, and reports whether it stops as forked each time.
+// returnKeeper starts the keeper, and cuts its power at the worst moment: when it meets the other history. It reports whether
+// the keeper then starts as forked.
 func (w *onlyCopy) returnKeeper() bool {
 	c := w.c
-	leaderLacksFork := w.away.firstIndex() > w.keeper.logEnd().index
-	for range 2 {
-		c.crashAndStart([]*machine{w.keeper})
-		isForked := func() bool { return standingOf(w.keeper, w.keeper.running()).forked }
-		if !c.within(time.Minute, isForked) {
-			c.giveUp("%s has the only copy of final events, but doesn't stop as forked", w.keeper.name)
-			return false
-		}
-		time.Sleep(meetWithin)
+	end := w.keeper.logEnd()
+	leaderLacksFork := w.away.firstIndex() > end.index
+	isForked := func() bool { return standingOf(w.keeper, w.keeper.running()).forked }
+	w.keeper.start()
+	if !c.within(time.Minute, func() bool { return isForked() || w.keeper.logEnd().term > end.term }) {
+		c.giveUp("%s doesn't meet the other history", w.keeper.name)
+		return false
 	}
+	w.keeper.crashLeaving(w.keeper.running(), crashLoss{mark: true})
+	if now := w.keeper.logEnd(); now != end && !w.sameTerm {
+		c.giveUp("%s has the only copy of final events, but %s: it ended at %+v, and ends at %+v", w.keeper.name, logOverwritten, end, now)
+		return false
+	}
+	w.keeper.start()
+	if !c.within(time.Minute, isForked) {
+		c.giveUp("%s has the only copy of final events, but doesn't stop as forked", w.keeper.name)
+		return false
+	}
+	time.Sleep(meetWithin)
 	report, _ := statusOf(c.all())
 	isFork := func(p health.Problem) bool { return p.Code == health.CodeForked || p.Code == health.CodeChainSplit }
 	if !slices.ContainsFunc(report.Problems, isFork) {

@@ -51,11 +51,17 @@ func TestPlanted(t *testing.T) {
 	t.Errorf("planted: %s: %s failed with ten seeds, want %s", bug, found, want)
 }
 
-// findLoss tells the story of the only copy until a disk lacks what its node has cosigned.
+// findLoss tells the story of the only copy until a disk lacks what its node has cosigned, or the keeper's log is overwritten.
 func findLoss(t *testing.T, bug string) {
+	isOverwritten := func(problem string) bool { return strings.Contains(problem, logOverwritten) }
 	for seed := uint64(1); seed <= 20; seed++ {
-		if o := keepOnlyCopy(newStory(seed), t, 3); len(o.Losses) > 0 {
-			t.Logf("planted: %s is found by the check for losses after %d seeds: %s", bug, seed, o.Losses[0])
+		o := keepOnlyCopy(newStory(seed), t, 3)
+		if len(o.Losses) > 0 {
+			t.Logf("planted: %s is found by the check of all disks after %d seeds: %s", bug, seed, o.Losses[0])
+			return
+		}
+		if i := slices.IndexFunc(o.Problems, isOverwritten); i >= 0 {
+			t.Logf("planted: %s is found by the check of the log after %d seeds: %s", bug, seed, o.Problems[i])
 			return
 		}
 	}
