@@ -103,7 +103,7 @@ func TestRootLeavesFilesToTheNode(t *testing.T) {
 
 // TestBesideNodeHasAllCommands keeps the list complete.
 func TestBesideNodeHasAllCommands(t *testing.T) {
-	// The first two have a directory of their own, and the last writes nothing. Commands with --node open it as verify does.
+	// agent and dev use their own directories, and cluster join writes nothing. Commands with --node open the directory as verify does.
 	others := []string{"agent", "dev", "cluster join"}
 	eachCommand(newApp(nil, nil, nil).Root(), func(cmd *cobra.Command, words string) {
 		words = strings.TrimPrefix(words, "exonode ")

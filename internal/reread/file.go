@@ -216,7 +216,7 @@ func (f *File[T]) Check() {
 	f.check(true)
 }
 
-// Unusable reports whether the files have a content that can't work, and that the set has warned about.
+// Unusable reports whether the set has warned that the files' current content is unusable.
 func (f *File[T]) Unusable() bool { return f.warned.Load() }
 
 // Changes reports whether the value can change.

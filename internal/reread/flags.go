@@ -30,7 +30,7 @@ func (s *Set) NameFlag(flag, path string) {
 	s.flags = append(s.flags, flagged{flag, path})
 }
 
-// UnusableFlags returns the named flags whose files have a content that can't work. It reads no file.
+// UnusableFlags returns the named flags whose files are unusable. It reads no file.
 func (s *Set) UnusableFlags() (flags []string) {
 	if s == nil {
 		return nil

@@ -50,7 +50,7 @@ type keepPlan struct {
 	ending ending
 	// With compacted, the other history's log no longer reaches back to the fork. With keeps, the operator chooses the keeper.
 	compacted, keeps bool
-	// With sameTerm, there is an election after the snapshot. So both histories usually have a leader of that term.
+	// sameTerm forces an election after the snapshot, so both histories usually elect their leaders in the same term.
 	sameTerm bool
 }
 

@@ -85,7 +85,7 @@ var emptyTexts = []string{"", " \n\t\r\n", "\ufeff", "\xff\xfe"}
 func TestEmptyFileIsRefused(t *testing.T) {
 	s := newSite(t)
 	quiet := slog.New(slog.DiscardHandler)
-	// A node starts without these. The first two have a test of their own, and the others fail each use.
+	// A node still starts if one of these files is empty. Another test covers hooks and destinations; the other files fail when used.
 	starts := strings.Fields("hooks.yaml forward.yaml headers traces-ca.pem traces.pem")
 	for _, f := range s.files {
 		if strings.HasPrefix(f.name, "account/") || f.name == "aws-credentials" { // read for each use, so a start is no different

@@ -22,8 +22,8 @@ func (f *serveFlags) nameFiles(set *reread.Set) {
 	set.NameFlag("--witnesses", f.witnesses)
 }
 
-// A node reads some credentials anew for each request, without package reread. The functions below have a set record their
-// replacements anyway, at its next check.
+// A node reads some credentials for each request, without package reread. The functions below add those files to a set, so that
+// its next check still records a replacement.
 
 // watch adds such a file to a set. A file that can't be read counts as empty: its user reports that.
 func watch(set *reread.Set, what, path string) {
