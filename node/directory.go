@@ -103,6 +103,13 @@ func (n *network) listing(nodeID string) listing {
 	return c.listing()
 }
 
+// countedGossip returns what gossip knows, except about processes that this node doesn't count. A clone's gossip would
+// keep a dead member alive.
+func (n *network) countedGossip() []membership.GossipMember {
+	isOfAnother := func(g membership.GossipMember) bool { return n.listing(g.NodeID).gossip.NodeID == "" }
+	return slices.DeleteFunc(n.gossip.Members(), isOfAnother)
+}
+
 // listing is the rule.
 func (c claims) listing() listing {
 	gossiped := addresses{c.gossip.Meta.PeerAddr, c.gossip.Meta.APIAddr}

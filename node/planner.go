@@ -322,7 +322,7 @@ func (p *planner) planInput() membership.PlanInput {
 	view := p.store.view()
 	in := membership.PlanInput{
 		Now: time.Now(), Self: string(p.host.id), GossipSince: p.started,
-		Gossip: p.net.gossip.Members(), Removed: view.RemovedNodes(),
+		Gossip: p.net.countedGossip(), Removed: view.RemovedNodes(),
 		Policy: membership.DefaultPolicy(), Stuck: p.checkpoints.Status().Problem != "",
 	}
 	if !p.cfg.Checkpoints.Off { // without checkpoints, no change can wait for one
