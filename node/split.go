@@ -40,10 +40,15 @@ func (n *network) ownTree(ctx context.Context, size uint64) (tree signing.Head, 
 	return tree, err
 }
 
-// treeAt calls methodTree at an address. Unless nodeID is "", the process there must prove that it is that node.
-func treeAt(ctx context.Context, t *transport.Transport, nodeID, addr string, size uint64) (tree signing.Head, err error) {
+// treeAt is askTree for a node that must answer promptly.
+func treeAt(ctx context.Context, t *transport.Transport, nodeID, addr string, size uint64) (signing.Head, error) {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
+	return askTree(ctx, t, nodeID, addr, size)
+}
+
+// askTree calls methodTree at an address. Unless nodeID is "", the process there must prove that it is that node.
+func askTree(ctx context.Context, t *transport.Transport, nodeID, addr string, size uint64) (tree signing.Head, err error) {
 	reply, peer, err := callAt(ctx, t, addr, methodTree, fmt.Append(nil, size))
 	if err != nil {
 		return tree, err

@@ -139,13 +139,23 @@ func (d *Dir) AsideWith(seq uint64) string {
 	return ""
 }
 
+// AgreedTree returns the tree of the cluster that let this node set its state aside, and the directory with that state.
+// dir is "" if the state or the tree is gone.
+func (d *Dir) AgreedTree() (tree signing.Head, dir string) {
+	trees := d.repairs.get().Aside
+	if len(trees) == 0 || !d.Has(asideDir) {
+		return tree, ""
+	}
+	return trees[len(trees)-1], d.Path(asideDir)
+}
+
 // DropAside deletes the previous state of a node that has caught up, since redactions don't reach it. It keeps
 // that state if the cluster has lost entries meanwhile, as after a restore.
 func (d *Dir) DropAside(ctx context.Context) error {
+	defer d.Board.Update(func(b *damage.State) { b.Rejoining = false })
 	if !d.Has(asideDir) {
 		return nil
 	}
-	defer d.Board.Update(func(b *damage.State) { b.Rejoining = false })
 	trees := d.repairs.get().Aside
 	lacks := func(tree signing.Head) bool {
 		root, err := d.Ledger.Reader(ctx, ledger.ReachPeers).RootAt(tree.Size)

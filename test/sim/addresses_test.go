@@ -3,7 +3,6 @@ package sim
 import (
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -16,15 +15,6 @@ import (
 )
 
 // These tests check that a node gives out only the addresses of the processes that it counts.
-
-func tellOfAddresses(t *testing.T, steps func(*story, *cluster)) {
-	s := &story{seed: 1, rng: rand.New(rand.NewPCG(1, 6))}
-	cfg := s.config(t, 3, func(c *cluster) { steps(s, c) })
-	cfg.unseated = func(m *machine, err error) { m.c.giveUp("%s loses its seat: %v", m.name, err) }
-	for _, problem := range Run(t, cfg).Problems {
-		t.Error(problem)
-	}
-}
 
 // misplaced describes a machine that a node lists under another name or at another address, or returns "".
 func (m *machine) misplaced() string {
@@ -73,7 +63,7 @@ func (m *machine) restartElsewhere() {
 }
 
 func TestAddressesFollowMembers(t *testing.T) {
-	tellOfAddresses(t, func(_ *story, c *cluster) {
+	tellStory(t, func(_ *story, c *cluster) {
 		all := c.all()
 		expectPlaces("at first", 0, all...)
 		leads := func(m *machine) bool {
@@ -114,7 +104,7 @@ func TestAddressesFollowMembers(t *testing.T) {
 }
 
 func TestAddressesIgnoreRefusedClone(t *testing.T) {
-	tellOfAddresses(t, func(s *story, c *cluster) {
+	tellStory(t, func(s *story, c *cluster) {
 		w := &staging{story: s, clonePlan: clonePlan{nodes: 3}, production: c}
 		w.addClone()
 		defer w.clone.stopAll()

@@ -91,6 +91,16 @@ func (s *story) config(t *testing.T, nodes int, steps func(*cluster)) Config {
 	return cfg
 }
 
+// tellStory runs fixed steps on three nodes, none of which may lose its seat.
+func tellStory(t *testing.T, steps func(*story, *cluster)) {
+	s := newStory(1)
+	cfg := s.config(t, 3, func(c *cluster) { steps(s, c) })
+	cfg.unseated = func(m *machine, err error) { m.c.giveUp("%s loses its seat: %v", m.name, err) }
+	for _, problem := range Run(t, cfg).Problems {
+		t.Error(problem)
+	}
+}
+
 func (c *cluster) say(format string, args ...any) {
 	if *trace {
 		fmt.Printf("%v: %s\n", c.now(), fmt.Sprintf(format, args...))
