@@ -4104,8 +4104,8 @@ type StorageStatus struct {
 	LastRepairAt *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_repair_at,json=lastRepairAt,proto3" json:"last_repair_at,omitempty"`
 	// The node has set its state aside, and hasn't caught up yet.
 	Rejoining bool `protobuf:"varint,11,opt,name=rejoining,proto3" json:"rejoining,omitempty"`
-	// How the node's chain differs from a final checkpoint; empty if it doesn't. A forked node
-	// serves only its status.
+	// How the node's chain differs from a final checkpoint or from its leader's; empty if it
+	// doesn't. A forked node serves only its status.
 	Forked string `protobuf:"bytes,12,opt,name=forked,proto3" json:"forked,omitempty"`
 	// Bytes available on the file system of the data directory.
 	DiskFree uint64 `protobuf:"varint,13,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
