@@ -14,6 +14,9 @@ exempt:
 - in: ./client/... ./cmd/exonode/internal/cli/... ./internal/outfile ./internal/secretdir ./cmd/exonode/internal/preflight ./bridge/agent/...
   effect: file
   reason: files that a command's user names, and copies of what is in the chain
+- in: ./cmd/exonode/internal/nodeuser
+  effect: file
+  reason: gives the node's user the files that a command has just written
 - in: ./cmd/exoguard/internal/hook
   effect: file
   reason: the settings of the user's agent program, and notes of permits that are in the chain

@@ -94,7 +94,6 @@ func streamsBody(r *http.Request) bool {
 
 // overHTTP2 sends a request over HTTP/2. After a failure, the host starts afresh: another server may now have its address.
 func (t *cleartext) overHTTP2(r *http.Request) (*http.Response, error) {
-	//exonode:exempt it only carries requests, and the cluster records what they change
 	res, err := t.http2.RoundTrip(r)
 	if err != nil && r.Context().Err() == nil {
 		t.update(r.URL.Host, func(h *hostState) { *h = hostState{answered: h.answered} })

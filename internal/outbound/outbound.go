@@ -83,7 +83,6 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
 		connected.CompareAndSwap(nil, new(time.Now()))
 	}}
-	//exonode:exempt it only carries its callers' requests
 	res, err := x.pool.http.RoundTrip(r.WithContext(httptrace.WithClientTrace(x.ctx, trace)))
 	if err != nil {
 		// A request without a connection has found no idle one. Its dial goes on, and may serve the next request.
