@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	mathrand "math/rand/v2"
 	"slices"
 
@@ -16,7 +15,6 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/logdedup"
 	"github.com/exonode/exonode/internal/plural"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
@@ -139,9 +137,6 @@ type joining struct {
 	asked string
 	// request is the pending request for this node's admission, or 0.
 	request uint64
-	// lacking says why this node has passed over a member in this round, or is nil.
-	lacking    error
-	passedOver logdedup.Filter
 }
 
 func (j *joining) call(ctx context.Context, addr, method string, payload []byte) ([]byte, string, error) {
@@ -156,6 +151,9 @@ func (j *joining) call(ctx context.Context, addr, method string, payload []byte)
 	return j.net.callJoin(ctx, addr, method, payload)
 }
 
+// errLacksEntries is the reason for which a node that has set its state aside passes over a member.
+var errLacksEntries = errors.New("lacks entries that this node's cluster had")
+
 // checkHistory returns an error unless this node may join the chain at an address. A node that has set its state aside
 // joins only the chain of the cluster that agreed to that. A clone of the cluster would admit it too.
 func (j *joining) checkHistory(ctx context.Context, addr string) error {
@@ -167,28 +165,19 @@ func (j *joining) checkHistory(ctx context.Context, addr string) error {
 	if remote, ok := errors.AsType[*transport.RemoteError](err); ok && remote.Code == transport.CodeUnknownMethod {
 		return nil // an older build can't tell
 	}
+	hasChain := theirs.Size > 0 // otherwise it is no member, and will say so
+	if err == nil && hasChain && theirs != agreed {
+		err = fmt.Errorf("the node at %s %w, so it may belong to a clone; "+
+			"only if the cluster itself has lost entries, as after a restore, move %s to a safe place", addr, errLacksEntries, dir)
+	}
 	j.net.joinTracker.called(addr, err)
-	if err != nil {
-		return err
-	}
-	hasNoChain := theirs.Size == 0 // it is no member, and will say so
-	if theirs == agreed || hasNoChain {
-		return nil
-	}
-	j.lacking = fmt.Errorf("the node at %s lacks entries that the cluster had when this node set its state aside; "+
-		"if the cluster has lost them, move %s to a safe place, and this node joins", addr, dir)
-	return j.lacking
+	return err
 }
 
 // failed notes why this node still waits. Callers without a token can read that, so it shows only the number
 // of a pending admission.
 func (j *joining) failed(ctx context.Context, err error) {
 	j.request = oldAdmission(err)
-	if j.lacking != nil && j.asked == "" { // err is about the first address, which may only be down
-		err = j.lacking
-		j.passedOver.Log(j.net.log, err.Error(), slog.LevelWarn, "this node can't join again yet", slog.String("reason", err.Error()))
-	}
-	j.lacking = nil
 	if j.asked != "" {
 		ctx, cancel := context.WithTimeout(ctx, askFor)
 		defer cancel()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -82,7 +83,9 @@ func (f *joinFacts) cause() (code health.Code, detail string) {
 }
 
 // outcomes reports whether a peer has answered. It also describes the first refusal, and the first call without an answer.
+// A peer with another history counts as silent, and is the one to describe.
 func (f *joinFacts) outcomes() (answered bool, refusal, silence string) {
+	var passedOver string
 	addrs := slices.Sorted(maps.Keys(f.calls))
 	for _, addr := range slices.Backward(addrs) { // so that the first address prevails
 		err := f.calls[addr]
@@ -93,13 +96,15 @@ func (f *joinFacts) outcomes() (answered bool, refusal, silence string) {
 			refusal = "the node at " + addr + " belongs to another cluster"
 		case errors.Is(err, membership.ErrRefused):
 			refusal = fmt.Sprintf("the node at %s refuses it: %v", addr, err)
+		case errors.Is(err, errLacksEntries):
+			passedOver = err.Error()
 		case err == nil || errors.As(err, new(*transport.RemoteError)):
 			answered = true
 		default:
 			silence = fmt.Sprintf("no answer from %s: %v", addr, err)
 		}
 	}
-	return answered, refusal, silence
+	return answered, refusal, cmp.Or(passedOver, silence)
 }
 
 // joinTracker collects a node's joinFacts. It is safe for concurrent use.

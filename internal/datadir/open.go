@@ -59,7 +59,10 @@ func loadOrCreate[T any](dir string, load, create func(string) (T, error)) (T, e
 }
 
 // MustJoin reports whether the node must never form a cluster: it was prepared from a backup, or has set its state aside.
-func (d *Dir) MustJoin() bool { return d.Has(restoredFile) || d.Has(asideDir) }
+// An operator may have moved that state away since.
+func (d *Dir) MustJoin() bool {
+	return d.Has(restoredFile) || d.Has(asideDir) || len(d.repairs.get().Aside) > 0
+}
 
 // OpenOutbox opens the queue of the node's own events.
 func (d *Dir) OpenOutbox() (err error) {

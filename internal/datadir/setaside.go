@@ -154,7 +154,7 @@ func (d *Dir) AgreedTree() (tree signing.Head, dir string) {
 func (d *Dir) DropAside(ctx context.Context) error {
 	defer d.Board.Update(func(b *damage.State) { b.Rejoining = false })
 	if !d.Has(asideDir) {
-		return nil
+		return d.forgetAside()
 	}
 	trees := d.repairs.get().Aside
 	lacks := func(tree signing.Head) bool {
@@ -178,5 +178,12 @@ func (d *Dir) DropAside(ctx context.Context) error {
 		return AccessError(d.Path(asideDir), err)
 	}
 	d.Log.Info("caught up, and deleted the state that was set aside")
+	return d.forgetAside()
+}
+
+func (d *Dir) forgetAside() error {
+	if len(d.repairs.get().Aside) == 0 {
+		return nil
+	}
 	return d.repairs.update(func(state *repairState) { state.Aside = nil })
 }

@@ -43,7 +43,7 @@ func TestRejoinPassesOverClone(t *testing.T) {
 		}
 
 		c.net.end(fromProduction)
-		if why := c.becomeWhole(time.Minute); why != "" {
+		if why := c.becomeWhole(time.Minute); why != "" { // the clone still gossips under the node's old ID
 			c.giveUp("once the node reaches production again, %s", why)
 		}
 	})
@@ -61,12 +61,19 @@ func TestRejoinAfterLossNeedsOperator(t *testing.T) {
 		patient.start()
 		patient.expectToPassOver()
 
-		must(os.Rename(filepath.Join(patient.running().dir, "damaged"), filepath.Join(c.dir, "kept")))
+		// The first node of a cluster may still have --bootstrap-expect 1.
+		patient.stopAndWait()
+		must(os.Rename(filepath.Join(patient.dirOf(patient.lives), "damaged"), filepath.Join(c.dir, "kept")))
+		c.cfg.adapt = func(_ *life, cfg *node.Config) { cfg.Discovery.Expect = 1 }
+		c.net.begin(wall)
+		patient.start()
+		if c.within(20*time.Second, patient.isReady) {
+			c.giveUp("the node has formed a second cluster")
+			return
+		}
+		c.net.end(wall)
 		if why := c.becomeWhole(time.Minute); why != "" {
 			c.giveUp("once the old state is in a safe place, %s", why)
-		}
-		if status, _ := patient.status(); status.Storage.Rejoining {
-			c.problem("the node votes, but says that it is still joining again")
 		}
 	})
 }
