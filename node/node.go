@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
@@ -447,7 +448,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 		if _, err := n.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable}); err == nil {
 			break
 		}
-		if ctx.Err() != nil {
+		if !wait.For(ctx, 10*time.Millisecond) { // a read fails at once while the node stops
 			return ctx.Err()
 		}
 	}
