@@ -78,10 +78,22 @@ func attrValue(v any) any {
 		return string(v)
 	case raft.ServerAddress:
 		return string(v)
+	case *raft.ServerID:
+		return optional(v)
+	case *raft.ServerAddress:
+		return optional(v)
 	case time.Duration, error:
 		return v
 	case fmt.Stringer:
 		return v.String()
 	}
 	return v
+}
+
+// optional returns the text behind a pointer, or "" for nil.
+func optional[Text ~string](text *Text) string {
+	if text == nil {
+		return ""
+	}
+	return string(*text)
 }

@@ -31,12 +31,14 @@ func TestLines(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		l.Error("failed to reach", "peer", raft.ServerID("n3"), "from", raft.ServerAddress("n1"))
+		l.Error("transfer", "id", &n2.ID, "address", (*raft.ServerAddress)(nil))
 		want := []string{
 			`{"level":"WARN","msg":"raft: election","node":"n1","raft_node":"Follower","raft_time":1000000000,"command":"1 of 2","from_index":7}`,
 			`{"level":"WARN","msg":"raft: failed to reach","node":"n1","peer":"n2","error":"refused"}`,
 			`{"level":"WARN","msg":"raft: failed to reach","node":"n1","peer":"n2","error":"refused","repeats":59}`,
 			`{"level":"WARN","msg":"raft: failed to reach","node":"n1","peer":"n2","error":"refused","repeats":59}`,
 			`{"level":"WARN","msg":"raft: failed to reach","node":"n1","peer":"n3","from":"n1"}`,
+			`{"level":"WARN","msg":"raft: transfer","node":"n1","id":"n2","address":""}`,
 		}
 		if got := strings.TrimSpace(out.String()); got != strings.Join(want, "\n") {
 			t.Errorf("%s\nwant\n%s", got, strings.Join(want, "\n"))
