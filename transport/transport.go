@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -43,8 +42,8 @@ type Transport struct {
 
 	mu     sync.Mutex // guards the fields below
 	closed bool
-	conns  map[*conn]struct{} // admitted and open
-	raft   *RaftTransport     // the attached session
+	conns  []*conn        // admitted and open, oldest first
+	raft   *RaftTransport // the attached session
 }
 
 // New returns a Transport. It accepts connections once Run is called, but calls and raft's RPCs to
@@ -60,7 +59,6 @@ func New(cfg Config) (*Transport, error) {
 	t := &Transport{
 		cfg:     cfg,
 		pending: make(chan struct{}, cfg.Limits.Pending),
-		conns:   make(map[*conn]struct{}),
 	}
 	if err := t.SetIdentity(cfg.Identity); err != nil {
 		return nil, err
@@ -235,10 +233,10 @@ func (t *Transport) register(c *conn) error {
 				return ErrBusy
 			}
 			evicted = quietest
-			delete(t.conns, evicted)
+			t.forget(evicted)
 		}
 	}
-	t.conns[c] = struct{}{}
+	t.conns = append(t.conns, c)
 	t.mu.Unlock()
 	if evicted != nil {
 		evicted.fail(errSilent)
@@ -250,7 +248,7 @@ func (t *Transport) register(c *conn) error {
 // inboundFrom returns the number of connections from a node, and the one that has been silent for longest.
 // The caller holds mu.
 func (t *Transport) inboundFrom(nodeID string) (n int, quietest *conn) {
-	for c := range t.conns {
+	for _, c := range t.conns {
 		if !c.inbound || c.peer.NodeID != nodeID {
 			continue
 		}
@@ -264,15 +262,20 @@ func (t *Transport) inboundFrom(nodeID string) (n int, quietest *conn) {
 
 func (t *Transport) unregister(c *conn) {
 	t.mu.Lock()
-	delete(t.conns, c)
+	t.forget(c)
 	t.mu.Unlock()
+}
+
+// forget removes a connection from the list, if it is there. The caller holds mu.
+func (t *Transport) forget(c *conn) {
+	t.conns = slices.DeleteFunc(t.conns, func(other *conn) bool { return other == c })
 }
 
 // closeWhere closes the registered connections that match. Their own
 // goroutines unregister them.
 func (t *Transport) closeWhere(reason error, match func(*conn) bool) {
 	t.mu.Lock()
-	conns := slices.Collect(maps.Keys(t.conns))
+	conns := slices.Clone(t.conns)
 	t.mu.Unlock()
 	for _, c := range conns {
 		if match(c) {

@@ -151,7 +151,7 @@ func (e *end) Close() error {
 	e.out.event.fire()
 	e.in.event.fire()
 	e.deadlines.fire()
-	delete(e.n.conns, e)
+	e.n.forget(e)
 	return nil
 }
 
@@ -161,8 +161,7 @@ func (e *end) reset() {
 		s.err = errReset
 		s.event.fire()
 	}
-	delete(e.n.conns, e)
-	delete(e.n.conns, e.peer)
+	e.n.forget(e, e.peer)
 }
 
 func (e *end) SetDeadline(t time.Time) error {

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -22,7 +23,7 @@ type Network struct {
 	mu        sync.Mutex // guards all state of the network and its connections
 	listeners map[string]*listener
 	links     map[direction]*link
-	conns     map[*end]struct{}
+	conns     []*end // open, oldest first
 }
 
 // direction is one way between two hosts.
@@ -57,7 +58,6 @@ func New() *Network {
 	return &Network{
 		listeners: make(map[string]*listener),
 		links:     make(map[direction]*link),
-		conns:     make(map[*end]struct{}),
 	}
 }
 
@@ -93,7 +93,7 @@ func (n *Network) Delay(from, to string, d time.Duration) {
 func (n *Network) Reset(host string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for e := range n.conns {
+	for _, e := range slices.Clone(n.conns) {
 		if e.local == host || e.remote == host {
 			e.reset()
 		}
@@ -184,9 +184,13 @@ func (n *Network) pair(from, to string) (near, far *end) {
 	far = &end{n: n, local: to, remote: from, in: a, out: b}
 	near.peer = far
 	far.peer = near
-	n.conns[near] = struct{}{}
-	n.conns[far] = struct{}{}
+	n.conns = append(n.conns, near, far)
 	return near, far
+}
+
+// forget removes ends from the list of open ones. The caller holds mu.
+func (n *Network) forget(ends ...*end) {
+	n.conns = slices.DeleteFunc(n.conns, func(e *end) bool { return slices.Contains(ends, e) })
 }
 
 type addr string
