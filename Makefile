@@ -16,6 +16,9 @@ LENGTH ?= 2m
 PACE ?= 2s
 THINK ?= 500ms
 FAULTS ?=
+REPLAY ?= yes
+RUNS ?= 1
+BUG ?=
 CRASHES ?= 20
 KILLS ?= 100
 TRIALS ?= 100
@@ -24,7 +27,8 @@ SEED ?= 0
 SCENARIO ?= ci
 PLANTED ?= all
 MUST ?= node
-BUGS ?= altered double fork head lost_ack no_lookup overwrite reorder result session stale_read stall unapproved unflushed unheld verdict
+BUGS ?= altered double fork head lost_ack no_lookup overwrite reorder result session stale_read stall unapproved unflushed unheld verdict \
+	lost-session new-ids stale-reads unsynced-log
 # Tests sync their files, which proves nothing without a power failure. In memory, syncing is free.
 # MEMDIR is in memory if 6 GB are available there and programs can run from it. Tests that cut the
 # power or run for long use a disk. The TMPDIR of macOS is too long for the paths of sockets.
@@ -255,20 +259,23 @@ fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")
 ##@ Faults
 .PHONY: sim sim-copies sim-clusters sim-archive sim-names traps chaos crash damage netns bridges-kill
 
-sim: ## simulate clusters with seeded faults (SEEDS=1-100 LENGTH=2m PACE=2s THINK=500ms FAULTS=pause,crash ARGS=-trace)
-	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestSim$$' -args -seeds=$(SEEDS) -length=$(LENGTH) -pace=$(PACE) -think=$(THINK) -faults=$(FAULTS) $(ARGS)
+# Each seed runs in a process of its own, and replays exactly. CONTRIBUTING.md explains REPLAY, RUNS and BUG.
+SIM = REPLAY=$(REPLAY) TMPDIR=$(MEMDIR) scripts/sim.sh $(1) -seeds=$(SEEDS) -runs=$(RUNS) -bug=$(BUG) $(ARGS)
 
-sim-copies: ## simulate clones and rollbacks of single nodes, with partitions (SEEDS=1-100 ARGS='-trace -nodelog')
-	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestCopies$$' -args -seeds=$(SEEDS) $(ARGS)
+sim: ## simulate clusters with seeded faults (SEEDS=1-100 LENGTH=2m PACE=2s THINK=500ms FAULTS=pause,crash)
+	@$(call SIM,TestSim) -length=$(LENGTH) -pace=$(PACE) -think=$(THINK) -faults=$(FAULTS)
 
-sim-clusters: ## simulate clones and rollbacks of whole clusters, and old processes that wake (SEEDS=1-100 ARGS='-trace -nodelog')
-	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestCopiesOfClusters$$' -args -seeds=$(SEEDS) $(ARGS)
+sim-copies: ## simulate clones and rollbacks of single nodes, with partitions (SEEDS=1-100)
+	@$(call SIM,TestCopies)
 
-sim-archive: ## simulate clones, rollbacks, and an emptied or damaged archive (SEEDS=1-100 ARGS='-trace -nodelog')
-	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestMistakes$$' -args -seeds=$(SEEDS) $(ARGS)
+sim-clusters: ## simulate clones and rollbacks of whole clusters, and old processes that wake (SEEDS=1-100)
+	@$(call SIM,TestCopiesOfClusters)
 
-sim-names: ## simulate faults with erasable actors and subjects, beside erasures and expiry (SEEDS=1-100 ARGS='-trace -nodelog')
-	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 0 -run 'TestNames$$' -args -seeds=$(SEEDS) $(ARGS)
+sim-archive: ## simulate clones, rollbacks, and an emptied or damaged archive (SEEDS=1-100)
+	@$(call SIM,TestMistakes)
+
+sim-names: ## simulate faults with erasable actors and subjects, beside erasures and expiry (SEEDS=1-100)
+	@$(call SIM,TestNames)
 
 traps: ## reproduce known problems of our dependencies, with and without our fixes
 	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 20m -run TestTrap -v . -args -before
@@ -296,8 +303,8 @@ bridges-kill: ## kill slogbridge and the agent KILLS=100 times, and the leader a
 planted: ## check that the chaos lab finds bugs planted in the binary (PLANTED=watch_gap,watch_twice)
 	$(GOTEST) -count=1 -timeout 30m -parallel 5 -v ./test/planted -args -bugs=$(PLANTED)
 
-sim-planted: overlay ## check that the simulation finds bugs planted in the binary (make planted has the others)
-	$(INMEM) scripts/sim-planted.sh $(BUGS)
+sim-planted: ## check that the simulation finds planted bugs, and repeats each failure (BUGS='fork stall'; make planted has the others)
+	@REPLAY=$(REPLAY) TMPDIR=$(MEMDIR) scripts/sim.sh TestPlanted -bugs='$(BUGS)'
 
 gaps: SEEDS = 1-20
 gaps: build ## plant 66 gaps in copies of examples/kernel for each of SEEDS=1-20, and check that exonode audit finds them

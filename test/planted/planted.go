@@ -5,7 +5,6 @@ package planted
 import (
 	"cmp"
 	_ "embed"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -39,9 +38,8 @@ var Bugs = func() (bugs map[string]Bug) {
 	return bugs
 }()
 
-// Overlay writes edited copies of the module's files to dir. It returns the file to pass to
-// `go build -overlay`. Both root and dir must be absolute.
-func Overlay(root, dir string) (string, error) {
+// Files returns the edited files of the module in root, which must be absolute, for package overlay.
+func Files(root string) (map[string]string, error) {
 	edited := map[string]string{}
 	var errs []error
 	for name, bug := range Bugs {
@@ -56,14 +54,7 @@ func Overlay(root, dir string) (string, error) {
 			edited[filepath.Join(pkg, "planted.go")] = strings.Replace(switchFile, "PACKAGE", filepath.Base(pkg), 1)
 		}
 	}
-	copies := map[string]string{}
-	for path, text := range edited {
-		copies[path] = filepath.Join(dir, fmt.Sprintf("%d.go.txt", len(copies)))
-		errs = append(errs, os.WriteFile(copies[path], []byte(text), 0o600))
-	}
-	overlay := filepath.Join(dir, "overlay.json")
-	data, err := json.Marshal(map[string]any{"Replace": copies})
-	return overlay, errors.Join(append(errs, err, os.WriteFile(overlay, data, 0o600))...)
+	return edited, errors.Join(errs...)
 }
 
 // find returns the production file below dir that contains the only occurrence of want.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/check"
 	"github.com/exonode/exonode/chaos/history"
+	"github.com/exonode/exonode/test/overlay"
 )
 
 // What each bug is looked for in: as little as shows it, so that many runs go side by side.
@@ -56,15 +57,19 @@ var (
 )
 
 // The text of each bug occurs exactly once in today's code.
-func TestOverlay(t *testing.T) { overlay(t, cmp.Or(*keep, t.TempDir())) }
+func TestOverlay(t *testing.T) { writeOverlay(t, cmp.Or(*keep, t.TempDir())) }
 
-func overlay(t *testing.T, dir string) string {
+func writeOverlay(t *testing.T, dir string) string {
 	t.Helper()
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	file, err := Overlay(root, dir)
+	files, err := Files(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := overlay.Write(dir, files)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +145,7 @@ func TestPlanted(t *testing.T) {
 func build(t *testing.T) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "exonode")
-	cmd := exec.CommandContext(t.Context(), "go", "build", "-overlay", overlay(t, t.TempDir()), "-ldflags=-s -w", "-o", binary, "github.com/exonode/exonode/cmd/exonode")
+	cmd := exec.CommandContext(t.Context(), "go", "build", "-overlay", writeOverlay(t, t.TempDir()), "-ldflags=-s -w", "-o", binary, "github.com/exonode/exonode/cmd/exonode")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)

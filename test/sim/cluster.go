@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"sync"
@@ -64,8 +63,6 @@ type Config struct {
 	Without node.Without
 	// Dir is a directory for the nodes' files that aren't simulated.
 	Dir string
-	// Log receives the nodes' logs. nil discards them.
-	Log io.Writer
 
 	// adapt, if not nil, changes the configuration of each node that starts.
 	adapt func(*life, *node.Config)
@@ -314,7 +311,9 @@ func (c *cluster) members() []*machine {
 func (c *cluster) problem(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.problems = append(c.problems, fmt.Sprintf("%v: ", c.now())+fmt.Sprintf(format, args...))
+	text := fmt.Sprintf(format, args...)
+	timeline.Error(text, "on", "checks")
+	c.problems = append(c.problems, fmt.Sprintf("%v: %s", c.now(), text))
 }
 
 // now returns the elapsed time in the bubble.

@@ -89,7 +89,6 @@ func (w *staging) play(c *cluster) {
 	visitors, others := clones[:w.visitors], clones[w.visitors:]
 	w.compareLogs(visitors[0])
 	c.tell(fault{kind: "clone"}, nil, "the clones of %s reach production", names(visitors))
-	c.say("the clones of %s reach production", names(visitors))
 	c.net.begin(&wrong{cut: both(c.all(), others)})
 	c.net.end(wall)
 	w.visiting.Store(&visitors)
@@ -104,7 +103,7 @@ func (w *staging) addClone() {
 	cfg.adapt = w.configureClone
 	cfg.mayEnd = func(error) bool { return true }
 	cfg.unseated = func(m *machine, err error) {
-		c.say("the clone of %s: %v", m.name, err)
+		say("the clone of %s: %v", m.name, err)
 		if w.nodes == 1 {
 			c.giveUp("the cloned sole voter has acknowledged events that production lacks, but: %v", err)
 		}
@@ -208,7 +207,7 @@ func (w *staging) restartProduction() {
 
 // reboot stops or crashes a node, and starts it again.
 func (w *staging) reboot(m *machine, down time.Duration) {
-	m.c.say("%s at %s is down for %v", m.name, m.host, down)
+	say("%s at %s is down for %v", m.name, m.host, down)
 	if l := m.running(); l != nil && w.oneIn(2) {
 		m.crash(l)
 	}

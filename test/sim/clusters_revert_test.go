@@ -83,7 +83,7 @@ func revertCluster(s *story, t *testing.T, nodes int) *Outcome {
 	cfg := s.config(t, p.nodes, w.play)
 	cfg.mayFork = true
 	cfg.unseated = func(m *machine, err error) {
-		m.c.say("%s: %v", m.name, err)
+		say("%s: %v", m.name, err)
 		if errors.Is(err, node.ErrCopy) {
 			m.c.giveUp("%s is the only process with its identity, but: %v", m.name, err)
 		}
@@ -102,7 +102,7 @@ func (w *rollback) play(c *cluster) {
 		s.m.damages.Add(1)
 		s.m.restore(s.image)
 	}
-	c.say("all machines are reverted")
+	say("all machines are reverted")
 	for i, s := range w.snapshots {
 		c.lives.Go(func() {
 			time.Sleep(w.delays[i])
@@ -125,7 +125,7 @@ func (w *rollback) takeSnapshots() {
 		s := &snapshot{m: l.m, id: l.node.NodeID(), image: l.copyDisk(), taken: time.Now(), size: l.node.View().Head().Size}
 		s.end = s.image.log.end()
 		s.voteTerm, _ = s.image.vote.cast()
-		w.c.say("the snapshot of %s ends at %+v", l.m.name, s.end)
+		say("the snapshot of %s ends at %+v", l.m.name, s.end)
 		w.mu.Lock()
 		w.snapshots = append(w.snapshots, s)
 		w.mu.Unlock()
@@ -193,7 +193,7 @@ func (w *rollback) awaitAdvice() (advice health.Problem, found bool) {
 		}
 		advice = now
 		if advice.Code != "" && time.Since(since) >= adviceHolds {
-			c.say("the status says: %+v", report.Problems)
+			say("the status says: %+v", report.Problems)
 			return advice, true
 		}
 		if time.Since(began) > adviceWithin {

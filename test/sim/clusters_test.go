@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
+	"reflect"
 	"sync"
 	"testing"
 	"time"
@@ -19,19 +19,34 @@ import (
 // TestCopiesOfClusters tells one story per seed: a whole cluster is cloned, all its nodes are reverted, an old process
 // wakes up, or a node returns with the only copy of some events. Each story's file has its rules. They know nothing of the
 // nodes' marks. .ci/nightly runs a thousand seeds.
-func TestCopiesOfClusters(t *testing.T) {
-	wanted := []string{
+func TestCopiesOfClusters(t *testing.T) { copiesOfClusters().withBug(t, *bug).test(t) }
+
+func copiesOfClusters() simulation {
+	s := simulation{target: "sim-clusters", usual: 6, enough: enoughSeeds}
+	s.wanted = []string{
 		cloneWasLonger, cloneWasShorter, cloneConnected, cloneMetRestart, soleVotersMet,
 		revertedWorks, revertedKeptOut, revertedRecovered,
 		voterWoke, leaderWoke, soleVoterWoke, soleVoterWokeAlone, soleVoterWasWriting,
 		keptFromAppend, keptFromSnapshot, keptUnflushed, keptChosen, otherChosen,
 	}
-	eachSeed(t, "sim-clusters", 6, enoughSeeds, wanted, func(t *testing.T, seed uint64) seedResult {
-		s := newStory(seed)
+	s.run = func(t *testing.T, seed uint64) seedResult {
+		story := newStory(seed)
 		next := stories[(seed-1)%uint64(len(stories))]
-		o := next.tell(s, t, next.nodes)
-		return seedResult{plan: s.plan, problems: o.Problems, reached: s.reached}
-	})
+		o := next.tell(story, t, next.nodes)
+		return seedResult{Plan: fmt.Sprintf("%+v", story.plan), Problems: o.Problems, Failed: o.failedChecks(), Counts: once(story.reached)}
+	}
+	return s
+}
+
+// seedsOfOnlyCopy returns the first seeds that tell keepOnlyCopy.
+func seedsOfOnlyCopy(count int) (seeds []uint64) {
+	wanted := reflect.ValueOf(keepOnlyCopy).Pointer()
+	for i := 0; len(seeds) < count; i++ {
+		if reflect.ValueOf(stories[i%len(stories)].tell).Pointer() == wanted {
+			seeds = append(seeds, uint64(i+1))
+		}
+	}
+	return seeds
 }
 
 // stories has what the seeds tell, in turn. The first six cover all rules. Large clusters are rare, since they cost most.
@@ -82,11 +97,8 @@ func (s *story) config(t *testing.T, nodes int, steps func(*cluster)) Config {
 			c.giveUp("before any fault, %s", why)
 			return
 		}
-		c.say("the plan is %+v", s.plan)
+		say("the plan is %+v", s.plan)
 		steps(c)
-	}
-	if *nodeLog {
-		cfg.Log = os.Stdout
 	}
 	return cfg
 }
@@ -98,12 +110,6 @@ func tellStory(t *testing.T, steps func(*story, *cluster)) {
 	cfg.unseated = func(m *machine, err error) { m.c.giveUp("%s loses its seat: %v", m.name, err) }
 	for _, problem := range Run(t, cfg).Problems {
 		t.Error(problem)
-	}
-}
-
-func (c *cluster) say(format string, args ...any) {
-	if *trace {
-		fmt.Printf("%v: %s\n", c.now(), fmt.Sprintf(format, args...))
 	}
 }
 

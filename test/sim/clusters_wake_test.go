@@ -70,7 +70,7 @@ func wakeOldProcess(s *story, t *testing.T, nodes int) *Outcome {
 
 // unseated implements Config.unseated.
 func (w *succession) unseated(m *machine, err error) {
-	m.c.say("%s: %v", m.name, err)
+	say("%s: %v", m.name, err)
 	switch {
 	case m != w.old:
 		m.c.giveUp("%s has all acknowledged events, but: %v", m.name, err)
@@ -92,7 +92,7 @@ func (w *succession) play(c *cluster) {
 	time.Sleep(w.upTo(time.Second))
 	hung := w.old.running()
 	c.tell(fault{kind: "pause"}, []*machine{w.old}, "%s hangs, and its disk starts on %s", w.old.name, w.successor.name)
-	c.say("%s hangs, and its disk starts on %s", w.old.name, w.successor.name)
+	say("%s hangs, and its disk starts on %s", w.old.name, w.successor.name)
 	if w.writing {
 		w.beginWrite(hung)
 	}
@@ -102,7 +102,7 @@ func (w *succession) play(c *cluster) {
 	if w.cutOff {
 		c.net.begin(wall)
 	}
-	c.say("%s wakes", w.old.name)
+	say("%s wakes", w.old.name)
 	wake()
 	if c.over.Load() {
 		return

@@ -127,12 +127,6 @@ func (w *twins) locked(f func()) {
 	f()
 }
 
-func (w *twins) say(format string, args ...any) {
-	if *trace {
-		fmt.Printf("%v: %s\n", w.c.now(), fmt.Sprintf(format, args...))
-	}
-}
-
 // blame notes a problem, and ends the seed. The caller holds w.mu.
 func (w *twins) blame(format string, args ...any) {
 	w.problems = append(w.problems, fmt.Sprintf("%v: %s", w.c.now(), fmt.Sprintf(format, args...)))
@@ -316,7 +310,7 @@ func (w *twins) checkStopped() {
 		switch {
 		case !s.forked:
 		case w.c.contradicts(s.life):
-			w.say("%s has applied an entry that another log lacks", m.name)
+			say("%s has applied an entry that another log lacks", m.name)
 			w.noteFork()
 			return
 		default:
@@ -399,7 +393,7 @@ func (w *twins) check(happened bool, d dealing, peer *life) {
 	if d.twin == 1 {
 		w.copyCounted = cmp.Or(w.copyCounted, w.c.now())
 	}
-	w.say("%s deals with twin %d on %s in term %d; a vote: %v", p.m.name, d.twin, name, d.term, d.vote)
+	say("%s deals with twin %d on %s in term %d; a vote: %v", p.m.name, d.twin, name, d.term, d.vote)
 	if p.of[1-d.twin].knows(peer) {
 		w.blame("in term %d, %s takes part with %s, which has seen more of the other twin", d.term, name, p.m.name)
 	}
@@ -421,7 +415,7 @@ func (w *twins) unseated(m *machine, err error) {
 		return
 	}
 	tw, told := w.twin[i], errors.Is(err, node.ErrCopy)
-	w.say("%s: %v", m.name, err)
+	say("%s: %v", m.name, err)
 	if w.firstOut == 0 {
 		for _, p := range w.peers {
 			w.compareLog(standingOf(p.m, p.m.running()))
@@ -478,7 +472,7 @@ func (w *twins) follow(l *life) {
 					if first, ok := w.hashes[rec.Sequence]; !ok {
 						w.hashes[rec.Sequence] = hash
 					} else if first != hash && w.forked == 0 {
-						w.say("%s has another entry %d", l.m.name, rec.Sequence)
+						say("%s has another entry %d", l.m.name, rec.Sequence)
 						forks = true
 						w.noteFork()
 					}

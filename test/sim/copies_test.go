@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -18,12 +17,16 @@ import (
 
 // TestCopies clones a voter or rolls it back in each seed, beside partitions and crashes. copies_checker_test.go has the
 // rules. .ci/nightly runs a thousand seeds.
-func TestCopies(t *testing.T) {
-	wanted := []string{cloneTold, originalTold, olderRejoined, olderKeptOut, forkExcused}
-	eachSeed(t, "sim-copies", 8, enoughSeeds, wanted, func(t *testing.T, seed uint64) seedResult {
+func TestCopies(t *testing.T) { copiesOfNodes().withBug(t, *bug).test(t) }
+
+func copiesOfNodes() simulation {
+	s := simulation{target: "sim-copies", usual: 8, enough: enoughSeeds}
+	s.wanted = []string{cloneTold, originalTold, olderRejoined, olderKeptOut, forkExcused}
+	s.run = func(t *testing.T, seed uint64) seedResult {
 		w := runTwins(t, drawTwins(seed), node.Without{})
-		return seedResult{plan: w.twinPlan, problems: w.problems, reached: w.reached}
-	})
+		return seedResult{Plan: fmt.Sprintf("%+v", w.twinPlan), Problems: w.problems, Counts: once(w.reached)}
+	}
+	return s
 }
 
 // TestCopiesUnguarded shows that the checks fail if nodes don't tell processes apart.
@@ -168,9 +171,6 @@ func runTwins(t *testing.T, plan twinPlan, without node.Without) *twins {
 		Seed: plan.seed, Nodes: plan.nodes, Dir: t.TempDir(), Clients: 2, Think: 400 * time.Millisecond, Checkpoints: 5 * time.Second,
 		Whole: true, Without: without, Steps: w.play, started: w.follow, unseated: w.unseated, amend: w.excuseReads, mayFork: true,
 	}
-	if *nodeLog {
-		cfg.Log = os.Stdout
-	}
 	o := Run(t, cfg)
 	w.judge(o)
 	return w
@@ -218,7 +218,7 @@ func (w *twins) play(c *cluster) {
 			maps.Copy(next.cut, both([]*machine{first}, c.all()))
 		}
 		w.look()
-		w.say("these links are cut: %v", next.cut)
+		say("these links are cut: %v", next.cut)
 		c.net.begin(next)
 		c.net.end(cut)
 		cut = next
@@ -231,7 +231,7 @@ func (w *twins) play(c *cluster) {
 			faults.Go(func() {
 				time.Sleep(after)
 				w.look() // the peer may have reached a twin since the last look
-				w.say("%s crashes for %v", m.name, down)
+				say("%s crashes for %v", m.name, down)
 				c.crashFor(fault{kind: "crash"}, []*machine{m}, down)
 			})
 		}

@@ -75,7 +75,7 @@ const (
 // makeDir makes a directory and its parents, durably.
 func (d *disk) makeDir(dir string) {
 	must(d.files.MkdirAll(dir, 0o700))
-	for dir != "/" {
+	for dir != path.Dir(dir) {
 		dir = path.Dir(dir)
 		must(durable.SyncDirWith(d.files.OpenDir, dir))
 	}

@@ -188,7 +188,9 @@ func (c *cluster) tell(f fault, ms []*machine, format string, args ...any) {
 	for _, m := range ms {
 		names = append(names, m.name)
 	}
-	c.rec.Fault(history.Fault{Kind: f.kind, Text: fmt.Sprintf(format, args...), Nodes: names})
+	text := fmt.Sprintf(format, args...)
+	timeline.Info(text, "on", "faults", "kind", f.kind)
+	c.rec.Fault(history.Fault{Kind: f.kind, Text: text, Nodes: names})
 }
 
 func names(ms []*machine) string {

@@ -219,6 +219,7 @@ func (cl *client) end(op history.Op, err error) bool {
 		}
 	}
 	cl.c.rec.Op(op)
+	sayOperation(op)
 	return err == nil
 }
 

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 )
 
 // passages maps log messages to the rare situations that they show. Simulations should bring these
@@ -126,17 +125,8 @@ func (h handler) WithGroup(name string) slog.Handler {
 // logger returns the logger for one life of a node.
 func (c *cluster) logger(name string, life int) *slog.Logger {
 	h := handler{seen: c.seen, json: slog.NewJSONHandler(&c.shapes, nil)}
-	if c.cfg.Log != nil {
-		began := c.began
-		h.next = slog.NewTextHandler(c.cfg.Log, &slog.HandlerOptions{
-			Level: slog.LevelDebug,
-			ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-				if a.Key == slog.TimeKey && a.Value.Kind() == slog.KindTime {
-					return slog.Duration("at", a.Value.Time().Sub(began).Round(time.Microsecond))
-				}
-				return a
-			},
-		})
+	if recordsTimeline() {
+		h.next = timeline.Handler()
 	}
 	return slog.New(h).With("on", fmt.Sprintf("%s/%d", name, life))
 }

@@ -46,5 +46,7 @@ func TestLostDisks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make test-full runs it; TestLostDisk covers lost disks")
 	}
-	simulate(t, 1, 2, Config{Length: time.Minute, Pace: 2 * time.Second, Whole: true, Kinds: []string{"lost-disk", "partition", "crash", "transfer"}})
+	s := seededFaults(Config{Length: time.Minute, Pace: 2 * time.Second, Whole: true, Kinds: []string{"lost-disk", "partition", "crash", "transfer"}})
+	s.usual = 2
+	s.testUsual(t)
 }

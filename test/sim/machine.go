@@ -169,6 +169,7 @@ func (m *machine) checkSeat(err error) {
 
 // copyDir copies the real files of a data directory, which disk doesn't simulate.
 func copyDir(from, to string) error {
+	from = filepath.Clean(from) // as the paths below it are
 	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err

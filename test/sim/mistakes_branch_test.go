@@ -88,9 +88,6 @@ func (w *world) startBranch(name string, from *diskSnapshot, role **branch) *bra
 		Seed: w.seed, Nodes: len(w.windows), Dir: filepath.Join(w.dir, fmt.Sprint(b.number)), Checkpoints: time.Second, Steps: func(*cluster) {},
 		adapt: func(l *life, cfg *node.Config) { w.configure(b, l, cfg) }, mayEnd: func(err error) bool { return namesRecovery(err.Error()) },
 	}
-	if *nodeLog {
-		cfg.Log = os.Stdout
-	}
 	b.cluster = clusterOf(cfg.withDefaults(), w.file)
 	// Heartbeats are most of the work of an idle cluster.
 	b.began, b.timing = w.began, node.Timing{Heartbeat: 4 * time.Second, Election: 4 * time.Second, Lease: 4 * time.Second, Commit: time.Second}
@@ -271,7 +268,7 @@ func (w *world) takeSnapshot() {
 			s.disks[l.m.name] = diskCopy{l.disk.crash(), l.dir, dir}
 		}
 		w.snapshots = append(w.snapshots, s)
-		w.say("a snapshot of %s has %d entries", b.name, size)
+		say("a snapshot of %s has %d entries", b.name, size)
 	})
 }
 

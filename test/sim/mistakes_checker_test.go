@@ -252,7 +252,7 @@ func (d watchedDisk) Remove(name string) error {
 		return err
 	}
 	w.reach(evicted)
-	w.say("%s of %s evicts %s", d.l.m.name, d.b.name, base)
+	say("%s of %s evicts %s", d.l.m.name, d.b.name, base)
 	if w.emptyAtEviction {
 		w.emptyAtEviction = false
 		w.removeObjects()

@@ -25,7 +25,7 @@ import (
 // mend ends the mistakes, and applies remedies until the real cluster is healthy. It reports whether that has worked.
 func (w *world) mend() bool {
 	b := w.real
-	w.say("the operator begins")
+	say("the operator begins")
 	w.stopClone()
 	w.locked(func() { b.outageEnds, w.emptyAtEviction = time.Time{}, false })
 	w.startAll(b)
@@ -37,7 +37,7 @@ func (w *world) mend() bool {
 			return false
 		}
 		problems, faults := b.reports()
-		w.say("the operator sees %q, %+v", problems, faults)
+		say("the operator sees %q, %+v", problems, faults)
 		switch conflict := problems[api.ArchiveHistory] != "" || problems[api.ArchiveOwner] != ""; {
 		case b.refuses():
 			w.did(refusedToStart)
@@ -295,7 +295,7 @@ func (w *world) takeArchive(why situation) {
 		return nil
 	})
 	if err != nil {
-		w.say("take-archive fails: %v", err)
+		say("take-archive fails: %v", err)
 		return
 	}
 	w.did(why)
@@ -335,7 +335,7 @@ func (w *world) deleteOldVersions(problem string) (deleted bool) {
 		}
 	})
 	if deleted {
-		w.say("the operator deletes old versions")
+		say("the operator deletes old versions")
 	}
 	return deleted
 }
@@ -350,7 +350,7 @@ func (w *world) refill(erased bool) (lookAgain bool) {
 			result, err = n.RefillArchive(ctx, caller, request)
 			return err
 		})
-		w.say("a refill gives %+v, %v", result, err)
+		say("a refill gives %+v, %v", result, err)
 		if api.CodeOf(err) == api.Precondition {
 			lookAgain = true
 		}
@@ -396,7 +396,7 @@ func (w *world) recordLoss(faults []api.ArchiveFault) {
 		_, err := n.RecordLoss(ctx, caller, ranges, "no copy is left")
 		return err
 	})
-	w.say("the loss of %+v is recorded: %v", ranges, err)
+	say("the loss of %+v is recorded: %v", ranges, err)
 	if err != nil {
 		return
 	}
@@ -420,7 +420,7 @@ func (w *world) recordLoss(faults []api.ArchiveFault) {
 	w.did(recordedLoss)
 	for _, l := range b.running() {
 		if l.node.View().Head().Size <= ranges[len(ranges)-1].Last { // it may never catch up
-			w.say("%s of %s is given up", l.m.name, b.name)
+			say("%s of %s is given up", l.m.name, b.name)
 			l.m.crash(l)
 			l.m.wipe()
 			l.m.setGone(true)

@@ -74,7 +74,7 @@ func (w *world) append(b *branch, fillers int) {
 		}
 		return err
 	})
-	w.say("%s appends payloads %d to %d: %v", b.name, first, w.ids, err)
+	say("%s appends payloads %d to %d: %v", b.name, first, w.ids, err)
 	w.locked(func() {
 		for i, ack := range acks[:min(len(acks), 5)] {
 			e := &events[i]
@@ -118,7 +118,7 @@ func (w *world) redact(b *branch, p *payload) error {
 		_, err := n.Redact(ctx, caller, []uint64{p.Sequence}, "forgotten")
 		return err
 	})
-	w.say("%s redacts %v: %v", b.name, p, err)
+	say("%s redacts %v: %v", b.name, p, err)
 	if err == nil {
 		w.locked(func() { w.noteErased(b, p, time.Now()) })
 	}
@@ -139,7 +139,7 @@ func (w *world) hold(b *branch, source string) (seq uint64, ok bool) {
 		seq, err = n.AddHold(ctx, caller, catalog.ChainHold{HoldID: h.id, Source: source, Reason: "wanted"})
 		return err
 	})
-	w.say("%s holds %s: entry %d, %v", b.name, source, seq, err)
+	say("%s holds %s: entry %d, %v", b.name, source, seq, err)
 	w.locked(func() {
 		w.noteSweeps() // those that came before the hold
 		if h.certain = err == nil; h.certain {
@@ -157,7 +157,7 @@ func (w *world) release(b *branch, source string) {
 		_, err := n.ReleaseHold(ctx, caller, id, "not wanted any more")
 		return err
 	})
-	w.say("%s releases %s: %v", b.name, source, err)
+	say("%s releases %s: %v", b.name, source, err)
 	if err == nil || api.CodeOf(err) == api.NotFound {
 		w.locked(func() { delete(b.holds, source) })
 	}
@@ -186,7 +186,7 @@ func (w *world) restart(b *branch) {
 	members := b.members()
 	m := oneOf(w, members)
 	if l := m.running(); l != nil && len(b.running()) == len(members) {
-		w.say("%s of %s goes down", m.name, b.name)
+		say("%s of %s goes down", m.name, b.name)
 		if w.chance(50) {
 			m.crash(l)
 		} else {
@@ -247,7 +247,7 @@ func (w *world) read(b *branch, l *life) (failure error) {
 			}
 		})
 	}
-	w.say("%s of %s reads all payloads: %v", l.m.name, b.name, failure)
+	say("%s of %s reads all payloads: %v", l.m.name, b.name, failure)
 	return failure
 }
 
@@ -268,7 +268,7 @@ func (w *world) records(b *branch) (all []chain.Record, err error) {
 
 func (w *world) backUp(b *branch) {
 	all, err := w.records(b)
-	w.say("a backup of %s has %d entries: %v", b.name, len(all), err)
+	say("a backup of %s has %d entries: %v", b.name, len(all), err)
 	if err == nil {
 		w.backups = append(w.backups, backup{b, all})
 	}
@@ -305,7 +305,7 @@ func (w *world) startClone() {
 	if s == nil {
 		return
 	}
-	w.say("a clone starts with %d entries of %s", s.size, s.of.name)
+	say("a clone starts with %d entries of %s", s.size, s.of.name)
 	b := w.startBranch(fmt.Sprint("clone ", len(w.branches)), s, &w.clone)
 	if w.chance(60) {
 		w.redactOne(b)
@@ -317,7 +317,7 @@ func (w *world) startClone() {
 		_, err := n.Amend(ctx, caller, nodeapi.Amendment{ID: fmt.Sprint(w.newID()), Document: policy, From: n.View().Gates().PolicyRevision(), Reason: "a trial"})
 		return err
 	})
-	w.say("%s lets all payloads expire: %v", b.name, err)
+	say("%s lets all payloads expire: %v", b.name, err)
 	if err == nil {
 		w.pause(30 * time.Second)
 	}
@@ -340,7 +340,7 @@ func (w *world) rollBack() {
 	old := w.real
 	old.quiet(func() { w.locked(w.noteSweeps) })
 	old.halt()
-	w.say("%s goes back to %d entries of %s", old.name, s.size, s.of.name)
+	say("%s goes back to %d entries of %s", old.name, s.size, s.of.name)
 	w.serving(w.startBranch(fmt.Sprint("rollback ", len(w.branches)), s, &w.real))
 }
 
@@ -381,7 +381,7 @@ func (w *world) removeObjects() {
 		}
 	}
 	clear(w.objects)
-	w.say("%s", emptied)
+	say("%s", emptied)
 	w.reach(emptied)
 }
 
@@ -409,7 +409,7 @@ func (w *world) flipBit() {
 		}
 		o.content, o.damaged = bytes.Clone(o.content), time.Now()
 		o.content[at] ^= 1 << w.rng.IntN(8)
-		w.say("byte %d of %s is changed", at, o.name)
+		say("byte %d of %s is changed", at, o.name)
 		w.reach(bitFlipped)
 	})
 	if fresh {

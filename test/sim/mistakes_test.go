@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -75,51 +74,25 @@ const enoughSeeds = 500
 // expiry. No node may lose an acknowledged payload, or bring an erased one back. After each round of mistakes, the
 // documented remedies must make the cluster healthy. .ci/nightly runs a thousand seeds.
 func TestMistakes(t *testing.T) {
-	first, last, given := seedRange()
-	if !given {
-		first, last = 1, 6
-		if testing.Short() {
-			t.Skip("make test-full runs it; package ledger covers the archiver's rules")
-		}
+	if testing.Short() {
+		t.Skip("make test-full runs it; package ledger covers the archiver's rules")
 	}
-	var mu sync.Mutex // guards the two below
-	reached := map[situation]int{}
-	var failed []uint64
-	t.Run("seeds", func(t *testing.T) {
-		for seed := first; seed <= last; seed++ {
-			t.Run(fmt.Sprint(seed), func(t *testing.T) {
-				t.Parallel()
-				defer watchSeed(seed, 10*time.Minute).Stop()
-				w := newWorld(seed, t.TempDir())
-				if _, left := inBubble(t, func(*testing.T) { w.run() }); left != "" {
-					w.problems = append(w.problems, left)
-				}
-				mu.Lock()
-				defer mu.Unlock()
-				for s := range w.reached {
-					reached[s]++
-				}
-				for _, problem := range w.problems[:min(len(w.problems), 3)] {
-					t.Error(problem)
-				}
-				if t.Failed() {
-					failed = append(failed, seed)
-					t.Errorf("repeat it with: make sim-archive SEEDS=%d ARGS='-trace -nodelog'; timing and elections vary", seed)
-				}
-			})
-		}
-	})
-	if !given {
-		return
+	archiveMistakes().withBug(t, *bug).test(t)
+}
+
+func archiveMistakes() simulation {
+	s := simulation{target: "sim-archive", usual: 6, enough: enoughSeeds}
+	for _, what := range situations {
+		s.wanted = append(s.wanted, string(what))
 	}
-	slices.Sort(failed)
-	fmt.Printf("%d of %d seeds failed %v. The number of seeds in which:\n", len(failed), last-first+1, failed)
-	for _, s := range situations {
-		fmt.Printf("%6d  %s\n", reached[s], s)
-		if reached[s] == 0 && last-first+1 >= enoughSeeds {
-			t.Errorf("no seed has reached this: %s", s)
+	s.run = func(t *testing.T, seed uint64) seedResult {
+		w := newWorld(seed, t.TempDir())
+		if _, left := inBubble(t, func(*testing.T) { w.run() }); left != "" {
+			w.problems = append(w.problems, left)
 		}
+		return seedResult{Problems: w.problems[:min(len(w.problems), 3)], Counts: once(w.reached)}
 	}
+	return s
 }
 
 // world is one seed of TestMistakes: an archive, and the histories of one chain that use it. One goroutine takes the steps.
@@ -249,29 +222,22 @@ func (w *world) locked(f func()) {
 	f()
 }
 
-// say prints a step if -trace is set.
-func (w *world) say(format string, args ...any) {
-	if *trace {
-		fmt.Fprintf(os.Stdout, "== at=%v %s\n", time.Since(w.began).Round(time.Millisecond), fmt.Sprintf(format, args...))
-	}
-}
-
 // reach counts a situation. The caller holds w.mu, as for excuse and blame.
 func (w *world) reach(s situation) { w.reached[s]++ }
 
 func (w *world) excuse(s situation, who string, p *payload) {
-	w.say("%s: %s, %v", s, who, p)
+	say("%s: %s, %v", s, who, p)
 	w.reach(s)
 }
 
 func (w *world) blame(format string, args ...any) {
-	w.say("PROBLEM: "+format, args...)
+	say("PROBLEM: "+format, args...)
 	w.problems = append(w.problems, fmt.Sprintf("%v: %s", time.Since(w.began).Round(time.Millisecond), fmt.Sprintf(format, args...)))
 }
 
 // did and fail are reach and blame for callers that don't hold w.mu.
 func (w *world) did(s situation) {
-	w.say("%s", s)
+	say("%s", s)
 	w.locked(func() { w.reach(s) })
 }
 

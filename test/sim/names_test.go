@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"os"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -54,22 +54,22 @@ func TestNames(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make test-full runs it; nothing expires in less than a minute")
 	}
-	wanted := []string{actorErased, namesSwept, namelessDenial, requestErased, approvedOn, approvedOff, approvedAsked, namesInstalled}
-	eachSeed(t, "sim-names", 1, 10, wanted, func(t *testing.T, seed uint64) seedResult {
-		plan := struct{ BeginsErasable bool }{seed%3 != 0}
-		cfg := Config{
-			Seed: seed, Dir: t.TempDir(), Names: true, Genesis: withNamesPolicy(plan.BeginsErasable),
+	erasableNames().withBug(t, *bug).test(t)
+}
+
+func erasableNames() simulation {
+	s := simulation{target: "sim-names", usual: 1, enough: 10}
+	s.wanted = []string{actorErased, namesSwept, namelessDenial, requestErased, approvedOn, approvedOff, approvedAsked, namesInstalled}
+	s.run = func(t *testing.T, seed uint64) seedResult {
+		beginsErasable := seed%3 != 0
+		o := Run(t, Config{
+			Seed: seed, Dir: t.TempDir(), Names: true, Genesis: withNamesPolicy(beginsErasable),
 			Length: 100 * time.Second, Pace: 4 * time.Second,
-		}
-		if *nodeLog {
-			cfg.Log = os.Stdout
-		}
-		o := Run(t, cfg)
-		if *trace {
-			show(os.Stdout, o)
-		}
-		return seedResult{plan: plan, problems: o.Problems, reached: reachedWithNames(o)}
-	})
+		})
+		plan := fmt.Sprintf("{beginsErasable:%t}", beginsErasable)
+		return seedResult{Plan: plan, Problems: o.Problems, Failed: o.failedChecks(), Counts: once(reachedWithNames(o))}
+	}
+	return s
 }
 
 func reachedWithNames(o *Outcome) map[string]bool {

@@ -1,69 +1,129 @@
 package sim
 
 import (
-	"os"
+	"flag"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/exonode/exonode/test/planted"
+	"github.com/exonode/exonode/test/replay"
 )
 
-// In a binary with a planted bug, the bug's checkers fail within a few seeds. The watch bugs are
-// in the server, which the simulation doesn't call.
-func TestPlanted(t *testing.T) {
-	bug := os.Getenv("EXONODE_PLANTED")
-	if bug == "" {
-		t.Skip("no bug is planted: `make sim-planted` plants them")
+// These tests plant bugs, to show that the checks find them.
+
+var (
+	bug  = flag.String("bug", "", "bug to plant; those of test/planted need its overlay")
+	bugs = flag.String("bugs", "", "bugs that TestPlanted must find, separated by spaces")
+)
+
+// ownBugs are planted in the simulation's disks and clients, and need no overlay.
+var ownBugs = []Bug{UnsyncedLog, StaleReads, LostSession, NewIDs}
+
+// withBug returns the simulation with a planted bug, unless name is "".
+func (s simulation) withBug(t *testing.T, name string) simulation {
+	if name == "" {
+		return s
 	}
-	defer func(began time.Time) { t.Logf("in %v", time.Since(began).Round(time.Millisecond)) }(time.Now())
-	if planted.Bugs[bug].Forks {
-		findLoss(t, bug)
-		return
+	_, inNode := planted.Bugs[name]
+	if !inNode && !slices.Contains(ownBugs, Bug(name)) {
+		t.Fatalf("no bug is named %q", name)
 	}
-	want := planted.Bugs[bug].Checkers
-	if want == nil {
-		t.Fatalf("no bug is named %q", bug)
-	}
-	var found []string
-	// Nothing crashes: a node that starts again finds some of the bugs itself, and
-	// stays down.
-	network := []string{"partition", "pair", "oneway", "isolate-leader", "delay", "flap", "transfer"}
-	for seed := uint64(1); seed <= 10; seed++ {
-		o := Run(t, Config{Seed: seed, Dir: t.TempDir(), Length: 30 * time.Second, Pace: time.Second, Think: 200 * time.Millisecond, Kinds: network})
-		if o.Verdicts == nil {
-			for _, p := range o.Problems {
-				t.Logf("seed %d, before anything was checked: %.200s", seed, p)
-			}
-		}
-		for _, v := range o.Verdicts {
-			if !v.OK && !slices.Contains(found, v.Name) {
-				found = append(found, v.Name)
-				t.Logf("seed %d: %s: %.200s", seed, v.Name, v.Evidence[0])
-			}
-		}
-		if !slices.ContainsFunc(want, func(name string) bool { return !slices.Contains(found, name) }) {
-			t.Logf("planted: %s is found by %s after %d seeds", bug, strings.Join(found, ", "), seed)
-			return
-		}
-	}
-	t.Errorf("planted: %s: %s failed with ten seeds, want %s", bug, found, want)
+	s.settings = append(slices.Clone(s.settings), "bug="+name)
+	return s
 }
 
-// findLoss tells the story of the only copy until a disk lacks what its node has cosigned, or the keeper's log is overwritten.
-func findLoss(t *testing.T, bug string) {
-	isOverwritten := func(problem string) bool { return strings.Contains(problem, logOverwritten) }
-	for seed := uint64(1); seed <= 20; seed++ {
-		o := keepOnlyCopy(newStory(seed), t, 3)
-		if len(o.Losses) > 0 {
-			t.Logf("planted: %s is found by the check of all disks after %d seeds: %s", bug, seed, o.Losses[0])
-			return
-		}
-		if i := slices.IndexFunc(o.Problems, isOverwritten); i >= 0 {
-			t.Logf("planted: %s is found by the check of the log after %d seeds: %s", bug, seed, o.Problems[i])
-			return
+func (s simulation) plantedBug() string {
+	for _, setting := range s.settings {
+		if name, ok := strings.CutPrefix(setting, "bug="); ok {
+			return name
 		}
 	}
-	t.Errorf("planted: %s: twenty seeds show no loss", bug)
+	return ""
+}
+
+// searching is the configuration in which ten seeds find each bug.
+var searching = Config{Length: 30 * time.Second, Pace: time.Second, Think: 200 * time.Millisecond}
+
+// TestBugs plants one of the simulation's own bugs at a time, which some seed soon finds.
+func TestBugs(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestMutationsAreCaught in chaos/check covers the checkers")
+	}
+	for _, bug := range ownBugs {
+		t.Run(string(bug), func(t *testing.T) {
+			t.Parallel()
+			cfg := searching
+			cfg.Bug = bug
+			for seed := uint64(1); seed <= 10; seed++ {
+				if problems := seededFaults(cfg).run(t, seed).Problems; len(problems) > 0 {
+					t.Logf("seed %d: %.300s", seed, problems[0])
+					return
+				}
+			}
+			t.Error("not found with ten seeds")
+		})
+	}
+}
+
+// TestPlanted checks that each bug's checks fail within a few seeds, and that the first failure repeats in ten runs of ten.
+// The watch bugs are in the server, which the simulation doesn't call.
+func TestPlanted(t *testing.T) {
+	if *bugs == "" {
+		t.Skip("no bug is planted: `make sim-planted` plants them")
+	}
+	for name := range strings.FieldsSeq(*bugs) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			search := searchFor(t, name)
+			seed, failed := search.find(t)
+			fmt.Printf("%s fails the checks %v: %s\n", name, failed, search.command(seed))
+			if !replay.Built {
+				return
+			}
+			result := search.runApart(t, seed, 10, false)
+			if len(result.Problems) == 0 || slices.Contains(result.Failed, checkReplay) {
+				t.Errorf("the failure doesn't repeat: %s", strings.Join(result.Problems, "\n"))
+			}
+		})
+	}
+}
+
+// bugSearch says where a bug must show.
+type bugSearch struct {
+	simulation
+	seeds []uint64
+	// checks must all fail in some seed. If there are none, any problem will do.
+	checks []string
+}
+
+func searchFor(t *testing.T, name string) bugSearch {
+	tenSeeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10}
+	bug, inNode := planted.Bugs[name]
+	switch {
+	case !inNode:
+		return bugSearch{seededFaults(searching).withBug(t, name), tenSeeds, nil}
+	case bug.Forks:
+		return bugSearch{copiesOfClusters().withBug(t, name), seedsOfOnlyCopy(20), []string{checkKept}}
+	}
+	// Nothing crashes: a node that starts again finds some of the bugs itself, and stays down.
+	cfg := searching
+	cfg.Kinds = []string{"partition", "pair", "oneway", "isolate-leader", "delay", "flap", "transfer"}
+	return bugSearch{seededFaults(cfg).withBug(t, name), tenSeeds, bug.Checkers}
+}
+
+// find runs seeds until all wanted checks have failed. It returns the last seed, and the checks that failed in it.
+func (s bugSearch) find(t *testing.T) (seed uint64, failed []string) {
+	missing := slices.Clone(s.checks)
+	for _, seed := range s.seeds {
+		result := s.runProcess(t, seed).result
+		missing = slices.DeleteFunc(missing, func(name string) bool { return slices.Contains(result.Failed, name) })
+		if len(result.Problems) > 0 && len(missing) == 0 {
+			return seed, result.Failed
+		}
+	}
+	t.Fatalf("%d seeds didn't find it; these checks never failed: %v", len(s.seeds), missing)
+	return 0, nil
 }

@@ -1,67 +1,189 @@
 package sim
 
 import (
+	"flag"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/exonode/exonode/test/replay"
 )
+
+// This file runs the seeds of a simulation, and adds up their results.
+
+var seeds = flag.String("seeds", "", "seeds to simulate, each in a process of its own: first-last, or one")
+
+// A simulation turns each seed into a history, and checks it.
+type simulation struct {
+	// target is the make target that runs it. settings are its flags, as NAME=VALUE. Make has them in capitals.
+	target   string
+	settings []string
+	// usual is the number of seeds that run without -seeds. The short form runs one.
+	usual uint64
+	// A run of at least enough seeds must reach each of the wanted situations.
+	wanted []string
+	enough uint64
+	run    func(t *testing.T, seed uint64) seedResult
+}
 
 // seedResult is what one seed planned, found and reached.
 type seedResult struct {
-	plan     any
-	problems []string
-	reached  map[string]bool
+	Plan     string
+	Problems []string
+	// Failed has the names of the checks that failed, if they have names.
+	Failed []string
+	// Counts has the situations that the seed reached, and other figures to add up.
+	Counts map[string]int
+	// timeline is the file in which the seed's timeline was kept, or "".
+	timeline string
 }
 
-// eachSeed runs the seeds that -seeds names, and prints how many reached each situation. Enough seeds must reach the wanted
-// ones. Without -seeds, it runs the usual number of seeds, or one in the short form. target is the make target.
-func eachSeed(t *testing.T, target string, usual, enough uint64, wanted []string, run func(*testing.T, uint64) seedResult) {
-	first, last, given := seedRange()
-	switch {
-	case given:
-	case testing.Short():
-		first, last = 1, 1
-	default:
-		first, last = 1, usual
+// once counts each situation once.
+func once[Situation ~string, V any](reached map[Situation]V) map[string]int {
+	counts := make(map[string]int)
+	for what := range reached {
+		counts[string(what)] = 1
 	}
-	var mu sync.Mutex // guards the two below
-	reached := map[string]int{}
-	var failed []uint64
+	return counts
+}
+
+// seedRange returns the seeds that -seeds names.
+func seedRange() (first, last uint64, given bool) {
+	n, _ := fmt.Sscanf(*seeds, "%d-%d", &first, &last)
+	if n == 1 {
+		last = first
+	}
+	return first, last, n > 0
+}
+
+// test runs the seeds that -seeds names, and prints what they reached. Without that flag, it runs the usual seeds.
+func (s simulation) test(t *testing.T) {
+	first, last, given := seedRange()
+	if !given {
+		s.testUsual(t)
+		return
+	}
+	if first > last {
+		t.Fatalf("-seeds=%s names no seed", *seeds)
+	}
+	if *repeats > 1 && !replay.Built {
+		t.Fatal("only a build with the overlay of test/replay can compare runs")
+	}
+	sum := &totals{seeds: last - first + 1, began: time.Now(), counts: make(map[string]int)}
+	eachSeed(t, first, last, func(t *testing.T, seed uint64) {
+		result := s.runApart(t, seed, *repeats, first == last)
+		s.report(t, seed, result)
+		sum.add(seed, result)
+	})
+	sum.print()
+	for _, what := range s.wanted {
+		if sum.counts[what] == 0 && sum.seeds >= s.enough {
+			t.Errorf("no seed has reached this: %s", what)
+		}
+	}
+}
+
+// testUsual runs a few seeds in this process.
+func (s simulation) testUsual(t *testing.T) {
+	last := s.usual
+	if testing.Short() {
+		last = 1
+	}
+	eachSeed(t, 1, last, func(t *testing.T, seed uint64) {
+		defer watchSeed(seed).Stop()
+		s.report(t, seed, s.run(t, seed))
+	})
+}
+
+// eachSeed calls f in parallel subtests, and waits for them.
+func eachSeed(t *testing.T, first, last uint64, f func(*testing.T, uint64)) {
 	t.Run("seeds", func(t *testing.T) {
 		for seed := first; seed <= last; seed++ {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				defer watchSeed(seed, 10*time.Minute).Stop()
-				result := run(t, seed)
-				mu.Lock()
-				defer mu.Unlock()
-				for what := range result.reached {
-					reached[what]++
-				}
-				for _, problem := range result.problems {
-					t.Error(problem)
-				}
-				if t.Failed() {
-					failed = append(failed, seed)
-					t.Errorf("%+v\nrepeat it with: make %s SEEDS=%d ARGS='-trace -nodelog'; timing and elections vary", result.plan, target, seed)
-				}
+				f(t, seed)
 			})
 		}
 	})
-	if !given {
+}
+
+// report fails the test if the seed has problems, and says how to repeat them.
+func (s simulation) report(t *testing.T, seed uint64, result seedResult) {
+	if len(result.Problems) == 0 {
+		if result.timeline != "" {
+			fmt.Println("The timeline is in", result.timeline)
+		}
 		return
 	}
-	slices.Sort(failed)
-	fmt.Printf("%d of %d seeds failed %v. The number of seeds in which:\n", len(failed), last-first+1, failed)
-	for _, what := range slices.Sorted(maps.Keys(reached)) {
-		fmt.Printf("%6d  %s\n", reached[what], what)
+	lines := slices.Clone(result.Problems)
+	if result.Plan != "" {
+		lines = append(lines, "The plan was "+result.Plan)
 	}
-	for _, what := range wanted {
-		if reached[what] == 0 && last-first+1 >= enough {
-			t.Errorf("no seed has reached this: %s", what)
-		}
+	if result.timeline != "" {
+		lines = append(lines, "The timeline is in "+result.timeline)
 	}
+	if replay.Built {
+		lines = append(lines, "Repeat it with: "+s.command(seed))
+	} else {
+		lines = append(lines, "This build doesn't replay. For the same faults, but another history, run: "+s.command(seed))
+	}
+	t.Error(strings.Join(lines, "\n"))
+}
+
+// command returns the command that runs a seed, and writes its timeline.
+func (s simulation) command(seed uint64) string {
+	words := []string{"make", s.target, fmt.Sprint("SEEDS=", seed)}
+	for _, setting := range s.settings {
+		name, value, _ := strings.Cut(setting, "=")
+		words = append(words, strings.ToUpper(name)+"="+value)
+	}
+	return strings.Join(words, " ")
+}
+
+// totals adds up the results of seeds. It is safe for concurrent use.
+type totals struct {
+	seeds uint64
+	began time.Time
+
+	mu     sync.Mutex // guards the fields below
+	done   uint64
+	failed []uint64
+	counts map[string]int
+}
+
+// progressEvery is the number of seeds between two lines that say how far a run has come.
+const progressEvery = 100
+
+func (s *totals) add(seed uint64, result seedResult) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.done++
+	if len(result.Problems) > 0 {
+		s.failed = append(s.failed, seed)
+	}
+	for what, count := range result.Counts {
+		s.counts[what] += count
+	}
+	if s.done%progressEvery == 0 && s.done < s.seeds {
+		s.printProgress()
+	}
+}
+
+// printProgress needs s.mu.
+func (s *totals) printProgress() {
+	slices.Sort(s.failed)
+	fmt.Printf("%d of %d seeds in %v; %d failed %v\n", s.done, s.seeds, time.Since(s.began).Round(time.Second), len(s.failed), s.failed)
+}
+
+func (s *totals) print() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, what := range slices.Sorted(maps.Keys(s.counts)) {
+		fmt.Printf("%8d  %s\n", s.counts[what], what)
+	}
+	s.printProgress()
 }
