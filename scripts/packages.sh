@@ -20,7 +20,7 @@ test)
 	skip+='|internal/(reread|smallfile|wording|yamldoc)|chaos/(history|lab)|gates/fields|ledger/segments|node/shared'
 	# These are our own tools, or need other programs.
 	skip+='|scripts/.*|bench/limits|catalog/internal/gen|internal/(corrupt|property)|ledger/ledgertest|transport/transporttest'
-	skip+='|test/(crash|manual|mcp|nightly|planted|python|s3)'
+	skip+='|test/(crash|manual|mcp|nightly|planted|python|replay|s3)'
 	scripts/packages.sh test-full | grep -vE "^./($skip)\$"
 	;;
 test-full)

@@ -9,7 +9,7 @@ on:
         type: string
         required: true
       parts:
-        description: parts of the nightly run, separated by spaces
+        description: arguments of .ci/nightly, separated by spaces
         type: string
         default: ""
       minutes:
@@ -61,6 +61,8 @@ jobs:
       - if: failure()
         uses: actions/upload-artifact@v7
         with:
-          name: chaos-reports-${{ inputs.level }}
-          path: bin/chaos-*.html
+          name: reports-${{ inputs.level }}${{ inputs.parts }}
+          path: |
+            bin/chaos-*.html
+            bin/sim/*.log
           if-no-files-found: ignore

@@ -14,8 +14,10 @@ import (
 
 // fakeParts note that they have run. Part b also runs the commands in $B, and part c needs the program $C.
 const fakeParts = `
+job first
 part a '' 'echo ran:a'
 part b '' 'echo ran:b; eval "${B-}"'
+job second
 part c '' 'echo ran:c'
 needs c "${C-bash}"
 `
@@ -33,7 +35,7 @@ func newCheckout(t *testing.T) checkout {
 	if err != nil {
 		t.Fatal(err)
 	}
-	before, _, hasParts := strings.Cut(string(script), "\npart ")
+	before, _, hasParts := strings.Cut(string(script), "\njob ")
 	_, after, hasUsage := strings.Cut(string(script), "\nusage=")
 	if !hasParts || !hasUsage {
 		t.Fatal("the script's parts were not found")
@@ -93,6 +95,16 @@ func TestPartWithoutItsProgramIsListed(t *testing.T) {
 	c.run("C=absent .ci/nightly --again", "ab", 0, `^c +NOT RUN`)
 	c.run("C=absent .ci/nightly c", "", 2, "needs absent")
 	c.run(".ci/nightly", "c", 0, `^total +ok +[0-9:]+$`)
+}
+
+func TestJobsShareTheParts(t *testing.T) {
+	c := newCheckout(t)
+	c.run(".ci/nightly --jobs", "", 0, `\Afirst\nsecond\n\z`)
+	c.run(".ci/nightly --job first", "ab", 0)
+	c.run("C=absent .ci/nightly --job second", "", 0, `^c +NOT RUN`)
+	c.run(".ci/nightly --job second", "c", 0)
+	c.run(".ci/nightly --job third", "", 2, "one of these: first second")
+	c.run(".ci/nightly --job", "", 2)
 }
 
 func TestOtherCodeDoesNotCount(t *testing.T) {
