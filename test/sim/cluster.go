@@ -343,6 +343,7 @@ func (c *cluster) run(out *Outcome) {
 	}
 	c.rec = history.NewRecorder()
 	c.recordedFrom = c.now()
+	say("the clients start; the times in the checks' evidence count from here")
 	load := c.startLoad()
 	defer load.stop()
 	if c.cfg.Steps != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"path"
 	"time"
 
 	"github.com/exonode/exonode/chaos/history"
@@ -40,7 +41,8 @@ func sayOperation(op history.Op) {
 	if !recordsTimeline() {
 		return
 	}
+	event := path.Join(op.Key.Workspace, op.Key.Source, op.Key.ID) // as the checks name it
 	timeline.Info(string(op.Kind), "on", fmt.Sprint("client", op.Client), "node", op.Node, "took", op.Return-op.Call,
-		"consistency", op.Consistency, "id", op.Key.ID, "outcome", op.Outcome, "code", op.Code,
+		"consistency", op.Consistency, "event", event, "outcome", op.Outcome, "code", op.Code,
 		"sequence", op.Sequence, "hash", op.Hash.String()[:12], "size", op.Size)
 }
