@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -19,6 +20,8 @@ import (
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -142,4 +145,11 @@ func TestExportArchive(t *testing.T) {
 	}
 	sure(0, os.Remove(filepath.Join(dir, first)))
 	refuses([]string{"lacks the entries before 5"}, "--object", leftBegins, "--to", "30", "--data-dir", t.TempDir())
+
+	// An operator has moved the beginning of a history away, and the node has another.
+	data := t.TempDir()
+	sure(0, os.WriteFile(filepath.Join(data, "FORMAT"), []byte("exonode-data/4\ngenesis\n"), 0o600))
+	store := sure(ledger.Create(filepath.Join(data, "ledger"), ledger.Options{}))
+	sure(0, errors.Join(store.Commit(ledgertest.NewBuilder(1).NextN(10, 10)), store.Flush(), store.Close()))
+	refuses([]string{"the node has another history", "entries 5 to 29"}, "--object", leftBegins, "--to", "30", "--data-dir", data)
 }

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/exonode/exonode/api/health"
@@ -47,7 +49,10 @@ func (c *cluster) revertAll() {
 	}
 }
 
-var namedObject = regexp.MustCompile(`(\w+/segments/[\w-]+)\.payloads`)
+var (
+	namedObject = regexp.MustCompile(`(\w+/segments/[\w-]+)\.payloads`)
+	entryRange  = regexp.MustCompile(`entries \d+ to (\d+)`)
+)
 
 // moveOtherHistory follows the advice for the objects of another history in an archive, until all nodes have noticed
 // the handover and name no more objects.
@@ -55,13 +60,13 @@ func (c *cluster) moveOtherHistory(location string) {
 	c.t.Helper()
 	a := c.advice(health.CodeArchiveErasure)
 	a.says("belongs to a history that this cluster has left", "move them and their .headers somewhere safe")
-	a.moveObjects(location, a.Text)
+	exported := a.moveObjects(location, a.Text, 0)
 	a.await("the end of the other history", func(r health.Report, _ int) bool {
 		done := true
 		for _, p := range r.Problems {
 			switch p.Code {
 			case health.CodeArchiveErasure:
-				a.moveObjects(location, p.Text)
+				exported = a.moveObjects(location, p.Text, exported)
 				done = false
 			case health.CodeArchiveOwner, health.CodeArchiveHistory:
 				done = false
@@ -72,7 +77,8 @@ func (c *cluster) moveOtherHistory(location string) {
 }
 
 // moveObjects exports the objects that a text names, and moves them out of an archive. It skips those that are gone.
-func (a *advice) moveObjects(location, text string) {
+// exported is the last entry that an export has had so far, and the result is that afterwards.
+func (a *advice) moveObjects(location, text string, exported int) int {
 	t := a.c.t
 	t.Helper()
 	safe := t.TempDir()
@@ -81,13 +87,25 @@ func (a *advice) moveObjects(location, text string) {
 		return err != nil
 	})
 	for _, m := range objects {
-		a.run("exonode export", "LOCATION", location, "NAME", m[0], "FILE", filepath.Join(safe, filepath.Base(m[1])+".jsonl"))
+		export := a.command("exonode export", "LOCATION", location, "NAME", m[0], "FILE", filepath.Join(safe, filepath.Base(m[1])+".jsonl"))
+		out, err := a.shell(export...).CombinedOutput()
+		last := -1
+		if entries := entryRange.FindSubmatch(out); entries != nil {
+			last, _ = strconv.Atoi(string(entries[1])) // it has only digits
+		}
+		// Status names an object beyond the chain's end only once the chain has grown. The earlier ones may be gone by then.
+		inEarlierExport := strings.Contains(string(out), "their export may already have") && last <= exported
+		if last < 0 || err != nil && !inEarlierExport {
+			t.Fatalf("exonode %s: %v\n%s", strings.Join(export, " "), err, out)
+		}
+		exported = max(exported, last)
 	}
 	for _, m := range objects {
 		for _, name := range []string{m[1] + ".payloads", m[1] + ".headers"} {
 			must(t, os.Rename(filepath.Join(location, name), filepath.Join(safe, filepath.Base(name))))
 		}
 	}
+	return exported
 }
 
 func TestAdviceArchiveUnavailable(t *testing.T) {

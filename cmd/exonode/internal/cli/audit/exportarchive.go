@@ -155,7 +155,7 @@ func (x *archiveExport) add(r chain.Record) error {
 		return err
 	}
 	if e.Header.Sequence != x.at.Head.Size || e.Header.Previous != x.at.Head.Hash {
-		return fmt.Errorf("entry %d doesn't link to the previous entry", x.at.Head.Size)
+		return x.brokenLink()
 	}
 	if r.Sequence == x.From {
 		info := export.Info{ChainID: e.Header.ChainID, From: x.From, To: x.To}
@@ -183,6 +183,16 @@ func (x *archiveExport) add(r chain.Record) error {
 	addErr := x.lacking.Add(&e)
 	writeErr := x.out.Write(&r)
 	return errors.Join(addErr, writeErr)
+}
+
+// brokenLink explains why the next entry doesn't continue those so far.
+func (x *archiveExport) brokenLink() error {
+	seq := x.at.Head.Size
+	if followsNode := seq > 0 && seq == x.history.From; !followsNode {
+		return fmt.Errorf("entry %d doesn't link to the previous entry", seq)
+	}
+	return fmt.Errorf("the archive lacks this history's entries before %d, and the node has another history; "+
+		"if you have moved earlier objects away, their export may already have entries %[1]d to %d; otherwise, put those objects back", seq, x.history.To-1)
 }
 
 // finish completes the result, and saves the newest checkpoint that fits.
