@@ -259,7 +259,7 @@ fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")
 ##@ Faults
 .PHONY: sim sim-copies sim-clusters sim-archive sim-names sim-replay traps chaos crash damage netns bridges-kill
 
-# Each seed runs in a process of its own, and replays exactly. CONTRIBUTING.md explains REPLAY, RUNS and BUG.
+# Each seed runs in a process of its own, with the overlay for replay. CONTRIBUTING.md explains REPLAY, RUNS and BUG.
 SIM = REPLAY=$(REPLAY) TMPDIR=$(MEMDIR) scripts/sim.sh $(1) -seeds=$(SEEDS) -runs=$(RUNS) -bug=$(BUG) $(ARGS)
 
 sim: ## simulate clusters with seeded faults (SEEDS=1-100 LENGTH=2m PACE=2s THINK=500ms FAULTS=pause,crash)

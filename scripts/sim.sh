@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the simulation with its overlays, and runs one of its tests: sim.sh TEST [FLAG...]
 #
-# Seeds replay exactly, unless REPLAY is "no". With the flag -bug or -bugs, the build has the bugs of test/planted.
+# Seeds replay, unless REPLAY is "no". With the flag -bug or -bugs, the build has the bugs of test/planted.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=${GO:-go}

@@ -1,6 +1,6 @@
-// Package replay changes Go's runtime, so that a seed gives the same history in a synctest bubble every time. The changes
+// Package replay changes Go's runtime, so that a seed repeats its history in a synctest bubble. The changes
 // are an overlay for the simulation's test binary, and must never reach another build. docs/decisions/0028-replay.md
-// explains them.
+// explains them, and their limits.
 package replay
 
 import (

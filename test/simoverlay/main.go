@@ -21,7 +21,7 @@ import (
 
 func main() {
 	log.SetFlags(0)
-	withReplay := flag.Bool("replay", false, "make seeds replay exactly")
+	withReplay := flag.Bool("replay", false, "make seeds replay")
 	withBugs := flag.Bool("planted", false, "plant the bugs of test/planted")
 	flag.Parse()
 	if flag.NArg() != 1 {
