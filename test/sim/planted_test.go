@@ -119,6 +119,9 @@ func (s bugSearch) find(t *testing.T) (seed uint64, failed []string) {
 	missing := slices.Clone(s.checks)
 	for _, seed := range s.seeds {
 		result := s.runProcess(t, seed).result
+		if slices.Contains(result.Failed, checkProcess) { // a crash of the simulation has found nothing
+			t.Fatalf("seed %d: %s", seed, result.Problems[0])
+		}
 		missing = slices.DeleteFunc(missing, func(name string) bool { return slices.Contains(result.Failed, name) })
 		if len(result.Problems) > 0 && len(missing) == 0 {
 			return seed, result.Failed

@@ -93,8 +93,11 @@ func (s simulation) runApart(t *testing.T, seed uint64, times int, keep bool) se
 	return result
 }
 
-// checkReplay names the check that all runs of a seed are the same.
-const checkReplay = "replay"
+// These name the checks that all runs of a seed are the same, and that its process gives a result.
+const (
+	checkReplay  = "replay"
+	checkProcess = "process"
+)
 
 func (s simulation) runProcess(t *testing.T, seed uint64) (run seedRun) {
 	program, err := os.Executable()
@@ -113,6 +116,7 @@ func (s simulation) runProcess(t *testing.T, seed uint64) (run seedRun) {
 	run.timeline, _ = os.ReadFile(filepath.Join(cmd.Dir, timelineFile)) // it is missing only if err says why
 	if err != nil {
 		run.result.Problems = []string{fmt.Sprintf("the seed's process failed: %v\n%s", err, run.output)}
+		run.result.Failed = []string{checkProcess}
 		return run
 	}
 	result, err := os.ReadFile(filepath.Join(cmd.Dir, resultFile))
