@@ -195,7 +195,7 @@ race-long: ## run the race detector on the full tests of all packages that start
 		$$(scripts/packages.sh race-long | grep -vx ./test/proxy)
 	$(INMEM) $(RACE) -short ./audit/source
 
-e2e: build ## run the long scripts, and test clusters of processes that are killed, paused and damaged
+e2e: build next ## run the long scripts, and test clusters of processes that are killed, paused and damaged
 	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E|TestThirteenMonths|TestEveryCommandPassesAStrictProxy' -skip 'TestScriptsE2E/^interrupted$$' ./cmd/exonode
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m -skip '^($(E2E_LIMITS)|$(E2E_REPEATS)|TestAdvice.*)$$' ./test/e2e -args -binary="$(CURDIR)/$(BIN)"
 
@@ -224,7 +224,7 @@ e2e-slow-disk: build ## slow the leader's disk down under load; a busy machine c
 	$(call E2E_LONG,SlowLeaderDisk)
 
 e2e-upgrades: build $(RELEASED:%=bin/released/%) ## upgrade clusters of earlier releases node by node, under load
-	$(foreach commit,$(RELEASED),EXONODE_$(commit)="$(CURDIR)/bin/released/$(commit)") $(call E2E_LONG,UpgradeFromRelease)
+	$(call E2E_LONG,UpgradeFromRelease)
 
 # Tests share these builds of earlier releases. With its profile, a release would compile all libraries again.
 bin/released/%:

@@ -5,7 +5,6 @@
 package console
 
 import (
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,9 +12,8 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/processes"
 )
-
-var binary = flag.String("binary", "../../bin/exonode", "the `program` that the nodes run")
 
 // cluster is a running cluster.
 type cluster struct {
@@ -36,16 +34,9 @@ func start(t testing.TB, cfg lab.Config) *cluster {
 // prepare creates a cluster without starting its nodes.
 func prepare(t testing.TB, cfg lab.Config) *cluster {
 	t.Helper()
-	var err error
-	if cfg.Binary, err = filepath.Abs(*binary); err != nil {
-		t.Fatal(err)
-	}
-	cfg.Dir, cfg.Args = t.TempDir(), append(cfg.Args, "--without-token=")
-	l, err := lab.New(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() }) // tests kill nodes
+	cfg.Args = append(cfg.Args, "--without-token=")
+	l := processes.New(t, cfg)
+	t.Cleanup(func() { _ = l.Close() }) // tests kill nodes, so an error here is no failure
 	return &cluster{l, t}
 }
 
@@ -64,7 +55,7 @@ func (c *cluster) token(who string) string {
 
 // command returns a command of exonode that calls the cluster as a principal.
 func (c *cluster) command(who string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(c.t.Context(), *binary, args...)
+	cmd := exec.CommandContext(c.t.Context(), processes.Binary(c.t), args...)
 	cmd.Env = append(lab.Environment(), "EXONODE_ADDR="+strings.Join(c.Addrs(), ","), "EXONODE_TOKEN="+c.token(who))
 	return cmd
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/processes"
 )
 
 var hookCalls = flag.Int("hook-calls", 0, "`number` of calls that TestHookCost measures")
@@ -30,7 +31,7 @@ func TestHookCost(t *testing.T) {
 	installed := map[string]hookEvents{} // by node
 	for _, node := range c.Addrs() {
 		file := filepath.Join(t.TempDir(), "settings.json")
-		install := exec.Command(filepath.Join(filepath.Dir(*binary), "exoguard"), "install", "claude-code", "--file", file, "--addr", node,
+		install := exec.Command(filepath.Join(filepath.Dir(processes.Binary(t)), "exoguard"), "install", "claude-code", "--file", file, "--addr", node,
 			"--state", state, "--token-file", filepath.Join(c.Credentials(), "submitter.token"))
 		install.Env = lab.Environment()
 		must(t, install.Run())

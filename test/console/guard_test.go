@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/processes"
 )
 
 var agentPrograms = flag.String("agents", "", "`directory` with claude, codex and gemini, which test/agents/run.sh installs")
@@ -71,8 +72,7 @@ func newDesk(t *testing.T) *desk {
 			t.Fatalf("the agent programs could reach the network through %s", i.Name)
 		}
 	}
-	programs, err := filepath.Abs(filepath.Dir(*binary))
-	must(t, err)
+	programs := filepath.Dir(processes.Binary(t))
 	d := &desk{t: t, home: t.TempDir(), model: newModel(t)}
 	d.project = filepath.Join(d.home, "project")
 	d.env = []string{
@@ -157,7 +157,7 @@ func (d *desk) begin(args []string, calls ...toolCall) (end func(patterns ...str
 
 // codingAgent returns the template's policy, and one of its approvers.
 func codingAgent(t *testing.T) (policy []byte, approver string) {
-	policy, err := exec.Command(*binary, "policy", "new", "--template", "coding-agent").Output()
+	policy, err := exec.Command(processes.Binary(t), "policy", "new", "--template", "coding-agent").Output()
 	must(t, err)
 	return policy, string(regexp.MustCompile(`(?m)^teams:[^\[]*\[(\w+)`).FindSubmatch(policy)[1])
 }
@@ -174,7 +174,7 @@ func TestGuardHosts(t *testing.T) {
 			policy, approver := codingAgent(t)
 			c := start(t, lab.Config{Principals: true, Policy: policy})
 			// The hook's path needs quotes.
-			program, err := os.ReadFile(filepath.Join(filepath.Dir(*binary), "exoguard"))
+			program, err := os.ReadFile(filepath.Join(filepath.Dir(processes.Binary(t)), "exoguard"))
 			must(t, err)
 			const guard = "it's my $HOME/exoguard"
 			d.save(guard, string(program))

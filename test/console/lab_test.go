@@ -12,15 +12,14 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // dev runs `exonode dev` until the test ends. Its Lab only knows the directory and the addresses.
 func dev(t *testing.T, cfg lab.Config) *cluster {
 	t.Helper()
-	cfg.Binary, cfg.Dir, cfg.Principals = *binary, t.TempDir(), true
-	l, err := lab.New(t.Context(), cfg)
-	must(t, err)
-	t.Cleanup(func() { must(t, l.Close()) }) // until then, it keeps other tests from its ports
+	cfg.Principals = true
+	l := processes.New(t, cfg) // it keeps other tests from its ports
 	c := &cluster{l, t}
 	cmd := c.command("", "dev", "--data", l.Dir())
 	cmd.Env = append(lab.Environment(), "TMPDIR="+t.TempDir()) // hides it from the user's own `exonode chaos`

@@ -13,6 +13,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // openClinic starts a node with the files that `exonode init` writes for three people.
@@ -20,8 +21,7 @@ func openClinic(t *testing.T) *office {
 	c := prepare(t, lab.Config{Nodes: 1, Principals: true})
 	must(t, os.Remove(c.ClusterFile()))
 	must(t, os.RemoveAll(c.Credentials()))
-	program, err := filepath.Abs(*binary)
-	must(t, err)
+	program := processes.Binary(t)
 	create := exec.CommandContext(t.Context(), program, "init", "--people", "ann,bob,cho", "--protect", "none")
 	create.Dir = filepath.Dir(c.ClusterFile())
 	create.Env = lab.Environment()

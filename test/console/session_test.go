@@ -13,6 +13,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/processes"
 )
 
 func TestSignIn(t *testing.T) {
@@ -83,7 +84,7 @@ func TestLinkToRequest(t *testing.T) {
 	policy, approver := codingAgent(t)
 	c := dev(t, lab.Config{Nodes: 1, Policy: policy})
 	link := func(command string) string {
-		hook := exec.Command(filepath.Join(filepath.Dir(*binary), "exoguard"), "hook", "claude-code", "--wait", "0s", "--timeout", "1m",
+		hook := exec.Command(filepath.Join(filepath.Dir(processes.Binary(t)), "exoguard"), "hook", "claude-code", "--wait", "0s", "--timeout", "1m",
 			"--addr", c.Addrs()[0], "--state", t.TempDir(), "--token-file", filepath.Join(c.Credentials(), "submitter.token"))
 		hook.Env = lab.Environment()
 		hook.Stdin = strings.NewReader(`{"hook_event_name":"PreToolUse","cwd":"/shop","tool_name":"Bash","tool_input":{"command":"` + command + `"}}`)

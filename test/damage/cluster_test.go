@@ -19,6 +19,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/processes"
 )
 
 const (
@@ -73,7 +74,7 @@ func openCluster(t *testing.T, j job, f family) *cluster {
 		os.WriteFile(forward, fmt.Appendf(nil, "sink:\n  directory: %q\n  filter: {kind: %s}\n", sink, forwardedKind), 0o600),
 		os.WriteFile(secret, []byte("whsec_"+strings.Repeat("abcd", 8)), 0o600),
 	))
-	c.Lab, err = lab.New(t.Context(), lab.Config{
+	c.Lab = processes.New(t, lab.Config{
 		Binary: j.Binary, Dir: j.Dir, Nodes: f.Nodes, BasePort: 7100, Policy: []byte(policy), Principals: true, Tokens: true,
 		Args: []string{
 			"--raft-log", f.Backend, "--snapshot-logs", "200", "--forward", forward,
@@ -90,7 +91,6 @@ func openCluster(t *testing.T, j job, f family) *cluster {
 			return args
 		},
 	})
-	must(t, err)
 	t.Cleanup(c.end)
 	cfg := c.OwnConfig()
 	cfg.RetryFor = 5 * time.Second

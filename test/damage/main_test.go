@@ -9,12 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/exonode/exonode/test/processes"
 )
 
 var (
@@ -22,7 +23,6 @@ var (
 	seed      = flag.Uint64("seed", 1, "seed of the trials")
 	parallel  = flag.Int("parallel-trials", 16, "number of trials that run at once; they mostly wait")
 	entries   = flag.Int("entries", 0, fmt.Sprintf("number of events in a template (default %d); enables TestRemedies", defaultEntries))
-	binary    = flag.String("binary", "", "exonode `program` to test (default: a new build)")
 	templates = flag.String("templates", "", "`directory` that keeps the templates for later runs with the same -entries")
 	keep      = flag.String("keep", "", "`directory` that keeps the files and logs of failed trials")
 	jobFile   = flag.String("job", "", "`file` with the job of a child process")
@@ -59,20 +59,6 @@ func needTrials(t *testing.T) {
 	}
 }
 
-// program returns the path of the exonode under test.
-var program = sync.OnceValues(func() (string, error) {
-	if *binary != "" {
-		return filepath.Abs(*binary)
-	}
-	path := filepath.Join(scratch, "exonode")
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, "github.com/exonode/exonode/cmd/exonode")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build exonode: %w\n%s", err, out)
-	}
-	return path, nil
-})
-
 // job is the work of a child process: a family of templates, a trial, or a release.
 type job struct {
 	Binary string
@@ -86,7 +72,7 @@ type job struct {
 // run runs the job in a child process with its own network. It returns the CPU time of the child and its
 // nodes. The error contains the child's output.
 func (j job) run() (cpu time.Duration, err error) {
-	if j.Binary, err = program(); err != nil {
+	if j.Binary, err = processes.Locate(); err != nil {
 		return 0, err
 	}
 	file := filepath.Join(j.Dir, "job.json")

@@ -175,7 +175,7 @@ func TestAdviceClockSkew(t *testing.T) {
 }
 
 func TestAdviceIncompatibleBuild(t *testing.T) {
-	parallelWithNext(t)
+	t.Parallel()
 	next := setup{next: true}
 	m := startMixed(t, map[string]setup{"n1": next, "n2": next, "n3": next})
 	m.await("the next rules", func(context.Context) (bool, error) { return m.status("n1").Rules == nextRules, nil })

@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // patience bounds a test; it is for machines that are busy with other things.
@@ -48,12 +49,7 @@ func newCluster(t *testing.T, cfg lab.Config) *cluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit())
 	t.Cleanup(cancel)
-	cfg.Binary, cfg.Dir = exonode, t.TempDir()
-	l, err := lab.New(ctx, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &cluster{Lab: l, t: t, ctx: ctx, ids: make(map[string]string)}
+	c := &cluster{Lab: processes.New(t, cfg), t: t, ctx: ctx, ids: make(map[string]string)}
 	t.Cleanup(c.end)
 	c.client = c.newClient(0)
 	return c
@@ -76,7 +72,7 @@ func (c *cluster) identify() {
 	}
 }
 
-// end stops what runs, and shows what the nodes said if the test failed.
+// end stops what runs, and reports the nodes that ended by themselves.
 func (c *cluster) end() {
 	if err := c.Close(); err != nil {
 		c.t.Errorf("stop the cluster: %v", err)
@@ -85,26 +81,10 @@ func (c *cluster) end() {
 		select {
 		case e := <-c.Ended():
 			c.t.Errorf("%s ended by itself: %v", e.Name, e.Err)
-			continue
 		default:
+			return
 		}
-		break
 	}
-	if !c.t.Failed() {
-		return
-	}
-	for _, n := range c.Nodes() {
-		c.t.Logf("end of the log of %s:\n%s", n.Name, tail(c.LogFile(n.Name), 60))
-	}
-}
-
-func tail(path string, lines int) string {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return err.Error()
-	}
-	all := strings.Split(strings.TrimSpace(string(b)), "\n")
-	return strings.Join(all[max(0, len(all)-lines):], "\n")
 }
 
 // ports are this process's.
@@ -130,15 +110,12 @@ func (c *cluster) newClient(i int) *client.Client {
 	c.t.Helper()
 	addrs := c.Addrs()
 	i %= len(addrs)
-	cl, err := client.New(client.Config{
+	return processes.Client(c.t, client.Config{
 		Addresses: append(slices.Clone(addrs[i:]), addrs[:i]...),
 		// A paused node answers nothing; writers are to go on elsewhere.
 		Stall:    time.Second,
 		RetryFor: patience,
 	})
-	must(c.t, err)
-	c.t.Cleanup(func() { _ = cl.Close() }) // what was under way then is nobody's
-	return cl
 }
 
 func (c *cluster) addr(name string) string {

@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // These tests show symptoms in docs/TROUBLESHOOTING.md: the message, and that the remedy works.
@@ -26,7 +27,7 @@ func (c *cluster) ends(name string, status int, texts ...string) {
 	c.t.Helper()
 	select {
 	case e := <-c.Ended():
-		said := tail(e.Log, 5)
+		said := processes.Tail(e.Log, 5)
 		if exit, ok := errors.AsType[*exec.ExitError](e.Err); e.Name != name || !ok || exit.ExitCode() != status {
 			c.t.Fatalf("%s ended with %v, want status %d from %s:\n%s", e.Name, e.Err, status, name, said)
 		}

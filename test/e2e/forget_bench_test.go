@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // benched is a cluster under a benchmark.
@@ -21,23 +22,8 @@ type benched struct {
 
 func startBenched(b *testing.B, erasableNames bool) benched {
 	policy := fmt.Appendf(nil, "environment: development\nerasable_names: %t\n", erasableNames)
-	l, err := lab.New(b.Context(), lab.Config{Binary: exonode, Dir: b.TempDir(), Policy: policy})
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { _ = l.Close() })
-	if err := l.StartAll(b.Context()); err != nil {
-		b.Fatal(err)
-	}
-	var addrs []string
-	for _, n := range l.Nodes() {
-		addrs = append(addrs, n.API)
-	}
-	c, err := client.New(client.Config{Addresses: addrs})
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { _ = c.Close() })
+	addrs := processes.Start(b, lab.Config{Policy: policy}).Addrs()
+	c := processes.Client(b, client.Config{Addresses: addrs})
 	for _, addr := range addrs {
 		node, err := c.On(addr)
 		if err != nil {

@@ -4,14 +4,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
+
+	"github.com/exonode/exonode/test/processes"
 )
 
-var binary = flag.String("binary", "", "exonode `program` to test (default: a new build)")
-
-// exonode is the path of the program under test, in a directory that lasts as long as the run.
+// exonode is the path of the program under test.
 var exonode string
 
 func TestMain(m *testing.M) {
@@ -23,42 +21,15 @@ func TestMain(m *testing.M) {
 		// The tests wait more than they work.
 		_ = flag.Set("test.parallel", "5")
 	}
-	os.Exit(run(m))
+	var err error
+	if exonode, err = processes.Locate(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	m.Run()
 }
 
 func parallelSet() (set bool) {
 	flag.Visit(func(f *flag.Flag) { set = set || f.Name == "test.parallel" })
 	return set
-}
-
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "exonode-e2e-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	exonode = filepath.Join(dir, "exonode")
-	if err := provide(exonode); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return m.Run()
-}
-
-// provide builds the program at a path, or links to the one that -binary names.
-func provide(path string) error {
-	if *binary != "" {
-		program, err := filepath.Abs(*binary)
-		if err != nil {
-			return err
-		}
-		return os.Symlink(program, path)
-	}
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, "github.com/exonode/exonode/cmd/exonode")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build exonode: %w\n%s", err, out)
-	}
-	return nil
 }

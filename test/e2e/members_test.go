@@ -14,6 +14,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // TestMembers has a node join a cluster whose log is truncated: it fetches the
@@ -156,7 +157,7 @@ func (o *outsider) start() {
 		_ = lifeline.Close() // the node ends with it, or has ended
 		<-waited
 		if t.Failed() {
-			t.Logf("end of the log of %s:\n%s", o.name, tail(o.c.LogFile(o.name), 60))
+			t.Logf("end of the log of %s:\n%s", o.name, processes.Tail(o.c.LogFile(o.name), 60))
 		}
 	})
 }
@@ -188,7 +189,7 @@ func (o *outsider) ended(why string) {
 	o.c.t.Helper()
 	select {
 	case err := <-o.done:
-		last := tail(o.c.LogFile(o.name), 3)
+		last := processes.Tail(o.c.LogFile(o.name), 3)
 		if (err != nil) != (why != "") || !strings.Contains(last, why) {
 			o.c.t.Errorf("%s ended with %v: %s", o.name, err, last)
 		}

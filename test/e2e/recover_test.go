@@ -8,6 +8,7 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // TestRecover loses two of three nodes permanently, under load. The third one is recovered and
@@ -50,7 +51,7 @@ func TestRecover(t *testing.T) {
 	l.lightly(func() {
 		select {
 		case e := <-c.Ended():
-			if last := tail(c.LogFile("n1"), 2); e.Name != "n1" || e.Err == nil || !strings.Contains(last, "(older_epoch)") || !strings.Contains(last, "join as a new node") {
+			if last := processes.Tail(c.LogFile("n1"), 2); e.Name != "n1" || e.Err == nil || !strings.Contains(last, "(older_epoch)") || !strings.Contains(last, "join as a new node") {
 				t.Errorf("%s ended with %v: %s", e.Name, e.Err, last)
 			}
 		case <-c.ctx.Done():

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // TestUpgradeFromReleaseIsAdvisedForNames runs the commands of earlier releases against a cluster with erasable names.
@@ -14,7 +15,7 @@ func TestUpgradeFromReleaseIsAdvisedForNames(t *testing.T) {
 	long(t)
 	for _, commit := range []string{"a88cfd9c", "4c3aa112"} {
 		t.Run(commit, func(t *testing.T) {
-			released := buildReleased(t, commit)
+			released := processes.Released(t, commit)
 			c := startCluster(t, lab.Config{Policy: []byte("environment: development\nerasable_names: true\n")})
 			dir := t.TempDir()
 			for _, step := range [][2]string{

@@ -13,13 +13,14 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // TestUpgradeFromReleaseWithReloads has one upgraded node that reloads files, below a leader of version 0.3.0. That
 // leader must record the node's entries, and still find its destinations after a shortened one.
 func TestUpgradeFromReleaseWithReloads(t *testing.T) {
 	long(t)
-	released := buildReleased(t, "64c7dd96")
+	released := processes.Released(t, "64c7dd96")
 	dir := t.TempDir()
 	write := func(name, text string) {
 		next := filepath.Join(dir, "next")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,31 +14,11 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // The first release that can upgrade node by node, and its rules version.
 const releasedCommit, releasedRules = "79cdd75", 4
-
-// buildReleased returns a build of a release: the one that a variable such as EXONODE_79cdd75 names, or a new one
-// from the repository's history.
-func buildReleased(t *testing.T, commit string) string {
-	if program := os.Getenv("EXONODE_" + commit); program != "" {
-		return program
-	}
-	dir := t.TempDir()
-	for _, args := range [][]string{
-		{"git", "-C", "../..", "archive", "--output", filepath.Join(dir, "source.tar"), commit},
-		{"tar", "-C", dir, "-xf", filepath.Join(dir, "source.tar")},
-		{"go", "-C", dir, "build", "-ldflags=-s -w", "-o", "exonode", "./cmd/exonode"},
-	} {
-		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("build commit %s: %v: %v\n%s", commit, args, err, out)
-		}
-	}
-	return filepath.Join(dir, "exonode")
-}
 
 // inReleasedLayout reports whether a file belongs to a plain segment that begins where the previous one was full.
 func inReleasedLayout(file string) bool {
@@ -66,7 +45,7 @@ func (c *cluster) firstSegmentBytes(name string) (total int64) {
 // the rules are held, and then completes the upgrade. Only then may the nodes compress their entries.
 func TestUpgradeFromRelease(t *testing.T) {
 	long(t)
-	m := startBuilds(t, buildReleased(t, releasedCommit), exonode, map[string]setup{})
+	m := startBuilds(t, processes.Released(t, releasedCommit), exonode, map[string]setup{})
 	m.pump("history", segments.Length, 100) // a full segment, which needs no flag to be compressed
 	l := m.startLoad("released", 4)
 	names := []string{"n1", "n2", "n3"}
@@ -143,7 +122,7 @@ func TestUpgradeFromReleaseWithoutAlarm(t *testing.T) {
 }
 
 func upgradeWithoutAlarm(t *testing.T, commit string) {
-	m := startBuilds(t, buildReleased(t, commit), exonode, map[string]setup{})
+	m := startBuilds(t, processes.Released(t, commit), exonode, map[string]setup{})
 	l := m.startLoad("released", 4)
 	names := []string{"n1", "n2", "n3"}
 	m.restart(l, "n1", setup{next: true})

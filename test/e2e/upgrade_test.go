@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -20,26 +19,10 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/test/processes"
 )
 
 const oldRules, nextRules = gates.NewestRules, gates.NewestRules + 1
-
-// buildNext builds the binary of test/next once, and returns its path.
-var buildNext = sync.OnceValues(func() (string, error) {
-	cmd := exec.Command("go", "run", "./test/next", exonode+"-next")
-	cmd.Dir = "../.."
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build the next release: %w\n%s", err, out)
-	}
-	return exonode + "-next", nil
-})
-
-// parallelWithNext is t.Parallel for a test that needs the next build. The build starts at once, and runs beside
-// other tests. Otherwise, the tests that wait for it would take most of the places for parallel tests.
-func parallelWithNext(t *testing.T) {
-	go buildNext()
-	t.Parallel()
-}
 
 // setup is how a node runs. A nonVoter has no cosigning keys, so it is never promoted. With closing, it
 // closes a segment every second, if it may.
@@ -54,8 +37,7 @@ type mixed struct {
 }
 
 func startMixed(t *testing.T, setups map[string]setup) *mixed {
-	next, err := buildNext()
-	must(t, err)
+	next := processes.Next(t)
 	return startBuilds(t, exonode, next, setups)
 }
 
@@ -136,7 +118,7 @@ func (c *cluster) count(kind string) (n int) {
 // TestRollingUpgrade upgrades a cluster node by node under load. It stops halfway, goes back, and completes
 // the upgrade. After that, the old build can neither start nor join.
 func TestRollingUpgrade(t *testing.T) {
-	parallelWithNext(t)
+	t.Parallel()
 	m := startMixed(t, map[string]setup{})
 	l := m.startLoad("upgrade", 4)
 	waits := fmt.Sprintf("; version %d waits: ", nextRules)
@@ -177,7 +159,7 @@ func TestRollingUpgrade(t *testing.T) {
 	m.checkIdentical()
 	m.setups[joiner.Name] = setup{next: true}
 	m.start(joiner.Name)
-	if len(installed(t, tail(m.LogFile(joiner.Name), 1000))) == 0 {
+	if len(installed(t, processes.Tail(m.LogFile(joiner.Name), 1000))) == 0 {
 		t.Errorf("%s installed no manifest", joiner.Name)
 	}
 	if n := m.count(catalog.KindClusterRules); n != 1 {
@@ -193,7 +175,7 @@ func TestRollingUpgrade(t *testing.T) {
 // TestMissedRaise starts the old build on a directory from before the raise. It learns of the raise from its
 // peers, and stops. What it wrote until then doesn't harm the newer build.
 func TestMissedRaise(t *testing.T) {
-	parallelWithNext(t)
+	t.Parallel()
 	m := startMixed(t, map[string]setup{})
 	l := m.startLoad("missed", 2)
 	m.stop("n3")
@@ -219,7 +201,7 @@ func TestMissedRaise(t *testing.T) {
 
 // TestOldNonVoter checks that a member keeps the rules version although it doesn't vote.
 func TestOldNonVoter(t *testing.T) {
-	parallelWithNext(t)
+	t.Parallel()
 	m := startMixed(t, map[string]setup{"n1": {next: true, hold: true}, "n2": {next: true}, "n3": {next: true}, "n4": {nonVoter: true}})
 	l := m.startLoad("non-voter", 1)
 	_, err := m.Add()
@@ -241,9 +223,8 @@ func TestOldNonVoter(t *testing.T) {
 
 // TestNewChainStartsWithNewestRules checks that a new cluster needs no entry to raise the version.
 func TestNewChainStartsWithNewestRules(t *testing.T) {
-	parallelWithNext(t)
-	next, err := buildNext()
-	must(t, err)
+	t.Parallel()
+	next := processes.Next(t)
 	m := &mixed{cluster: startCluster(t, lab.Config{Nodes: 1, NodeBinary: func(lab.Node) string { return next }})}
 	if rules, n := m.status("n1").Rules, m.count(catalog.KindClusterRules); rules != nextRules || n != 0 {
 		t.Errorf("rules version %d after %d raises, want %d after none", rules, n, nextRules)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // TestYoungClusterDies kills all nodes of a cluster that has hardly begun, whose
@@ -54,8 +55,7 @@ func (c *cluster) move() {
 	b, err := json.Marshal(nodes)
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(c.Dir(), "lab.json"), b, 0o600))
-	c.Lab, err = lab.New(c.ctx, lab.Config{Binary: exonode, Dir: c.Dir()})
-	must(t, err)
+	c.Lab = processes.New(t, lab.Config{Dir: c.Dir()})
 	c.client = c.newClient(0)
 }
 

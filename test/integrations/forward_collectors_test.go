@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/kills"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // forwarder is a production cluster that starts without destinations.
@@ -26,20 +26,16 @@ type forwarder struct {
 }
 
 func startForwarder(t *testing.T) *forwarder {
-	f := &forwarder{recipes: &recipes{t: t, dir: t.TempDir()}, binary: kills.Build(t)}
+	f := &forwarder{recipes: &recipes{t: t, dir: t.TempDir()}, binary: processes.Binary(t)}
 	f.write("forward.yaml", "")
-	cluster, err := lab.New(t.Context(), lab.Config{
-		Binary: f.binary, Dir: filepath.Join(t.TempDir(), "cluster"), Environment: "production", Principals: true, Tokens: true,
+	cluster := processes.Start(t, lab.Config{
+		Environment: "production", Principals: true, Tokens: true,
 		Args: []string{"--forward", filepath.Join(f.dir, "forward.yaml")},
 	})
-	must(t, err)
-	t.Cleanup(func() { must(t, cluster.Close()) })
-	must(t, cluster.StartAll(t.Context()))
-	f.client, err = client.New(cluster.OwnConfig())
-	must(t, err)
-	t.Cleanup(func() { f.client.Close() })
+	f.client = processes.Client(t, cluster.OwnConfig())
 	f.use(f.binary, cluster.Addrs()...)
 	f.env = append(f.env, "EXONODE_TOKEN_FILE="+cluster.Access().TokenFile)
+	var err error
 	f.programs, err = filepath.Abs("../../bin/integrations")
 	must(t, err)
 	return f

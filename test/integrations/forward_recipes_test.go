@@ -24,7 +24,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/kills"
+	"github.com/exonode/exonode/test/processes"
 )
 
 func must(t testing.TB, err error) {
@@ -222,7 +222,7 @@ func parseLines(t *testing.T, text string) (all []received) {
 // TestForwardRecipes runs docs/guides/forward.md. The syslog receiver starts late.
 func TestForwardRecipes(t *testing.T) {
 	t.Parallel()
-	r, binary := prepare(t, "forward.md"), kills.Build(t)
+	r, binary := prepare(t, "forward.md"), processes.Binary(t)
 	if len(r.starts) != 3 {
 		t.Fatalf("the test starts three commands, but the page has %q", r.starts)
 	}

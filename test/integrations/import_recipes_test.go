@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/kills"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // january returns an event's time if it is that of the samples.
@@ -142,7 +142,7 @@ func TestDevHooks(t *testing.T) {
 	const key, body = "the key of the test's door", `{"door":"open"}`
 	r.write("hooks.yaml", "plain: {kind: door.plain}\nsigned: {kind: door.signed, signature: webhook-signature, secret-file: secret}\n")
 	r.write("secret", "whsec_"+base64.StdEncoding.EncodeToString([]byte(key)))
-	r.use(kills.Build(t), address)
+	r.use(processes.Binary(t), address)
 	r.start("dev", "exonode dev")
 	await(t, "the cluster", func() bool { return strings.Contains(r.read("dev.log"), "Ctrl-C") })
 	curl := fmt.Sprintf("curl -sS --fail-with-body --noproxy '*' http://%s/v1/hooks/", address)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/kills"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // receiver is a production cluster as the README makes it, with TLS. The commands of recipes act as its operator.
@@ -24,24 +24,18 @@ type receiver struct {
 // startReceiver starts three nodes with the recipes' hooks.yaml, and their policy.yaml if there is one. It gives
 // the recipes credentials/ and ca.pem.
 func startReceiver(r *recipes, args ...string) *receiver {
-	t, binary := r.t, kills.Build(r.t)
+	t, binary := r.t, processes.Binary(r.t)
 	n := &receiver{t: t, r: r}
 	r.write("hooks.yaml", r.read("hooks.yaml"))
 	var policy []byte
 	if text := r.read("policy.yaml"); text != "" {
 		policy = []byte("environment: production\n" + text)
 	}
-	var err error
-	n.Lab, err = lab.New(t.Context(), lab.Config{
-		Binary: binary, Dir: filepath.Join(t.TempDir(), "cluster"), Environment: "production", Principals: true, Tokens: true, TLS: true,
+	n.Lab = processes.Start(t, lab.Config{
+		Environment: "production", Principals: true, Tokens: true, TLS: true,
 		Policy: policy, Args: append(args, "--hooks", filepath.Join(r.dir, "hooks.yaml")),
 	})
-	must(t, err)
-	t.Cleanup(func() { must(t, n.Close()) })
-	must(t, n.StartAll(t.Context()))
-	n.client, err = client.New(n.OwnConfig())
-	must(t, err)
-	t.Cleanup(func() { n.client.Close() })
+	n.client = processes.Client(t, n.OwnConfig())
 	must(t, os.Symlink(n.Credentials(), filepath.Join(r.dir, "credentials")))
 	must(t, os.Symlink(n.Access().CA, filepath.Join(r.dir, "ca.pem")))
 	r.use(binary, n.Addrs()...)

@@ -8,7 +8,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"sync/atomic"
@@ -26,6 +25,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // TestWitnesses runs a node whose checkpoints a witness of transparency-dev cosigns, and
@@ -39,22 +39,12 @@ func TestWitnesses(t *testing.T) {
 	must(t, os.WriteFile(witnesses, []byte(foreign.policy.String()), 0o600))
 	must(t, os.WriteFile(logs, fmt.Appendf(nil, "log %s\nquorum none\n", vkey), 0o600))
 
-	binary := filepath.Join(dir, "exonode")
-	build := exec.Command("go", "build", "-C", "../..", "-ldflags=-s -w", "-o", binary, "./cmd/exonode")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	l := processes.Start(t, lab.Config{
+		Nodes: 1,
+		Args:  []string{"--ml-dsa", "--witnesses", witnesses, "--witness-logs", logs, "--witness-name", "exonode.example/witness"},
+	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	l, err := lab.New(ctx, lab.Config{
-		Binary: binary, Nodes: 1, Dir: filepath.Join(dir, "lab"),
-		Args: []string{"--ml-dsa", "--witnesses", witnesses, "--witness-logs", logs, "--witness-name", "exonode.example/witness"},
-	})
-	must(t, err)
-	t.Cleanup(func() { must(t, l.Close()) })
-	must(t, l.StartAll(ctx))
-	must(t, l.WaitReady(ctx))
 
 	t.Run("theirs cosigns ours", func(t *testing.T) { foreign.cosigns(ctx, t, l) })
 	t.Run("ours cosigns theirs", func(t *testing.T) {

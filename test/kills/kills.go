@@ -10,15 +10,14 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // Kills is how often a test kills its bridge.
@@ -52,41 +51,14 @@ type Cluster struct {
 	Accepted []int
 }
 
-// Build builds the program, and returns its path.
-func Build(t testing.TB) string {
-	t.Helper()
-	// The test may belong to a module without the program's dependencies.
-	root, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", "github.com/exonode/exonode").Output()
-	if err != nil {
-		t.Fatalf("find exonode's module: %v", err)
-	}
-	binary := filepath.Join(t.TempDir(), "exonode")
-	build := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", binary, "./cmd/exonode")
-	build.Dir = strings.TrimSpace(string(root))
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build exonode: %v\n%s", err, out)
-	}
-	return binary
-}
-
-// Start builds the program and starts a cluster, which ends with the test. args are for `exonode serve`.
+// Start starts a cluster, which ends with the test. args are for `exonode serve`.
 func Start(t testing.TB, args ...string) *Cluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
-	c := &Cluster{t: t, ctx: ctx, Binary: Build(t)}
-	var err error
-	c.Lab, err = lab.New(ctx, lab.Config{Binary: c.Binary, Dir: filepath.Join(t.TempDir(), "cluster"), Args: args})
-	c.must(err)
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	c.must(c.StartAll(ctx))
-	c.Client, err = client.New(client.Config{Addresses: c.Addrs(), RetryFor: patience})
-	c.must(err)
-	t.Cleanup(func() { c.Client.Close() })
+	c := &Cluster{t: t, ctx: ctx, Binary: processes.Binary(t)}
+	c.Lab = processes.Start(t, lab.Config{Args: args})
+	c.Client = processes.Client(t, client.Config{Addresses: c.Addrs(), RetryFor: patience})
 	return c
 }
 

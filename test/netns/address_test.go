@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/test/netns"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // TestAddresses runs clusters on hosts whose first address is of no use to their peers. Node n is reachable at
@@ -39,7 +40,7 @@ func TestAddresses(t *testing.T) {
 			t.Parallel()
 			released := program
 			if tc.old {
-				released = buildReleased(t, "a88cfd9c")
+				released = processes.Released(t, "a88cfd9c")
 			}
 			ctx := bounded(t, 150*time.Second)
 			c := newClusterOf(ctx, t, newNet(ctx, t), released)

@@ -4,19 +4,19 @@ package netns_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/exonode/exonode/test/netns"
+	"github.com/exonode/exonode/test/processes"
 )
 
-// program is the exonode under test, which TestMain builds unless EXONODE names it.
-var program = os.Getenv("EXONODE")
+// program is the exonode under test.
+var program string
 
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
@@ -26,20 +26,10 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	if program != "" {
-		return m.Run()
-	}
-	dir, err := os.MkdirTemp("", "exonode-netns-")
-	if err != nil {
+	flag.Parse()
+	var err error
+	if program, err = processes.Locate(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	program = filepath.Join(dir, "exonode")
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "github.com/exonode/exonode/cmd/exonode")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build exonode: %v\n%s", err, out)
 		return 1
 	}
 	return m.Run()

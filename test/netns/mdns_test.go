@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/test/netns"
+	"github.com/exonode/exonode/test/processes"
 )
 
 // found returns the payloads of the entries discovery.found.
@@ -171,23 +171,10 @@ func TestPortNotShared(t *testing.T) {
 	awaitReady(ctx, t, second)
 }
 
-// buildReleased returns a build of a released commit: the one that a variable such as EXONODE_79cdd75 names, or a new one.
-func buildReleased(t *testing.T, commit string) string {
-	if path := os.Getenv("EXONODE_" + commit); path != "" {
-		return path
-	}
-	dir := t.TempDir()
-	const script = `git -C ../.. archive "$1" | tar -C "$0" -x && CGO_ENABLED=0 go -C "$0" build -ldflags='-s -w' -o exonode ./cmd/exonode`
-	if out, err := exec.Command("sh", "-c", script, dir, commit).CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", commit, err, out)
-	}
-	return filepath.Join(dir, "exonode")
-}
-
 // TestReleased lets a node of one build join a cluster of the other. Only the joining node queries, so each
 // case shows one direction.
 func TestReleased(t *testing.T) {
-	released := buildReleased(t, "79cdd75")
+	released := processes.Released(t, "79cdd75")
 	for name, builds := range map[string]struct {
 		first, second string
 		avahi         bool

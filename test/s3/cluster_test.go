@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/processes"
 	"github.com/exonode/exonode/test/s3"
 )
 
@@ -50,25 +51,11 @@ type cluster struct {
 }
 
 func startCluster(t *testing.T, cfg lab.Config) *cluster {
-	cfg.Binary, cfg.Dir = os.Getenv("EXONODE_BINARY"), t.TempDir()
-	if cfg.Binary == "" {
+	if *processes.Named == "" {
 		t.Skip("run make s3-test")
 	}
-	l, err := lab.New(t.Context(), cfg)
-	must(t, err)
-	t.Cleanup(func() {
-		must(t, l.Close())
-		for _, n := range l.Nodes() {
-			log, _ := os.ReadFile(l.LogFile(n.Name))
-			if t.Failed() {
-				t.Logf("the log of %s ends with:\n%s", n.Name, log[max(0, len(log)-1500):])
-			}
-		}
-	})
-	must(t, l.StartAll(t.Context()))
-	c, err := client.New(client.Config{Addresses: l.Addrs(), RetryFor: 2 * time.Minute})
-	must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
+	l := processes.Start(t, cfg)
+	c := processes.Client(t, client.Config{Addresses: l.Addrs(), RetryFor: 2 * time.Minute})
 	return &cluster{l, t, c}
 }
 

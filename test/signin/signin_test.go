@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
 	"io/fs"
@@ -20,9 +19,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/processes"
 )
-
-var binary = flag.String("binary", "", "path of exonode (default: build it)")
 
 const policy = `environment: staging
 protect: [{what: app.deploy, approvals: 2, by: sre}]
@@ -54,16 +52,8 @@ type world struct {
 }
 
 func start(t *testing.T, policy string) *world {
-	w := &world{dir: t.TempDir(), binary: *binary}
-	if w.binary == "" {
-		w.binary = filepath.Join(w.dir, "exonode")
-		if out, err := exec.Command("go", "build", "-C", "../..", "-ldflags=-s -w", "-o", w.binary, "./cmd/exonode").CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-	}
-	l, err := lab.New(t.Context(), lab.Config{Binary: w.binary, Dir: filepath.Join(w.dir, "lab")})
-	check(t, err)
-	t.Cleanup(func() { check(t, l.Close()) })
+	w := &world{dir: t.TempDir(), binary: processes.Binary(t)}
+	l := processes.New(t, lab.Config{Dir: filepath.Join(w.dir, "lab")})
 	w.addrs = l.Addrs()
 	w.write(t, "policy.yaml", policy)
 	w.user(t, "founder").ok("init --policy policy.yaml --out cluster.json --principal olga=operator,auditor --principal abel=approver "+
