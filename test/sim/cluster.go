@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"sync"
@@ -132,6 +133,8 @@ type cluster struct {
 	still  chan struct{}
 	seen   *seen
 	shapes shapes
+	// log receives the nodes' logs.
+	log slog.Handler
 	// decided counts approved, rejected and withdrawn requests.
 	decided [3]atomic.Int64
 	// patient is the machine with damage that isn't known to be repaired, or nil.
@@ -259,7 +262,7 @@ func newCluster(cfg Config) (*cluster, error) {
 // clusterOf returns the machines for a cluster file, on a network of their own.
 func clusterOf(cfg Config, file *node.ClusterFile) *cluster {
 	c := &cluster{
-		cfg: cfg, file: file, dir: cfg.Dir, timing: timing(),
+		cfg: cfg, file: file, dir: cfg.Dir, timing: timing(), log: timeline.Handler(),
 		net: newNetwork(newSource(cfg.Seed, 1)), began: time.Now(), still: make(chan struct{}, 1), seen: newSeen(), shapes: shapes{kinds: make(map[string]string)},
 	}
 	if dir := c.tiers().Archive; dir != "" {
@@ -385,6 +388,17 @@ func (c *cluster) run(out *Outcome) {
 	out.Final = c.end(load)
 	out.History = c.rec.End()
 	out.History.Length = length // no client writes after that
+}
+
+// within reports whether a condition becomes true within a time limit.
+func (c *cluster) within(limit time.Duration, holds func() bool) bool {
+	// Long waits poll less often, since each poll costs processor time.
+	for began := time.Now(); !holds(); time.Sleep(max(10*time.Millisecond, time.Since(began)/500)) {
+		if time.Since(began) > limit {
+			return false
+		}
+	}
+	return true
 }
 
 // settled waits until every node that should run serves a linearizable read.

@@ -6,9 +6,11 @@
 // node.Platform replaces the operating system beneath the
 // nodes: the network is transporttest's, with links that are cut, slowed and reset;
 // the disk is Pebble's file system that loses what was not synced, with a model of
-// raft's log and vote beside it; and the clock is the bubble's. The HTTP server runs,
-// and nobody calls it: clients call the node. docs/decisions/0005-simulation.md says
+// raft's log and vote beside it; and the clock is the bubble's. A seed's clients
+// call the node directly, without HTTP. docs/decisions/0005-simulation.md says
 // what stands in for what, and what that hides.
+//
+// [Test] gives other tests the same machines and network, for stories with fixed steps.
 //
 // The tests of gates and requests run smaller clusters in the same way, without faults
 // but their own. TestMistakes runs clusters that evict, and makes an operator's mistakes

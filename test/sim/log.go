@@ -81,11 +81,11 @@ func (s *shapes) Write(text []byte) (int, error) {
 type handler struct {
 	seen *seen
 	json slog.Handler // checks the lines' shape
-	next slog.Handler // nil discards the records
+	next slog.Handler
 }
 
-func (h handler) Enabled(_ context.Context, l slog.Level) bool {
-	return h.next != nil || l >= slog.LevelInfo
+func (h handler) Enabled(ctx context.Context, l slog.Level) bool {
+	return l >= slog.LevelInfo || h.next.Enabled(ctx, l)
 }
 
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
@@ -100,33 +100,23 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 			return err
 		}
 	}
-	if h.next == nil {
-		return nil
-	}
 	return h.next.Handle(ctx, r)
 }
 
 func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	h.json = h.json.WithAttrs(attrs)
-	if h.next != nil {
-		h.next = h.next.WithAttrs(attrs)
-	}
+	h.next = h.next.WithAttrs(attrs)
 	return h
 }
 
 func (h handler) WithGroup(name string) slog.Handler {
 	h.json = h.json.WithGroup(name)
-	if h.next != nil {
-		h.next = h.next.WithGroup(name)
-	}
+	h.next = h.next.WithGroup(name)
 	return h
 }
 
 // logger returns the logger for one life of a node.
 func (c *cluster) logger(name string, life int) *slog.Logger {
-	h := handler{seen: c.seen, json: slog.NewJSONHandler(&c.shapes, nil)}
-	if recordsTimeline() {
-		h.next = timeline.Handler()
-	}
+	h := handler{seen: c.seen, json: slog.NewJSONHandler(&c.shapes, nil), next: c.log}
 	return slog.New(h).With("on", fmt.Sprintf("%s/%d", name, life))
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,10 +14,8 @@ import (
 
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/internal/datadir"
-	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/node/raftstore"
 )
 
 // machine is a host with its disk. At most one node runs on it.
@@ -33,6 +30,9 @@ type machine struct {
 	alone   bool
 	// joins is set if its node forms no cluster, although the machine is one of the first.
 	joins bool
+	// own, if not nil, is the configuration that a story has given the node. All its files are real then, and stay in
+	// one directory. It changes only while the machine is down.
+	own *node.Config
 
 	// booting is full while a node starts, since several faults may try to start it.
 	booting chan struct{}
@@ -72,6 +72,11 @@ type life struct {
 	dies  sync.Once
 	// released is closed once the crash has happened.
 	released chan struct{}
+	// A crash sets crashed before it closes over. crashedFor is the fatal error at that moment, if any.
+	crashed    bool
+	crashedFor error
+	// supervised is closed once the life is over, and the machine has tried any restart that the node asked for.
+	supervised chan struct{}
 	// frozen, if not nil, is closed at the end of a pause.
 	frozen atomic.Pointer[chan struct{}]
 	// plan holds the faults of the disk and the clock. m.mu guards it.
@@ -80,6 +85,9 @@ type life struct {
 
 // dirOf returns the data directory of a life.
 func (m *machine) dirOf(life int) string {
+	if m.own != nil {
+		return m.own.DataDir
+	}
 	return filepath.Join(m.c.dir, fmt.Sprintf("%s-%d", m.name, life))
 }
 
@@ -96,12 +104,13 @@ func (m *machine) boot() error {
 	l := &life{
 		m: m, disk: m.disk, dir: m.dirOf(m.lives), card: m.c.net.open(m.host),
 		over: make(chan struct{}), done: make(chan struct{}), dying: make(chan struct{}), released: make(chan struct{}),
+		supervised: make(chan struct{}),
 	}
 	before := m.dirOf(m.lives - 1)
 	ready := m.ready
 	m.ready = false
 	m.mu.Unlock()
-	if m.lives > 1 && !ready {
+	if m.lives > 1 && !ready && before != l.dir {
 		if err := copyDir(before, l.dir); err != nil {
 			return err
 		}
@@ -132,28 +141,32 @@ func (m *machine) boot() error {
 		close(l.done)
 		m.ended(l)
 	})
-	m.c.lives.Go(func() { // performs a crash that the node itself requests
-		select {
-		case <-l.dying:
-			if fatal := l.fatal.Load(); fatal != nil && errors.Is(*fatal, node.ErrCopy) {
-				time.Sleep(3 * time.Millisecond) // a process that exits still delivers its last message, which a crash would drop
-			}
-			m.crash(l)
-		case <-l.over:
-			close(l.released)
-		}
-		fatal := l.fatal.Load()
-		if fatal == nil {
-			return
-		}
-		m.checkSeat(*fatal)
-		if errors.Is(*fatal, node.ErrRestart) {
-			m.expectDamage(fmt.Sprint("restarts: ", *fatal))
-			m.c.seen.add("restarts for a repair")
-			m.start()
-		}
-	})
+	m.c.lives.Go(func() { m.supervise(l) })
 	return nil
+}
+
+// supervise performs a crash or a restart that the node itself requests.
+func (m *machine) supervise(l *life) {
+	defer close(l.supervised)
+	select {
+	case <-l.dying:
+		if fatal := l.fatal.Load(); fatal != nil && errors.Is(*fatal, node.ErrCopy) {
+			time.Sleep(3 * time.Millisecond) // a process that exits still delivers its last message, which a crash would drop
+		}
+		m.crash(l)
+	case <-l.over:
+		close(l.released)
+	}
+	fatal := l.fatal.Load()
+	if fatal == nil {
+		return
+	}
+	m.checkSeat(*fatal)
+	if errors.Is(*fatal, node.ErrRestart) {
+		m.expectDamage(fmt.Sprint("restarts: ", *fatal))
+		m.c.seen.add("restarts for a repair")
+		m.start()
+	}
 }
 
 // checkSeat reports an error that says that the node is a copy, or has an older disk.
@@ -185,61 +198,6 @@ func copyDir(from, to string) error {
 		return os.WriteFile(target, b, 0o600)
 	})
 }
-
-// expect returns how many nodes form the cluster, or 0 for a node that joins later.
-func (m *machine) expect() int {
-	switch {
-	case m.alone:
-		return 1
-	case m.at < m.c.cfg.Nodes && !m.joins:
-		return m.c.cfg.Nodes
-	}
-	return 0
-}
-
-func (l *life) config(gossip *gossip) node.Config {
-	m := l.m
-	file := m.c.file
-	seeds := m.c.net.seeds(m.c.cfg.Nodes)
-	if m.foreign != nil {
-		file = m.foreign
-	}
-	if m.alone {
-		seeds = nil
-	}
-	cfg := node.Config{
-		DataDir: l.dir, Cluster: file, Name: m.name, Version: "sim",
-		Listen:    node.Listen{Peer: net.JoinHostPort(m.host, peerPort), Gossip: net.JoinHostPort(m.host, gossipPort)},
-		Discovery: node.Discovery{Seeds: seeds, Expect: m.expect()},
-		API:       node.API{Listen: net.JoinHostPort(m.host, apiPort), Insecure: true},
-		Storage: node.Storage{
-			WriteTimeout: m.c.cfg.WriteTimeout, SnapshotLogs: m.c.cfg.SnapshotLogs, Tiers: m.c.tiers(),
-		},
-		Timing: m.c.timing, Checkpoints: node.Checkpoints{Interval: m.c.cfg.Checkpoints},
-		Logger: m.c.logger(m.name, m.lives), Fatal: l.failed, Chaos: true,
-	}
-	cfg.Platform = node.Platform{
-		Listen: l.card.listen, Dial: l.card.dial,
-		Gossip: func(g *membership.GossipConfig) {
-			g.Transport = gossip
-		},
-		Stores: &raftstore.Model{Log: l.disk.log, Stable: l.disk.vote, Files: flat{l.disk.files, manifestDir}, Dead: l.die, NoLatch: m.c.cfg.NoLatch},
-		Ledger: func(o *ledger.Options) {
-			o.FS = l.disk.files
-			o.CacheBytes = 1 << 20
-			o.MemTableBytes = 256 << 10
-		},
-		Outbox: queueFiles{l.disk.files}, Promises: flat{l.disk.files, promiseDir}, Signing: flat{l.disk.files, signingDir},
-		Die: l.die, SetAside: l.setAside, Without: m.c.cfg.Without,
-	}
-	if adapt := m.c.cfg.adapt; adapt != nil {
-		adapt(l, &cfg)
-	}
-	return cfg
-}
-
-// writeTimeout is Config.WriteTimeout's default.
-const writeTimeout = 3 * time.Second
 
 // failed is the node's Fatal callback: the process ends.
 func (l *life) failed(err error) {
@@ -277,6 +235,7 @@ func (m *machine) crash(l *life) { m.crashLeaving(l, l.disk.rng.crashLoss()) }
 // crashLeaving ends a life at this moment. Once the bubble is idle, it copies the disk, from which the next
 // life starts, and disconnects the node. Late writes of the old life go to the old disk.
 func (m *machine) crashLeaving(l *life, loss crashLoss) {
+	var files string // the copy of the real files
 	m.c.quiet(func() {
 		if !l.alive() {
 			return
@@ -286,13 +245,19 @@ func (m *machine) crashLeaving(l *life, loss crashLoss) {
 		m.disk = l.disk.crashLeaving(loss.surviving)
 		m.life = nil
 		m.ready = true
-		must(copyDir(l.dir, m.dirOf(m.lives+1)))
-		if loss.mark {
-			loseMark(m.dirOf(m.lives + 1))
+		l.crashed = true
+		files = m.dirOf(m.lives + 1)
+		if m.own != nil {
+			files += ".crashed"
+		}
+		must(copyDir(l.dir, files))
+		if loss.mark && m.own == nil {
+			loseMark(files)
 		}
 		m.last = fmt.Sprintf("crashed at %v", m.c.now())
 		if fatal := l.fatal.Load(); fatal != nil {
 			m.last += fmt.Sprintf(": %v", *fatal)
+			l.crashedFor = *fatal
 		}
 		l.card.end() // the node wakes up, and ended waits for m.mu
 		l.once.Do(func() { close(l.over) })
@@ -303,6 +268,27 @@ func (m *machine) crashLeaving(l *life, loss crashLoss) {
 		close(l.released)
 	default:
 	}
+	if m.own != nil && files != "" {
+		l.undoLateWrites(files)
+	}
+}
+
+// undoLateWrites waits until a crashed node has closed its directory, and replaces that with its copy.
+func (l *life) undoLateWrites(files string) {
+	<-l.done
+	must(os.RemoveAll(l.dir))
+	must(os.Rename(files, l.dir))
+}
+
+// failure returns the error with which a life has ended. It is nil after a crash that the node didn't request.
+func (l *life) failure() error {
+	if l.crashed {
+		return l.crashedFor
+	}
+	if fatal := l.fatal.Load(); fatal != nil {
+		return *fatal
+	}
+	return l.err
 }
 
 // loseMark empties the file that says how far a node has applied its log, as a power failure may.
@@ -314,7 +300,9 @@ func loseMark(dir string) {
 
 // bury ends the remaining goroutines of a crashed node.
 func (l *life) bury() {
-	must(l.node.Faults().Apply(faults.Plan{}))
+	if injected := l.node.Faults(); injected != nil {
+		must(injected.Apply(faults.Plan{}))
+	}
 	l.cancel()
 }
 

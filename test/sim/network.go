@@ -191,8 +191,9 @@ func (c *card) end() {
 	for _, l := range listeners {
 		_ = l.Close() // may be closed already
 	}
-	c.n.conns.Reset(net.JoinHostPort(c.host, peerPort))
-	c.n.conns.Reset(net.JoinHostPort(c.host, gossipPort))
+	for _, port := range []string{peerPort, gossipPort, apiPort} {
+		c.n.conns.Reset(net.JoinHostPort(c.host, port))
+	}
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
 	if c.n.cards[c.host] == c {
@@ -202,15 +203,12 @@ func (c *card) end() {
 
 var errEnded = errors.New("sim: the node has crashed")
 
-// listen opens a listener of the peers, or of the API, where nobody calls.
+// listen opens a listener for peers, gossip or the API.
 func (c *card) listen(addr string) (net.Listener, error) {
 	ap := netip.MustParseAddrPort(addr)
-	var l net.Listener = &idleListener{closed: make(chan struct{})}
-	if _, port, _ := net.SplitHostPort(addr); port != apiPort {
-		var err error
-		if l, err = c.n.conns.Listen(addr); err != nil {
-			return nil, err
-		}
+	l, err := c.n.conns.Listen(addr)
+	if err != nil {
+		return nil, err
 	}
 	l = tcpListener{l, net.TCPAddrFromAddrPort(ap)}
 	c.mu.Lock()
@@ -260,24 +258,6 @@ type tcpListener struct {
 }
 
 func (l tcpListener) Addr() net.Addr { return l.addr }
-
-// idleListener is never called.
-type idleListener struct {
-	closed chan struct{}
-	once   sync.Once
-}
-
-func (l *idleListener) Accept() (net.Conn, error) {
-	<-l.closed
-	return nil, net.ErrClosed
-}
-
-func (l *idleListener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
-}
-
-func (l *idleListener) Addr() net.Addr { return nil } // tcpListener's
 
 // gossip is the card as memberlist's transport.
 type gossip struct {

@@ -19,14 +19,17 @@ var timeline = slog.New(slog.DiscardHandler)
 var bubbleBegins = time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // recordTimeline writes the timeline to w. Call it before any cluster starts, and run one cluster at a time.
-func recordTimeline(w io.Writer) {
+func recordTimeline(w io.Writer) { timeline = slog.New(timelineHandler(w, slog.LevelDebug)) }
+
+// timelineHandler writes lines with their time in the bubble.
+func timelineHandler(w io.Writer, level slog.Level) slog.Handler {
 	sinceBeginning := func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey && a.Value.Kind() == slog.KindTime {
 			return slog.Duration("at", a.Value.Time().Sub(bubbleBegins))
 		}
 		return a
 	}
-	timeline = slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: sinceBeginning}))
+	return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: sinceBeginning})
 }
 
 func recordsTimeline() bool { return timeline.Enabled(context.Background(), slog.LevelDebug) }

@@ -485,17 +485,6 @@ func storeThatWins(c *cluster) {
 	}
 }
 
-// within reports whether a condition becomes true within a time limit.
-func (c *cluster) within(limit time.Duration, holds func() bool) bool {
-	// Long waits poll less often, since each poll costs processor time.
-	for began := time.Now(); !holds(); time.Sleep(max(10*time.Millisecond, time.Since(began)/500)) {
-		if time.Since(began) > limit {
-			return false
-		}
-	}
-	return true
-}
-
 // last returns the index of the last entry in a node's log.
 func (c *cluster) last(l *life) uint64 {
 	s, err := l.node.Status(context.Background())

@@ -72,7 +72,6 @@ type Server struct {
 
 // Serve starts a server, which gets all connections of package outbound until the test ends. So the test can't be parallel.
 func Serve(t *testing.T, p Protocol, handler http.Handler) *Server {
-	t.Setenv("OUTBOUNDTEST", "1") // panics in a parallel test
 	s := &Server{firewall: &firewall{accepted: make(chan net.Conn), closed: make(chan struct{})}}
 	server := &http.Server{Handler: handler, Protocols: new(http.Protocols), ErrorLog: log.New(io.Discard, "", 0)}
 	server.Protocols.SetHTTP1(true)
@@ -89,14 +88,20 @@ func Serve(t *testing.T, p Protocol, handler http.Handler) *Server {
 		}
 		go func() { _ = server.ServeTLS(s, "", "") }()
 	}
-	outbound.TestNetwork.Store(new(outbound.DialFunc(s.Dial)))
+	Use(t, s.Dial)
 	t.Cleanup(func() {
 		synctest.Wait()
 		_ = server.Close()
 		synctest.Wait()
-		outbound.TestNetwork.Store(nil)
 	})
 	return s
+}
+
+// Use makes package outbound open all its connections with dial, until the test ends. So the test can't be parallel.
+func Use(t *testing.T, dial outbound.DialFunc) {
+	t.Setenv("OUTBOUNDTEST", "1") // panics in a parallel test
+	outbound.TestNetwork.Store(&dial)
+	t.Cleanup(func() { outbound.TestNetwork.Store(nil) })
 }
 
 // crowd is the number of concurrent attempts with which Check fills a pool.
