@@ -69,6 +69,3 @@ func (n *Node) AdvanceChainClock(d time.Duration) {
 	defer n.store.clock.mu.Unlock()
 	n.store.clock.entry = n.store.clock.entry.Add(d)
 }
-
-// AskFor is how long AskMembers waits.
-const AskFor = askFor

@@ -1,23 +1,17 @@
 package node_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"github.com/hashicorp/memberlist"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/membership"
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/test/sim"
 )
 
 // clinic is an open node in a bubble, on which tests compare previews with what sweeps then delete.
@@ -26,23 +20,10 @@ type clinic struct {
 	events int
 }
 
-func newClinic(t *testing.T) *clinic {
+func newClinic(t *sim.T) *clinic {
 	n := &hangingNode{t: t, bucket: new(hangingBucket)}
 	cfg := config(t, newCluster(t, gates.Development), t.TempDir(), "n1")
-	cfg.Listen.Peer = "127.0.0.1:1"
-	cfg.API.Listen = "127.0.0.1:2"
-	cfg.Platform = node.Platform{
-		Listen: func(addr string) (_ net.Listener, err error) {
-			l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
-			if addr == cfg.API.Listen {
-				n.api = l
-			}
-			l.addr, err = net.ResolveTCPAddr("tcp", addr)
-			return l, err
-		},
-		Dial:   func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed },
-		Gossip: func(g *membership.GossipConfig) { g.Transport = new(memberlist.MockNetwork).NewTransport("n1") },
-	}
+	n.pipeAPI(cfg)
 	n.testNode = start(t, cfg)
 	n.ready(t, t.Context())
 	<-time.After(5 * time.Second) // for the newest rules
@@ -84,7 +65,7 @@ func (c *clinic) record(n int, kind, subject string, ago time.Duration) {
 
 // closeFor stops the node for a time.
 func (c *clinic) closeFor(d time.Duration) {
-	c.stop(c.t)
+	c.stop()
 	<-time.After(d)
 	c.testNode = c.again()
 	c.ready(c.t, c.t.Context())
@@ -141,7 +122,7 @@ func (c *clinic) takeOffer(d api.Deletion, want uint64) {
 
 func TestPreviewsAgreeWithWhatIsDeleted(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	sim.Test(t, func(t *sim.T) {
 		const day = 24 * time.Hour
 		c := newClinic(t)
 		c.record(20, "login.ok", "staff/1", 0)

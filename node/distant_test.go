@@ -23,6 +23,7 @@ import (
 	"github.com/exonode/exonode/internal/extract"
 	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/test/sim"
 )
 
 const (
@@ -42,7 +43,7 @@ func TestQuestionsWaitForFewRoundTrips(t *testing.T) {
 	}
 	limit := min(30, count-2)
 	page := fmt.Sprint("subject=plain&limit=", limit)
-	synctest.Test(t, func(t *testing.T) {
+	sim.Test(t, func(t *sim.T) {
 		n := scatteredNode(t, count)
 		named, _ := json.Marshal(n.plain) // numbers always marshal
 		preview := func(request string) func() int {
@@ -94,7 +95,7 @@ func TestQuestionsWaitForFewRoundTrips(t *testing.T) {
 // TestExtractIsNeverSilent checks that an extract sends something while it waits for the archive.
 func TestExtractIsNeverSilent(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	sim.Test(t, func(t *sim.T) {
 		n := evictedNode(t)
 		began := time.Now()
 		conn := n.send("root", "GET /v1/extract", "/v1/extract?workspace=default", stays)
@@ -124,7 +125,7 @@ type distantNode struct {
 
 // scatteredNode returns a node that has evicted count events with the subject "plain", as many with the subject "caused",
 // and some requests for approval.
-func scatteredNode(t *testing.T, count int) *distantNode {
+func scatteredNode(t *sim.T, count int) *distantNode {
 	n := &distantNode{hangingNode: evictedNode(t), distant: new(distantBucket), requests: min(count, 40)}
 	n.cfg.Platform.Ledger = func(o *ledger.Options) {
 		o.OpenBucket = func(location string) (_ bucket.Bucket, err error) {
@@ -187,7 +188,7 @@ func scatteredNode(t *testing.T, count int) *distantNode {
 
 // restart empties the node's cache, and resets the count of reads.
 func (n *distantNode) restart() {
-	n.stop(n.t)
+	n.stop()
 	n.testNode = n.again()
 	n.ready(n.t, n.t.Context())
 	// The entries of the start fill a segment. The node reads that back when it archives it, which must not count.

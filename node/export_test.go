@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"github.com/hashicorp/raft"
@@ -28,27 +27,6 @@ func (n *Node) Snapshot() error {
 
 // Leads reports whether raft leads here.
 func (n *Node) Leads() bool { return n.host.get().leads() }
-
-// RunsRaft reports whether raft has started here, and has not stopped.
-func (n *Node) RunsRaft() bool {
-	n.host.mu.Lock()
-	defer n.host.mu.Unlock()
-	return n.host.get() != nil && !n.host.stopped
-}
-
-// Campaign starts an election at once, as electIfAlone does, unless the node has heard from a leader.
-// It reports false if the node knows no voters yet. Raft must run.
-func (n *Node) Campaign() (bool, error) {
-	r := n.host.get()
-	if len(r.GetConfiguration().Configuration().Servers) == 0 {
-		return false, nil
-	}
-	usual := r.ReloadableConfig()
-	longer := usual
-	longer.HeartbeatTimeout++
-	longer.ElectionTimeout++
-	return true, errors.Join(r.ReloadConfig(longer), r.ReloadConfig(usual))
-}
 
 // Outlived returns the error with which the node would end if it had been without a leader for long.
 func (n *Node) Outlived(ctx context.Context) error { return n.net.expelled(ctx, outlivedAfter) }

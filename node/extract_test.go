@@ -1,26 +1,20 @@
 package node_test
 
 import (
-	"context"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"github.com/hashicorp/memberlist"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/extract"
-	"github.com/exonode/exonode/membership"
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/test/sim"
 )
 
 // pausingWriter calls a function once the first line of a response is written.
@@ -39,7 +33,7 @@ func (w *pausingWriter) Flush() {
 // TestExtractWhileChainChanges erases payloads, and revokes a role, after an extract has got its first checkpoint.
 func TestExtractWhileChainChanges(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	sim.Test(t, func(t *sim.T) {
 		n, handler := extractNode(t)
 		serve := func(who, method, target, body string, pause func()) (text string) {
 			r := httptest.NewRequestWithContext(t.Context(), method, "http://127.0.0.1"+target, strings.NewReader(body))
@@ -101,12 +95,12 @@ func TestExtractWhileChainChanges(t *testing.T) {
 }
 
 // extractNode returns a node in a bubble, and its API. Payloads expire after a minute, and ann reads the workspace default.
-func extractNode(t *testing.T) (*testNode, http.Handler) {
+func extractNode(t *sim.T) (*testNode, http.Handler) {
 	return retainingNode(t, "{what: '*', for: 1m}")
 }
 
 // retainingNode is like extractNode, with other retention rules.
-func retainingNode(t *testing.T, rules string) (*testNode, http.Handler) {
+func retainingNode(t *sim.T, rules string) (*testNode, http.Handler) {
 	policy, err := policyfile.Parse([]byte("environment: development\nretain: [" + rules + "]"))
 	if err != nil {
 		t.Fatal(err)
@@ -123,16 +117,7 @@ func retainingNode(t *testing.T, rules string) (*testNode, http.Handler) {
 		g.Tokens = append(g.Tokens, fmt.Appendf(nil, `{"id":"%stoken","principal":"%[1]s","hash":"%s"}`, who, hex.EncodeToString(hash[:])))
 	}
 	cfg := config(t, clusterOf(t, open.Secret, g), t.TempDir(), "n1")
-	cfg.Listen.Peer, cfg.API.Listen, cfg.Checkpoints.Interval = "127.0.0.1:1", "127.0.0.1:2", time.Second
-	cfg.Platform = node.Platform{
-		Listen: func(addr string) (_ net.Listener, err error) {
-			l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
-			l.addr, err = net.ResolveTCPAddr("tcp", addr)
-			return l, err
-		},
-		Dial:   func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed },
-		Gossip: func(g *membership.GossipConfig) { g.Transport = new(memberlist.MockNetwork).NewTransport("n1") },
-	}
+	cfg.Checkpoints.Interval = time.Second
 	n := start(t, cfg)
 	n.ready(t, t.Context())
 	<-time.After(5 * time.Second) // for the newest rules

@@ -27,7 +27,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/hashicorp/memberlist"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
@@ -37,8 +36,8 @@ import (
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/ledger"
-	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/test/sim"
 )
 
 // archiveUse says what a route does while the archive hangs, if its caller sets no deadline.
@@ -141,7 +140,7 @@ var otherRoutes = strings.Split(strings.Join(strings.Fields(`
 // TestRoutesWithHangingArchive checks that no read outlasts its caller. All times are those of a bubble.
 func TestRoutesWithHangingArchive(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	sim.Test(t, func(t *sim.T) {
 		n := evictedNode(t)
 		want := slices.Concat(slices.Collect(maps.Keys(readRoutes)), otherRoutes)
 		slices.Sort(want)
@@ -196,7 +195,7 @@ func TestRoutesWithHangingArchive(t *testing.T) {
 		defer waiting.Close()
 		synctest.Wait()
 		began := time.Now()
-		n.stop(t)
+		n.stop()
 		if time.Since(began) > 10*time.Second {
 			t.Errorf("the node took %v to stop", time.Since(began))
 		}
@@ -265,7 +264,7 @@ func (a answer) String() string {
 // hangingNode is a node in a bubble, whose archive can hang.
 type hangingNode struct {
 	*testNode
-	t         *testing.T
+	t         *sim.T
 	dir       string
 	api       *pipeListener
 	bucket    *hangingBucket
@@ -284,7 +283,7 @@ read_logging: [default]
 // evictedNode returns a node that has evicted an EVENT, a REDACTION, a PENDING call with one approval, an event that has
 // ASKED for approval, permits, an emergency, a token, a checkpoint and two policies. A second APPROVAL is on its
 // disk, and ends the first message of a watch from BATCH. Its cache is empty, and its archive hangs.
-func evictedNode(t *testing.T) *hangingNode {
+func evictedNode(t *sim.T) *hangingNode {
 	policy, err := policyfile.Parse([]byte(evictedPolicy))
 	if err != nil {
 		t.Fatal(err)
@@ -307,19 +306,9 @@ func evictedNode(t *testing.T) *hangingNode {
 	}
 	n := &hangingNode{t: t, dir: t.TempDir(), bucket: new(hangingBucket)}
 	cfg := config(t, clusterOf(t, open.Secret, g), n.dir, "n1")
-	cfg.Listen.Peer, cfg.API.Listen = "127.0.0.1:1", "127.0.0.1:2"
+	n.pipeAPI(cfg)
 	cfg.Storage.Tiers = node.Tiers{SegmentAge: time.Minute, Archive: t.TempDir(), Window: ledger.Window{Bytes: 1}}
 	cfg.Platform = node.Platform{
-		Listen: func(addr string) (net.Listener, error) {
-			l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
-			if addr == cfg.API.Listen {
-				n.api = l
-			}
-			l.addr, err = net.ResolveTCPAddr("tcp", addr)
-			return l, err
-		},
-		Dial:   func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed },
-		Gossip: func(g *membership.GossipConfig) { g.Transport = new(memberlist.MockNetwork).NewTransport("n1") },
 		Ledger: func(o *ledger.Options) {
 			o.OpenBucket = func(location string) (_ bucket.Bucket, err error) {
 				n.bucket.Bucket, err = bucket.Open(location)
@@ -403,7 +392,7 @@ func evictedNode(t *testing.T) *hangingNode {
 	name("APPROVAL", approval)
 	name("BATCH", approval-255)
 	<-time.After(time.Minute) // for the eviction
-	n.stop(t)
+	n.stop()
 	n.bucket.hang()
 	n.testNode = n.again()
 	n.ready(t, t.Context())
@@ -412,13 +401,28 @@ func evictedNode(t *testing.T) *hangingNode {
 	return n
 }
 
+// pipeAPI serves the API on pipes, of which a caller can close one direction.
+func (n *hangingNode) pipeAPI(cfg node.Config) {
+	hostOf(n.t, cfg).Adapt = func(c *node.Config) {
+		listen := c.Platform.Listen
+		c.Platform.Listen = func(addr string) (net.Listener, error) {
+			if addr != cfg.API.Listen {
+				return listen(addr)
+			}
+			tcp, err := net.ResolveTCPAddr("tcp", addr)
+			n.api = &pipeListener{addr: tcp, conns: make(chan net.Conn), closed: make(chan struct{})}
+			return n.api, err
+		}
+	}
+}
+
 type quiet struct{ pebble.Logger }
 
 func (quiet) Infof(string, ...any) {}
 
 // forgetFirstSection restarts the node with a search index that lacks the first entries.
 func (n *hangingNode) forgetFirstSection() {
-	n.stop(n.t)
+	n.stop()
 	db, err := pebble.Open(filepath.Join(n.dir, "ledger", "db"), &pebble.Options{Logger: quiet{pebble.DefaultLogger}})
 	if err == nil {
 		err = errors.Join(db.DeleteRange([]byte("t\xfc"), []byte("t\xfd"), pebble.Sync), db.Close())

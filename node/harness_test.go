@@ -1,30 +1,24 @@
 package node_test
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"io"
-	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/datadir"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/wait"
-	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/test/sim"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -62,94 +56,62 @@ func clusterOf(t testing.TB, secret transport.Secret, g *fsm.Genesis) *node.Clus
 	return c
 }
 
-// testNode is a node of a test cluster, running in this process.
+// testNode is one process of a story's node.
 type testNode struct {
 	*node.Node
-	owner  testing.TB // the node stops when this test ends
-	cfg    node.Config
-	cancel context.CancelFunc
-	done   chan error
-	once   sync.Once
+	story *sim.T
+	host  *sim.Node
+	cfg   node.Config
 }
 
-// ports allocates ports for this process.
-var ports lab.Ports
+// config adds a machine, and returns the configuration of a cluster with one node on it.
+func config(t *sim.T, cluster *node.ClusterFile, dir, name string) node.Config {
+	cfg := t.AddNode().Config
+	cfg.DataDir = dir
+	cfg.Cluster = cluster
+	cfg.Name = name
+	cfg.Discovery.Expect = 1
+	cfg.Limits.Leaderless = time.Minute
+	cfg.Checkpoints.Interval = 100 * time.Millisecond // many tests wait for one
+	return cfg
+}
 
-func freePort(t testing.TB) string {
+// hostOf gives a configuration to its machine.
+func hostOf(t *sim.T, cfg node.Config) *sim.Node {
+	host := t.At(cfg.Listen.Peer)
+	host.Config = cfg
+	return host
+}
+
+func start(t *sim.T, cfg node.Config) *testNode {
 	t.Helper()
-	addr, err := ports.Addr()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return addr
-}
-
-func testLogger(name string) *slog.Logger {
-	out := io.Discard
-	if testing.Verbose() {
-		out = os.Stderr
-	}
-	return slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelInfo})).With("test_node", name)
-}
-
-// config returns the configuration of a cluster with one node. Its calls wait for a slow disk or a slow
-// election for as long as a test does.
-func config(t testing.TB, cluster *node.ClusterFile, dir, name string) node.Config {
-	return node.Config{
-		DataDir: dir, Cluster: cluster, Name: name, Version: "test",
-		Listen:      node.Listen{Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0"},
-		Discovery:   node.Discovery{Expect: 1},
-		API:         node.API{Listen: "127.0.0.1:0"},
-		Timing:      node.Loopback(),
-		Storage:     node.Storage{WriteTimeout: time.Minute, ApplyTimeout: time.Minute},
-		Limits:      pipeline.Limits{Leaderless: time.Minute},
-		Checkpoints: node.Checkpoints{Interval: 100 * time.Millisecond}, // many tests wait for one
-		Logger:      testLogger(name),
-		Fatal:       func(err error) { t.Errorf("fatal: %v", err) },
-	}
-}
-
-func start(t testing.TB, cfg node.Config) *testNode {
-	t.Helper()
-	n, err := node.New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	tn := &testNode{Node: n, owner: t, cfg: cfg, cancel: cancel, done: make(chan error, 1)}
-	go func() { tn.done <- n.Run(ctx) }()
-	t.Cleanup(func() { tn.stop(t) })
-	return tn
+	host := hostOf(t, cfg)
+	host.Start()
+	return &testNode{Node: host.Process(), story: t, host: host, cfg: cfg}
 }
 
 // again restarts a stopped node.
-func (n *testNode) again() *testNode { return start(n.owner, n.cfg) }
+func (n *testNode) again() *testNode { return start(n.story, n.cfg) }
 
-// stop also checks that the table of paths covers what the node has left, whatever the test made it do.
-func (n *testNode) stop(t testing.TB) {
-	t.Helper()
-	n.once.Do(func() {
-		n.cancel()
-		if err := <-n.done; err != nil {
-			t.Errorf("node stopped: %v", err)
-		}
-		if names, err := datadir.Unlisted(n.cfg.DataDir); len(names) > 0 || err != nil {
-			t.Errorf("add rows for %q to internal/datadir/layout.go (%v)", names, err)
-		}
-	})
+func (n *testNode) stop() { n.host.Stop() }
+
+// endsWith waits until the node ends by itself, and checks its error.
+func (n *testNode) endsWith(want error) {
+	n.story.Helper()
+	if err := n.host.Ended(); !errors.Is(err, want) {
+		n.story.Errorf("%s has ended with %v, want %v", n.cfg.Name, err, want)
+	}
 }
 
-// startCluster starts n nodes that have the first one's address as their seed. If there are several, the
-// leader may change whenever the machine stalls. A test that can't allow that uses startSteady.
-func startCluster(t testing.TB, env gates.Environment, n int, change func(*node.Config)) []*testNode {
+// startCluster starts n nodes that have the first one's address as their seed.
+func startCluster(t *sim.T, env gates.Environment, n int, change func(*node.Config)) []*testNode {
 	t.Helper()
-	cluster, seed, dir := newCluster(t, env), freePort(t), t.TempDir()
+	cluster := newCluster(t, env)
+	var seed string
 	var nodes []*testNode
 	for i := range n {
-		cfg := config(t, cluster, filepath.Join(dir, fmt.Sprint(i)), fmt.Sprintf("n%d", i+1))
-		if i == 0 {
-			cfg.Listen.Peer = seed
-		}
+		cfg := config(t, cluster, t.TempDir(), fmt.Sprintf("n%d", i+1))
+		seed = cmp.Or(seed, cfg.Listen.Peer)
 		cfg.Discovery = node.Discovery{Seeds: []string{seed}, Expect: n}
 		if change != nil {
 			change(&cfg)
@@ -157,7 +119,6 @@ func startCluster(t testing.TB, env gates.Environment, n int, change func(*node.
 		nodes = append(nodes, start(t, cfg))
 	}
 	if n > 1 {
-		elect(t, nodes)
 		awaitAcquainted(t, nodes)
 	}
 	return nodes
@@ -169,25 +130,6 @@ func severalNodes() int {
 		return 2
 	}
 	return 3
-}
-
-// elect starts the first election of a new cluster, which would otherwise wait for a heartbeat timeout.
-func elect(t testing.TB, nodes []*testNode) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for runningRaft(nodes) < len(nodes) {
-		if !wait.For(ctx, 10*time.Millisecond) {
-			t.Fatal("the nodes do not form a cluster")
-		}
-	}
-	for _, n := range nodes {
-		if began, err := n.Campaign(); err != nil {
-			t.Fatal(err)
-		} else if began {
-			return
-		}
-	}
 }
 
 // awaitAcquainted waits for what a new cluster usually has at once, but gets later if a node was slow to answer:
@@ -210,46 +152,6 @@ func awaitAcquainted(t testing.TB, nodes []*testNode) {
 				t.Fatalf("%s has rules version %d, and members %+v: %v", n.cfg.Name, rules, status.Members, err)
 			}
 		}
-	}
-}
-
-// runningRaft returns the number of nodes that run raft.
-func runningRaft(nodes []*testNode) (count int) {
-	for _, n := range nodes {
-		if n.RunsRaft() {
-			count++
-		}
-	}
-	return count
-}
-
-// startSteady is like startCluster, but raft's timeouts outlast a stall of the machine. The leader changes only if
-// it hands over. Use stopSteady to stop all nodes.
-func startSteady(t testing.TB, env gates.Environment, n int, change func(*node.Config)) []*testNode {
-	t.Helper()
-	const timeout = 10 * time.Second // a failed election must be repeated well before a test gives up
-	nodes := startCluster(t, env, n, func(c *node.Config) {
-		c.Timing.Heartbeat, c.Timing.Election, c.Timing.Lease = timeout, timeout, timeout
-		c.Platform.Gossip = func(g *membership.GossipConfig) { g.Profile = membership.Loopback } // as with node.Loopback
-		if change != nil {
-			change(c)
-		}
-	})
-	t.Cleanup(func() { stopSteady(t, nodes) })
-	return slices.Clone(nodes)
-}
-
-// stopSteady stops the nodes of startSteady in order. Once the quorum is gone, it halts raft first: the node
-// wouldn't notice the loss, and would wait in vain to record its shutdown.
-func stopSteady(t testing.TB, nodes []*testNode) {
-	t.Helper()
-	for _, n := range nodes {
-		if n.RunsRaft() && runningRaft(nodes) <= len(nodes)/2 {
-			if err := n.HaltRaft(); err != nil {
-				t.Error(err)
-			}
-		}
-		n.stop(t)
 	}
 }
 

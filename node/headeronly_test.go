@@ -8,17 +8,17 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/test/sim"
 )
 
 // TestRedactionNeedsOnlyHeader redacts an event, a call and a request after the archive has lost all payloads.
 func TestRedactionNeedsOnlyHeader(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	sim.Test(t, func(t *sim.T) {
 		n := evictedNode(t)
 		objects, _ := filepath.Glob(n.cfg.Storage.Tiers.Archive + "/*/segments/*.payloads")
 		for _, name := range objects {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/test/sim"
 )
 
 // TestLargeCommands checks that commands grow only if every member says that it has the memory.
@@ -23,22 +23,21 @@ func TestLargeCommands(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			nodes := startSteady(t, gates.Development, 2, c.change)
-			lead := leader(t, ctx, nodes)
-			sameChains(t, ctx, nodes)
-			for i, n := range nodes {
-				// A member may fail to answer in time, which rightly counts as a refusal.
-				for n.AllowsLargeCommands(ctx, nodes[1-i].Node) != c.want {
-					if !c.want || !wait.For(ctx, 10*time.Millisecond) {
+			sim.Test(t, func(t *sim.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				nodes := startCluster(t, gates.Development, 2, c.change)
+				lead := leader(t, ctx, nodes)
+				sameChains(t, ctx, nodes)
+				for i, n := range nodes {
+					if n.AllowsLargeCommands(ctx, nodes[1-i].Node) != c.want {
 						t.Fatalf("%s does not conclude %t", n.cfg.Name, c.want)
 					}
+					if n != lead && n.AllowsLargeCommands(ctx) { // on the leader, its own loop would interfere
+						t.Error("large commands are allowed although a member is silent")
+					}
 				}
-				if n != lead && n.AllowsLargeCommands(ctx) { // on the leader, its own loop would interfere
-					t.Error("large commands are allowed although a member is silent")
-				}
-			}
+			})
 		})
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/raftstore"
+	"github.com/exonode/exonode/test/sim"
 )
 
 // onDisk has the ledger of a node stand on a file system that can crash.
@@ -31,7 +32,7 @@ func onDisk(disk *vfs.MemFS) node.Platform {
 }
 
 // makeDirs makes a directory that no crash takes away.
-func makeDirs(t *testing.T, disk *vfs.MemFS, dir string) {
+func makeDirs(t *sim.T, disk *vfs.MemFS, dir string) {
 	t.Helper()
 	if err := disk.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -53,7 +54,7 @@ func makeDirs(t *testing.T, disk *vfs.MemFS, dir string) {
 // lostQuorum is what is left of a cluster of three: one stopped node, which has
 // events in raft's log that its ledger lost.
 type lostQuorum struct {
-	t      *testing.T
+	t      *sim.T
 	ctx    context.Context
 	cfg    node.Config
 	disk   *vfs.MemFS
@@ -70,10 +71,10 @@ const (
 	unsigned lastEvents = false
 )
 
-func loseQuorum(t *testing.T, ctx context.Context, backend raftstore.Backend, last lastEvents) *lostQuorum {
+func loseQuorum(t *sim.T, ctx context.Context, backend raftstore.Backend, last lastEvents) *lostQuorum {
 	t.Helper()
 	disk := vfs.NewCrashableMem()
-	nodes := startSteady(t, gates.Development, 3, func(cfg *node.Config) {
+	nodes := startCluster(t, gates.Development, 3, func(cfg *node.Config) {
 		cfg.Storage.LogBackend = backend
 		if cfg.Name == "n3" {
 			makeDirs(t, disk, cfg.DataDir)
@@ -88,7 +89,7 @@ func loseQuorum(t *testing.T, ctx context.Context, backend raftstore.Backend, la
 			l.disk = disk.CrashClone(vfs.CrashCloneCfg{RNG: rand.New(rand.NewPCG(1, 1))})
 			l.awaitLogKey()
 			if last == unsigned { // from here on, the survivor neither signs nor saves a checkpoint
-				nodes[2].stop(t)
+				nodes[2].stop()
 				nodes[2].cfg.Checkpoints.Off = true
 				nodes[2] = nodes[2].again()
 			}
@@ -107,12 +108,13 @@ func loseQuorum(t *testing.T, ctx context.Context, backend raftstore.Backend, la
 	if err != nil {
 		t.Fatal(err)
 	}
-	stopSteady(t, nodes)
+	for _, n := range nodes {
+		n.stop()
+	}
 	if err := os.Remove(l.mark()); err != nil {
 		t.Fatal(err)
 	}
-	l.cfg.Discovery, l.cfg.Timing = node.Discovery{}, node.Loopback()
-	l.cfg.Listen.Peer = "127.0.0.1:0"
+	l.cfg.Discovery = node.Discovery{}
 	l.on(l.disk)
 	return l
 }
@@ -136,7 +138,7 @@ func (l *lostQuorum) save() (restore func(disk *vfs.MemFS)) {
 }
 
 // copyTree copies a directory with the modes of its files.
-func copyTree(t *testing.T, to, from string) {
+func copyTree(t *sim.T, to, from string) {
 	t.Helper()
 	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -261,61 +263,63 @@ func TestRecover(t *testing.T) {
 				t.Skip("make test-full runs it; TestRecover/wal covers recovery")
 			}
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			l := loseQuorum(t, ctx, backend, unsigned)
-			// Were it killed, and the power had not failed, all that it had applied would stay as it is.
-			power := l.disk
-			l.on(power.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))}))
-			if err := os.WriteFile(l.mark(), bytes.Repeat([]byte{0xff}, 8), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			plan, err := node.PlanRecovery(l.recovery("", nil))
-			if err != nil || plan.Commands != 0 {
-				t.Fatalf("killed: %+v, %v", plan, err)
-			}
-			if err := os.Remove(l.mark()); err != nil {
-				t.Fatal(err)
-			}
-			l.on(power)
-			plan, err = node.PlanRecovery(l.recovery("", nil))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if plan.Commands == 0 || plan.Epoch != 1 || len(plan.Lost) != 2 || plan.LastIndex < plan.Applied+plan.Commands || plan.Resumed {
-				t.Errorf("plan %+v", plan)
-			}
-			done, err := node.Recover(l.recovery("a fire", nil))
-			if err != nil || fmt.Sprint(done) != fmt.Sprint(plan) {
-				t.Fatalf("planned %+v, done %+v, %v", plan, done, err)
-			}
-			n := l.check(1)
-			joined := []*testNode{n}
-			for i := range 2 {
-				cfg := config(t, l.cfg.Cluster, filepath.Join(t.TempDir(), "data"), fmt.Sprint("late", i))
-				cfg.Discovery = node.Discovery{Seeds: []string{n.PeerAddr()}}
-				joined = append(joined, start(t, cfg))
-				if _, err := joined[i+1].append(ctx, event("test:joined", i)); err != nil {
+			sim.Test(t, func(t *sim.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				l := loseQuorum(t, ctx, backend, unsigned)
+				// Were it killed, and the power had not failed, all that it had applied would stay as it is.
+				power := l.disk
+				l.on(power.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))}))
+				if err := os.WriteFile(l.mark(), bytes.Repeat([]byte{0xff}, 8), 0o600); err != nil {
 					t.Fatal(err)
 				}
-			}
-			sameChains(t, ctx, joined)
-			for _, n := range joined {
-				if head, err := n.Head(ctx); err != nil || head.Epoch != 1 {
-					t.Errorf("epoch %d, %v", head.Epoch, err)
+				plan, err := node.PlanRecovery(l.recovery("", nil))
+				if err != nil || plan.Commands != 0 {
+					t.Fatalf("killed: %+v, %v", plan, err)
 				}
-			}
-			if testing.Short() {
-				return
-			}
-			// Again, of the one that has voted in two epochs.
-			joined[1].stop(t)
-			joined[2].stop(t)
-			n.stop(t)
-			if _, err := node.Recover(l.recovery("", nil)); err != nil {
-				t.Fatal(err)
-			}
-			l.check(2)
+				if err := os.Remove(l.mark()); err != nil {
+					t.Fatal(err)
+				}
+				l.on(power)
+				plan, err = node.PlanRecovery(l.recovery("", nil))
+				if err != nil {
+					t.Fatal(err)
+				}
+				if plan.Commands == 0 || plan.Epoch != 1 || len(plan.Lost) != 2 || plan.LastIndex < plan.Applied+plan.Commands || plan.Resumed {
+					t.Errorf("plan %+v", plan)
+				}
+				done, err := node.Recover(l.recovery("a fire", nil))
+				if err != nil || fmt.Sprint(done) != fmt.Sprint(plan) {
+					t.Fatalf("planned %+v, done %+v, %v", plan, done, err)
+				}
+				n := l.check(1)
+				joined := []*testNode{n}
+				for i := range 2 {
+					cfg := config(t, l.cfg.Cluster, filepath.Join(t.TempDir(), "data"), fmt.Sprint("late", i))
+					cfg.Discovery = node.Discovery{Seeds: []string{n.PeerAddr()}}
+					joined = append(joined, start(t, cfg))
+					if _, err := joined[i+1].append(ctx, event("test:joined", i)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				sameChains(t, ctx, joined)
+				for _, n := range joined {
+					if head, err := n.Head(ctx); err != nil || head.Epoch != 1 {
+						t.Errorf("epoch %d, %v", head.Epoch, err)
+					}
+				}
+				if testing.Short() {
+					return
+				}
+				// Again, of the one that has voted in two epochs.
+				joined[1].stop()
+				joined[2].stop()
+				n.stop()
+				if _, err := node.Recover(l.recovery("", nil)); err != nil {
+					t.Fatal(err)
+				}
+				l.check(2)
+			})
 		})
 	}
 }
@@ -324,13 +328,15 @@ func TestRecover(t *testing.T) {
 // though its ledger lost them. Clients may have that checkpoint too.
 func TestRecoverSigned(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	l := loseQuorum(t, ctx, raftstore.WAL, signed)
-	if plan, err := node.Recover(l.recovery("", nil)); err != nil || plan.Entries < l.size {
-		t.Fatalf("%+v, %v; want at least %d entries to be kept", plan, err, l.size)
-	}
-	l.check(1)
+	sim.Test(t, func(t *sim.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		l := loseQuorum(t, ctx, raftstore.WAL, signed)
+		if plan, err := node.Recover(l.recovery("", nil)); err != nil || plan.Entries < l.size {
+			t.Fatalf("%+v, %v; want at least %d entries to be kept", plan, err, l.size)
+		}
+		l.check(1)
+	})
 }
 
 // TestRecoverCrash loses power after every step of a recovery, with what was not synced
@@ -338,24 +344,23 @@ func TestRecoverSigned(t *testing.T) {
 // time the survivor was never handed the log's key, and signs with a new one.
 func TestRecoverCrash(t *testing.T) {
 	t.Parallel()
-	l := loseQuorum(t, t.Context(), raftstore.WAL, unsigned)
-	begin, disk := l.save(), l.disk
-	steps := []string{"decide", "key", "seal", "manifest", "incarnation", "truncate", "finish"}
-	if testing.Short() {
-		steps = steps[3:4]
-	}
-	for _, last := range steps {
-		for _, unsynced := range []int{0, 100} {
-			if testing.Short() && unsynced == 0 { // TestRecover covers a survivor that has the key
-				continue
-			}
-			t.Run(fmt.Sprintf("%s/%d", last, unsynced), func(t *testing.T) {
-				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-				defer cancel()
-				l.ctx = ctx
+	sim.Test(t, func(t *sim.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer cancel()
+		l := loseQuorum(t, ctx, raftstore.WAL, unsigned)
+		begin, disk := l.save(), l.disk
+		steps := []string{"decide", "key", "seal", "manifest", "incarnation", "truncate", "finish"}
+		if testing.Short() {
+			steps = steps[3:4]
+		}
+		for _, last := range steps {
+			for _, unsynced := range []int{0, 100} {
+				if testing.Short() && unsynced == 0 { // TestRecover covers a survivor that has the key
+					continue
+				}
+				t.Logf("the power fails after the step %s, and %d%% of the unsynced data survives", last, unsynced)
 				rng := rand.New(rand.NewPCG(7, 7))
 				begin(disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rng}))
-				l.t = t
 				keyless := unsynced > 0
 				if keyless {
 					l.forgetLogKey()
@@ -375,7 +380,7 @@ func TestRecoverCrash(t *testing.T) {
 				}
 				after(left)
 				if last != "finish" {
-					if _, err := node.New(l.cfg); !errors.Is(err, node.ErrRecovering) {
+					if err := hostOf(t, l.cfg).TryStart(); !errors.Is(err, node.ErrRecovering) {
 						t.Fatalf("a node starts: %v", err)
 					}
 					for _, change := range []func(*node.RecoverConfig){
@@ -395,10 +400,10 @@ func TestRecoverCrash(t *testing.T) {
 				}
 				n := l.check(1)
 				l.final(n)
-				n.stop(t)
-			})
+				n.stop()
+			}
 		}
-	}
+	})
 }
 
 // TestOldMajority recovers a node whose cluster is well. The two others go on in their
@@ -406,96 +411,87 @@ func TestRecoverCrash(t *testing.T) {
 // them has no leader any more, it ends.
 func TestOldMajority(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	nodes := startCluster(t, gates.Development, 3, func(cfg *node.Config) {
-		if cfg.Name == "n3" {
-			cfg.Listen.Peer = freePort(t) // it comes back where the others look for it
+	sim.Test(t, func(t *sim.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		nodes := startCluster(t, gates.Development, 3, nil)
+		if _, err := nodes[0].append(ctx, event("test:both", 1)); err != nil {
+			t.Fatal(err)
 		}
-	})
-	if _, err := nodes[0].append(ctx, event("test:both", 1)); err != nil {
-		t.Fatal(err)
-	}
-	sameChains(t, ctx, nodes) // a node without entries can't be recovered
-	cfg := nodes[2].cfg
-	nodes[2].stop(t)
-	if _, err := node.Recover(node.RecoverConfig{DataDir: cfg.DataDir}); err != nil {
-		t.Fatal(err)
-	}
-	alone, old := start(t, cfg), nodes[0]
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for alone.RaftStats().Refused == 0 {
-		select {
-		case <-ctx.Done():
-			t.Fatal("the others do not call")
-		case <-tick.C:
+		sameChains(t, ctx, nodes) // a node without entries can't be recovered
+		cfg := nodes[2].cfg
+		nodes[2].stop()
+		if _, err := node.Recover(node.RecoverConfig{DataDir: cfg.DataDir}); err != nil {
+			t.Fatal(err)
 		}
-	}
-	for i := range 30 {
-		for epoch, n := range []*testNode{old, alone} {
-			if _, err := n.append(ctx, event(fmt.Sprint("test:epoch:", epoch), i)); err != nil {
-				t.Fatal(err)
-			}
-			if head, err := n.Head(ctx); err != nil || head.Epoch != uint64(epoch) {
-				t.Fatalf("epoch %d, want %d: %v", head.Epoch, epoch, err)
+		alone, old := start(t, cfg), nodes[0]
+		tick := time.NewTicker(10 * time.Millisecond)
+		defer tick.Stop()
+		for alone.RaftStats().Refused == 0 {
+			select {
+			case <-ctx.Done():
+				t.Fatal("the others do not call")
+			case <-tick.C:
 			}
 		}
-	}
-	if raft := alone.RaftStats(); raft.Sent != 0 || raft.Served != 0 || raft.Refused == 0 {
-		t.Errorf("the recovered one and the older epoch: %+v", raft)
-	}
-	for !errors.Is(old.Outlived(ctx), node.ErrOlderEpoch) { // the call to the recovered node may time out
-		if !wait.On(ctx, tick.C) {
-			t.Fatal("a node of the older epoch would not end without a leader")
+		for i := range 30 {
+			for epoch, n := range []*testNode{old, alone} {
+				if _, err := n.append(ctx, event(fmt.Sprint("test:epoch:", epoch), i)); err != nil {
+					t.Fatal(err)
+				}
+				if head, err := n.Head(ctx); err != nil || head.Epoch != uint64(epoch) {
+					t.Fatalf("epoch %d, want %d: %v", head.Epoch, epoch, err)
+				}
+			}
 		}
-	}
-	if testing.Short() {
-		return // a node ends only after ten seconds without a leader
-	}
-	nodes[1].once.Do(func() {
-		nodes[1].cancel()
-		// Where its leader is lost first, it ends for the same reason as the other.
-		if err := <-nodes[1].done; err != nil && !errors.Is(err, node.ErrOlderEpoch) {
+		if raft := alone.RaftStats(); raft.Sent != 0 || raft.Served != 0 || raft.Refused == 0 {
+			t.Errorf("the recovered one and the older epoch: %+v", raft)
+		}
+		for !errors.Is(old.Outlived(ctx), node.ErrOlderEpoch) { // the call to the recovered node may time out
+			if !wait.On(ctx, tick.C) {
+				t.Fatal("a node of the older epoch would not end without a leader")
+			}
+		}
+		nodes[1].stop()
+		// If its leader is lost first, it ends for the same reason as the other.
+		if err := nodes[1].host.Ended(); err != nil && !errors.Is(err, node.ErrOlderEpoch) {
 			t.Errorf("node stopped: %v", err)
 		}
-	})
-	nodes[0].once.Do(func() {
-		if err := <-nodes[0].done; !errors.Is(err, node.ErrOlderEpoch) {
-			t.Errorf("the last of the older epoch ends with %v", err)
-		}
+		nodes[0].endsWith(node.ErrOlderEpoch)
 	})
 }
 
 // TestRecoverRefuses: what no cluster can be recovered from.
 func TestRecoverRefuses(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	nodes := startCluster(t, gates.Development, 1, nil)
-	if _, err := nodes[0].append(ctx, event("test", 1)); err != nil {
-		t.Fatal(err)
-	}
-	dir := nodes[0].cfg.DataDir
-	if _, err := node.PlanRecovery(node.RecoverConfig{DataDir: dir}); !errors.Is(err, node.ErrDataInUse) {
-		t.Errorf("a running node: %v", err)
-	}
-	nodes[0].stop(t)
-	if err := os.RemoveAll(filepath.Join(dir, "ledger")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := node.Recover(node.RecoverConfig{DataDir: dir}); !errors.Is(err, node.ErrDataMissing) {
-		t.Errorf("without a ledger: %v", err)
-	}
-	if err := os.RemoveAll(filepath.Join(dir, "raft")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := node.Recover(node.RecoverConfig{DataDir: dir}); !errors.Is(err, fsm.ErrNotRecoverable) {
-		t.Errorf("without raft's state: %v", err)
-	}
-	if _, err := node.Recover(node.RecoverConfig{DataDir: t.TempDir()}); !errors.Is(err, node.ErrForeignData) {
-		t.Errorf("an empty directory: %v", err)
-	}
+	sim.Test(t, func(t *sim.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		nodes := startCluster(t, gates.Development, 1, nil)
+		if _, err := nodes[0].append(ctx, event("test", 1)); err != nil {
+			t.Fatal(err)
+		}
+		dir := nodes[0].cfg.DataDir
+		if _, err := node.PlanRecovery(node.RecoverConfig{DataDir: dir}); !errors.Is(err, node.ErrDataInUse) {
+			t.Errorf("a running node: %v", err)
+		}
+		nodes[0].stop()
+		if err := os.RemoveAll(filepath.Join(dir, "ledger")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := node.Recover(node.RecoverConfig{DataDir: dir}); !errors.Is(err, node.ErrDataMissing) {
+			t.Errorf("without a ledger: %v", err)
+		}
+		if err := os.RemoveAll(filepath.Join(dir, "raft")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := node.Recover(node.RecoverConfig{DataDir: dir}); !errors.Is(err, fsm.ErrNotRecoverable) {
+			t.Errorf("without raft's state: %v", err)
+		}
+		if _, err := node.Recover(node.RecoverConfig{DataDir: t.TempDir()}); !errors.Is(err, node.ErrForeignData) {
+			t.Errorf("an empty directory: %v", err)
+		}
+	})
 }
 
 // TestRecoverMendsFirst: a log that goes on from nothing, which a crash between an
@@ -503,38 +499,40 @@ func TestRecoverRefuses(t *testing.T) {
 // ends, and is not what the next epoch begins behind.
 func TestRecoverMendsFirst(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	n := startCluster(t, gates.Development, 1, nil)[0]
-	for i := range 40 {
-		if _, err := n.append(ctx, event("test", i)); err != nil {
+	sim.Test(t, func(t *sim.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		n := startCluster(t, gates.Development, 1, nil)[0]
+		for i := range 40 {
+			if _, err := n.append(ctx, event("test", i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		n.stop()
+		// Leaves a manifest of all that is applied, and no log.
+		cfg := node.RecoverConfig{DataDir: n.cfg.DataDir}
+		if _, err := node.Recover(cfg); err != nil {
 			t.Fatal(err)
 		}
-	}
-	n.stop(t)
-	// Leaves a manifest of all that is applied, and no log.
-	cfg := node.RecoverConfig{DataDir: n.cfg.DataDir}
-	if _, err := node.Recover(cfg); err != nil {
-		t.Fatal(err)
-	}
-	index, term := leaveOldLog(t, filepath.Join(n.cfg.DataDir, "raft"))
-	for _, do := range []func(node.RecoverConfig) (node.RecoveryPlan, error){node.PlanRecovery, node.PlanRecovery, node.Recover} {
-		plan, err := do(cfg)
-		if err != nil || plan.LastIndex != index || plan.LastTerm != term || plan.Replay != 0 {
-			t.Errorf("ends at (%d, %d), want (%d, %d), replays %d; %v", plan.LastTerm, plan.LastIndex, term, index, plan.Replay, err)
+		index, term := leaveOldLog(t, filepath.Join(n.cfg.DataDir, "raft"))
+		for _, do := range []func(node.RecoverConfig) (node.RecoveryPlan, error){node.PlanRecovery, node.PlanRecovery, node.Recover} {
+			plan, err := do(cfg)
+			if err != nil || plan.LastIndex != index || plan.LastTerm != term || plan.Replay != 0 {
+				t.Errorf("ends at (%d, %d), want (%d, %d), replays %d; %v", plan.LastTerm, plan.LastIndex, term, index, plan.Replay, err)
+			}
+			if t.Failed() {
+				return // the first one mends
+			}
 		}
-		if t.Failed() {
-			return // the first one mends
+		if _, err := n.again().append(ctx, event("test:again", 1)); err != nil {
+			t.Error(err)
 		}
-	}
-	if _, err := n.again().append(ctx, event("test:again", 1)); err != nil {
-		t.Error(err)
-	}
+	})
 }
 
 // leaveOldLog writes a log of an older term than the manifest's, which reaches beyond
 // it, and returns where the manifest is.
-func leaveOldLog(t *testing.T, dir string) (index, term uint64) {
+func leaveOldLog(t *sim.T, dir string) (index, term uint64) {
 	t.Helper()
 	s, err := raftstore.Open(raftstore.Config{Dir: dir, Backend: raftstore.WAL, WriteTimeout: time.Minute, Fatal: func(error) {}})
 	if err != nil {

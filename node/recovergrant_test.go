@@ -16,11 +16,12 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/test/sim"
 	"github.com/exonode/exonode/transport"
 )
 
 // regrant returns a grant with a new key, and its token.
-func regrant(t *testing.T, tokenID string, role gates.Role) ([]gates.Regrant, nodeapi.Secret) {
+func regrant(t *sim.T, tokenID string, role gates.Role) ([]gates.Regrant, nodeapi.Secret) {
 	t.Helper()
 	public, _, err := ed25519.GenerateKey(nil)
 	if err != nil {
@@ -35,7 +36,7 @@ func regrant(t *testing.T, tokenID string, role gates.Role) ([]gates.Regrant, no
 
 // lockedOut returns a stopped node of a cluster whose only operator has no token. Its raft log ends
 // with a command that may not be committed.
-func lockedOut(t *testing.T, ctx context.Context) node.Config {
+func lockedOut(t *sim.T, ctx context.Context) node.Config {
 	t.Helper()
 	secret, err := transport.NewSecret()
 	if err != nil {
@@ -55,11 +56,11 @@ func lockedOut(t *testing.T, ctx context.Context) node.Config {
 		t.Fatal(err)
 	}
 	for _, n := range nodes {
-		n.stop(t)
+		n.stop()
 	}
 	cfg := nodes[2].cfg
 	appendTail(t, cfg.DataDir, event("test:tail", 1))
-	cfg.Discovery, cfg.Listen.Peer = node.Discovery{}, "127.0.0.1:0"
+	cfg.Discovery = node.Discovery{}
 	return cfg
 }
 
@@ -68,14 +69,15 @@ func lockedOut(t *testing.T, ctx context.Context) node.Config {
 // the end, since only its secret was stored.
 func TestRecoverGrantCrash(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	stopped := lockedOut(t, ctx)
-	for steps := 1; steps <= 12; steps++ {
-		if testing.Short() && steps != 9 {
-			continue
-		}
-		t.Run(fmt.Sprint(steps), func(t *testing.T) {
+	sim.Test(t, func(t *sim.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+		defer cancel()
+		stopped := lockedOut(t, ctx)
+		for steps := 1; steps <= 12; steps++ {
+			if testing.Short() && steps != 9 {
+				continue
+			}
+			t.Logf("the power fails after %d steps", steps)
 			cfg := stopped
 			cfg.DataDir = filepath.Join(t.TempDir(), "data")
 			copyTree(t, cfg.DataDir, stopped.DataDir)
@@ -90,7 +92,7 @@ func TestRecoverGrantCrash(t *testing.T) {
 			if !errors.Is(err, errPower) || plan.Epoch != 1 || plan.GrantEpoch != 2 {
 				t.Fatalf("%+v, %v", plan, err)
 			}
-			if _, err := node.New(cfg); !errors.Is(err, node.ErrRecovering) {
+			if err := hostOf(t, cfg).TryStart(); !errors.Is(err, node.ErrRecovering) {
 				t.Fatalf("a node starts: %v", err)
 			}
 			how.Grants, _ = regrant(t, "othertoken", gates.Judge)
@@ -116,6 +118,7 @@ func TestRecoverGrantCrash(t *testing.T) {
 			if _, err := chain.Verify(ctx, n.Source(), chain.VerifyOptions{Check: fsm.NewAudit().Check}); err != nil {
 				t.Error(err)
 			}
-		})
-	}
+			n.stop()
+		}
+	})
 }

@@ -3,6 +3,7 @@ package node_test
 import (
 	"flag"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net/http/httptest"
 	"strings"
@@ -12,8 +13,10 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/extract"
+	"github.com/exonode/exonode/node"
 )
 
 var (
@@ -26,7 +29,7 @@ var (
 // Whole minutes differ by more than a tally costs.
 func BenchmarkTallies(b *testing.B) {
 	ctx := b.Context()
-	n := leader(b, ctx, startSteady(b, gates.Development, 3, nil))
+	n := leader(b, ctx, startOnLoopback(b, 3))
 	n.ready(b, ctx)
 	must := func(err error) {
 		if err != nil {
@@ -109,4 +112,45 @@ func BenchmarkTallies(b *testing.B) {
 	b.ReportMetric(100*(1-lostSeconds/rounds/tallyEvery.Seconds()), "%-with-tallies")
 	b.ReportMetric(busySeconds/rounds, "s/tally-and-extract")
 	b.ReportMetric(float64(download("&complete=true")-download("")), "proof-bytes")
+}
+
+// startOnLoopback starts a cluster with real sockets, since a benchmark needs real time.
+func startOnLoopback(b *testing.B, count int) (nodes []*testNode) {
+	var ports lab.Ports
+	b.Cleanup(func() { _ = ports.Close() })
+	seed, err := ports.Addr()
+	if err != nil {
+		b.Fatal(err)
+	}
+	const timeout = 10 * time.Second // the load must not cause an election
+	cfg := node.Config{
+		Cluster: newCluster(b, gates.Development), Version: "test",
+		Listen:      node.Listen{Peer: seed, Gossip: "127.0.0.1:0"},
+		Discovery:   node.Discovery{Seeds: []string{seed}, Expect: count},
+		API:         node.API{Listen: "127.0.0.1:0"},
+		Timing:      node.Timing{Heartbeat: timeout, Election: timeout, Lease: timeout, Commit: node.Loopback().Commit},
+		Storage:     node.Storage{WriteTimeout: time.Minute, ApplyTimeout: time.Minute},
+		Checkpoints: node.Checkpoints{Interval: 100 * time.Millisecond},
+		Logger:      slog.New(slog.DiscardHandler),
+		Fatal:       func(err error) { b.Errorf("fatal: %v", err) },
+	}
+	var running sync.WaitGroup
+	for i := range count {
+		cfg.DataDir = b.TempDir()
+		cfg.Name = fmt.Sprint("n", i+1)
+		n, err := node.New(cfg)
+		if err != nil {
+			b.Fatal(err)
+		}
+		running.Go(func() {
+			if err := n.Run(b.Context()); err != nil {
+				b.Error(err)
+			}
+		})
+		b.Cleanup(running.Wait)
+		nodes = append(nodes, &testNode{Node: n, cfg: cfg})
+		cfg.Listen.Peer = "127.0.0.1:0"
+	}
+	awaitAcquainted(b, nodes)
+	return nodes
 }

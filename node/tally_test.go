@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/exonode/exonode/chain"
@@ -23,16 +22,17 @@ import (
 	"github.com/exonode/exonode/internal/verifier"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/test/sim"
 )
 
 // provider is a node that gives its customers complete extracts.
 type provider struct {
 	*testNode
-	t      *testing.T
+	t      *sim.T
 	events int
 }
 
-func newProvider(t *testing.T) *provider {
+func newProvider(t *sim.T) *provider {
 	n, _ := extractNode(t)
 	return &provider{testNode: n, t: t}
 }
@@ -114,7 +114,7 @@ func moment() *time.Time {
 
 func TestCompleteExtracts(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	sim.Test(t, func(t *sim.T) {
 		p := newProvider(t)
 		erased := p.record("acme other acme")
 		p.call("POST", "/exonode.v1.RedactionService/Redact", fmt.Sprintf(`{"sequences":[%d],"reason":"test"}`, erased))
@@ -146,7 +146,7 @@ func TestCompleteExtracts(t *testing.T) {
 			if r := p.proves(2, "acme", nil, april); r.Redacted != 1 || r.Expired != 1 {
 				t.Errorf("absent payloads: %+v, want one redacted and one expired", r.Absent)
 			}
-			p.stop(t)
+			p.stop()
 			p.startAgain()
 		}
 		p.must(p.verifyChain())
@@ -156,9 +156,9 @@ func TestCompleteExtracts(t *testing.T) {
 // TestTalliesThroughDisasters has a daily tally, a recovery that sets the time back to before it, and a restore.
 func TestTalliesThroughDisasters(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	sim.Test(t, func(t *sim.T) {
 		p := newProvider(t)
-		p.stop(t)
+		p.stop()
 		p.cfg.Chaos = true
 		p.startAgain()
 		p.record("acme other")
@@ -172,7 +172,7 @@ func TestTalliesThroughDisasters(t *testing.T) {
 		}
 		p.record("acme")
 		p.must(p.Faults().Apply(faults.Plan{}))
-		p.stop(t)
+		p.stop()
 		plan, err := node.Recover(node.RecoverConfig{DataDir: p.cfg.DataDir})
 		if err != nil || plan.Ahead == 0 {
 			t.Fatalf("the recovery didn't set the time back: %+v, %v", plan, err)
@@ -183,7 +183,7 @@ func TestTalliesThroughDisasters(t *testing.T) {
 		p.proves(2, "acme", may, june)
 		p.proves(3, "acme", nil, nil)
 
-		p.stop(t)
+		p.stop()
 		<-time.After(48 * time.Hour)
 		backup, err := ledger.OpenReadOnly(filepath.Join(p.cfg.DataDir, "ledger"), ledger.Options{})
 		p.must(err)
@@ -203,7 +203,7 @@ func TestTalliesThroughDisasters(t *testing.T) {
 // TestCompleteExtractNamesNoOtherWorkspace exports as an auditor, who may see sweeps.
 func TestCompleteExtractNamesNoOtherWorkspace(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	sim.Test(t, func(t *sim.T) {
 		n, _ := retainingNode(t, "{what: '*', for: 1m}, {what: 'rival/*', for: 61s}")
 		p := &provider{testNode: n, t: t}
 		p.record("acme rival")
@@ -226,9 +226,9 @@ func TestIdleLogStopsTallying(t *testing.T) {
 		t.Skip("make test-full runs it; TestDue in node/tallies covers idle logs")
 	}
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	sim.Test(t, func(t *sim.T) {
 		p := newProvider(t)
-		p.stop(t)
+		p.stop()
 		p.cfg.Chaos = true
 		p.startAgain()
 		for i, active := range []bool{false, true, false, true} {
@@ -251,7 +251,7 @@ func TestTallyNeedsNoArchive(t *testing.T) {
 		t.Skip("make test-full runs it; TestCompleteExtracts covers tallies")
 	}
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	sim.Test(t, func(t *sim.T) {
 		n := evictedNode(t)
 		p := &provider{testNode: n.testNode, t: t}
 		p.record("acme")
@@ -269,9 +269,9 @@ func TestPlantedFalseCount(t *testing.T) {
 	}
 	t.Parallel()
 	// plant starts a cluster, and has a follower ask for a tally. It returns the leader, that follower, and the chain's size.
-	plant := func(t *testing.T, lies func(*testNode) bool) (*provider, *testNode, uint64) {
+	plant := func(t *sim.T, lies func(*testNode) bool) (*provider, *testNode, uint64) {
 		ctx := t.Context()
-		nodes := startSteady(t, gates.Development, 3, nil)
+		nodes := startCluster(t, gates.Development, 3, nil)
 		p := &provider{testNode: leader(t, ctx, nodes), t: t}
 		p.ready(t, ctx)
 		for _, n := range nodes {
@@ -298,7 +298,7 @@ func TestPlantedFalseCount(t *testing.T) {
 		if err := p.verifyChain(); !errors.Is(err, want) {
 			p.t.Errorf("verify: %v, want %v", err, want)
 		}
-		source := monitor.NewHTTP("http://"+p.APIAddr(), http.DefaultClient, time.Second)
+		source := monitor.NewHTTP("http://"+p.APIAddr(), &http.Client{Transport: &http.Transport{DialContext: p.t.Dial}}, time.Second)
 		m, err := monitor.Open(monitor.Config{Source: source, Policy: p.trust(p.t, ctx), Dir: p.t.TempDir()})
 		p.must(err)
 		defer m.Close()
@@ -307,22 +307,28 @@ func TestPlantedFalseCount(t *testing.T) {
 		}
 	}
 	t.Run("no node", func(t *testing.T) {
-		p, _, size := plant(t, func(*testNode) bool { return false })
-		outsiders(p, size, nil)
+		sim.Test(t, func(t *sim.T) {
+			p, _, size := plant(t, func(*testNode) bool { return false })
+			outsiders(p, size, nil)
+		})
 	})
 	t.Run("all nodes", func(t *testing.T) {
-		p, _, size := plant(t, func(*testNode) bool { return true })
-		outsiders(p, size, tally.ErrFalse)
+		sim.Test(t, func(t *sim.T) {
+			p, _, size := plant(t, func(*testNode) bool { return true })
+			outsiders(p, size, tally.ErrFalse)
+		})
 	})
 	t.Run("the leader", func(t *testing.T) {
-		p, follower, size := plant(t, (*testNode).Leads)
-		for !strings.Contains(follower.CosigningProblem(), tally.ErrFalse.Error()) || p.CosigningProblem() == "" {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			_, err := p.FinalCheckpoint(ctx, size, false)
-			cancel()
-			if err == nil {
-				t.Fatal("the false tally became final")
+		sim.Test(t, func(t *sim.T) {
+			p, follower, size := plant(t, (*testNode).Leads)
+			for !strings.Contains(follower.CosigningProblem(), tally.ErrFalse.Error()) || p.CosigningProblem() == "" {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				_, err := p.FinalCheckpoint(ctx, size, false)
+				cancel()
+				if err == nil {
+					t.Fatal("the false tally became final")
+				}
 			}
-		}
+		})
 	})
 }
