@@ -18,9 +18,9 @@ test)
 	# Helpers without a feature of their own run in the tests of their callers.
 	skip+='|internal/(backoff|codec|conns|durable|eddsa|framed|lanes|latency|logtail|outfile|pagecache|plural|raftlog)'
 	skip+='|internal/(reread|smallfile|wording|yamldoc)|chaos/(history|lab)|gates/fields|ledger/segments|node/shared'
-	# These are our own tools, or need other programs.
+	# These are our own tools, need other programs, or tell rare stories.
 	skip+='|scripts/.*|bench/limits|catalog/internal/gen|internal/(corrupt|property)|ledger/ledgertest|transport/transporttest'
-	skip+='|test/(crash|manual|mcp|nightly|planted|python|replay|s3)'
+	skip+='|test/(crash|manual|mcp|nightly|planted|python|replay|s3|stories)'
 	scripts/packages.sh test-full | grep -vE "^./($skip)\$"
 	;;
 test-full)

@@ -23,11 +23,11 @@ var failureTests = map[string]struct{ file, name string }{
 
 	"signing history is missing or stale":   {"test/e2e/failures_test.go", "TestDamagedHistory"},
 	"could not be written and is unchanged": {"node/checkpoints/service_test.go", "TestFullDisk"},
-	"contradicts a final checkpoint":        {"test/e2e/final_test.go", "TestForkedWhileAway"},
-	"refused to sign a checkpoint":          {"test/e2e/final_test.go", "TestForkedStore"},
+	"contradicts a final checkpoint":        {"test/stories/forks_test.go", "TestForkedWhileAway"},
+	"refused to sign a checkpoint":          {"test/stories/forks_test.go", "TestForkedStore"},
 	"starting a new, empty ledger":          {"test/e2e/failures_test.go", "TestAllDisksLost"},
 
-	"this node's disk is older than its peers know it to be":               {"test/e2e/copies_test.go", "TestRevertedNode"},
+	"this node's disk is older than its peers know it to be":               {"test/stories/copies_test.go", "TestRevertedNode"},
 	"a member runs, but gossip does not reach it":                          {"test/e2e/rotation_test.go", "TestUnusedSecret"},
 	"is damaged, so this node's signing history is lost":                   {"test/e2e/failures_test.go", "TestDamagedHistory"},
 	"the chain has other cosigning keys for this node than its own":        {"node/checkpoints/voters_test.go", "TestNamed"},

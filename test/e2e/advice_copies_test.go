@@ -134,6 +134,7 @@ func TestAdviceDiskReverted(t *testing.T) {
 	c.revert("n3", "snapshot")
 	must(t, c.Start("n3"))
 	c.barred("n3")
+	c.fenced("n3")
 	a := c.advice(health.CodeDiskReverted)
 	a.says("Start the other voters")
 	c.start("n1")
@@ -144,6 +145,10 @@ func TestAdviceDiskReverted(t *testing.T) {
 	c.final("n1", c.appendOne("after").Sequence+1)
 	if trust := a.run("exonode trust export"); !strings.Contains(trust, c.ids["n3"]) || strings.Contains(trust, previous) {
 		t.Errorf("the trust file lacks n3's new ID, or has its old one:\n%s", trust)
+	}
+	blames := regexp.MustCompile(`(?i).*([^/]damage|failing|crashed).*`) // the folder's name stays
+	if said := blames.FindString(c.cli(0, "n3", "status") + string(contents(t, c.LogFile("n3")))); said != "" {
+		t.Errorf("a reverted disk is called damaged: %s", said)
 	}
 }
 

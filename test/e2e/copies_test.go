@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,8 +16,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/damage"
 )
+
+// These tests need a process that really exits, pauses or replaces itself. test/stories has the other stories about copies.
 
 // statusSays waits until status exits with a status, and prints all texts.
 func (c *cluster) statusSays(name string, status int, texts ...string) {
@@ -105,51 +105,6 @@ func TestClonedNode(t *testing.T) {
 	c.says(0, "verify", "--data-dir", c.DataDir("kept"))
 }
 
-// TestRevertedNode reverts a voter to a snapshot. It joins again once the other voters form a quorum.
-func TestRevertedNode(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, lab.Config{})
-	c.awaitKeys()
-	c.stop("n3")
-	c.copyData("n3", "snapshot")
-	c.lead("n2") // so that it meets n3's next run
-	c.start("n3")
-	c.appendOne("later")
-	c.stop("n3")
-	must(t, os.RemoveAll(c.DataDir("n3")))
-	c.copyData("snapshot", "n3")
-	c.stop("n1")
-	c.stop("n2")
-	must(t, c.Start("n2")) // it knows only what it has saved
-	must(t, c.Start("n3"))
-	c.barred("n3")
-	c.logged("n3", "this node's disk is older than its peers know it to be")
-	c.fenced("n3")
-
-	// The bar outlasts a restart, and the accuser's silence.
-	c.stop("n2")
-	c.stop("n3")
-	must(t, c.Start("n3"))
-	c.barred("n3")
-	c.statusSays("n3", 1, "n3 doesn't vote, since n2 has seen more of it", "no other node responds")
-
-	c.start("n1", "n2")
-	must(t, c.WaitReady(c.ctx, "n3"))
-	previous := c.replaced("n3")
-	if r := c.repaired("n3", "raft", damage.Rejoin); r.PreviousNodeID != previous {
-		t.Errorf("the repair is %+v, want the previous ID %s", r, previous)
-	}
-	c.checkIdentical()
-	c.statusSays("n3", 0, "n3 took a new ID")
-	blames := regexp.MustCompile(`(?i).*([^/]damage|failing|crashed).*`) // the folder's name stays
-	if said := blames.FindString(c.cli(0, "n3", "status") + string(contents(t, c.LogFile("n3")))); said != "" {
-		t.Errorf("a reverted disk is called damaged: %s", said)
-	}
-	if copies := c.count(catalog.KindClusterCopy); copies > 0 {
-		t.Errorf("the chain records %d copies", copies)
-	}
-}
-
 // TestClonedSoleVoter clones a cluster's only node, as if to add a second.
 func TestClonedSoleVoter(t *testing.T) {
 	t.Parallel()
@@ -164,64 +119,6 @@ func TestClonedSoleVoter(t *testing.T) {
 		clone.ended("copied_node")
 		c.statusSays("n1", 4, "a copy at "+clone.peerAddr()+" has stopped")
 	}
-}
-
-// TestSnapshotOfFounder starts a disk from the time when its node was the only voter: beside the original, and in its place.
-func TestSnapshotOfFounder(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, lab.Config{Nodes: 1})
-	c.stop("n1")
-	c.copyData("n1", "clone")
-	c.copyData("n1", "snapshot")
-	c.start("n1")
-	n2, n3 := c.join("n2"), c.join("n3")
-	c.promoted("n2", n2.memberID("n2"))
-	c.promoted("n3", n3.memberID("n3"))
-	before := c.verifyDisk("clone").Head
-	c.join("clone").ended("copied_node")
-	c.statusSays("n1", 4, "keeps its seat")
-	if after := c.verifyDisk("clone").Head; after != before {
-		t.Errorf("the clone's chain has grown from %v to %v", before, after)
-	}
-
-	c.kill("n1")
-	reverted := c.join("snapshot", "--seeds", n2.peerAddr())
-	c.await("the snapshot to join again", func(context.Context) (bool, error) {
-		return strings.Contains(string(contents(t, c.LogFile("snapshot"))), "caught up, and deleted the state"), nil
-	})
-	c.contains(reverted.log(), "older than its peers know it to be")
-}
-
-// TestOldCloneOfSoleVoter starts a disk from before the cluster shrank to one node. That node keeps its seat.
-func TestOldCloneOfSoleVoter(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, lab.Config{Nodes: 2})
-	c.copyRunning("n1", "old")
-	c.cli(0, "n2", "cluster", "leave", "--yes")
-	<-c.Ended()
-	c.join("old", "--peer-listen", c.Nodes()[1].Peer) // one of n1's seeds
-	c.statusSays("n1", 1, "two hosts have the same identity")
-	c.cli(0, "n1", "submit", "--kind", "test.event", "--data", "{}")
-}
-
-// TestClonedImage starts two hosts from an image whose node had already made its key. Neither stops.
-func TestClonedImage(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, lab.Config{})
-	must(t, c.Start("n1"))
-	c.statusSays("n1", 1, "not formed")
-	c.stop("n1")
-	c.copyData("n1", "n2")
-	must(t, c.Start("n1"))
-	must(t, c.Start("n2"))
-	for _, name := range []string{"n1", "n2"} {
-		c.statusSays(name, 1, "two hosts have the same identity", c.Nodes()[0].Peer, c.Nodes()[1].Peer)
-	}
-	c.stop("n2")
-	must(t, os.RemoveAll(c.DataDir("n2")))
-	must(t, c.Start("n2"))
-	c.start("n3")
-	c.statusSays("n1", 0, "is healthy")
 }
 
 // TestWokenSoleVoter starts a hung node's disk elsewhere, and lets it take an event. The old process then wakes, with a

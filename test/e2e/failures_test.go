@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/test/forge"
 	"github.com/exonode/exonode/test/processes"
 )
 
@@ -88,11 +89,11 @@ func TestDamagedHistory(t *testing.T) {
 
 		// Below rules version 5, the file has no checksum. The operator then has to remove it.
 		c.stop("n3")
-		c.forget("n3", file)
+		forge.Forget(t, c.DataDir("n3"), file)
 		must(t, os.WriteFile(path, damaged, 0o600))
 		must(t, c.Start("n3"))
 		c.ends("n3", 1, file, "is damaged, so this node's signing history is lost")
-		c.forget("n3", file)
+		forge.Forget(t, c.DataDir("n3"), file)
 		c.start("n3")
 	}
 	c.logged("n3", "created a new witness key")

@@ -15,18 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/receipt"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/datadir"
-	"github.com/exonode/exonode/ledger"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/test/forge"
 )
 
 // final waits until a node returns a final checkpoint of at least size entries.
@@ -179,31 +172,6 @@ func (c *cluster) faulty(name string, plan faults.Plan) {
 	}
 }
 
-// notFinal checks that entries up to seq don't become final, and returns the reason that the leader
-// gives.
-func (c *cluster) notFinal(leader string, seq uint64) client.CheckpointStatus {
-	c.t.Helper()
-	for {
-		ctx, cancel := context.WithTimeout(c.ctx, 4*time.Second)
-		note, err := c.on(leader).Checkpoint(ctx, seq+1)
-		cancel()
-		if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.NotFinal {
-			break
-		}
-		// The node answers shortly before the deadline. After a stall, that is too late, and shows nothing.
-		if !errors.Is(err, context.DeadlineExceeded) || c.ctx.Err() != nil {
-			c.t.Fatalf("entry %d: want %s, got %v, %v", seq, api.NotFinal, note, err)
-		}
-	}
-	var s client.Status
-	c.await("the leader to say why", func(ctx context.Context) (bool, error) {
-		var err error
-		s, err = c.on(leader).Status(ctx)
-		return err == nil && s.Checkpoint.Problem != "" && len(s.Checkpoint.Refusals) >= 2, errors.Join(err, errors.New(s.Checkpoint.Problem))
-	})
-	return s.Checkpoint
-}
-
 // TestClockAhead sets the leader's clock an hour ahead. Another node must take over, so that
 // entries keep the right time and become final.
 func TestClockAhead(t *testing.T) {
@@ -267,31 +235,6 @@ func TestForkedFollower(t *testing.T) {
 	c.checkIdentical()
 }
 
-// TestForkedAndShorter cuts entries out of a node's chain. It never reaches the size of a final checkpoint again, since
-// the ledger is idle. It must still stop serving.
-func TestForkedAndShorter(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, lab.Config{Nodes: 3})
-	c.await("the newest rules, and the first recorded checkpoint", func(ctx context.Context) (bool, error) {
-		s, err := c.client.Status(ctx)
-		return s.Rules == gates.NewestRules && c.count(catalog.KindChainCheckpoint) > 0, err
-	})
-	c.pump("honest", 200, 50)
-	c.final("n3", c.appendOne("last").Sequence+1)
-	c.stop("n3")
-	rewrite(t, filepath.Join(c.DataDir("n3"), "ledger"), func(r chain.Record, h *chain.Header) []byte {
-		if h.Workspace != catalog.SystemWorkspace {
-			return nil
-		}
-		return r.Envelope
-	})
-	c.signOwnChain("n3", c.final("n1", 1).Checkpoint.Origin)
-	must(t, c.Start("n3"))
-	c.await("n3 to learn of its fork", func(ctx context.Context) (bool, error) { return c.forked(ctx, "n3") })
-	c.logged("n3", "in a final checkpoint of")
-	c.fenced("n3")
-}
-
 // forked reports whether a node knows that its chain has forked.
 func (c *cluster) forked(ctx context.Context, name string) (bool, error) {
 	v, err := c.tryMetric(ctx, name, "exonode_forked")
@@ -315,196 +258,12 @@ func (c *cluster) fenced(name string) {
 	}
 }
 
-// TestForkedStore lets a forked node lead. No node has a final checkpoint left that would show it the
-// fork. It must still get no cosignatures, because the other voters remember what they have signed.
-func TestForkedStore(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, lab.Config{Nodes: 3})
-	c.pump("honest", 40, 50)
-	head, err := c.client.Head(c.ctx)
-	must(t, err)
-	c.final("n1", head.Size)
-	c.forge("n3", head.Size-5, true)
-	c.final("n1", c.appendOne("signed by both").Sequence+1)
-	for _, name := range []string{"n1", "n2"} {
-		c.stop(name)
-		c.forget(name, "final.txt")
-	}
-	c.start("n2", "n3") // with n1, the honest nodes could make a new final checkpoint
-	c.lead("n3", "n2", "n3")
-	c.start("n1")
-
-	s := c.notFinal("n3", c.appendOne("leads").Sequence)
-	c.contradicted(s, "n1", "n2")
-	for _, name := range []string{"n1", "n2"} {
-		c.logged(name, "refused to sign a checkpoint")
-		c.logged(name, "contradicts an earlier signature")
-	}
-}
-
-// TestForkedWhileAway forks a node's store while another voter is away. The voter then catches up
-// from the forked node, which leads. It must not cosign these entries: the third node, which was
-// never away, shows it the checkpoint that was final.
-func TestForkedWhileAway(t *testing.T) {
-	t.Parallel()
-	args := make(map[string][]string)
-	c := startCluster(t, lab.Config{Nodes: 3, Args: []string{"--snapshot-logs", "16"}, NodeArgs: func(n lab.Node) []string { return args[n.Name] }})
-	origin := c.final("n1", c.appendOne("first").Sequence+1).Checkpoint.Origin
-	c.kill("n1")
-	bulk := func(source string) { // until raft's log no longer has what n1 lacks
-		c.pump(source, 18*(1<<20)/bulkSize, bulkSize)
-		for i := range 40 {
-			c.pump(fmt.Sprint(source, i), 1, 10)
-		}
-	}
-	bulk("honest")
-	head, err := c.client.Head(c.ctx)
-	must(t, err)
-	c.final("n2", head.Size)
-	at := head.Size - 5
-	c.forge("n3", at, true)
-	// While no leader proposes checkpoints, n3 doesn't learn of its fork.
-	args["n2"], args["n3"] = []string{"--no-checkpoints"}, []string{"--no-checkpoints"}
-	c.stop("n2")
-	c.start("n2", "n3")
-	c.lead("n3", "n2", "n3")
-	bulk("forged")
-	c.truncated(c.lastIndex("n1")) // otherwise n1 would get the missing entries from the log, which are honest
-	c.start("n1")
-	c.holds(c.appendOne("last"))
-
-	delete(args, "n2")
-	c.stop("n2")
-	c.start("n2")
-	c.final("n2", head.Size)
-	// If n1 led, it and n3 would form a quorum for the fork.
-	c.await("n1 to learn of its fork", func(ctx context.Context) (bool, error) {
-		if forked, err := c.forked(ctx, "n1"); forked {
-			return true, err
-		}
-		return false, c.client.Transfer(ctx, c.ids["n1"])
-	})
-	c.logged("n1", "contradicts a final checkpoint; it stops serving")
-	c.fenced("n1")
-	c.contains(c.cli(1, "n1", "status"), "The chain has forked", "has stopped serving because its chain has forked", "a final checkpoint of")
-	c.stop("n1")
-	memory, err := signing.OpenMemory(filepath.Join(c.DataDir("n1"), "signed", "cosign.json"), nil)
-	must(t, err)
-	if last, _ := memory.Last(origin); last.Size > at {
-		t.Errorf("n1 has cosigned %d entries, and the fork is at entry %d", last.Size, at)
-	}
-}
-
-// contradicted checks that the nodes refused to sign a checkpoint because it contradicts what they
-// know.
-func (c *cluster) contradicted(s client.CheckpointStatus, names ...string) {
-	c.t.Helper()
-	for _, name := range names {
-		if why := s.Refusals[c.ids[name]]; !strings.Contains(why, "contradicts") {
-			c.t.Errorf("%s refuses since %q", name, why)
-		}
-	}
-}
-
-// forget removes files from signed/ of a stopped node, and from its checksums, so that they don't count as damaged.
-func (c *cluster) forget(name, pattern string) {
-	c.t.Helper()
-	genesis, err := datadir.Genesis(c.DataDir(name))
-	must(c.t, err)
-	dir, err := datadir.Peek(c.DataDir(name), genesis)
-	must(c.t, err)
-	paths, err := filepath.Glob(filepath.Join(c.DataDir(name), "signed", pattern))
-	must(c.t, err)
-	for _, path := range paths {
-		must(c.t, dir.Files().Remove(path))
-	}
-}
-
 // forge stops a node, and gives it a fork of its chain. It also makes the node remember that it signed
 // the fork, as a thorough attacker would.
 func (c *cluster) forge(name string, at uint64, checkpoints bool) {
 	c.t.Helper()
 	origin := c.final(name, 1).Checkpoint.Origin
 	c.stop(name)
-	fork(c.t, filepath.Join(c.DataDir(name), "ledger"), at, checkpoints)
-	c.signOwnChain(name, origin)
-}
-
-// signOwnChain makes a stopped node remember that it has signed its whole chain, and nothing else.
-func (c *cluster) signOwnChain(name, origin string) {
-	c.t.Helper()
-	forged, signed := filepath.Join(c.DataDir(name), "ledger"), filepath.Join(c.DataDir(name), "signed")
-	c.forget(name, "*")
-	l, err := ledger.Open(forged, ledger.Options{})
-	must(c.t, err)
-	size := l.Meta().Head.Size
-	root, err := l.RootAt(size)
-	must(c.t, err)
-	must(c.t, l.Close())
-	memory, err := signing.OpenMemory(filepath.Join(signed, "cosign.json"), nil)
-	must(c.t, err)
-	must(c.t, memory.Advance(origin, signing.Head{Size: size, Root: root}, nil))
-}
-
-// fork rebuilds the ledger of a stopped node: it changes the payload of one entry, and appends all
-// later entries again on top of it. Unless checkpoints is set, it omits the checkpoints that
-// contradict the fork.
-func fork(t *testing.T, dir string, at uint64, checkpoints bool) {
-	t.Helper()
-	rewrite(t, dir, func(r chain.Record, h *chain.Header) []byte {
-		if r.Sequence > at && h.Kind == catalog.KindChainCheckpoint && !checkpoints {
-			return nil
-		}
-		if r.Sequence != at {
-			return r.Envelope
-		}
-		e, err := chain.DecodeEnvelope(bytes.Clone(r.Envelope))
-		must(t, err)
-		if e.Payload[len(e.Payload)-1] != '}' {
-			t.Fatalf("entry %d has payload %q", at, e.Payload)
-		}
-		e.Payload = append(e.Payload[:len(e.Payload)-1], `,"forged":true}`...)
-		env, err := e.MarshalBinary()
-		must(t, err)
-		h.Envelope.Hash, h.Envelope.Size = chain.EnvelopeHash(env), uint64(len(e.Payload))
-		return env
-	})
-}
-
-// rewrite rebuilds the ledger of a stopped node with valid hashes. change may edit an entry's header. It returns the
-// envelope, or nil to omit the entry.
-func rewrite(t *testing.T, dir string, change func(chain.Record, *chain.Header) []byte) {
-	t.Helper()
-	old, err := ledger.Open(dir, ledger.Options{})
-	must(t, err)
-	meta := old.Meta()
-	state, err := old.State()
-	must(t, err)
-	u := &chain.Update{State: state, Applied: meta.Applied, AppliedTerm: meta.AppliedTerm, RaftEpoch: meta.RaftEpoch}
-	var previous chain.Hash
-	for r, err := range old.Source().Records(t.Context(), 0, meta.Head.Size) {
-		must(t, err)
-		h, err := chain.DecodeHeader(r.Header)
-		must(t, err)
-		env := bytes.Clone(change(r, &h))
-		if env == nil {
-			continue
-		}
-		h.Sequence = uint64(len(u.Entries))
-		h.Previous = previous
-		header, err := h.MarshalBinary()
-		must(t, err)
-		previous = chain.HeaderHash(header)
-		u.Entries = append(u.Entries, chain.Sealing{
-			Record: chain.Record{Sequence: h.Sequence, Header: header, Envelope: env},
-			Hash:   previous, Time: h.Time, Key: h.Key(), Kind: h.Kind, Principal: h.Principal,
-		})
-	}
-	must(t, old.Close())
-	must(t, os.RemoveAll(dir))
-	made, err := ledger.Create(dir, ledger.Options{})
-	must(t, err)
-	must(t, made.Commit(u))
-	must(t, made.Flush())
-	must(t, made.Close())
+	forge.Fork(c.t, c.DataDir(name), at, checkpoints)
+	forge.SignOwnChain(c.t, c.DataDir(name), origin)
 }
