@@ -73,6 +73,11 @@ E2E_LIMITS := TestChaosExample|TestChaosAgainst|TestChaosAgainstPrincipals|TestC
 # These repeat another test with the second Raft store or under load, so make e2e leaves them to make e2e-repeats.
 E2E_REPEATS := TestKillLeaderBoltDB|TestRedactBoltDB|TestRotationsUnderLoad
 
+# make smoke runs these tests of test/e2e and test/console, and these scripts of cmd/exonode/testdata/e2e.
+E2E_SMOKE := TestKillLeader|TestPauseLeader|TestFinal|TestMembers|TestRedactWAL|TestClonedNode|TestForkedFollower
+CONSOLE_SMOKE := TestSignIn|TestEvents|TestTampering|TestInbox
+SCRIPTS_SMOKE := serve|verify
+
 # With several threads, the race detector itself can crash in a synctest bubble: timers that are already due share
 # its state (golang/go#78156). Hence -cpu 1. It still finds races, since it checks ordering, not overlap in time.
 RACE = CGO_ENABLED=1 $(GOTEST) -race -cpu 1
@@ -91,7 +96,7 @@ RACE_LONG := $(RACE_LONG)|WaitingSlotsSurviveCrashes|QuestionsSpareTheArchive|Se
 all: build
 
 ##@ Every day
-.PHONY: build demo test test-full check lint generate
+.PHONY: build demo test test-full test-rest check lint generate
 
 BUILD_EXONODE = $(GO) build -pgo=$(PGO) -ldflags '-s -w -X main.release=$(VERSION) -X main.revision=$(COMMIT)' -o $(BIN) ./cmd/exonode
 
@@ -116,10 +121,15 @@ test: ## test each feature once, and a cluster of three processes (ARGS=-count=1
 	@scripts/ready.sh . "$(MEMDIR)"
 	@$(call TESTS,-short)
 
+FULL_TESTS = $(call TESTS,-timeout 30m -skip '^(TestScriptsE2E|TestThirteenMonths|TestEveryCommandPassesAStrictProxy|TestTrap)$$')
+
 test-full: ## run the tests with all their seeds, crash points and stores, and those of the tools
 	@echo '▸ Compiling and running the full tests, which takes five to ten minutes on two cores.'
 	@scripts/ready.sh . "$(MEMDIR)"
-	@$(call TESTS,-timeout 30m -skip '^(TestScriptsE2E|TestThirteenMonths|TestEveryCommandPassesAStrictProxy|TestTrap)$$')
+	@$(FULL_TESTS)
+
+test-rest: ## run test-full, except for the packages that make test runs in full
+	@$(FULL_TESTS)
 
 check: lint types lint-modules generate-check test-full ## run lint, types, generate-check and test-full; do this before each commit
 
@@ -181,7 +191,7 @@ audit: build ## list changes of state in Exonode that can succeed without a reco
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -run TestAuditRun ./cmd/exonode
 
 ##@ More tests
-.PHONY: race race-build race-long e2e advice e2e-limits e2e-repeats e2e-kills e2e-long manual-test proxy-test console-test signin chaostest example properties fuzz
+.PHONY: race race-build race-long frozen smoke e2e advice e2e-limits e2e-repeats e2e-kills e2e-long manual-test proxy-test console-test signin chaostest example properties fuzz
 
 race: ## run the race detector on the short tests of the node and the client; it does not cover the commands and their processes
 	$(INMEM) $(RACE) -short -timeout 40m -p 4 -skip '^Test($(RACE_LONG))$$' $$(scripts/packages.sh race)
@@ -194,6 +204,16 @@ race-long: ## run the race detector on the full tests of all packages that start
 	$(INMEM) $(RACE) -timeout 90m -skip '^Test(Bugs|LostDisks|Trap)$$' ./test/sim ./node ./ledger \
 		$$(scripts/packages.sh race-long | grep -vx ./test/proxy)
 	$(INMEM) $(RACE) -short ./audit/source
+
+frozen: RUNS = 20
+frozen: ## run the tests of node RUNS=20 times, while their process is frozen half of the time (ARGS=-test.short)
+	$(GOTEST) -c -o bin/node.test ./node
+	cd node && $(INMEM) $(LAZYGC) ../scripts/freeze.sh ../bin/node.test -test.count=$(RUNS) -test.timeout=3h $(ARGS)
+
+smoke: build ## run a few of the tests with processes, and of those in the browser (needs Chromium)
+	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E/^($(SCRIPTS_SMOKE))$$' ./cmd/exonode
+	$(INMEM) $(GOTEST) -count=1 -run '^($(E2E_SMOKE))$$' ./test/e2e
+	cd test/console && $(INMEM) $(GOTEST) -count=1 -run '^($(CONSOLE_SMOKE))$$' .
 
 e2e: build next ## run the long scripts, and test clusters of processes that are killed, paused and damaged
 	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E|TestThirteenMonths|TestEveryCommandPassesAStrictProxy' -skip 'TestScriptsE2E/^interrupted$$' ./cmd/exonode

@@ -1,6 +1,6 @@
 title: A sample of all faults, without limits on pauses and rates
 about: |
-  .ci/run plays this with a fixed seed. A slow machine must not fail it, so it only
+  .ci/nightly plays this with a fixed seed. A slow machine must not fail it, so it only
   requires that one operation of each basic kind succeeds. .ci/nightly checks the
   limits of the scenarios ci and costs.
 nodes: 5

@@ -30,6 +30,13 @@ test-full)
 		"${GO:-go}" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | sed 's|^github.com/exonode/exonode|.|'
 	} | awk '!seen[$0]++' | grep -vE '^./(test/(bridges|damage|e2e|gaps|web)|audit/source)$'
 	;;
+test-rest)
+	# A package has a short form if its code or its scripts ask for that, or if it imports a helper that does.
+	helpers=$(containing 'testing[.]Short\(' -- '*.go' ':!*_test.go' | cut -c2- | paste -sd '|' -)
+	shortened=$(containing "testing[.]Short[(]|(/testscript|$helpers)\"" -- '*.go')
+	complete=$(scripts/packages.sh test | grep -vxF "$shortened")
+	scripts/packages.sh test-full | grep -vxF "$complete"
+	;;
 race)
 	# The race detector makes tests six times slower. So this leaves out the tools, the simulator, and packages
 	# that mainly compute.
@@ -51,7 +58,7 @@ benchmarks)
 	containing '^func Benchmark' -- ':!test/integrations' ':!test/interop' ':!test/console'
 	;;
 *)
-	echo 'usage: scripts/packages.sh test|test-full|race|race-long|properties|benchmarks' >&2
+	echo 'usage: scripts/packages.sh test|test-full|test-rest|race|race-long|properties|benchmarks' >&2
 	exit 2
 	;;
 esac
