@@ -299,6 +299,7 @@ sim-names: ## simulate faults with erasable actors and subjects, beside erasures
 
 # The loop ends with its parent, however that ends.
 sim-replay: ## run SEEDS=1-100 of each simulation twice beside a busy loop, and compare their timelines
+	@$(call SIM,TestTimersReplay)
 	while kill -0 $$$$ 2>/dev/null; do :; done & \
 	$(MAKE) -k sim sim-copies sim-clusters sim-archive sim-names RUNS=2 LENGTH=5s PACE=1s; exit $$?
 

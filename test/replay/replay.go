@@ -60,7 +60,13 @@ var edits = []edit{
 	{"math/rand/v2/rand.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.replayDraw\n"},
 	{"os/tempfile.go", "runtime_rand runtime.rand\n", "runtime_rand runtime.replayDraw\n"},
 
-	// So does the order of maps.
+	// A select arms its timers in the order that the seed has picked, and not in that of their channels' addresses.
+	{
+		"runtime/select.go", "\t\tif c.timer != nil {\n\t\t\tblockTimerChan(c)\n",
+		"\t}\n\tfor _, casei := range pollorder {\n\t\tif c := scases[casei].c; c.timer != nil {\n\t\t\tblockTimerChan(c)\n",
+	},
+
+	// The order of maps comes from the seed too.
 	{"runtime/rand.go", "func rand() uint64 {\n", "func rand() uint64 {\n\tif replay.on {\n\t\treturn replayHashSeed()\n\t}\n"},
 	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(replayMix(uint64(i + 1)))"},
 	{"runtime/alg.go", "\tkey[i] = bootstrapRand()", "\tkey[i] = replayMix(uint64(i + 1))"},
