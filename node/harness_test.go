@@ -199,6 +199,9 @@ func leader(t testing.TB, ctx context.Context, nodes []*testNode) *testNode {
 				return n
 			}
 		}
+		if !wait.For(ctx, 10*time.Millisecond) {
+			t.Fatal("none of the nodes leads")
+		}
 	}
 }
 

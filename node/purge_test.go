@@ -231,15 +231,14 @@ func TestRedactionOfRequest(t *testing.T) {
 // allPurged waits until all nodes report that a redacted payload is gone from their disks.
 func allPurged(t *sim.T, ctx context.Context, n *testNode, sequence uint64) {
 	t.Helper()
-	for {
+	t.Await(func() error {
 		members, err := n.Purged(ctx, sequence)
-		if err != nil {
-			t.Fatal(err)
+		t.Must(err)
+		if slices.ContainsFunc(members, func(m nodeapi.MemberPurge) bool { return m.Gone.IsZero() }) {
+			return fmt.Errorf("the payload isn't gone everywhere: %+v", members)
 		}
-		if !slices.ContainsFunc(members, func(m nodeapi.MemberPurge) bool { return m.Gone.IsZero() }) {
-			return
-		}
-	}
+		return nil
+	})
 }
 
 // TestPurgeIsResumed stops a node before it could record that redacted bytes are gone.

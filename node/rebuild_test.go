@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
@@ -18,7 +19,9 @@ func TestRebuildSingleNode(t *testing.T) {
 	t.Parallel()
 	sim.Test(t, func(t *sim.T) {
 		cfg := config(t, newCluster(t, gates.Development), t.TempDir(), "n1")
-		cfg.Fatal = func(err error) { t.Errorf("fatal: %v", err) } // RebuildLedger runs without a machine
+		// RebuildLedger opens the stores without the defaults of a node and its machine.
+		cfg.Storage.WriteTimeout = time.Minute
+		cfg.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
 		n := start(t, cfg)
 		var events []chain.Event
 		var sequences []uint64

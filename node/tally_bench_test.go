@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/extract"
+	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
 )
 
@@ -134,6 +135,7 @@ func startOnLoopback(b *testing.B, count int) (nodes []*testNode) {
 		Logger:      slog.New(slog.DiscardHandler),
 		Fatal:       func(err error) { b.Errorf("fatal: %v", err) },
 	}
+	cfg.Platform.Gossip = func(g *membership.GossipConfig) { g.Profile = membership.Loopback }
 	var running sync.WaitGroup
 	for i := range count {
 		cfg.DataDir = b.TempDir()

@@ -321,14 +321,17 @@ func TestPlantedFalseCount(t *testing.T) {
 	t.Run("the leader", func(t *testing.T) {
 		sim.Test(t, func(t *sim.T) {
 			p, follower, size := plant(t, (*testNode).Leads)
-			for !strings.Contains(follower.CosigningProblem(), tally.ErrFalse.Error()) || p.CosigningProblem() == "" {
+			t.Await(func() error {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-				_, err := p.FinalCheckpoint(ctx, size, false)
-				cancel()
-				if err == nil {
+				defer cancel()
+				if _, err := p.FinalCheckpoint(ctx, size, false); err == nil {
 					t.Fatal("the false tally became final")
 				}
-			}
+				if !strings.Contains(follower.CosigningProblem(), tally.ErrFalse.Error()) || p.CosigningProblem() == "" {
+					return fmt.Errorf("the follower says %q, and the leader %q", follower.CosigningProblem(), p.CosigningProblem())
+				}
+				return nil
+			})
 		})
 	})
 }

@@ -5,7 +5,6 @@ package processes
 import (
 	"flag"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -13,15 +12,17 @@ import (
 	"testing"
 )
 
-// Named is the program that the flag -binary names, or "".
-var Named = flag.String("binary", os.Getenv("EXONODE_BINARY"), "exonode `program` to test, with exoguard beside it (default: that of make build)")
+var named = flag.String("binary", "", "exonode `program` to test, with exoguard beside it (default: that of make build)")
 
 // Locate returns the absolute path of the program under test, and builds it unless one is named. Parse the flags first.
 var Locate = sync.OnceValues(func() (string, error) {
-	if *Named != "" {
-		return filepath.Abs(*Named)
+	if *named == "" {
+		return build("build", "bin/exonode")
 	}
-	return build("build", "bin/exonode")
+	if filepath.Base(*named) != "exonode" {
+		return "", fmt.Errorf("-binary is %s, but the file must be named exonode, since tests add its directory to PATH", *named)
+	}
+	return filepath.Abs(*named)
 })
 
 // Binary is like Locate, but fails the test on an error.

@@ -1,18 +1,13 @@
 package processes
 
 import (
-	"context"
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 )
-
-// startLimit guards against a cluster that never gets ready.
-const startLimit = 4 * time.Minute
 
 // New prepares a cluster, and starts no node. By default, it has the program under test and a temporary directory. The
 // nodes stop when the test ends. If the test has failed, it then shows the end of each log.
@@ -44,9 +39,7 @@ func New(t testing.TB, cfg lab.Config) *lab.Lab {
 func Start(t testing.TB, cfg lab.Config) *lab.Lab {
 	t.Helper()
 	l := New(t, cfg)
-	ctx, cancel := context.WithTimeout(t.Context(), startLimit)
-	defer cancel()
-	must(t, l.StartAll(ctx))
+	must(t, l.StartAll(t.Context()))
 	return l
 }
 

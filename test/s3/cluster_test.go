@@ -51,7 +51,8 @@ type cluster struct {
 }
 
 func startCluster(t *testing.T, cfg lab.Config) *cluster {
-	if *processes.Named == "" {
+	cfg.Binary = os.Getenv("EXONODE_BINARY")
+	if cfg.Binary == "" {
 		t.Skip("run make s3-test")
 	}
 	l := processes.Start(t, cfg)

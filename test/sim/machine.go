@@ -72,6 +72,7 @@ type life struct {
 	dies  sync.Once
 	// released is closed once the crash has happened.
 	released chan struct{}
+	releases sync.Once
 	// A crash sets crashed before it closes over. crashedFor is the fatal error at that moment, if any.
 	crashed    bool
 	crashedFor error
@@ -155,7 +156,7 @@ func (m *machine) supervise(l *life) {
 		}
 		m.crash(l)
 	case <-l.over:
-		close(l.released)
+		l.release()
 	}
 	fatal := l.fatal.Load()
 	if fatal == nil {
@@ -211,6 +212,8 @@ func (l *life) die() {
 	<-l.released
 }
 
+func (l *life) release() { l.releases.Do(func() { close(l.released) }) }
+
 // alive reports whether the node has neither crashed nor stopped.
 func (l *life) alive() bool {
 	select {
@@ -265,7 +268,7 @@ func (m *machine) crashLeaving(l *life, loss crashLoss) {
 	l.bury()
 	select {
 	case <-l.dying:
-		close(l.released)
+		l.release()
 	default:
 	}
 	if m.own != nil && files != "" {
@@ -275,9 +278,13 @@ func (m *machine) crashLeaving(l *life, loss crashLoss) {
 
 // undoLateWrites waits until a crashed node has closed its directory, and replaces that with its copy.
 func (l *life) undoLateWrites(files string) {
-	<-l.done
-	must(os.RemoveAll(l.dir))
-	must(os.Rename(files, l.dir))
+	select {
+	case <-l.done:
+		must(os.RemoveAll(l.dir))
+		must(os.Rename(files, l.dir))
+	case <-time.After(awaitLimit):
+		l.m.c.problem("%s has crashed, but its goroutines don't end", l.m.name)
+	}
 }
 
 // failure returns the error with which a life has ended. It is nil after a crash that the node didn't request.

@@ -37,6 +37,7 @@ func Test(t *testing.T, story func(*T)) {
 	t.Helper()
 	_, left := inBubble(t, func(bubbled *testing.T) {
 		t := newT(bubbled)
+		defer t.printTimeline()
 		defer t.end()
 		story(t)
 	})
@@ -80,6 +81,9 @@ func (t *T) end() {
 	for _, problem := range slices.Concat(t.c.problems, t.c.shapes.problems) {
 		t.Error(problem)
 	}
+}
+
+func (t *T) printTimeline() {
 	if t.Failed() || testing.Verbose() {
 		t.Logf("the timeline:\n%s", t.log.with(""))
 	}

@@ -112,10 +112,14 @@ func (n *Node) Start() {
 	n.t.Must(n.TryStart())
 }
 
+// mustBeDown ends the story if the node runs. Otherwise, it waits until the last process has left the directory.
 func (n *Node) mustBeDown() {
 	n.t.Helper()
-	if n.m.running() != nil {
-		n.t.Fatalf("%s still runs", n.m.name)
+	n.t.mu.Lock()
+	hasRun := len(n.lives) > 0
+	n.t.mu.Unlock()
+	if hasRun {
+		n.follow(func(*life) { n.t.Fatalf("%s still runs", n.m.name) })
 	}
 }
 
@@ -167,6 +171,9 @@ func (n *Node) follow(end func(*life)) *life {
 			n.t.Fatalf("%s doesn't end", n.m.name)
 		}
 		if l == n.latest() {
+			n.m.mu.Lock()
+			n.m.gone = true // the machine would repeat a restart that the node has refused
+			n.m.mu.Unlock()
 			return l
 		}
 	}
