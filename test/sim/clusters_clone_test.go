@@ -110,7 +110,7 @@ func (w *staging) addClone() {
 	}
 	w.clone = &cluster{
 		cfg: cfg, dir: cfg.Dir, file: c.file, timing: c.timing, net: c.net, began: c.began, still: c.still,
-		seen: newSeen(), shapes: shapes{kinds: map[string]string{}},
+		log: c.log, seen: newSeen(), shapes: shapes{kinds: map[string]string{}},
 	}
 	for range w.nodes {
 		w.clone.addMachine()
