@@ -48,7 +48,7 @@ recorded order-17
 echo '--- the Python client, from a git URL'
 python3 -m venv venv
 venv/bin/pip install --quiet --disable-pip-version-check "git+file://$work/source@$commit#subdirectory=python"
-venv/bin/pip show exonode | grep -Fx "Version: $version"
+venv/bin/pip show exonode | grep -Fx "Version: ${version/%-dev/.dev0}" # as PEP 440 spells it
 "${alone[@]}" venv/bin/python -c 'import exonode; exonode.Client().submit("refund.issue", {"cents": 1}, subject="python")'
 recorded python
 
