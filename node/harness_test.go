@@ -176,6 +176,7 @@ func (n *testNode) append(ctx context.Context, e chain.Event) (uint64, error) {
 		if e, ok := acks[0].Err.(*api.Error); !ok || e.Code != api.UnknownOutcome && e.Code != api.NoLeader && e.Code != api.NotReady || ctx.Err() != nil {
 			return 0, acks[0].Err
 		}
+		wait.For(ctx, 10*time.Millisecond) // a refusal may take no time, and retries without a pause would stop the clock
 	}
 }
 
