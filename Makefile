@@ -212,7 +212,7 @@ frozen: ## run the tests of node RUNS=20 times, while their process is frozen ha
 
 smoke: build ## run a few of the tests with processes, and of those in the browser (needs Chromium)
 	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E/^($(SCRIPTS_SMOKE))$$' ./cmd/exonode
-	$(INMEM) $(GOTEST) -count=1 -run '^($(E2E_SMOKE))$$' ./test/e2e
+	$(INMEM) $(GOTEST) -count=1 -parallel 2 -run '^($(E2E_SMOKE))$$' ./test/e2e
 	cd test/console && $(INMEM) $(GOTEST) -count=1 -run '^($(CONSOLE_SMOKE))$$' .
 
 e2e: build next ## run the long scripts, and test clusters of processes that are killed, paused and damaged
