@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"time"
 
 	"github.com/exonode/exonode/catalog"
@@ -31,13 +30,17 @@ func (n *Node) AskAsJoiner(ctx context.Context, other *Node) (fetch, begin, comm
 // HaltRaft stops raft, as a fork does.
 func (n *Node) HaltRaft() error { return n.host.stop() }
 
-// SaveGrowth replaces the history of a stopped node's ledger.
+// SaveGrowth replaces the history of a stopped node's ledger, and its checksum.
 func (cfg Config) SaveGrowth(h *diskspace.History) error {
-	dir, err := datadir.Lock(stoppedDir(cfg))
+	genesis, err := datadir.Genesis(cfg.DataDir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(writeGrowth(dir, h), dir.Close())
+	dir, err := datadir.Peek(cfg.DataDir, genesis) // Lock wouldn't load the checksums
+	if err != nil {
+		return err
+	}
+	return writeGrowth(dir, h)
 }
 
 // RecordAsRun records an event as another run of this node would.

@@ -120,9 +120,9 @@ func (n *testNode) fill(t *sim.T, ctx context.Context, size uint64) {
 		for i := range events {
 			events[i] = event("test:fill", int(have)+i)
 		}
-		if _, err := n.submit(ctx, events...); err != nil {
-			t.Fatal(err)
-		}
+		acks, err := n.submit(ctx, events...)
+		t.Must(err)
+		t.Must(acks[0].Err)
 	}
 }
 
