@@ -77,6 +77,7 @@ func TestGrowthSurvivesARestart(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		n := leader(t, ctx, startCluster(t, gates.Development, 1, nil))
+		<-time.After(5 * time.Second) // for the newest rules, with which files have checksums
 		for round := range 2 {
 			status, err := n.Status(ctx)
 			for err == nil && status.Storage.Usage == nil && wait.For(ctx, 10*time.Millisecond) {
