@@ -81,7 +81,7 @@ func TestEmergencyDeclaredAgain(t *testing.T) {
 			t.Errorf("another event under its id: %+v", ack)
 		}
 
-		// What waits already could be approved, too, and be done twice.
+		// A pending event gets no emergency: it could be approved as well, and then be carried out twice.
 		event.ID = "waiting"
 		request := submit(event).Sequence
 		_, _, err := n.DeclareEmergency(ctx, caller, nodeapi.Emergency{Event: event, Reason: "fire", Review: time.Hour})
