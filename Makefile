@@ -40,7 +40,7 @@ DIST ?= dist
 COMMIT = $(if $(wildcard .git),$(shell git describe --always --abbrev=40 --exclude '*' --dirty=+changes))
 TAG = $(if $(filter-out %+changes,$(COMMIT)),$(shell git describe --tags --exact-match --match 'v[0-9]*' 2>/dev/null))
 VERSION = $(TAG:v%=%)
-UNTAGGED = $(shell sed -n 's/^const Untagged = "\(.*\)"/\1/p' internal/provenance/provenance.go)
+UNTAGGED = $(shell sed -n 's/^const Untagged = "\(.*\)"/\1/p' internal/helpers/provenance/provenance.go)
 
 export GO
 export CGO_ENABLED ?= 0

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/files/outfile"
 )
 
 // Config configures a benchmark. Don't change it after Run has started.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 func (c *Contest) summary() string {

@@ -9,8 +9,8 @@ import (
 	"github.com/exonode/exonode/bench/limits"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // Growth has the costs of a cluster at several lengths of its chain.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // One run measures the disk both with and without an archive. All nodes of the cluster archive into a directory,

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // Text writes the costs as a table, with a column per stage.

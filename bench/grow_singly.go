@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // maxSingly is the number of events that fill a segment, and so complete its part of the indexes.

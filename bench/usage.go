@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // ProcessUse is the resource usage of a process until the end of the cells. A node's usage counts

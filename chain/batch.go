@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/exonode/exonode/internal/lanes"
+	"github.com/exonode/exonode/internal/proofs/lanes"
 )
 
 // batchBytes limits the size of a batch, unless a single entry is larger. entryBytes is the space

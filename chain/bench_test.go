@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/lanes"
+	"github.com/exonode/exonode/internal/proofs/lanes"
 )
 
 func BenchmarkHeaderEncode(b *testing.B) {

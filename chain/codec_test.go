@@ -15,7 +15,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/cbor"
-	"github.com/exonode/exonode/internal/property"
+	"github.com/exonode/exonode/internal/testkit/property"
 )
 
 // minimalHeader has no optional field.

@@ -1,6 +1,6 @@
 package chain
 
-import "github.com/exonode/exonode/internal/lanes"
+import "github.com/exonode/exonode/internal/proofs/lanes"
 
 // The context strings for BLAKE3's derive-key mode, one per purpose. They are part of the format:
 // changing one changes every hash.

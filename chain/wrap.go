@@ -1,6 +1,6 @@
 package chain
 
-import "github.com/exonode/exonode/internal/lanes"
+import "github.com/exonode/exonode/internal/proofs/lanes"
 
 // Wrapped is the encoded envelope of an event, with its hash. See Wrap.
 type Wrapped struct {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // ErrAction is wrapped if an action is invalid. The message says how to write it.

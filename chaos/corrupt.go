@@ -15,7 +15,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/corrupt"
+	"github.com/exonode/exonode/internal/testkit/corrupt"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // write writes each node's faults to disk, for its next start. The caller holds c.mu.

@@ -21,8 +21,8 @@ import (
 	"github.com/exonode/exonode/chaos/check"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/smallfile"
-	"github.com/exonode/exonode/internal/yamldoc"
+	"github.com/exonode/exonode/internal/files/smallfile"
+	"github.com/exonode/exonode/internal/files/yamldoc"
 )
 
 // ErrScenario is wrapped if a scenario is invalid. The message names the field.

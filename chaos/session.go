@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 const (

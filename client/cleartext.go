@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/framed"
-	"github.com/exonode/exonode/internal/outbound"
+	"github.com/exonode/exonode/internal/network/framed"
+	"github.com/exonode/exonode/internal/network/outbound"
 )
 
 // trialEvery is the shortest time between two background trials at a host.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/framed"
+	"github.com/exonode/exonode/internal/network/framed"
 )
 
 // call is an event that is being submitted. Its Append owns it until it is pushed. The lane owns it

@@ -16,7 +16,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/framed"
+	"github.com/exonode/exonode/internal/network/framed"
 )
 
 // ProxyError reports that a proxy answered instead of a node. The client retries if the status is 408, 429 or above

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/exonode/exonode/internal/framed"
+	"github.com/exonode/exonode/internal/network/framed"
 )
 
 // session sends the queued calls to one node and handles the answers until the stream ends. It

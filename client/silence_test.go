@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/framed"
-	"github.com/exonode/exonode/internal/outbound/outboundtest"
+	"github.com/exonode/exonode/internal/network/framed"
+	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
 )
 
 // behindFirewall returns a client with one address.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/outbound"
+	"github.com/exonode/exonode/internal/network/outbound"
 )
 
 const (

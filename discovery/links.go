@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/internal/backoff"
+	"github.com/exonode/exonode/internal/helpers/backoff"
 )
 
 // linksEvery is the interval at which a node checks its interfaces.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/backoff"
+	"github.com/exonode/exonode/internal/helpers/backoff"
 )
 
 // ErrSeed means that a seed is neither an address nor a DNS name. The operator must correct

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/exonode/exonode/internal/backoff"
+	"github.com/exonode/exonode/internal/helpers/backoff"
 )
 
 // App is the name in Plan.Links for the clients of the node's API. They inject no faults themselves,

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/backoff"
+	"github.com/exonode/exonode/internal/helpers/backoff"
 )
 
 // maxHeld is the number of bytes that a connection buffers before its writer blocks, like a send

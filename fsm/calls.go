@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/facts"
-	"github.com/exonode/exonode/internal/about"
+	"github.com/exonode/exonode/internal/records/about"
 )
 
 // evaluated returns the event and payload that conditions read for a proposal, whose event is e.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/backoff"
-	"github.com/exonode/exonode/internal/codec"
+	"github.com/exonode/exonode/internal/helpers/backoff"
+	"github.com/exonode/exonode/internal/records/codec"
 )
 
 // Fetcher fetches entries from other nodes. Package node implements it.

@@ -18,7 +18,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/property"
+	"github.com/exonode/exonode/internal/testkit/property"
 	"github.com/exonode/exonode/ledger/ledgertest"
 )
 

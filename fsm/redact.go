@@ -8,8 +8,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/about"
-	"github.com/exonode/exonode/internal/holds"
+	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/internal/records/holds"
 )
 
 // Errors that refuse a redaction before it is sealed.

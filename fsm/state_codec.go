@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/codec"
+	"github.com/exonode/exonode/internal/records/codec"
 )
 
 // ErrState is wrapped by errors about encoded states. The data directory was written by a newer

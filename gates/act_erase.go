@@ -11,9 +11,9 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/codec"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/seqlist"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/records/codec"
+	"github.com/exonode/exonode/internal/records/seqlist"
 )
 
 func init() {

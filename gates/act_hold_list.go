@@ -8,8 +8,8 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/codec"
-	"github.com/exonode/exonode/internal/seqlist"
+	"github.com/exonode/exonode/internal/records/codec"
+	"github.com/exonode/exonode/internal/records/seqlist"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/eddsa"
+	"github.com/exonode/exonode/internal/proofs/eddsa"
 )
 
 func init() {

@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/about"
+	"github.com/exonode/exonode/internal/records/about"
 )
 
 func init() {

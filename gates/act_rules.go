@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/codec"
+	"github.com/exonode/exonode/internal/records/codec"
 )
 
 // A rules version names everything that all nodes must do alike: the formats of commands and of the

@@ -9,7 +9,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/codec"
+	"github.com/exonode/exonode/internal/records/codec"
 )
 
 func init() {

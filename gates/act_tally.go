@@ -7,8 +7,8 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/codec"
-	tallies "github.com/exonode/exonode/internal/tally"
+	tallies "github.com/exonode/exonode/internal/proofs/tally"
+	"github.com/exonode/exonode/internal/records/codec"
 )
 
 // These acts count the entries of each workspace. They are unrelated to the type tally, which counts for a policy's rules.

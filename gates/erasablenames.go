@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/codec"
+	"github.com/exonode/exonode/internal/records/codec"
 )
 
 // NamesRules lets a policy make the actors and subjects of events erasable. See docs/decisions/0025-erasable-names.md.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/codec"
+	"github.com/exonode/exonode/internal/records/codec"
 )
 
 // stateVersion is the first byte of an encoded State, and never changes. If the encoding of an

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/codec"
-	"github.com/exonode/exonode/internal/seqlist"
+	"github.com/exonode/exonode/internal/records/codec"
+	"github.com/exonode/exonode/internal/records/seqlist"
 )
 
 // code defines the encoding of the state of expiry.

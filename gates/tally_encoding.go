@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/codec"
+	"github.com/exonode/exonode/internal/records/codec"
 )
 
 // empty reports whether the tally has no live counter.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/backoff"
-	"github.com/exonode/exonode/internal/erasure"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/backoff"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/storage/erasure"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/erasure"
+	"github.com/exonode/exonode/internal/storage/erasure"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/erasure"
+	"github.com/exonode/exonode/internal/storage/erasure"
 )
 
 // FuzzRows passes bytes to each decoder of rows. A decoded row must encode to the same bytes.

@@ -21,8 +21,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/exonode/exonode/chain"
-	rot "github.com/exonode/exonode/internal/corrupt"
-	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/storage/damage"
+	rot "github.com/exonode/exonode/internal/testkit/corrupt"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
 )

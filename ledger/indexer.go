@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/backoff"
+	"github.com/exonode/exonode/internal/helpers/backoff"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

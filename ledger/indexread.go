@@ -2,7 +2,7 @@ package ledger
 
 import (
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/internal/search/seek"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

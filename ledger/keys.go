@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/erasure"
+	"github.com/exonode/exonode/internal/storage/erasure"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

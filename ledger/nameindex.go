@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/erasure"
+	"github.com/exonode/exonode/internal/storage/erasure"
 )
 
 // The name index has the hashes of the subjects and actors that are in envelopes. A hash confirms a guess, so it must be erased

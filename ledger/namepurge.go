@@ -8,8 +8,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // One goroutine writes all volumes of the name index. It adds new sections, and leaves out the names that are gone. A volume is

@@ -19,8 +19,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/erasure"
+	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/storage/erasure"
 )
 
 // FormatVersion is the version of the directory layout that this package writes, and the newest

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/about"
-	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/internal/search/seek"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

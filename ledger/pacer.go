@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/exonode/exonode/internal/erasure"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/storage/erasure"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

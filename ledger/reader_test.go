@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/internal/search/seek"
 )
 
 func firstError(scan iter.Seq2[chain.Record, error]) error {

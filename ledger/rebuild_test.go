@@ -20,9 +20,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/exonode/exonode/chain"
-	disks "github.com/exonode/exonode/internal/corrupt"
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/storage/damage"
+	disks "github.com/exonode/exonode/internal/testkit/corrupt"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
 )

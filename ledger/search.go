@@ -7,7 +7,7 @@ import (
 	"iter"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/internal/search/seek"
 )
 
 // A search takes steps. Each step finds some candidates in the index, and then counts or reads them:

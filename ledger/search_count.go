@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/internal/search/seek"
 )
 
 // countAll gives a section's candidates to the query's tally, if it has one and all are certain. If only some are, it returns

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/lanes"
+	"github.com/exonode/exonode/internal/proofs/lanes"
 )
 
 // idSize is how much of a key's digest names its row.

@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/erasure"
+	"github.com/exonode/exonode/internal/storage/erasure"
 )
 
 // staging describes the entries beyond the head. They are in the same segments as the chain's, but

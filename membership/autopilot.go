@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 	autopilot "github.com/hashicorp/raft-autopilot"
 
-	"github.com/exonode/exonode/internal/raftlog"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/raftlog"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // Autopilot promotes stable non-voters and removes dead voters that have been replaced, while

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // Profile tunes gossip to a network.

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/exonode/exonode/internal/logdedup"
+	"github.com/exonode/exonode/internal/helpers/logdedup"
 )
 
 // gossipLog converts memberlist's log lines to records with a constant message, and collapses repeats.

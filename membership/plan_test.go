@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/exonode/exonode/internal/property"
+	"github.com/exonode/exonode/internal/testkit/property"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/internal/network/conns"
 )
 
 // sockets is memberlist's own transport with a limit on the connections that it accepts.

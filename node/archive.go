@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/exonode/exonode/internal/lastcopy"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/storage/lastcopy"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/segments"
 )

@@ -13,10 +13,10 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/datadir"
-	"github.com/exonode/exonode/internal/logdedup"
-	"github.com/exonode/exonode/internal/runs"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/cluster/runs"
+	"github.com/exonode/exonode/internal/helpers/logdedup"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/storage/datadir"
 )
 
 // A node is barred once a peer that passes has seen more of it than its disk has. It then restarts, and joins again if

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/runs"
+	"github.com/exonode/exonode/internal/cluster/runs"
 )
 
 // This file gathers what a barred node needs for the rule runs.Accusations.Refuted.

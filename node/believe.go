@@ -8,8 +8,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/runs"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/cluster/runs"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // Some answers come before any meeting, or without one: that this node was removed, that its build is too old, or who

@@ -7,10 +7,10 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/losses"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/verifier"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/internal/storage/losses"
 	"github.com/exonode/exonode/ledger"
 )
 

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/wait"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/records/wording"
 	"github.com/exonode/exonode/transport"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/runs"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/cluster/runs"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/node/acts"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/exonode/exonode/internal/datadir"
+	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/membership"
 )
 

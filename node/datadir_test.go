@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/internal/datadir"
+	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/raftstore"
 )

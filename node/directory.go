@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/runs"
+	"github.com/exonode/exonode/internal/cluster/runs"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )

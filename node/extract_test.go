@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/extract"
+	"github.com/exonode/exonode/internal/proofs/extract"
 	"github.com/exonode/exonode/test/sim"
 )
 

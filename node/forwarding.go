@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/datadir"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/shared"

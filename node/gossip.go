@@ -13,9 +13,9 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/discovery"
-	"github.com/exonode/exonode/internal/conns"
-	"github.com/exonode/exonode/internal/logdedup"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/logdedup"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/network/conns"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )

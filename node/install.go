@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/node/raftstore"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/test/sim"
@@ -22,7 +22,7 @@ import (
 // TestNoNodeGivesUpItsCopy tries each way to do so, after the archive has lost an object that all nodes have evicted.
 func TestNoNodeGivesUpItsCopy(t *testing.T) {
 	if testing.Short() {
-		t.Skip("make test-full runs it; TestAtRisk in internal/lastcopy covers the rule")
+		t.Skip("make test-full runs it; TestAtRisk in internal/storage/lastcopy covers the rule")
 	}
 	t.Parallel()
 	sim.Test(t, func(t *sim.T) {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/latency"
+	"github.com/exonode/exonode/internal/helpers/latency"
 )
 
 const methodLatency = "latency"

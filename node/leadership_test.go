@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/storage/damage"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/raftstore"

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/latency"
+	"github.com/exonode/exonode/internal/helpers/latency"
 )
 
 // metrics contains what the node measures itself. The server adds metrics from the node's

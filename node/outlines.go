@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/internal/search/seek"
 )
 
 // Outlines implements forecast.Index.

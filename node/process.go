@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/storage/damage"
 )
 
 // Phase is a phase of the node's life, from startup to shutdown.

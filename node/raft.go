@@ -17,9 +17,9 @@ import (
 
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/handover"
-	"github.com/exonode/exonode/internal/raftlog"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/cluster/handover"
+	"github.com/exonode/exonode/internal/helpers/raftlog"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/transport"

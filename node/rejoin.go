@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/discovery"
-	"github.com/exonode/exonode/internal/datadir"
-	"github.com/exonode/exonode/internal/runs"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/cluster/runs"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/transport"
 )

@@ -11,8 +11,8 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/datadir"
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/node/rotation"
 	"github.com/exonode/exonode/transport"
 )

@@ -11,9 +11,9 @@ import (
 
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/datadir"
-	"github.com/exonode/exonode/internal/runs"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/cluster/runs"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/transport"
 )

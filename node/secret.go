@@ -14,10 +14,10 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/datadir"
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/node/rotation"
 	"github.com/exonode/exonode/transport"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/transport"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/signing"
 )

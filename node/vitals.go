@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/exonode/exonode/internal/handover"
+	"github.com/exonode/exonode/internal/cluster/handover"
 	"github.com/exonode/exonode/ledger"
 )
 

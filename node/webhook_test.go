@@ -15,9 +15,9 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/outbound/outboundtest"
-	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/webhook"
 	"github.com/exonode/exonode/test/sim"

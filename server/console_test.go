@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/latency"
+	"github.com/exonode/exonode/internal/helpers/latency"
 	"github.com/exonode/exonode/server"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/forecast"
-	"github.com/exonode/exonode/internal/holds"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/records/forecast"
+	"github.com/exonode/exonode/internal/records/holds"
 )
 
 // deletionRoute has no time limit, since it passes over the whole index.

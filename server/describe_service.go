@@ -13,10 +13,10 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/calls"
+	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/records/calls"
+	"github.com/exonode/exonode/internal/records/wording"
 	"github.com/exonode/exonode/server/describe"
 )
 

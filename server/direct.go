@@ -3,7 +3,7 @@ package server
 import (
 	"net/http"
 
-	"github.com/exonode/exonode/internal/framed"
+	"github.com/exonode/exonode/internal/network/framed"
 )
 
 // repeatMark marks the response to a marked request. A client that gets the mark back knows that no HTTP proxy is in

@@ -13,11 +13,11 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/facts"
-	"github.com/exonode/exonode/internal/about"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/seek"
-	"github.com/exonode/exonode/internal/seqlist"
-	"github.com/exonode/exonode/internal/spelling"
+	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/internal/records/seqlist"
+	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/search/spelling"
 )
 
 // targets returns the entries that a request names or selects.

@@ -11,8 +11,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/extract"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/proofs/extract"
 )
 
 // A complete extract may have to wait a minute for its tally, which is longer than clients and proxies wait for a first

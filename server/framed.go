@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
-	"github.com/exonode/exonode/internal/framed"
+	"github.com/exonode/exonode/internal/network/framed"
 )
 
 const (

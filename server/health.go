@@ -13,8 +13,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
-	"github.com/exonode/exonode/internal/lastcopy"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/storage/lastcopy"
 )
 
 // healthChecker answers /readyz and grpc.health.v1.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/holds"
+	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/records/holds"
 )
 
 // PlaceHold implements exonodev1connect.RedactionServiceHandler.

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"sync/atomic"
 
-	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/internal/network/conns"
 )
 
 // net/http's HTTP/2 server makes system calls for single frames, and starts a goroutine for each request. For

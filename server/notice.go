@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/diskspace"
+	"github.com/exonode/exonode/internal/storage/diskspace"
 )
 
 const (

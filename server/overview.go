@@ -12,8 +12,8 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/latency"
-	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/internal/helpers/latency"
+	"github.com/exonode/exonode/internal/search/seek"
 )
 
 // These limit the answers that POST /v1/health evaluates. The work grows with the cube of the number of nodes.

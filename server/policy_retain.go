@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/forecast"
+	"github.com/exonode/exonode/internal/records/forecast"
 )
 
 const retainRoute = "POST " + api.RetainPath

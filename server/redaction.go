@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/seqlist"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/records/seqlist"
+	"github.com/exonode/exonode/internal/records/wording"
 )
 
 // maxRedactions bounds one request, because its entries commit together.

@@ -7,7 +7,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/calls"
+	"github.com/exonode/exonode/internal/records/calls"
 	"github.com/exonode/exonode/server/describe"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/forecast"
-	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/internal/records/forecast"
+	"github.com/exonode/exonode/internal/search/seek"
 )
 
 const (

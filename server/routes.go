@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/chain/tlogwitness"
-	"github.com/exonode/exonode/internal/logdedup"
+	"github.com/exonode/exonode/internal/helpers/logdedup"
 	"github.com/exonode/exonode/server/otlp"
 )
 

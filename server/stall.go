@@ -13,7 +13,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/internal/network/conns"
 )
 
 // pooled limits the number of open connections of a listener.

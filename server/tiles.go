@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/tlogtiles"
-	"github.com/exonode/exonode/internal/httpgzip"
+	"github.com/exonode/exonode/internal/network/httpgzip"
 )
 
 // getCheckpoint answers GET /checkpoint (c2sp.org/tlog-tiles).

@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/about"
+	"github.com/exonode/exonode/internal/records/about"
 )
 
 // visibility is what a caller may see, by the rights of one moment. Its method sees decides about every entry,

@@ -15,9 +15,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/chain/succession"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/smallfile"
+	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/files/smallfile"
 )
 
 // These files contain an identity and an incarnation.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/internal/backoff"
-	"github.com/exonode/exonode/internal/conns"
+	"github.com/exonode/exonode/internal/helpers/backoff"
+	"github.com/exonode/exonode/internal/network/conns"
 )
 
 // Transport manages a node's connections with other nodes. All methods are safe for concurrent use.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/hostinfo"
+	"github.com/exonode/exonode/internal/helpers/hostinfo"
 )
 
 // views returns what each answer says about a node.

@@ -16,8 +16,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/cloudevents"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/logtime"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/intake/logtime"
+	"github.com/exonode/exonode/internal/intake/plaintext"
 )
 
 // Mapping is a checked Spec. It is safe for concurrent use.

@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 type row map[string]string

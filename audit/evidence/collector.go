@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 // collector observes the chain's verification, and sorts the period's entries into lists. Its memory

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/audit/evidence"
-	"github.com/exonode/exonode/internal/property"
+	"github.com/exonode/exonode/internal/testkit/property"
 )
 
 // TestComparison: whatever lines are removed, added and changed, all of these are named, and no others.

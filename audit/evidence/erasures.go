@@ -5,7 +5,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // erasure is a chain.erase entry, with what its redactions deleted in the period. The report shows it as one item.

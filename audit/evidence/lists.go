@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/about"
+	"github.com/exonode/exonode/internal/records/about"
 )
 
 // The lists of entries. Every entry in the period belongs to one of them, or to the log's own records,

@@ -10,9 +10,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/extract"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/proofs/extract"
+	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 // The values of Parameters.Payloads.

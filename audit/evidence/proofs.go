@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/receipt"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 // proofs has the entries that samples show, and the tiles for all proofs. For a part of a chain, it has the proofs themselves.

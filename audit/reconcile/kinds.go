@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/audit/source"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // call is a place in the code that records changes.

@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/yamldoc"
+	"github.com/exonode/exonode/internal/files/yamldoc"
 )
 
 // configFile is the name of the optional configuration in the module's root.

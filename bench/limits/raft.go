@@ -17,7 +17,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // Raft is a raft cluster in this process with an empty state machine. Each server has a raft-wal

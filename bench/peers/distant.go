@@ -15,9 +15,9 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // series has one figure per round.

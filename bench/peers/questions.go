@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // minEvents leaves enough events in the last 5% for those that a node never evicts.

@@ -21,7 +21,7 @@ import (
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/framed"
+	"github.com/exonode/exonode/internal/network/framed"
 	"github.com/exonode/exonode/server"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/exonode/exonode/bridge/agent"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/outbound/outboundtest"
+	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/server/servertest"
 )

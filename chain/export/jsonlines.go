@@ -11,7 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
-	"github.com/exonode/exonode/internal/ordered"
+	"github.com/exonode/exonode/internal/helpers/ordered"
 )
 
 // The JSON form has one object per line: first the info, then each entry with its exact bytes in

@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/follow"
 	"github.com/exonode/exonode/chain/tlogtiles"
-	"github.com/exonode/exonode/internal/property"
+	"github.com/exonode/exonode/internal/testkit/property"
 )
 
 const origin = "log.example"

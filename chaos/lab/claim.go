@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/exonode/exonode/internal/secretdir"
+	"github.com/exonode/exonode/internal/files/secretdir"
 )
 
 var (

@@ -25,7 +25,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/files/outfile"
 )
 
 // Config configures a cluster.

@@ -18,7 +18,7 @@ import (
 	"unicode"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // maxEvidence is the maximum length of the evidence in a line.

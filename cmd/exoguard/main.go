@@ -9,7 +9,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/exonode/exonode/internal/provenance"
+	"github.com/exonode/exonode/internal/helpers/provenance"
 )
 
 // The Makefile has the linker set the version and the commit.

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/files/outfile"
 )
 
 // signalled starts the line that a process prints before it signals itself.

@@ -19,9 +19,9 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/events"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/govern"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/nodes"
-	"github.com/exonode/exonode/internal/hostinfo"
-	"github.com/exonode/exonode/internal/httpanswer"
-	"github.com/exonode/exonode/internal/provenance"
+	"github.com/exonode/exonode/internal/helpers/hostinfo"
+	"github.com/exonode/exonode/internal/helpers/provenance"
+	"github.com/exonode/exonode/internal/network/httpanswer"
 )
 
 // The Makefile has the linker set the version and the commit.

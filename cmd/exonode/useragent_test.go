@@ -10,7 +10,7 @@ import (
 
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/provenance"
+	"github.com/exonode/exonode/internal/helpers/provenance"
 )
 
 // TestClientsNameTheirVersion reminds a contributor who raises the version, or adds a rules version.

@@ -57,7 +57,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/yamldoc"
+	"github.com/exonode/exonode/internal/files/yamldoc"
 )
 
 // MaxSize is the largest document, in bytes.

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/gates/rules"
-	"github.com/exonode/exonode/internal/property"
+	"github.com/exonode/exonode/internal/testkit/property"
 )
 
 // expression draws a random expression of one of the profile's types.

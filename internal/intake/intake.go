@@ -21,8 +21,8 @@ import (
 	"github.com/exonode/exonode/api/cloudevents"
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/logtime"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/intake/logtime"
+	"github.com/exonode/exonode/internal/intake/plaintext"
 )
 
 // Source is the sender of one input or request.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // ListedHolds is a node whose holds can list entries. Like Calls, it isn't part of Acts.

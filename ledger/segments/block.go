@@ -10,7 +10,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/lanes"
+	"github.com/exonode/exonode/internal/proofs/lanes"
 )
 
 // A compressed segment, or pack, has two halves: one file for the headers, and one for the envelopes. Each is a

@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/seqlist"
+	"github.com/exonode/exonode/internal/records/seqlist"
 )
 
 const (

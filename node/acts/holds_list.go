@@ -13,9 +13,9 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/seqlist"
+	"github.com/exonode/exonode/internal/records/seqlist"
 )
 
 // HoldEntries implements nodeapi.ListedHolds.

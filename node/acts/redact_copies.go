@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/about"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/records/about"
 )
 
 // payloadCopy is an envelope to delete.

@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/idtoken"
+	"github.com/exonode/exonode/internal/network/idtoken"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
 

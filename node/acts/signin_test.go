@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/idtoken"
+	"github.com/exonode/exonode/internal/network/idtoken"
 )
 
 // TestUserInfo checks when the leader asks the userinfo endpoint, and what it does without an answer.

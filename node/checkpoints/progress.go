@@ -9,8 +9,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // progressFile, in Config.Signed, contains the verification progress and the state at that point:

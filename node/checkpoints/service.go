@@ -19,9 +19,9 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/wait"
 	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/transport"
 )

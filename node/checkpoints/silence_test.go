@@ -12,7 +12,7 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/tlogwitness"
-	"github.com/exonode/exonode/internal/outbound/outboundtest"
+	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
 	"github.com/exonode/exonode/node/signing"
 )
 

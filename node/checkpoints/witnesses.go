@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/internal/outbound"
+	"github.com/exonode/exonode/internal/network/outbound"
 )
 
 // panel is the outside witnesses of one policy.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/about"
+	"github.com/exonode/exonode/internal/records/about"
 )
 
 // Received reports whether the destination with a name and settings may have payloads that are now erased, among the

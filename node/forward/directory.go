@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/durable"
 )
 
 // fileBytes is the size at which a file is complete.

@@ -20,9 +20,9 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/backoff"
-	"github.com/exonode/exonode/internal/logdedup"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/backoff"
+	"github.com/exonode/exonode/internal/helpers/logdedup"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/node/shared"
 )
 

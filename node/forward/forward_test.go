@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/node/shared"
 	"github.com/exonode/exonode/node/webhook"
 )

@@ -11,8 +11,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/exonode/exonode/internal/certfile"
-	"github.com/exonode/exonode/internal/httpanswer"
+	"github.com/exonode/exonode/internal/network/certfile"
+	"github.com/exonode/exonode/internal/network/httpanswer"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/outbound/outboundtest"
+	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
 )
 
 // httpDestination parses settings in a directory whose file h has some headers.

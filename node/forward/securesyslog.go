@@ -5,7 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 
-	"github.com/exonode/exonode/internal/certfile"
+	"github.com/exonode/exonode/internal/network/certfile"
 )
 
 // secureSyslog is syslog over TLS, with certificates that other programs renew. If the receiver refuses a

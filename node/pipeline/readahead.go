@@ -9,8 +9,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/about"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/records/about"
 )
 
 // redacted is what a command carries of the entry that a redaction names: see fsm.Proposal's Target and Request.

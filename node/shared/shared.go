@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/property"
+	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/testkit/property"
 )
 
 // disk is a file system with one directory. From a given operation on, all operations fail, as

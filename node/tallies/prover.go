@@ -12,9 +12,9 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/tally"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/proofs/tally"
 )
 
 const (

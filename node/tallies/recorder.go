@@ -13,9 +13,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/seek"
-	"github.com/exonode/exonode/internal/tally"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/proofs/tally"
+	"github.com/exonode/exonode/internal/search/seek"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/exonode/exonode/internal/backoff"
+	"github.com/exonode/exonode/internal/helpers/backoff"
 )
 
 // topic identifies a message. A request has one when it opens, and one when it ends.

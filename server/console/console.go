@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/httpgzip"
+	"github.com/exonode/exonode/internal/network/httpgzip"
 )
 
 // Prefix is the path under which the console is served.

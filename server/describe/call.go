@@ -5,9 +5,9 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/about"
-	"github.com/exonode/exonode/internal/calls"
-	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/internal/records/calls"
+	"github.com/exonode/exonode/internal/search/seek"
 )
 
 // Called returns the kind and subject of a guarded call, if an entry holds the arguments of one.

@@ -20,9 +20,9 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/explain"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/about"
-	"github.com/exonode/exonode/internal/losses"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/internal/records/wording"
+	"github.com/exonode/exonode/internal/storage/losses"
 )
 
 // Detail is one line of a description. Lines without a value are not shown.

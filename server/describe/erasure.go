@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/seqlist"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/records/seqlist"
 )
 
 // Targets returns the entries that approvers are shown for an act: that of a redaction, or the first few of an erasure.

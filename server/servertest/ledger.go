@@ -15,7 +15,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/calls"
+	"github.com/exonode/exonode/internal/records/calls"
 	"github.com/exonode/exonode/server"
 )
 

@@ -14,7 +14,7 @@ import (
 func TestCarriersNameFewActs(t *testing.T) {
 	carriers := []string{
 		"node/pipeline", "node/raftstore", "transport", "outbox",
-		"internal/datadir", "ledger", "internal/archive", "internal/erasure",
+		"internal/storage/datadir", "ledger", "internal/storage/archive", "internal/storage/erasure",
 	}
 	want := map[string][]string{
 		"ledger/archive.go":          {"chain.expire", "chain.hold", "chain.redact"}, // these change what the archive may erase

@@ -9,20 +9,20 @@ import (
 	"testing"
 )
 
-// mayDial lists the files and folders that open connections without internal/outbound, and why a silence can't mislead them.
+// mayDial lists the files and folders that open connections without internal/network/outbound, and why a silence can't mislead them.
 var mayDial = map[string]string{
-	"internal/outbound": "it enforces the rule",
-	"transport":         "peers have their own protocol, which enforces the rule",
-	"membership":        "gossip uses each connection once",
+	"internal/network/outbound": "it enforces the rule",
+	"transport":                 "peers have their own protocol, which enforces the rule",
+	"membership":                "gossip uses each connection once",
 
 	"node/forward/syslog.go":              "one connection per batch",
 	"bridge/agent/listen.go":              "only finds out whether a local socket is in use",
 	"cmd/exonode/internal/cli/connect.go": "only finds out whether an address refuses connections",
 
-	"bench":                "measures plain HTTP clients, at nodes that it has started",
-	"chaos":                "reaches only its own lab",
-	"internal/strictproxy": "for tests",
-	"test":                 "for tests",
+	"bench":                        "measures plain HTTP clients, at nodes that it has started",
+	"chaos":                        "reaches only its own lab",
+	"internal/testkit/strictproxy": "for tests",
+	"test":                         "for tests",
 }
 
 // dials matches the names that open connections, or use net/http's own transport.
@@ -41,7 +41,7 @@ func TestOnlyOutboundDials(t *testing.T) {
 			}
 		}
 		for _, what := range found {
-			t.Errorf("%s uses %s: get a transport from internal/outbound", path, what)
+			t.Errorf("%s uses %s: get a transport from internal/network/outbound", path, what)
 		}
 	})
 	for place := range mayDial {
@@ -51,7 +51,7 @@ func TestOnlyOutboundDials(t *testing.T) {
 	}
 }
 
-// bypasses returns the ways in which a file can connect without internal/outbound.
+// bypasses returns the ways in which a file can connect without internal/network/outbound.
 func bypasses(file *ast.File) (found []string) {
 	harmless := make(map[ast.Expr]bool) // mentions of a type that make no unprotected value
 	for node := range ast.Preorder(file) {

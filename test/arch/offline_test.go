@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// offlineNames has what internal/datadir may use of the packages below it that can reach the network.
+// offlineNames has what internal/storage/datadir may use of the packages below it that can reach the network.
 var offlineNames = map[string][]string{
 	module + "transport": {
 		"Identity", "KeyFile", "LoadIdentity", "CreateIdentity",
@@ -29,7 +29,7 @@ func networkUses(file *ast.File) (uses []string) {
 		switch {
 		case isLimited && spec.Name == nil:
 			limited[path.Base(imported)] = names
-		case isLimited, within(imported, "net"), imported == "crypto/tls", imported == module+"internal/bucket":
+		case isLimited, within(imported, "net"), imported == "crypto/tls", imported == module+"internal/storage/bucket":
 			uses = append(uses, imported)
 		}
 	}
@@ -43,10 +43,10 @@ func networkUses(file *ast.File) (uses []string) {
 	return uses
 }
 
-// TestDataDirIsOffline checks that internal/datadir has no network code of its own. Only the ledger may reach an archive.
+// TestDataDirIsOffline checks that internal/storage/datadir has no network code of its own. Only the ledger may reach an archive.
 func TestDataDirIsOffline(t *testing.T) {
 	eachFile(t, []string{"internal"}, func(name string, _ []byte, file *ast.File) {
-		if within(name, "internal/datadir") {
+		if within(name, "internal/storage/datadir") {
 			for _, use := range networkUses(file) {
 				t.Errorf("%s uses %s: leave the network to package node, and pass a function in", name, use)
 			}

@@ -52,7 +52,7 @@ func TestNodeReadsWithContext(t *testing.T) {
 	}
 	checked, imports := 0, readImports(t)
 	for _, pkg := range slices.Sorted(maps.Keys(imports)) {
-		if (within(pkg, "node") || pkg == "internal/datadir") && slices.Contains(imports[pkg], module+"ledger") {
+		if (within(pkg, "node") || pkg == "internal/storage/datadir") && slices.Contains(imports[pkg], module+"ledger") {
 			checked++
 			for _, found := range check(pkg, "") {
 				t.Errorf("%s: use ledger.Store.Reader", found)

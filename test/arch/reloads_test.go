@@ -16,11 +16,11 @@ func TestNodeFollowsFilesThroughItsSet(t *testing.T) {
 		nodes + "/serve.go new(reread.Set)":                          "for the files that a rehearsal ignores",
 		"cmd/exonode/internal/cli/hookfile/follow.go smallfile.Text": "called by package reread",
 		"node/forward/file.go smallfile.Text":                        "likewise",
-		"internal/certfile/certfile.go reread.Load(nil":              "only judges a certificate, whose replacement is recorded",
-		"internal/idtoken/kubernetes.go smallfile.Text":              "recorded by watchKubernetesAccount",
+		"internal/network/certfile/certfile.go reread.Load(nil":      "only judges a certificate, whose replacement is recorded",
+		"internal/network/idtoken/kubernetes.go smallfile.Text":      "recorded by watchKubernetesAccount",
 		"node/clusterfile.go smallfile.Text":                         "read once",
 	}
-	folders := []string{"node", "server", "internal/bucket", "internal/certfile", "internal/idtoken", "cmd/exonode/internal/cli/hookfile", nodes}
+	folders := []string{"node", "server", "internal/storage/bucket", "internal/network/certfile", "internal/network/idtoken", "cmd/exonode/internal/cli/hookfile", nodes}
 	seen := make(map[string]bool)
 	eachFile(t, folders, func(path string, _ []byte, file *ast.File) {
 		ast.PreorderStack(file, nil, func(node ast.Node, stack []ast.Node) bool {

@@ -154,19 +154,19 @@ func wantProblem(t *testing.T, r rules, packages graph, want string) {
 func TestPlantedImports(t *testing.T) {
 	actual := readImports(t)
 	for _, c := range []struct{ pkg, imported, why string }{
-		{"chain", module + "internal/framed", "internal/framed is above chain"},
-		{"chain/receipt", module + "internal/durable", "internal/durable is not below chain"},
-		{"internal/durable", module + "node", "node is above internal/durable"},
-		{"internal/durable", module + "internal/datadir", "internal/datadir is above internal/durable"},
-		{"internal/datadir", module + "discovery", "discovery is not below internal/datadir"},
-		{"internal/datadir", module + "membership", "membership is not below internal/datadir"},
-		{"internal/datadir", module + "server", "server is not below internal/datadir"},
-		{"internal/datadir", "github.com/hashicorp/memberlist", "foreign restricts it"},
+		{"chain", module + "internal/network/framed", "internal/network/framed is above chain"},
+		{"chain/receipt", module + "internal/files/durable", "internal/files/durable is not below chain"},
+		{"internal/files/durable", module + "node", "node is above internal/files/durable"},
+		{"internal/files/durable", module + "internal/storage/datadir", "internal/storage/datadir is above internal/files/durable"},
+		{"internal/storage/datadir", module + "discovery", "discovery is not below internal/storage/datadir"},
+		{"internal/storage/datadir", module + "membership", "membership is not below internal/storage/datadir"},
+		{"internal/storage/datadir", module + "server", "server is not below internal/storage/datadir"},
+		{"internal/storage/datadir", "github.com/hashicorp/memberlist", "foreign restricts it"},
 		{"node/pipeline", module + "server", "server is not below node/pipeline"},
 		{"node/signing", module + "node/checkpoints", "node/checkpoints is above node/signing"},
 		{"client", module + "client/clienttest", "client/clienttest is above client"},
 		{"client/web/wasm", module + "api", "api is not below client/web/wasm"},
-		{"internal/wait", "github.com/cockroachdb/pebble/v2/vfs", "foreign restricts it"},
+		{"internal/helpers/wait", "github.com/cockroachdb/pebble/v2/vfs", "foreign restricts it"},
 		{"gates/facts", "os", "gates must be pure"},
 	} {
 		planted := maps.Clone(actual)

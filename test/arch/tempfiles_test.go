@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestFilesComeFromOutfile checks that only internal/outfile creates temporary files, and that commands write
+// TestFilesComeFromOutfile checks that only internal/files/outfile creates temporary files, and that commands write
 // no file without it. Otherwise, a killed command could leave something behind for ever.
 func TestFilesComeFromOutfile(t *testing.T) {
 	temporary := []string{"os.CreateTemp", "os.MkdirTemp", "os.TempDir"}
@@ -25,7 +25,7 @@ func TestFilesComeFromOutfile(t *testing.T) {
 		"cmd/exonode/internal/cli/hangup.go os.OpenFile":            "the terminal",
 	}
 	eachFile(t, []string{"."}, func(path string, _ []byte, file *ast.File) {
-		if slices.ContainsFunc([]string{"internal/outfile", "test", "scripts", "examples"}, func(dir string) bool { return within(path, dir) }) {
+		if slices.ContainsFunc([]string{"internal/files/outfile", "test", "scripts", "examples"}, func(dir string) bool { return within(path, dir) }) {
 			return
 		}
 		for node := range ast.Preorder(file) {
@@ -36,7 +36,7 @@ func TestFilesComeFromOutfile(t *testing.T) {
 			name := gotypes.ExprString(selector)
 			forbidden := slices.Contains(temporary, name) || within(path, "cmd/exonode/internal/cli") && slices.Contains(writing, name)
 			if forbidden && allowed[path+" "+name] == "" {
-				t.Errorf("%s uses %s: use internal/outfile, which cleans up after a kill", path, name)
+				t.Errorf("%s uses %s: use internal/files/outfile, which cleans up after a kill", path, name)
 			}
 		}
 	})

@@ -16,8 +16,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/exonode/exonode/internal/corrupt"
-	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/testkit/corrupt"
 )
 
 // The outcomes of a trial, besides the remedies.

@@ -17,8 +17,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/corrupt"
-	"github.com/exonode/exonode/internal/extract"
+	"github.com/exonode/exonode/internal/proofs/extract"
+	"github.com/exonode/exonode/internal/testkit/corrupt"
 )
 
 // release is the directory of a lab that a released commit wrote.

@@ -22,9 +22,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/corrupt"
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/datadir"
+	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/storage/datadir"
+	"github.com/exonode/exonode/internal/testkit/corrupt"
 	"github.com/exonode/exonode/test/residue"
 )
 
@@ -297,7 +297,7 @@ func (s *scene) checkWhole() string {
 			s.t.Errorf("verify the directory of %s: %v\n%s", b.Node, err, out)
 		}
 		if names, err := datadir.Unlisted(s.DataDir(b.Node)); len(names) > 0 || err != nil {
-			s.t.Errorf("add rows for %q to internal/datadir/layout.go (%v)", names, err)
+			s.t.Errorf("add rows for %q to internal/storage/datadir/layout.go (%v)", names, err)
 		}
 	}
 	return outcome

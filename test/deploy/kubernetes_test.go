@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/internal/hostinfo"
+	"github.com/exonode/exonode/internal/helpers/hostinfo"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // TestSlowLeaderDisk compares the throughput before, and 15 s after, the leader's disk becomes 100 ms

@@ -9,7 +9,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/datadir"
+	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/signing"
 )

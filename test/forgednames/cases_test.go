@@ -8,7 +8,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/chain/receipt"
-	"github.com/exonode/exonode/internal/extract"
+	"github.com/exonode/exonode/internal/proofs/extract"
 )
 
 // TestGoVerifiers runs the table. The packages test/python and test/web run it for the other verifiers.

@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/chain/receipt"
-	"github.com/exonode/exonode/internal/extract"
+	"github.com/exonode/exonode/internal/proofs/extract"
 )
 
 const origin = "example.com/log"

@@ -16,7 +16,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/corrupt"
+	"github.com/exonode/exonode/internal/testkit/corrupt"
 	"github.com/exonode/exonode/node"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/datadir"
+	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/node/signing"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/datadir"
+	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
 )

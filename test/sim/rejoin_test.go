@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/corrupt"
+	"github.com/exonode/exonode/internal/testkit/corrupt"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/signing"
 )

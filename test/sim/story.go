@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/outbound/outboundtest"
+	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
 )
 
 // T is a test that tells a story: it takes fixed steps on a cluster, on virtual time. The cluster begins without nodes,

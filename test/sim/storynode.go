@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/internal/datadir"
+	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/node"
 )
 
@@ -223,6 +223,6 @@ func (n *Node) checkEnds() {
 // checkFiles checks that the table of paths covers what a life has left, whatever the story made it do.
 func (n *Node) checkFiles(l *life) {
 	if names, err := datadir.Unlisted(l.dir); len(names) > 0 || err != nil {
-		n.t.Errorf("add rows for %q to internal/datadir/layout.go (%v)", names, err)
+		n.t.Errorf("add rows for %q to internal/storage/datadir/layout.go (%v)", names, err)
 	}
 }

@@ -146,7 +146,7 @@ unapproved: # An escalated event is sealed at once, as if it had been approved.
 unflushed: # After a power failure, a node ignores what it has cosigned.
   forks: true
   edits:
-  - in: internal/datadir
+  - in: internal/storage/datadir
     find: "for _, tree := range signed {"
     before: |
       if planted("unflushed") { signed = nil }

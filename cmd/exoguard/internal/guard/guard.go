@@ -13,7 +13,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
-	"github.com/exonode/exonode/internal/proxyflag"
+	"github.com/exonode/exonode/internal/network/proxyflag"
 )
 
 // The kinds of events that exoguard asks for.

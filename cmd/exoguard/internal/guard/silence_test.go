@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/outbound/outboundtest"
+	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
 )
 
 func TestAsksOnNewConnectionAfterSilence(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
 	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
-	"github.com/exonode/exonode/internal/plaintext"
-	"github.com/exonode/exonode/internal/smallfile"
+	"github.com/exonode/exonode/internal/files/smallfile"
+	"github.com/exonode/exonode/internal/intake/plaintext"
 )
 
 // maxInput limits what a host sends, which can include a whole file or a tool's output.

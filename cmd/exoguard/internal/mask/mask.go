@@ -15,8 +15,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/secretdir"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/files/secretdir"
 )
 
 const keySize = 32

@@ -9,8 +9,8 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/smallfile"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/files/smallfile"
 )
 
 // ReadCertificate reads the first certificate of a PEM file. A chain begins with its subject's own certificate.

@@ -2,7 +2,7 @@ package cli
 
 import (
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // PrintErasureKinds prints the most frequent kinds of an erasure's entries.

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/permission"
-	"github.com/exonode/exonode/internal/wait"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // longRunning lists the commands that run until they are stopped, or for as long as their input lasts.

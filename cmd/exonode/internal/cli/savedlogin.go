@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/reread"
-	"github.com/exonode/exonode/internal/secretdir"
-	"github.com/exonode/exonode/internal/smallfile"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/files/secretdir"
+	"github.com/exonode/exonode/internal/files/smallfile"
 )
 
 // SavedLogin is the token that login saved. There is one file per address, so that commands for another cluster

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/exonode/exonode/internal/secretdir"
+	"github.com/exonode/exonode/internal/files/secretdir"
 )
 
 // People keep their settings in Git. The script gitignore.txtar tests the other directories of secrets.

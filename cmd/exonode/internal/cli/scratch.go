@@ -3,8 +3,8 @@ package cli
 import (
 	"strings"
 
-	"github.com/exonode/exonode/internal/hostinfo"
-	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/helpers/hostinfo"
 )
 
 // PipeCopy creates the file for a copy of a pipe, in outfile.DiskDir. It warns if that is in memory, since a process

@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/founders"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/secretdir"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/files/secretdir"
 )
 
 // secretFlags name files that hold a secret.

@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/exonode/exonode/internal/smallfile"
-	"github.com/exonode/exonode/internal/yamldoc"
+	"github.com/exonode/exonode/internal/files/smallfile"
+	"github.com/exonode/exonode/internal/files/yamldoc"
 )
 
 // envPrefix begins the environment variable of every flag.

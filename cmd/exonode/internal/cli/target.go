@@ -16,8 +16,8 @@ import (
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/extract"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/proofs/extract"
+	"github.com/exonode/exonode/internal/proofs/verifier"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
 )

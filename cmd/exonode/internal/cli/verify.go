@@ -10,9 +10,9 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/losses"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/internal/storage/losses"
 	"github.com/exonode/exonode/node"
 )
 

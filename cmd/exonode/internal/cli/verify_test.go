@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 // TestBadEntries checks that the text names the first bad entries and the last one, which ended

@@ -12,8 +12,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/about"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/internal/records/about"
 )
 
 // signerKinds are the acts that change who signs checkpoints.

@@ -17,8 +17,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/extract"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/proofs/extract"
+	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 // ErasedError names an entry whose payload was erased after the checkpoint. Try again with a newer one.

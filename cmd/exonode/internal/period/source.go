@@ -7,8 +7,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/seqlist"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/internal/records/seqlist"
 	"github.com/exonode/exonode/ledger"
 )
 

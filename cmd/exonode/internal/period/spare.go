@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 // A cluster records sweeps and checkpoints for as long as it runs. Most of them only repeat the previous one.

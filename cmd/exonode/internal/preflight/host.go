@@ -12,10 +12,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/internal/conns"
-	"github.com/exonode/exonode/internal/diskspace"
-	"github.com/exonode/exonode/internal/hostinfo"
-	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/helpers/hostinfo"
+	"github.com/exonode/exonode/internal/network/conns"
+	"github.com/exonode/exonode/internal/storage/diskspace"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
 )

@@ -17,9 +17,9 @@ import (
 	"github.com/exonode/exonode/client/anchor"
 	"github.com/exonode/exonode/client/monitor"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // anchorFlags are the flags that "anchor" and "anchor verify" share.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/exonode/exonode/audit/source"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/files/outfile"
 )
 
 // auditCommand groups the commands that find changes without a record, and report the recorded ones.

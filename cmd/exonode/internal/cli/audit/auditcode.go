@@ -12,7 +12,7 @@ import (
 
 	"github.com/exonode/exonode/audit/source"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 func auditCodeCommand(a *cli.App) *cobra.Command {

@@ -17,8 +17,8 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
 	"github.com/exonode/exonode/cmd/exonode/internal/period"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 // erasureWait is how long a report waits for the erasures that touch its period.

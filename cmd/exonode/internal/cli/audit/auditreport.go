@@ -17,9 +17,9 @@ import (
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 // reporting has the flags of audit report.

@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/extract"
+	"github.com/exonode/exonode/internal/proofs/extract"
 )
 
 func auditVerifyCommand(a *cli.App) *cobra.Command {

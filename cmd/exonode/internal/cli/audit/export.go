@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/files/outfile"
 )
 
 func exportCommand(a *cli.App) *cobra.Command {

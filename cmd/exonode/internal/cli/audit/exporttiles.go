@@ -16,8 +16,8 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/tiledir"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // tilesFlags are the flags of export --tiles.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/audit/source"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // manyFindings is the size of a group for which the output says how to exempt it as a whole.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/certfile"
+	"github.com/exonode/exonode/internal/network/certfile"
 )
 
 func TestRequestsToLogsAskForSigns(t *testing.T) {

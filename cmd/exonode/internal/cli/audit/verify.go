@@ -7,9 +7,9 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/extract"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/proofs/extract"
+	"github.com/exonode/exonode/internal/proofs/verifier"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/extract"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/proofs/extract"
 )
 
 // extractVerification is the outcome of verify for an extract.

@@ -19,7 +19,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/files/outfile"
 )
 
 func debugCommand(a *cli.App) *cobra.Command {

@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/credential"
 	"github.com/exonode/exonode/cmd/exonode/internal/founders"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/node"
 )
 

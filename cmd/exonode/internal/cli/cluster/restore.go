@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
 	"github.com/exonode/exonode/cmd/exonode/internal/preflight"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/raftstore"
 )

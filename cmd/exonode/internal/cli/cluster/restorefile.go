@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/rotation"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/diskspace"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/storage/diskspace"
 )
 
 // printStorage prints the state of each member's files and disk, and of the archive.

@@ -14,9 +14,9 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/holds"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/records/holds"
+	"github.com/exonode/exonode/internal/records/wording"
 )
 
 // holdSearchTime is how long a node may search for a hold's entries, in addition to --timeout.

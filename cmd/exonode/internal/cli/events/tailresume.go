@@ -13,9 +13,9 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/smallfile"
+	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/files/smallfile"
 )
 
 // tailFormat names the format of the file of `tail --resume`.

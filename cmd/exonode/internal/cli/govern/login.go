@@ -15,8 +15,8 @@ import (
 
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/idtoken"
-	"github.com/exonode/exonode/internal/smallfile"
+	"github.com/exonode/exonode/internal/files/smallfile"
+	"github.com/exonode/exonode/internal/network/idtoken"
 )
 
 var codeSignIn = cli.NewCode("sign_in", "No ID token could be obtained from the OpenID Connect provider.")

@@ -18,7 +18,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/founders"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 func policyCommand(a *cli.App) *cobra.Command {

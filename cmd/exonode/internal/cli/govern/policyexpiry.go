@@ -13,10 +13,10 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/diskspace"
-	"github.com/exonode/exonode/internal/forecast"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/records/forecast"
+	"github.com/exonode/exonode/internal/storage/diskspace"
 )
 
 // expiryTrial finds the payloads that a policy's retain list would let expire now. The holds are known only at the

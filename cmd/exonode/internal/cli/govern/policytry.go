@@ -15,8 +15,8 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/plural"
-	"github.com/exonode/exonode/internal/verifier"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 func policyTryCommand(a *cli.App) *cobra.Command {

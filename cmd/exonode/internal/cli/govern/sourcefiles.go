@@ -20,8 +20,8 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
 	"github.com/exonode/exonode/cmd/exonode/internal/credential"
 	"github.com/exonode/exonode/cmd/exonode/internal/enrol"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/smallfile"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/files/smallfile"
 	"github.com/exonode/exonode/server"
 )
 

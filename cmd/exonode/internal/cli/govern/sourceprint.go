@@ -13,9 +13,9 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/outfile"
-	"github.com/exonode/exonode/internal/wait"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/records/wording"
 )
 
 // show prints the state of the source, and what is left to do.

@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/yamldoc"
+	"github.com/exonode/exonode/internal/files/yamldoc"
 	"github.com/exonode/exonode/server"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/preflight"
-	"github.com/exonode/exonode/internal/conns"
-	"github.com/exonode/exonode/internal/plural"
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/network/conns"
 )
 
 func checkCommand(a *cli.App) *cobra.Command {

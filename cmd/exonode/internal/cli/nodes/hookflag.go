@@ -10,7 +10,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
-	"github.com/exonode/exonode/internal/outfile"
+	"github.com/exonode/exonode/internal/files/outfile"
 )
 
 func hooksFlag(flags *pflag.FlagSet, path *string) {

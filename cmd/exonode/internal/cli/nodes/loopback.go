@@ -13,7 +13,7 @@ import (
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/smallfile"
+	"github.com/exonode/exonode/internal/files/smallfile"
 )
 
 // serveFaults serves the endpoint for fault injection until ctx ends; "" serves none. Callers wait

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/certfile"
-	"github.com/exonode/exonode/internal/outbound/outboundtest"
+	"github.com/exonode/exonode/internal/network/certfile"
+	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
 )
 
 func TestWantsTraces(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
-	"github.com/exonode/exonode/internal/extract"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/proofs/extract"
 )
 
 // exportForm is one of the files that `exonode export` writes. Its value is how such a file begins, in any version.

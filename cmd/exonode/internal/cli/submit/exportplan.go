@@ -8,8 +8,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/about"
-	"github.com/exonode/exonode/internal/seqlist"
+	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/internal/records/seqlist"
 )
 
 // omission is the reason why an exported entry isn't submitted. Its value appears in JSON output.

@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/intake"
-	"github.com/exonode/exonode/internal/plural"
 )
 
 // linesRun is one run of submit over lines.

@@ -11,8 +11,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/intake"
-	"github.com/exonode/exonode/internal/plural"
 )
 
 // unrecorded is a FAMILY.unreadable event that the cluster has refused. The state file keeps it for the next start.
