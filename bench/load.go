@@ -35,11 +35,11 @@ func (l *load) quantile(q float64) Millis {
 	return Millis(time.Duration(l.took.ValueAtQuantile(q)) * time.Microsecond)
 }
 
-// tallySize is the number of latencies that a writer collects before it takes the lock.
-const tallySize = 512
+// latencyBatch is the number of latencies that a writer collects before it takes the lock.
+const latencyBatch = 512
 
-// tally counts the acknowledgements of one writer, and keeps the first and the last ones.
-type tally struct {
+// ackCounter counts the acknowledgements of one writer, and keeps the first and the last ones.
+type ackCounter struct {
 	*load
 	latencies   []int64
 	n           uint64
@@ -47,7 +47,7 @@ type tally struct {
 }
 
 // count counts an acknowledged event. Its latency only counts if it began during the measurement.
-func (t *tally) count(r receipt, began bool, took time.Duration) {
+func (t *ackCounter) count(r receipt, began bool, took time.Duration) {
 	t.n++
 	if t.n == 1 {
 		t.first = r
@@ -60,14 +60,14 @@ func (t *tally) count(r receipt, began bool, took time.Duration) {
 	if began {
 		t.someOnce.Do(func() { close(t.some) })
 		t.latencies = append(t.latencies, max(1, min(took, time.Minute).Microseconds()))
-		if len(t.latencies) == tallySize {
+		if len(t.latencies) == latencyBatch {
 			t.flush(false)
 		}
 	}
 }
 
 // flush adds the latencies to those of the cell. At the writer's end, it also adds the acknowledgements.
-func (t *tally) flush(end bool) {
+func (t *ackCounter) flush(end bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, us := range t.latencies {
@@ -82,7 +82,7 @@ func (t *tally) flush(end bool) {
 
 // write submits one event after another until stop is set.
 func (l *load) write(ctx context.Context, submit submitter, w int) error {
-	mine := tally{load: l, latencies: make([]int64, 0, tallySize)}
+	mine := ackCounter{load: l, latencies: make([]int64, 0, latencyBatch)}
 	defer mine.flush(true)
 	id := append([]byte(l.prefix), strconv.Itoa(w)...)
 	id = append(id, '-')
@@ -100,7 +100,7 @@ func (l *load) write(ctx context.Context, submit submitter, w int) error {
 
 // writeBatches submits one batch after another until stop is set. Each event has its batch's latency.
 func (l *load) writeBatches(ctx context.Context, submit batcher, w, size int) error {
-	mine := tally{load: l, latencies: make([]int64, 0, tallySize)}
+	mine := ackCounter{load: l, latencies: make([]int64, 0, latencyBatch)}
 	defer mine.flush(true)
 	id := append([]byte(l.prefix), strconv.Itoa(w)...)
 	id = append(id, '-')
@@ -129,7 +129,7 @@ const StreamWindow = 4096
 // pump submits events on one stream until stop is set. Latency is measured from when the stream
 // takes an event.
 func (l *load) pump(ctx context.Context, stream streamer, w int) error {
-	mine := tally{load: l, latencies: make([]int64, 0, tallySize)}
+	mine := ackCounter{load: l, latencies: make([]int64, 0, latencyBatch)}
 	defer mine.flush(true)
 	// The stream can have taken StreamWindow events without an answer, and a few more that are on
 	// their way through the client.

@@ -113,13 +113,13 @@ func (t *AppTest) Run(ctx context.Context, l *lab.Lab) (_ *AppResult, err error)
 	}
 	r.await(ctx)
 	r.say("comparing the nodes' answers with the chain")
-	tally, err := r.tally(ctx)
+	checker, err := r.checkEvents(ctx)
 	if err != nil {
 		return nil, err
 	}
-	result.Events = tally.Report(stopping)
+	result.Events = checker.Report(stopping)
 	result.Troubles = r.troubles
-	if first, last := tally.Active(); !first.IsZero() {
+	if first, last := checker.Active(); !first.IsZero() {
 		result.Met = met(r.rec.End().Faults, first.Sub(began), last.Sub(began), !added && result.Events.LostAnswers > 0)
 	}
 	return result, nil
@@ -198,16 +198,16 @@ func (t *AppTest) script(ctx context.Context, r *run, plan []Planned, heal func(
 	return Overdue
 }
 
-// tally reads the nodes' journals, and then the chain, which must therefore have every event that they acknowledge.
-func (r *run) tally(ctx context.Context) (*appcheck.Tally, error) {
-	tally := new(appcheck.Tally)
+// checkEvents reads the nodes' journals, and then the chain, which must therefore have every event that they acknowledge.
+func (r *run) checkEvents(ctx context.Context) (*appcheck.Checker, error) {
+	checker := new(appcheck.Checker)
 	for _, n := range r.lab.Nodes() {
 		f, err := os.Open(journalFile(r.lab.Dir(), n))
 		if errors.Is(err, os.ErrNotExist) { // the node never started
 			continue
 		}
 		if err == nil {
-			err = errors.Join(faults.ReadJournal(f, tally.Note), f.Close())
+			err = errors.Join(faults.ReadJournal(f, checker.Note), f.Close())
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read the journal of %s: %w", n.Name, err)
@@ -225,9 +225,9 @@ func (r *run) tally(ctx context.Context) (*appcheck.Tally, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the chain: %w", err)
 		}
-		tally.Entry(&e.Header, e.Hash)
+		checker.Entry(&e.Header, e.Hash)
 	}
-	return tally, nil
+	return checker, nil
 }
 
 // met describes the faults that were in effect at some time from first to last. lose-answers counts only if lost

@@ -9,7 +9,7 @@ import (
 )
 
 // sharedState is the part of an audit's state against which Prepare checks later entries, on other goroutines. The
-// audit goes on changing the tally in it, so Prepare must not evaluate gates. Nothing else in it changes.
+// audit goes on changing the meter in it, so Prepare must not evaluate gates. Nothing else in it changes.
 type sharedState struct {
 	gates gates.State
 	epoch uint64

@@ -38,7 +38,7 @@ type applier struct {
 	f       *FSM
 	meta    Meta
 	state   state
-	owner   *gates.Owner // owns the tally in state until it is published
+	owner   *gates.Owner // owns the meter in state until it is published
 	changed bool         // state changed since the last commit in a way that no entry records
 	head    chain.Head
 	update  Update

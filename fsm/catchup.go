@@ -344,7 +344,7 @@ type chunk struct {
 	c           *Catchup
 	head        chain.Head
 	fold        progress
-	owner       *gates.Owner // owns the tally in fold until it is staged
+	owner       *gates.Owner // owns the meter in fold until it is staged
 	changed     bool         // fold changed since the last stage
 	update      Update
 	bytes       int

@@ -194,6 +194,6 @@ func (v *View) Rotated() bool { return v.state.rotated }
 
 // View returns the state after the entries checked so far. Its Meta is empty.
 func (r *Replay) View() *View {
-	r.owner = new(gates.Owner) // count into a copy: the view keeps the current tally
+	r.owner = new(gates.Owner) // count into a copy: the view keeps the current meter
 	return &View{state: r.state}
 }

@@ -43,7 +43,7 @@ type Replay struct {
 	Tally func(*chain.Header) error
 
 	state state
-	owner *gates.Owner // owns the tally in state
+	owner *gates.Owner // owns the meter in state
 	time  int64        // of the previous entry
 	// recovery is set if the previous entry is a chain.recover. It describes the configuration that
 	// must come next.
@@ -263,7 +263,7 @@ func (r *Replay) submitted(o *chain.Outline) bool {
 
 // evaluatedAgain evaluates an ordinary event again, without decoding the rest of its entry. It returns
 // false and changes nothing if the result differs from the recorded verdict, or if the verdict
-// has facts or affects more than the tally. Check then handles the entry.
+// has facts or affects more than the meter. Check then handles the entry.
 func (r *Replay) evaluatedAgain(o *chain.Outline) bool {
 	e := &r.last
 	for _, f := range [...]struct {

@@ -14,7 +14,7 @@ import (
 // part is what a Replay of a chain with gaps keeps.
 type part struct {
 	first, end uint64
-	// since is the time of the entry before first. The tally knows every later entry.
+	// since is the time of the entry before first. The meter knows every later entry.
 	since int64
 	// withheld has the unused permits whose payload is withheld, as far as their headers describe them.
 	withheld map[uint64]*gates.OpenPermit

@@ -61,7 +61,7 @@ type fact struct {
 	// earlier returns the entry that a redaction names. It is nil in a replay, because package chain
 	// checks the redactions there.
 	earlier func(seq uint64) (redactionTarget, error)
-	// owner owns the tally that counts the entry. It may be nil.
+	// owner owns the meter that counts the entry. It may be nil.
 	owner *gates.Owner
 	// asked is set if others still have to approve the entry; see gates.Fact.
 	asked bool

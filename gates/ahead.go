@@ -54,7 +54,7 @@ func (s State) Back(a Ahead, now int64) State {
 	for i := range p.suspensions {
 		deadline(&p.suspensions[i].Until, p.suspensions[i].Sequence)
 	}
-	s.tally = s.tally.reset(minuteOf(now))
+	s.meter = s.meter.reset(minuteOf(now))
 	return s
 }
 
@@ -68,15 +68,15 @@ func cloneAll[E any](list []*E) []*E {
 	return list
 }
 
-// reset returns a tally whose counts restart from zero at the given minute. It still records which
+// reset returns a meter whose counts restart from zero at the given minute. It still records which
 // principals have used which gates, if the rules need that.
-func (t tally) reset(minute int64) tally {
-	next := tally{keep: t.keep, now: minute, shards: new(shards)}
+func (m meter) reset(minute int64) meter {
+	next := meter{keep: m.keep, now: minute, shards: new(shards)}
 	empty := true
 	for at := range next.shards.list {
 		var known []*counter
-		for _, c := range t.alive(t.shard(at)) {
-			if t.keep.First {
+		for _, c := range m.alive(m.shard(at)) {
+			if m.keep.First {
 				known = append(known, &counter{principal: c.principal, gate: c.gate, minute: min(c.minute, minute)})
 			}
 		}
@@ -86,7 +86,7 @@ func (t tally) reset(minute int64) tally {
 		}
 	}
 	if empty {
-		return tally{keep: t.keep}
+		return meter{keep: m.keep}
 	}
 	return next
 }

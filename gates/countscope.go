@@ -23,7 +23,7 @@ func (s *State) countScopeOf(workspace, principal, gate string) countScope {
 	if !s.countsPerWorkspace || workspace == catalog.SystemWorkspace {
 		return countScope{own: principal, gate: gate}
 	}
-	scope := countScope{own: s.tally.last.keyOf(workspace, principal), gate: gate}
+	scope := countScope{own: s.meter.last.keyOf(workspace, principal), gate: gate}
 	// rate_all is how a policy's author asks for all workspaces. But at these gates, the built-in policies read it.
 	switch gate {
 	case catalog.GateMeshConnect, catalog.GateMeshDisconnect, catalog.GateGovernanceAmend, catalog.GateChainEmergency:
@@ -93,14 +93,14 @@ func (s *State) CountIn(owner *Owner, workspace, principal, gate string, time in
 		return
 	}
 	scope := s.countScopeOf(workspace, principal, gate)
-	s.tally.last.remember(scope.own, gate)
-	s.tally.count(owner, scope, minuteOf(time))
+	s.meter.last.remember(scope.own, gate)
+	s.meter.count(owner, scope, minuteOf(time))
 }
 
 // StandsIn reports whether a count in a verdict is still correct for an event of a principal that
 // comes to a gate now. It accepts counts that this version doesn't know: they are checked when
 // the chain is replayed.
 func (s *State) StandsIn(c chain.Count, workspace, principal, gate string, time int64) bool {
-	v, known := s.tally.value(c.Name, s.countScopeOf(workspace, principal, gate), minuteOf(time))
+	v, known := s.meter.value(c.Name, s.countScopeOf(workspace, principal, gate), minuteOf(time))
 	return !known || v == c.Value
 }

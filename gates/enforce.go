@@ -183,7 +183,7 @@ func (s *State) enforce(v *chain.Verdict, e *Event) {
 		now = new(evaluation)
 	}
 	now.counts = counted{
-		tally:  s.tally,
+		meter:  s.meter,
 		given:  s.given,
 		names:  s.enforced.names,
 		scope:  s.countScopeOf(e.Workspace, e.Principal, v.Gate),
@@ -260,9 +260,9 @@ func outcomeOf(r *Rule, gate string, failed bool) outcome {
 	return o
 }
 
-// counted answers rules from a tally, and records what they read.
+// counted answers rules from a meter, and records what they read.
 type counted struct {
-	tally       tally // a copy: with a pointer, each evaluation would allocate a State
+	meter       meter // a copy: with a pointer, each evaluation would allocate a State
 	names       []rateNamed
 	scope       countScope
 	minute      int64
@@ -280,13 +280,13 @@ func (c *counted) rate(of window) uint64 {
 	if v, known := c.known(name); known {
 		return v
 	}
-	return c.use(name, c.tally.in(of, c.scope, c.minute))
+	return c.use(name, c.meter.in(of, c.scope, c.minute))
 }
 
 func (c *counted) First() bool {
 	v, known := c.known(firstName)
 	if !known {
-		v = c.use(firstName, c.tally.first(c.scope.own, c.scope.gate))
+		v = c.use(firstName, c.meter.first(c.scope.own, c.scope.gate))
 	}
 	return v == 1
 }
@@ -317,7 +317,7 @@ func (c *counted) use(name string, v uint64) uint64 {
 	return v
 }
 
-// Given is for a state whose tally lacks the entries up to the time since. counts are those in the verdict of an event
+// Given is for a state whose meter lacks the entries up to the time since. counts are those in the verdict of an event
 // at the time now. Given returns a state that takes the counts that depend on the missing entries as they are recorded.
 // ok is false if no count does.
 func (s State) Given(counts []chain.Count, since, now int64) (_ State, ok bool) {
@@ -333,32 +333,32 @@ func (s State) Given(counts []chain.Count, since, now int64) (_ State, ok bool) 
 
 // value returns a count for an event of a principal at a gate, by the count's name. It is part
 // of the fold, so it is frozen, and so are the functions that it calls.
-func (t *tally) value(name string, scope countScope, minute int64) (v uint64, known bool) {
+func (m *meter) value(name string, scope countScope, minute int64) (v uint64, known bool) {
 	if name == firstName {
-		return t.first(scope.own, scope.gate), true
+		return m.first(scope.own, scope.gate), true
 	}
 	of, known := parseRate(name)
 	if !known {
 		return 0, false
 	}
-	return t.in(of, scope, minute), true
+	return m.in(of, scope, minute), true
 }
 
 // first returns 1 if a principal has never come to a gate.
-func (t *tally) first(principal, gate string) uint64 {
-	if t.find(principal, gate) == nil {
+func (m *meter) first(principal, gate string) uint64 {
+	if m.find(principal, gate) == nil {
 		return 1
 	}
 	return 0
 }
 
 // in returns the number of events in a window.
-func (t *tally) in(of window, scope countScope, minute int64) uint64 {
+func (m *meter) in(of window, scope countScope, minute int64) uint64 {
 	key := scope.own
 	if of.all {
 		key = scope.all
 	}
-	return t.rate(key, scope.gate, minute, int64(of.minutes))
+	return m.rate(key, scope.gate, minute, int64(of.minutes))
 }
 
 // parseRate returns the window of a rate, by the rate's name.

@@ -4,7 +4,7 @@ import "github.com/exonode/exonode/catalog"
 
 // starterRules returns the rules of the built-in policies for staging and production. Most are only
 // recorded in the verdict, and the others block floods. Some run in shadow mode until an amendment
-// enforces them. No window exceeds an hour, which keeps the tally small.
+// enforces them. No window exceeds an hour, which keeps the meter small.
 func starterRules() []Rule {
 	gate := func(name, and string) string { return "gate == '" + name + "' && " + and }
 	p := Policy{Rules: []Rule{

@@ -24,8 +24,8 @@ type State struct {
 	rulebook // the policy and the catalog
 	people   // grants, keys, tokens and suspensions
 	docket   // pending requests, permits and reviews
-	// tally is what the policy's rules need to know about earlier events.
-	tally      tally
+	// meter is what the policy's rules need to know about earlier events.
+	meter      meter
 	given      []chain.Count // see Given; not part of the folded state
 	legalHolds []Hold        // sorted by ID; never modified in place
 	heldLists  []heldList    // sorted by ID; never modified in place
@@ -131,7 +131,7 @@ func (s *State) enact(p *Policy, hash [32]byte) {
 	s.policyHash = hash
 	s.signs = slices.ContainsFunc(p.Overrides, func(o Override) bool { return o.Signed })
 	s.guards = newGuards(p)
-	s.tally = s.tally.keeping(p.needs())
+	s.meter = s.meter.keeping(p.needs())
 	s.enforced = nil
 	if len(p.Rules) > 0 {
 		s.enforced = &enforced{rules: p.Rules}

@@ -48,7 +48,7 @@ func (s *State) code(c *codec.Coder) {
 	s.codeCatalog(c)
 	c.Section(1, !s.docket.empty(), s.docket.code)
 	c.Section(2, len(s.people.grants) > 0, s.people.code)
-	c.Section(3, !s.tally.empty(), s.tally.code)
+	c.Section(3, !s.meter.empty(), s.meter.code)
 	c.Section(4, s.amendments.count > 0, s.amendments.code)
 	c.Section(5, len(s.legalHolds) > 0, s.codeHolds)
 	c.Section(6, s.docket.hasFacts(), s.docket.codeFacts)

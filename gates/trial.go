@@ -23,13 +23,13 @@ func (s State) Like(other State) State {
 	return s
 }
 
-// Supposing returns s with the policy and tally of a state that Under returned.
+// Supposing returns s with the policy and meter of a state that Under returned.
 func (s State) Supposing(trial State) State {
 	s.policy = trial.policy
 	s.policyHash = trial.policyHash
 	s.signs = trial.signs
 	s.enforced = trial.enforced
-	s.tally = trial.tally
+	s.meter = trial.meter
 	s.guards = trial.guards
 	s.results = trial.results
 	s.countsPerWorkspace = trial.countsPerWorkspace

@@ -273,7 +273,7 @@ func TestCorrectHistoriesPass(t *testing.T) {
 }
 
 func TestPorcupineAgrees(t *testing.T) {
-	tally := make(map[porcupine.CheckResult]int)
+	outcomes := make(map[porcupine.CheckResult]int)
 	property.Check(t, func(t *rapid.T) {
 		h, f := random(t, rapid.IntRange(40, 160).Draw(t, "steps"))
 		h.Deliveries = nil // Porcupine doesn't get them
@@ -301,13 +301,13 @@ func TestPorcupineAgrees(t *testing.T) {
 		}
 		slices.SortStableFunc(h.Ops, func(a, b history.Op) int { return int(a.Return - b.Return) })
 		ours, theirs := check.Linearizability(h, f)
-		tally[theirs]++
+		outcomes[theirs]++
 		if ours != (theirs == porcupine.Ok) {
 			t.Fatalf("we say %v, Porcupine says %v", ours, theirs)
 		}
 	})
-	if tally[porcupine.Ok] == 0 || tally[porcupine.Illegal] == 0 {
-		t.Errorf("all histories are alike: %v", tally)
+	if outcomes[porcupine.Ok] == 0 || outcomes[porcupine.Illegal] == 0 {
+		t.Errorf("all histories are alike: %v", outcomes)
 	}
-	t.Log(tally)
+	t.Log(outcomes)
 }

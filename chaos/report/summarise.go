@@ -187,18 +187,18 @@ func series(h *history.History) Series {
 // operations counts operations by kind and by how they were sent. They are in the order of
 // history.Kinds, followed by unknown kinds.
 func operations(ops []history.Op) []Operation {
-	type tally struct {
+	type subtotal struct {
 		Operation
 		took histogram
 	}
-	tallies := make(map[Operation]*tally)
+	subtotals := make(map[Operation]*subtotal)
 	for i := range ops {
 		op := &ops[i]
 		kind := Operation{Kind: op.Kind, Stream: op.Stream, Consistency: op.Consistency}
-		if tallies[kind] == nil {
-			tallies[kind] = &tally{Operation: kind}
+		if subtotals[kind] == nil {
+			subtotals[kind] = &subtotal{Operation: kind}
 		}
-		t := tallies[kind]
+		t := subtotals[kind]
 		switch op.Outcome {
 		case history.OK:
 			t.OK++
@@ -210,7 +210,7 @@ func operations(ops []history.Op) []Operation {
 		}
 	}
 	list := []Operation{}
-	for _, t := range tallies {
+	for _, t := range subtotals {
 		t.Latency = t.took.latency()
 		list = append(list, t.Operation)
 	}

@@ -63,7 +63,7 @@ func events() []rules.Facts {
 
 // outcome describes the result of a condition. If it is rejected, that is the column of the
 // error. Otherwise it is the cost, and for each event whether the condition fires and what it
-// reads from the tally.
+// reads from the meter.
 func outcome(text string) string {
 	c, err := rules.Compile(rules.Profile, text)
 	var refused *rules.Error

@@ -24,7 +24,7 @@ func (c *Chain) Amendment(ctx context.Context, next *gates.Policy, document []by
 	}
 	before := c.plan()
 	after := NewPlan(c.State, next, c.Now)
-	t := newTally(next)
+	t := newCensus(next)
 	old := newOldEvents(after, t)
 	wait := c.newWaitingPeriod(next)
 	var dueAnyway uint64
@@ -63,8 +63,8 @@ func (c *Chain) Release(ctx context.Context, id string) (api.Deletion, error) {
 	alone.Holds = slices.DeleteFunc(alone.Holds, func(h chain.SweepHold) bool { return h.ID != id })
 	after := NewPlan(c.State.WithoutHold(id), policy, c.Now)
 	afterAll := NewPlan(withoutPendingReleases(after.state), policy, c.Now)
-	t := newTally(policy)
-	together := newTally(policy)
+	t := newCensus(policy)
+	together := newCensus(policy)
 	var from uint64
 	if len(listed) > 0 {
 		from = listed[0]
@@ -94,7 +94,7 @@ func (c *Chain) Release(ctx context.Context, id string) (api.Deletion, error) {
 // Resumption says what would expire if expiry were resumed.
 func (c *Chain) Resumption(ctx context.Context) (api.Deletion, error) {
 	plan := c.plan()
-	t := newTally(plan.policy)
+	t := newCensus(plan.policy)
 	err := c.eachPayload(ctx, 0, func(p payload) { t.add(p, plan.Of(p.Erasable)) })
 	if err != nil {
 		return api.Deletion{}, err

@@ -34,17 +34,17 @@ func OldNote(n uint64) string {
 // oldEvents counts the events for which IsOld is true. Its plan must have seen every payload, so that it knows all sorts.
 type oldEvents struct {
 	plan   *Plan
-	tally  *tally
+	census *census
 	bySort kindCounts
 }
 
-func newOldEvents(plan *Plan, t *tally) *oldEvents { return &oldEvents{plan, t, make(kindCounts)} }
+func newOldEvents(plan *Plan, t *census) *oldEvents { return &oldEvents{plan, t, make(kindCounts)} }
 
 func (old *oldEvents) add(p payload, o Outlook) {
 	if old.plan.IsOld(p.Erasable, p.eventTime, o) {
 		old.bySort.add(p)
-		old.tally.total.Old++
-		old.tally.periods[o.Item].Old++
+		old.census.total.Old++
+		old.census.periods[o.Item].Old++
 	}
 }
 
@@ -54,10 +54,10 @@ func (old *oldEvents) addTo(d *api.Deletion) {
 	if len(old.bySort) == 0 {
 		return
 	}
-	d.Notes = append(d.Notes, OldNote(old.tally.total.Old))
+	d.Notes = append(d.Notes, OldNote(old.census.total.Old))
 	kinds := old.bySort.sorted()
 	var offers []api.ErasureOffer
-	for item, period := range old.tally.periods {
+	for item, period := range old.census.periods {
 		if period.Old == 0 {
 			continue
 		}

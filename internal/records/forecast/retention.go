@@ -15,7 +15,7 @@ import (
 // Retention describes the periods in force. It counts the events that shown admits, or all if that is nil.
 func (c *Chain) Retention(ctx context.Context, shown func(gates.Scope) bool) (api.Retention, error) {
 	plan := c.plan()
-	t := newTally(plan.policy)
+	t := newCensus(plan.policy)
 	old := newOldEvents(plan, t)
 	if plan.policy.Expires() {
 		err := c.eachPayload(ctx, 0, func(p payload) {

@@ -11,8 +11,8 @@ import (
 
 const pausedNote = "Expiry is paused, so nothing expires until an operator resumes it."
 
-// expiry returns the preview of a change that lets the payloads of a tally expire.
-func (c *Chain) expiry(t *tally) api.Deletion {
+// expiry returns the preview of a change that lets the payloads of a census expire.
+func (c *Chain) expiry(t *census) api.Deletion {
 	d := c.newDeletion()
 	d.PayloadCounts = t.total
 	d.Periods = t.periods

@@ -1,5 +1,5 @@
 // Package appcheck compares what a lab's nodes told an application with the chain. It is the verdict of
-// `exonode chaos test`: feed a Tally the nodes' journals, then the chain's entries, and ask for its Report.
+// `exonode chaos test`: feed a Checker the nodes' journals, then the chain's entries, and ask for its Report.
 package appcheck
 
 import (
@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/faults"
 )
 
-// Tally collects what is known about each of the application's events. The zero value is ready to use.
-type Tally struct {
+// Checker collects what is known about each of the application's events. The zero value is ready to use.
+type Checker struct {
 	events map[key]*event
 	// calls finds guarded calls by their sequences, since the chain has them under other IDs.
 	calls map[uint64][]*event
@@ -56,31 +56,31 @@ type event struct {
 }
 
 // Note adds a note of a node's journal. The order of notes doesn't matter.
-func (t *Tally) Note(n *faults.Note) {
-	if t.events == nil {
-		t.events = make(map[key]*event)
-		t.calls = make(map[uint64][]*event)
+func (c *Checker) Note(n *faults.Note) {
+	if c.events == nil {
+		c.events = make(map[key]*event)
+		c.calls = make(map[uint64][]*event)
 	}
-	if t.first.IsZero() || n.At.Before(t.first) {
-		t.first = n.At
+	if c.first.IsZero() || n.At.Before(c.first) {
+		c.first = n.At
 	}
-	if n.At.After(t.last) {
-		t.last = n.At
+	if n.At.After(c.last) {
+		c.last = n.At
 	}
 	if n.Stage == faults.Lost {
-		t.lost++
+		c.lost++
 	}
 	for i := range n.Events {
 		in := &n.Events[i]
 		k := key{unique.Make(origin{in.Workspace, in.Source, in.Call}), in.ID}
-		e := t.events[k]
+		e := c.events[k]
 		if e == nil {
 			e = &event{key: k}
-			t.events[k] = e
+			c.events[k] = e
 		}
 		e.add(n, in)
 		if in.Call && in.Sequence > 0 {
-			t.calls[in.Sequence] = append(t.calls[in.Sequence], e)
+			c.calls[in.Sequence] = append(c.calls[in.Sequence], e)
 		}
 	}
 }
@@ -116,14 +116,14 @@ func (e *event) differs(sequence, hash uint64) bool {
 }
 
 // Entry adds an entry of the chain. Call it after the last Note. It needs no payload, so redactions don't matter.
-func (t *Tally) Entry(h *chain.Header, hash chain.Hash) {
+func (c *Checker) Entry(h *chain.Header, hash chain.Hash) {
 	short := binary.BigEndian.Uint64(hash[:])
-	if e := t.events[key{unique.Make(origin{workspace: h.Workspace, source: h.Source}), h.ID}]; e != nil {
+	if e := c.events[key{unique.Make(origin{workspace: h.Workspace, source: h.Source}), h.ID}]; e != nil {
 		e.stored = true
 		e.entry = h.Sequence
 		e.contradicted = e.contradicted || e.differs(h.Sequence, short)
 	}
-	for _, e := range t.calls[h.Sequence] {
+	for _, e := range c.calls[h.Sequence] {
 		if !e.acknowledged || !e.differs(h.Sequence, short) {
 			e.stored = true
 			e.entry = h.Sequence
@@ -132,7 +132,7 @@ func (t *Tally) Entry(h *chain.Header, hash chain.Hash) {
 }
 
 // Active returns the times of the application's first request, and of its last request or answer.
-func (t *Tally) Active() (first, last time.Time) { return t.first, t.last }
+func (c *Checker) Active() (first, last time.Time) { return c.first, c.last }
 
 // Report is what the ledger saw of an application. Events are counted by ID, however often they were sent.
 type Report struct {
@@ -198,16 +198,16 @@ func (e *event) view() Event {
 
 // Report returns the findings. If the lab stopped the application, stopping is when it began to. The application
 // had no time to retry an event that was under way then or later. Otherwise, stopping is zero.
-func (t *Tally) Report(stopping time.Time) Report {
-	r := Report{LostAnswers: t.lost}
+func (c *Checker) Report(stopping time.Time) Report {
+	r := Report{LostAnswers: c.lost}
 	r.Missing.Examples = []Event{}
 	r.Unconfirmed.Examples = []Event{}
 	r.Changed.Examples = []Event{}
 	r.NotStored.Examples = []Event{}
 	r.Duplicates.Examples = [][]Event{}
 	r.Repeats.Examples = [][]Event{}
-	all := make([]*event, 0, len(t.events))
-	for _, e := range t.events {
+	all := make([]*event, 0, len(c.events))
+	for _, e := range c.events {
 		if e.received { // the others were only looked up
 			all = append(all, e)
 		}

@@ -82,20 +82,20 @@ func TestReport(t *testing.T) {
 		"only looked up":              {steps: []step{acked("a", 1)}},
 	} {
 		for _, order := range []iter.Seq2[int, step]{slices.All(c.steps), slices.Backward(c.steps)} {
-			var tally appcheck.Tally
+			var checker appcheck.Checker
 			for i, s := range order {
-				tally.Note(&faults.Note{At: time.Unix(int64(i+1), 0), Stage: s.stage, Events: []faults.Event{s.event}})
+				checker.Note(&faults.Note{At: time.Unix(int64(i+1), 0), Stage: s.stage, Events: []faults.Event{s.event}})
 			}
 			for i, id := range strings.Fields(c.chain) {
 				var hash chain.Hash
 				binary.BigEndian.PutUint64(hash[:], uint64(101+i))
-				tally.Entry(&chain.Header{Sequence: uint64(i + 1), ID: id}, hash)
+				checker.Entry(&chain.Header{Sequence: uint64(i + 1), ID: id}, hash)
 			}
 			var stopping time.Time
 			if c.stop > 0 {
 				stopping = time.Unix(c.stop, 0)
 			}
-			if got := findings(tally.Report(stopping)); got != c.want {
+			if got := findings(checker.Report(stopping)); got != c.want {
 				t.Errorf("%s: found %q, want %q", name, got, c.want)
 			}
 		}

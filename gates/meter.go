@@ -9,16 +9,16 @@ import (
 	"github.com/exonode/exonode/gates/rules"
 )
 
-// tally counts the events that reached a gate, per minute, principal and gate. It keeps only what
+// meter counts the events that reached a gate, per minute, principal and gate. It keeps only what
 // the rules in force can read.
 //
-// Like State, it is a value, so one tally can be read while the next is made. Counting an event
+// Like State, it is a value, so one meter can be read while the next is made. Counting an event
 // copies one counter, its shard and the array of shards. Parts that were already copied for an
 // Owner are changed in place.
 //
 // Memory may hold expired counts until they are swept. The encoding and all answers depend only on
 // what live returns, so replicas agree whenever each of them was restarted.
-type tally struct {
+type meter struct {
 	keep rules.Needs
 	// now is the minute of the newest event that was counted.
 	now int64
@@ -34,16 +34,16 @@ type tally struct {
 // intermediate states. To share a state, continue with a new Owner.
 type Owner struct{ _ byte } // not empty, so that each has its own address
 
-// The bounds of a tally. Changing one changes what chains fold to. A full shard evicts the counter
+// The bounds of a meter. Changing one changes what chains fold to. A full shard evicts the counter
 // that has been idle for longest.
 const (
-	tallyShards = 64
+	meterShards = 64
 	shardSize   = 256
 )
 
 type shards struct {
 	owner *Owner // may change it in place, as for shard and counter; nil means none
-	list  [tallyShards]*shard
+	list  [meterShards]*shard
 }
 
 // shard is a list of counters, sorted by principal and gate.
@@ -79,7 +79,7 @@ func SameMinute(a, b int64) bool { return minuteOf(a) == minuteOf(b) }
 
 // Counts reports whether the policy in force counts events. If so, each entry with a verdict
 // changes the state.
-func (s State) Counts() bool { return s.tally.keep != rules.Needs{} }
+func (s State) Counts() bool { return s.meter.keep != rules.Needs{} }
 
 // Count returns the state after a principal's event has reached a gate. time must not go back.
 // If the policy counts per workspace, the event counts for the workspace system; see CountIn.
@@ -93,7 +93,7 @@ func (s *State) CountFor(owner *Owner, principal, gate string, time int64) {
 	s.CountIn(owner, catalog.SystemWorkspace, principal, gate, time)
 }
 
-// needs returns what the policy's rules need from the tally.
+// needs returns what the policy's rules need from the meter.
 func (p *Policy) needs() rules.Needs {
 	var n rules.Needs
 	for i := range p.Rules {
@@ -102,52 +102,52 @@ func (p *Policy) needs() rules.Needs {
 	return n
 }
 
-// Remember returns s with the tally of another state, if both have the same policy.
+// Remember returns s with the meter of another state, if both have the same policy.
 func (s State) Remember(other State) State {
 	if s.policyHash == other.policyHash {
-		s.tally = other.tally
+		s.meter = other.meter
 	}
 	return s
 }
 
-func (t *tally) count(owner *Owner, scope countScope, minute int64) {
-	if t.shards == nil || owner == nil || t.shards.owner != owner {
+func (m *meter) count(owner *Owner, scope countScope, minute int64) {
+	if m.shards == nil || owner == nil || m.shards.owner != owner {
 		own := &shards{owner: owner}
-		if t.shards != nil {
-			own.list = t.shards.list
+		if m.shards != nil {
+			own.list = m.shards.list
 		}
-		t.shards = own
+		m.shards = own
 	}
-	if minute > t.now { // an entry's time is after its predecessor's
-		t.sweep(int(minute % tallyShards))
-		t.now = minute
+	if minute > m.now { // an entry's time is after its predecessor's
+		m.sweep(int(minute % meterShards))
+		m.now = minute
 	}
-	t.totals = t.add(owner, t.totals, "", scope.gate)
-	t.addToShard(owner, scope.own, scope.gate)
+	m.totals = m.add(owner, m.totals, "", scope.gate)
+	m.addToShard(owner, scope.own, scope.gate)
 	if scope.all != "" {
-		t.addToShard(owner, scope.all, scope.gate)
+		m.addToShard(owner, scope.all, scope.gate)
 	}
 }
 
 // addToShard counts an event in the shard of its counter. owner must own t.shards.
-func (t *tally) addToShard(owner *Owner, principal, gate string) {
-	at := t.last.shardOf(principal, gate)
-	t.shards.list[at] = t.add(owner, t.shards.list[at], principal, gate)
+func (m *meter) addToShard(owner *Owner, principal, gate string) {
+	at := m.last.shardOf(principal, gate)
+	m.shards.list[at] = m.add(owner, m.shards.list[at], principal, gate)
 }
 
 // add counts an event in a shard. It copies the shard first unless owner owns it.
-func (t *tally) add(owner *Owner, s *shard, principal, gate string) *shard {
+func (m *meter) add(owner *Owner, s *shard, principal, gate string) *shard {
 	if s == nil || owner == nil || s.owner != owner {
 		s = &shard{owner, slices.Clone(s.all())}
 	}
 	i, found := findCounter(s.counters, principal, gate)
 	if !found {
 		if principal != "" && len(s.counters) >= shardSize {
-			s.counters = t.room(s.counters)
+			s.counters = m.room(s.counters)
 			i, _ = findCounter(s.counters, principal, gate)
 		}
 		// The strings may be parts of a large request.
-		s.counters = slices.Insert(s.counters, i, &counter{owner: owner, principal: strings.Clone(principal), gate: strings.Clone(gate), minute: t.now})
+		s.counters = slices.Insert(s.counters, i, &counter{owner: owner, principal: strings.Clone(principal), gate: strings.Clone(gate), minute: m.now})
 	}
 	c := s.counters[i]
 	if owner == nil || c.owner != owner {
@@ -156,11 +156,11 @@ func (t *tally) add(owner *Owner, s *shard, principal, gate string) *shard {
 		s.counters[i] = &own
 		c = &own
 	}
-	if c.minute < t.now {
+	if c.minute < m.now {
 		// This happens once per minute. Clone, since another state may share the spare capacity.
 		c.past = append(slices.Clone(c.past), ended{c.minute, c.total})
-		c.minute = t.now
-		c.trim(t.now - int64(t.keep.Window))
+		c.minute = m.now
+		c.trim(m.now - int64(m.keep.Window))
 	}
 	c.total++
 	return s
@@ -197,10 +197,10 @@ func (c *counter) since(minute int64) uint64 {
 func endedAt(m ended, minute int64) int { return cmp.Compare(m.minute, minute) }
 
 // live returns a counter without the counts that have expired at t.now, or nil if nothing is left.
-func (t *tally) live(c *counter) *counter {
-	oldest := t.now - int64(t.keep.Window)
+func (m *meter) live(c *counter) *counter {
+	oldest := m.now - int64(m.keep.Window)
 	if c.since(oldest) == 0 {
-		if !t.keep.First || c.principal == "" {
+		if !m.keep.First || c.principal == "" {
 			return nil
 		}
 		if len(c.past) == 0 && c.total == c.base {
@@ -216,10 +216,10 @@ func (t *tally) live(c *counter) *counter {
 	return &trimmed
 }
 
-func (t *tally) alive(list []*counter) []*counter {
+func (m *meter) alive(list []*counter) []*counter {
 	var alive []*counter
 	for _, c := range list {
-		c = t.live(c)
+		c = m.live(c)
 		if c != nil {
 			alive = append(alive, c)
 		}
@@ -228,9 +228,9 @@ func (t *tally) alive(list []*counter) []*counter {
 }
 
 // room makes room for a counter in a full list, which it changes in place.
-func (t *tally) room(list []*counter) []*counter {
-	if !t.keep.First { // otherwise, none expires
-		list = slices.DeleteFunc(list, func(c *counter) bool { return c.since(t.now-int64(t.keep.Window)) == 0 })
+func (m *meter) room(list []*counter) []*counter {
+	if !m.keep.First { // otherwise, none expires
+		list = slices.DeleteFunc(list, func(c *counter) bool { return c.since(m.now-int64(m.keep.Window)) == 0 })
 	}
 	if len(list) < shardSize {
 		return list
@@ -245,58 +245,58 @@ func (t *tally) room(list []*counter) []*counter {
 }
 
 // sweep frees the expired counters of one shard. Each minute sweeps the next shard.
-func (t *tally) sweep(at int) {
-	if alive := t.alive(t.shard(at)); len(alive) > 0 {
-		t.shards.list[at] = &shard{counters: alive}
+func (m *meter) sweep(at int) {
+	if alive := m.alive(m.shard(at)); len(alive) > 0 {
+		m.shards.list[at] = &shard{counters: alive}
 	} else {
-		t.shards.list[at] = nil
+		m.shards.list[at] = nil
 	}
 }
 
-// keeping returns a tally for the needs of another policy. It can't restore counts that the
+// keeping returns a meter for the needs of another policy. It can't restore counts that the
 // previous policy didn't need.
-func (t tally) keeping(keep rules.Needs) tally {
-	if keep == t.keep {
-		return t
+func (m meter) keeping(keep rules.Needs) meter {
+	if keep == m.keep {
+		return m
 	}
-	next := tally{keep: keep, now: t.now, shards: new(shards)}
-	next.totals = &shard{counters: next.alive(t.alive(t.totals.all()))}
+	next := meter{keep: keep, now: m.now, shards: new(shards)}
+	next.totals = &shard{counters: next.alive(m.alive(m.totals.all()))}
 	empty := len(next.totals.counters) == 0
 	for at := range next.shards.list {
-		if list := next.alive(t.alive(t.shard(at))); len(list) > 0 {
+		if list := next.alive(m.alive(m.shard(at))); len(list) > 0 {
 			next.shards.list[at] = &shard{counters: list}
 			empty = false
 		}
 	}
 	if empty {
-		return tally{keep: keep}
+		return meter{keep: keep}
 	}
 	return next
 }
 
 // find returns the counter of a principal at a gate, or nil. Principal "" stands for all.
-func (t *tally) find(principal, gate string) *counter {
-	list := t.totals.all()
+func (m *meter) find(principal, gate string) *counter {
+	list := m.totals.all()
 	if principal != "" {
-		list = t.shard(t.last.shardOf(principal, gate))
+		list = m.shard(m.last.shardOf(principal, gate))
 	}
 	if i, found := findCounter(list, principal, gate); found {
-		return t.live(list[i])
+		return m.live(list[i])
 	}
 	return nil
 }
 
-func (t *tally) shard(at int) []*counter {
-	if t.shards == nil {
+func (m *meter) shard(at int) []*counter {
+	if m.shards == nil {
 		return nil
 	}
-	return t.shards.list[at].all()
+	return m.shards.list[at].all()
 }
 
 // rate returns the number of events in a window that ends with the given minute.
-func (t *tally) rate(principal, gate string, minute, window int64) uint64 {
-	if c := t.find(principal, gate); c != nil {
-		return c.since(max(minute, t.now) - window)
+func (m *meter) rate(principal, gate string, minute, window int64) uint64 {
+	if c := m.find(principal, gate); c != nil {
+		return c.since(max(minute, m.now) - window)
 	}
 	return 0
 }
@@ -309,7 +309,7 @@ func shardOf(principal, gate string) int {
 			h = (h ^ uint64(text[i])) * 1099511628211
 		}
 	}
-	return int(h >> 32 % tallyShards)
+	return int(h >> 32 % meterShards)
 }
 
 func findCounter(list []*counter, principal, gate string) (int, bool) {

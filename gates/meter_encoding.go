@@ -10,38 +10,38 @@ import (
 	"github.com/exonode/exonode/internal/records/codec"
 )
 
-// empty reports whether the tally has no live counter.
-func (t *tally) empty() bool {
-	live := func(k *counter) bool { return t.live(k) != nil }
-	for i := range tallyShards {
-		if slices.ContainsFunc(t.shard(i), live) {
+// empty reports whether the meter has no live counter.
+func (m *meter) empty() bool {
+	live := func(k *counter) bool { return m.live(k) != nil }
+	for i := range meterShards {
+		if slices.ContainsFunc(m.shard(i), live) {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(t.totals.all(), live)
+	return !slices.ContainsFunc(m.totals.all(), live)
 }
 
 // code codes the minute of the newest event, the counters of gates, and the counters of each
 // shard. It leaves out events before the longest window, so decoding needs the policy first.
-func (t *tally) code(c *codec.Coder) {
-	codec.Bounded(c, &t.now, math.MaxInt64/minuteNanos)
-	totals := t.alive(t.totals.all())
-	codec.Sorted(c, &totals, codec.Unlimited, compareCounters, codec.Pointer(t.codeCounter))
+func (m *meter) code(c *codec.Coder) {
+	codec.Bounded(c, &m.now, math.MaxInt64/minuteNanos)
+	totals := m.alive(m.totals.all())
+	codec.Sorted(c, &totals, codec.Unlimited, compareCounters, codec.Pointer(m.codeCounter))
 	c.Check(func() error {
-		t.totals = &shard{counters: totals}
-		t.shards = new(shards)
+		m.totals = &shard{counters: totals}
+		m.shards = new(shards)
 		return nil
 	})
-	for i := range tallyShards {
-		list := t.alive(t.shard(i))
+	for i := range meterShards {
+		list := m.alive(m.shard(i))
 		codec.Sorted(c, &list, shardSize, compareCounters, codec.Pointer(func(k *counter, c *codec.Coder) {
 			c.Text(&k.principal)
-			t.codeCounter(k, c)
+			m.codeCounter(k, c)
 			c.Require(k.principal != "" && shardOf(k.principal, k.gate) == i, "a counter is in the wrong shard")
 		}))
 		c.Check(func() error {
 			if len(list) > 0 {
-				t.shards.list[i] = &shard{counters: list}
+				m.shards.list[i] = &shard{counters: list}
 			}
 			return nil
 		})
@@ -53,18 +53,18 @@ func compareCounters(a, b *counter) int {
 }
 
 // codeCounter codes a counter without its principal. Its age is the number of minutes from its
-// newest event to the tally's newest event.
-func (t *tally) codeCounter(k *counter, c *codec.Coder) {
+// newest event to the meter's newest event.
+func (m *meter) codeCounter(k *counter, c *codec.Coder) {
 	c.Text(&k.gate)
 	c.Require(len(k.gate) <= catalog.MaxKindName, "the name of a gate is too long")
-	age := t.now - k.minute
+	age := m.now - k.minute
 	minutes := k.minutes()
-	codec.Bounded(c, &age, t.now)
-	codec.List(c, &minutes, int(t.keep.Window), func(m *busyMinute, c *codec.Coder) {
-		c.Int(&m.gap)
-		c.Uint63(&m.events)
+	codec.Bounded(c, &age, m.now)
+	codec.List(c, &minutes, int(m.keep.Window), func(busy *busyMinute, c *codec.Coder) {
+		c.Int(&busy.gap)
+		c.Uint63(&busy.events)
 	})
-	c.Check(func() error { return k.restore(t.now-age, minutes) })
+	c.Check(func() error { return k.restore(m.now-age, minutes) })
 }
 
 // busyMinute is a minute with events, as it is encoded.
@@ -90,18 +90,18 @@ func (k *counter) minutes() []busyMinute {
 func (k *counter) restore(newest int64, minutes []busyMinute) error {
 	k.minute = newest
 	at := newest
-	for i, m := range minutes {
-		if m.gap > at || m.gap == 0 && i > 0 {
+	for i, busy := range minutes {
+		if busy.gap > at || busy.gap == 0 && i > 0 {
 			return errors.New("the minutes of a counter are not in order")
 		}
-		at -= m.gap
+		at -= busy.gap
 	}
-	for _, m := range slices.Backward(minutes) {
-		k.total += m.events
+	for _, busy := range slices.Backward(minutes) {
+		k.total += busy.events
 		if at < newest {
 			k.past = append(k.past, ended{at, k.total})
 		}
-		at += m.gap
+		at += busy.gap
 	}
 	return nil
 }

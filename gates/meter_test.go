@@ -37,9 +37,9 @@ func recode(t interface{ Fatalf(string, ...any) }, s gates.State) gates.State {
 	return again
 }
 
-// TestTallyCounts compares the tally with a list of all counted events, and checks that an
+// TestMeterCounts compares the meter with a list of all counted events, and checks that an
 // earlier state hasn't changed.
-func TestTallyCounts(t *testing.T) {
+func TestMeterCounts(t *testing.T) {
 	const window = 90
 	policy := counting(t, fmt.Sprintf("rate(%d) > 3 && first_time", window))
 	property.Check(t, func(t *rapid.T) {
@@ -102,9 +102,9 @@ func TestTallyCounts(t *testing.T) {
 	})
 }
 
-// TestTallyAfterRestarts checks that encoding and decoding a state makes no difference to what
+// TestMeterAfterRestarts checks that encoding and decoding a state makes no difference to what
 // follows, whatever the policies were.
-func TestTallyAfterRestarts(t *testing.T) {
+func TestMeterAfterRestarts(t *testing.T) {
 	var policies []*gates.Policy
 	for _, when := range []string{"rate(5) > 1", "rate_all(60) > 1", "first_time", "first_time && rate(3) > 0", "true"} {
 		policies = append(policies, counting(t, when))
@@ -164,8 +164,8 @@ func TestOwnersChangeNobodysState(t *testing.T) {
 	})
 }
 
-// TestTallyIsBounded checks that, of very many principals, the latest ones are remembered.
-func TestTallyIsBounded(t *testing.T) {
+// TestMeterIsBounded checks that, of very many principals, the latest ones are remembered.
+func TestMeterIsBounded(t *testing.T) {
 	s := gates.NewState(hash).Under(counting(t, "first_time"))
 	const many = 22_000
 	for i := range int64(many) {
@@ -196,10 +196,10 @@ func counted(t testing.TB) gates.State {
 	return s
 }
 
-func TestTallyEncoding(t *testing.T) {
+func TestMeterEncoding(t *testing.T) {
 	want := encode(t, counted(t))
 	golden(t, "state_counted.bin", want)
-	// The tally comes last, and the state would be valid without it. A truncated one
+	// The meter comes last, and the state would be valid without it. A truncated one
 	// must be rejected.
 	for n := len(want) - 20; n < len(want); n++ {
 		if _, err := gates.DecodeState(want[:n], hash); !errors.Is(err, gates.ErrState) {

@@ -14,8 +14,8 @@ import (
 // maxKinds limits the kinds that a preview names.
 const maxKinds = 1000
 
-// tally counts payloads by their fates.
-type tally struct {
+// census counts payloads by their fates.
+type census struct {
 	total   api.PayloadCounts
 	periods []api.RetentionPeriod
 	// deleted has the payloads that expire at once, and kept counts those without a period.
@@ -23,8 +23,8 @@ type tally struct {
 	kept    uint64
 }
 
-func newTally(p *gates.Policy) *tally {
-	t := &tally{periods: []api.RetentionPeriod{}, deleted: make(kindCounts)}
+func newCensus(p *gates.Policy) *census {
+	t := &census{periods: []api.RetentionPeriod{}, deleted: make(kindCounts)}
 	for _, item := range p.Retain {
 		t.periods = append(t.periods, api.RetentionPeriod{
 			What:    item.What,
@@ -35,7 +35,7 @@ func newTally(p *gates.Policy) *tally {
 	return t
 }
 
-func (t *tally) add(p payload, o Outlook) {
+func (t *census) add(p payload, o Outlook) {
 	count(&t.total, p, o)
 	if o.Period != gates.Forever {
 		count(&t.periods[o.Item].PayloadCounts, p, o)

@@ -6,7 +6,7 @@ import (
 	"github.com/exonode/exonode/internal/records/about"
 )
 
-// count adds an entry with a verdict to the tally, and reports whether it did. If a request or a
+// count adds an entry with a verdict to the meter, and reports whether it did. If a request or a
 // permit let the event in, it was already counted when that was evaluated.
 func (s *state) count(owner *gates.Owner, workspace, principal string, v *chain.Verdict, time int64) bool {
 	if v == nil || v.Request != 0 || v.Permit != 0 || !s.gates.Counts() {
