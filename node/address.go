@@ -129,7 +129,7 @@ func (n *network) elsewhere() (addrs []netip.Addr) {
 		return addrs
 	}
 	for _, rec := range n.store.view().Nodes() {
-		if a, err := netip.ParseAddrPort(rec.GossipAddr); err == nil && rec.ID != n.id && !n.members.removed(rec.ID) {
+		if a, err := netip.ParseAddrPort(rec.GossipAddr); err == nil && rec.ID != n.id && !n.members.RemovalRecorded(rec.ID) {
 			addrs = append(addrs, a.Addr())
 		}
 	}
@@ -143,7 +143,7 @@ func (n *network) elsewhere() (addrs []netip.Addr) {
 func (n *network) metaAt(host string) membership.Meta {
 	port := n.peerListener.Addr().(*net.TCPAddr).Port
 	return membership.Meta{
-		ServerID: string(n.host.id),
+		ServerID: string(n.host.ID),
 		Name:     n.cfg.Name,
 		Version:  n.cfg.Version,
 		PeerAddr: net.JoinHostPort(host, strconv.Itoa(port)),
@@ -231,7 +231,7 @@ func (n *network) recordNetwork() error {
 		ways = append(ways, "mdns")
 	}
 	self := n.handler.Self()
-	return n.journal.record("network/"+self.GossipAddr+"/"+acts.CallID(), "", catalog.BootNetwork{
+	return n.journal.Record("network/"+self.GossipAddr+"/"+acts.CallID(), "", catalog.BootNetwork{
 		NodeID:     n.id,
 		PeerAddr:   self.PeerAddr,
 		APIAddr:    n.APIAddr(),

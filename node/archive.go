@@ -75,14 +75,14 @@ func (n *Node) release() error {
 
 // stillLeads implements ledger.Archiving.Leads. It checks twice, since the node may lose its lead while it waits.
 func (n *Node) stillLeads(ctx context.Context) bool {
-	return n.operator.planner.leads() && n.reader.current(ctx) && n.operator.planner.leads()
+	return n.operator.planner.leads() && n.operator.isCurrent(ctx) && n.operator.planner.leads()
 }
 
-// current reports whether this node has applied everything that was committed before the call.
-func (r *reader) current(ctx context.Context) bool {
+// isCurrent reports whether this node has applied everything that was committed before the call.
+func (o *operator) isCurrent(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
-	_, err := r.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable})
+	_, err := o.reader.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable})
 	return err == nil
 }
 
@@ -105,7 +105,7 @@ func (o *operator) othersOnArchive(ctx context.Context) (disagree bool, faults [
 // epoch. The node must have applied its whole log, and added nothing to the chain since it started.
 func (l *leadership) checkFuture(ctx context.Context) error {
 	view := l.store.view()
-	if others, _ := l.members.otherVoters(); len(others) > 0 || view.Genesis() == nil {
+	if others, _ := l.members.OtherVoters(); len(others) > 0 || view.Genesis() == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, futureFor)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/wording"
@@ -63,7 +64,7 @@ func (m *mismatches) current(member func(nodeID string) bool) map[string]mismatc
 }
 
 func (n *network) isMember(nodeID string) bool {
-	_, ok := n.members.server(nodeID)
+	_, ok := n.members.Server(nodeID)
 	return ok
 }
 
@@ -102,4 +103,12 @@ func (n *network) runMismatches(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// outdated implements transport.Config.Outdated. The node can't apply the log, so it stops. It doesn't if its own
+// cluster still accepts it: the peer may belong to a clone that rehearses an upgrade.
+func (n *network) outdated(inForce uint64) {
+	if !n.host.Current().Leads() && !n.copies.AnyMemberAnswers(context.Background()) {
+		n.cfg.Fatal(gates.Supported(inForce))
+	}
 }

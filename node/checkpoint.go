@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/cluster/members"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/search/seek"
 	"github.com/exonode/exonode/internal/storage/datadir"
@@ -26,6 +27,7 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
+	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/node/tallies"
 	"github.com/exonode/exonode/transport"
@@ -48,7 +50,7 @@ type notary struct {
 }
 
 // open opens the service that signs and cosigns checkpoints, and serves its calls from other members.
-func (n *notary) open(trans *transport.Transport, members *members, leads func() bool) (err error) {
+func (n *notary) open(trans *transport.Transport, members *members.Set, leads func() bool) (err error) {
 	// The signers have no deadline. The roots that they need are almost always those of recent entries.
 	tree := ledgerTree{n.store.read(context.Background()), n.store.ledger.Meta}
 	n.checkpoints, err = checkpoints.Open(checkpoints.Config{
@@ -68,13 +70,13 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 		Ledger: checkpoints.Ledger{
 			View:        n.store.view,
 			Tree:        tree,
-			Grown:       n.store.growth.beyond,
+			Grown:       n.store.growth.Beyond,
 			Consistency: tree.ConsistencyProof,
 			Prefix:      n.prefix,
 			Records: func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {
 				// The replay may be behind the sweeps. It must pass what a lost history has erased, since the sweep that
 				// settles those payloads needs a final checkpoint.
-				return recordsOrHeaders(ctx, n.store.read(segments.AllowErased(ctx)).Stored(), seek.Query{From: from, To: to})
+				return reads.RecordsOrHeaders(ctx, n.store.read(segments.AllowErased(ctx)).Stored(), seek.Query{From: from, To: to})
 			},
 			Recent:       n.store.recent.since,
 			RecordedFrom: n.recorded,
@@ -84,13 +86,13 @@ func (n *notary) open(trans *transport.Transport, members *members, leads func()
 		Cluster: checkpoints.Cluster{
 			Leading: leads,
 			Leader:  members.Leader,
-			Members: members.others,
+			Members: members.Others,
 			Voter:   members.Voter,
 			Call:    peerCaller{trans}.call,
 		},
 		Witnesses:      n.cfg.Checkpoints.Witnesses,
 		RenewWitnesses: n.cfg.Checkpoints.RenewWitnesses,
-		Write:          n.journal.write,
+		Write:          n.journal.Write,
 		Forked:         n.store.dir.Forked,
 		Now:            n.faults.Now,
 		Faults:         n.faults,
@@ -307,7 +309,7 @@ func (n *notary) rotateAndConfirm(ctx context.Context, caller nodeapi.Caller, _ 
 	defer cancel()
 	_, err = n.checkpoints.Await(waiting, n.store.head().Size, false)
 	for view := n.store.view(); err == nil && view.Rotated(); view = n.store.view() {
-		err = n.store.growth.await(waiting, view.Head().Size+1)
+		err = n.store.growth.Await(waiting, view.Head().Size+1)
 	}
 	return key, nil
 }

@@ -28,7 +28,7 @@ func (n *Node) AskAsJoiner(ctx context.Context, other *Node) (fetch, begin, comm
 }
 
 // HaltRaft stops raft, as a fork does.
-func (n *Node) HaltRaft() error { return n.host.stop() }
+func (n *Node) HaltRaft() error { return n.host.Stop() }
 
 // SaveGrowth replaces the history of a stopped node's ledger, and its checksum.
 func (cfg Config) SaveGrowth(h *diskspace.History) error {
@@ -46,8 +46,8 @@ func (cfg Config) SaveGrowth(h *diskspace.History) error {
 // RecordAsRun records an event as another run of this node would.
 func (n *Node) RecordAsRun(ctx context.Context, boot, cause string, payload any) error {
 	j := *n.journal
-	j.boot = boot
-	return j.commit(ctx, n.pipeline, n.store.view().Gates(), nodeapi.Act{ID: j.id(cause), Payload: payload})
+	j.Boot = boot
+	return j.Commit(ctx, n.pipeline, n.store.view().Gates(), nodeapi.Act{ID: j.ID(cause), Payload: payload})
 }
 
 // AddBehind sets Behind as AskMembers does.
@@ -60,7 +60,7 @@ func (n *Node) AwaitOutbox(ctx context.Context) {
 	for found := false; !found && wait.For(ctx, 10*time.Millisecond); {
 		_ = newest(ctx, n.store, n.store.head().Size, func(seq uint64, _ catalog.BootReady) bool {
 			h, _ := n.store.header(ctx, seq)
-			found = h.ID == n.journal.id("ready")
+			found = h.ID == n.journal.ID("ready")
 			return false
 		})
 	}

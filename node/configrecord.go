@@ -9,6 +9,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/node/internal/journal"
 )
 
 const (
@@ -25,7 +26,7 @@ type configRecorder struct {
 	// cfg lacks the settings that come from followed files, and fixed describes it.
 	cfg     Config
 	fixed   []string
-	journal *journal
+	journal *journal.Journal
 	emptied *emptiedFiles
 
 	reloads int
@@ -46,7 +47,7 @@ func (r *configRecorder) record(change reread.Change) error {
 	if err != nil {
 		return fmt.Errorf("hash the configuration: %w", err)
 	}
-	nodeID := r.journal.nodeID
+	nodeID := r.journal.NodeID
 	settings := slices.Concat(r.fixed, change.Settings)
 	if hash == r.hash && fitting(settings, maxRepeated) < len(settings) {
 		// Readers, among them version 0.3.0, take the newest entry with a node's ID for all its settings.
@@ -59,10 +60,10 @@ func (r *configRecorder) record(change reread.Change) error {
 	}
 	payload := catalog.BootConfig{NodeID: nodeID, ConfigHash: hash, Sources: sources}
 	if len(change.Summary) == 0 {
-		err = r.journal.record("config", "", payload) // a full outbox must not keep the node from starting
+		err = r.journal.Record("config", "", payload) // a full outbox must not keep the node from starting
 	} else {
 		r.reloads++
-		err = r.journal.append(catalog.KindBootConfig, r.journal.id(fmt.Sprint("config/reload/", r.reloads)), "", payload)
+		err = r.journal.Append(catalog.KindBootConfig, r.journal.ID(fmt.Sprint("config/reload/", r.reloads)), "", payload)
 	}
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/node/internal/journal"
 	"github.com/exonode/exonode/outbox"
 )
 
@@ -25,7 +26,7 @@ func TestConfigRecorderWithoutLeader(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	r := newConfigRecorder(&process{
 		cfg:     Config{Cluster: new(ClusterFile)},
-		journal: &journal{nodeID: "n", outbox: queue, clock: time.Now, logger: log},
+		journal: &journal.Journal{NodeID: "n", Outbox: queue, Clock: time.Now, Logger: log},
 		emptied: &emptiedFiles{log: log, states: make(map[listFile]listState)},
 	})
 	change := reread.Change{Summary: []string{"reloaded destinations"}}
@@ -36,7 +37,7 @@ func TestConfigRecorderWithoutLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	items, err := queue.Peek(1)
-	var n note
+	var n journal.Note
 	if err != nil || json.Unmarshal(items[0].Data, &n) != nil {
 		t.Fatal(err)
 	}

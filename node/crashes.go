@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"sort"
 	"strings"
 	"time"
@@ -43,7 +42,7 @@ func (s *storage) crashes(ctx context.Context) (map[string]uint64, error) {
 		if err != nil {
 			return nil, err
 		}
-		nodeID, rest, _ := strings.Cut(h.ID, "/") // see journal.id
+		nodeID, rest, _ := strings.Cut(h.ID, "/") // see Journal.ID
 		boot, _, _ := strings.Cut(rest, "/")
 		previous := last[nodeID]
 		switch {
@@ -65,25 +64,6 @@ func (s *storage) crashes(ctx context.Context) (map[string]uint64, error) {
 		}
 	}
 	return counts, nil
-}
-
-// warnOfEarlyEnds logs the last starts that ended before they could deliver their events. No other node knows of them.
-func (j *journal) warnOfEarlyEnds() {
-	var starts int
-	for item := range j.outbox.Items(0) { // drain reports errors
-		var n note
-		_ = json.Unmarshal(item.Data, &n)
-		switch n.Kind {
-		case catalog.KindBootInit:
-			starts++
-		case catalog.KindBootShutdown:
-			starts = 0
-		}
-	}
-	if starts > 0 {
-		j.logger.Warn("the previous start failed, crashed or was killed before it reached a leader", "starts_in_a_row", starts,
-			"hint", "if the log names no cause, check the memory limit, and whether a supervisor kills the node")
-	}
 }
 
 // localTime returns the time of an entry, or 0 if the disk doesn't have it intact. The status never waits for the archive.
@@ -109,7 +89,7 @@ func (c crashCounts) Collect(ch chan<- prometheus.Metric) {
 	if err != nil {
 		return // a zero would end an alert
 	}
-	for _, s := range c.members.configuration().Servers {
+	for _, s := range c.members.Configuration().Servers {
 		id := fsm.NodeID(string(s.ID))
 		name := strings.ToValidUTF8(c.nameOf(id), "?")
 		ch <- prometheus.MustNewConstMetric(crashCountsDesc, prometheus.GaugeValue, float64(counts[id]), name, id)

@@ -79,7 +79,7 @@ func (m *maintenance) writeState(ctx context.Context, w io.Writer) error {
 		"time": m.faults.Now(), "build": m.cfg.Build, "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH,
 		"cpus": runtime.GOMAXPROCS(0), "genesis": m.cfg.Cluster.Hash.String(), "status": status, "gossip": m.net.gossip.Members(),
 	}
-	if r := m.host.get(); r != nil {
+	if r := m.host.Current(); r != nil {
 		state["raft"] = r.Stats()
 	}
 	return writeIndented(w, state)

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/cluster/members"
 	"github.com/exonode/exonode/internal/cluster/runs"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
@@ -55,7 +56,7 @@ func (c *cards) get(nodeID string) card {
 func (n *network) keepCard(from transport.Peer, theirs runs.Card) {
 	c := card{addresses: addresses{theirs.Self.Addr, theirs.API}, recorded: n.recordedAddresses(from.NodeID)}
 	if source, err := netip.ParseAddrPort(from.Addr); err == nil {
-		c.source = onHost(source.Addr(), c.peer)
+		c.source = members.OnHost(source.Addr(), c.peer)
 	}
 	n.cards.put(from.NodeID, c)
 }
@@ -91,12 +92,12 @@ type listing struct {
 // listing returns what this node gives out for another node.
 func (n *network) listing(nodeID string) listing {
 	server, _ := n.members.Member(nodeID)
-	dialled, _ := n.members.resolve(nodeID)
+	dialled, _ := n.members.Resolve(nodeID)
 	c := claims{
 		meets:    n.store.view().Rules() >= gates.RunRules,
 		card:     n.cards.get(nodeID),
 		recorded: n.recordedAddresses(nodeID),
-		seat:     n.runs.Mark(server).Addr,
+		seat:     n.copies.Book().Mark(server).Addr,
 		gossip:   n.heard(nodeID),
 		dialled:  dialled,
 	}

@@ -31,7 +31,7 @@ func (l *leadership) runDocket(ctx context.Context) {
 		}
 		var late []nodeapi.Act
 		overdue := func(seq uint64, payload any) {
-			id := l.journal.id(fmt.Sprintf("%s/%d", catalog.KindOf(payload), seq))
+			id := l.journal.ID(fmt.Sprintf("%s/%d", catalog.KindOf(payload), seq))
 			late = append(late, nodeapi.Act{ID: id, Payload: payload})
 		}
 		for _, seq := range due.Expired {
@@ -50,7 +50,7 @@ func (l *leadership) runDocket(ctx context.Context) {
 			}
 		}
 		if len(late) > 0 { // a conflict means that an earlier attempt has recorded the event
-			if err := l.journal.commit(ctx, l.pipeline, state, late...); err != nil && api.CodeOf(err) != api.Conflict && ctx.Err() == nil {
+			if err := l.journal.Commit(ctx, l.pipeline, state, late...); err != nil && api.CodeOf(err) != api.Conflict && ctx.Err() == nil {
 				l.log.Warn("failed to record expired requests and grants, or overdue reviews; will retry", "error", err)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/fields"
 	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/node/internal/journal"
 )
 
 // listFile is a followed file that a node can start without. An empty one is a mistake if it had items before, as after a
@@ -131,8 +132,8 @@ const configsSearched = 1000
 func (s *storage) recentConfigs(ctx context.Context) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		var waiting [][]byte
-		for item := range s.journal.outbox.Items(0) { // drain reports errors
-			var n note
+		for item := range s.journal.Outbox.Items(0) { // Drain reports errors
+			var n journal.Note
 			if json.Unmarshal(item.Data, &n) == nil && n.Kind == catalog.KindBootConfig {
 				waiting = append(waiting, n.Payload)
 			}

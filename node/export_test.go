@@ -22,17 +22,17 @@ func (n *Node) Fetched() uint64 { return n.net.catchup.Fetched() }
 
 // Snapshot takes a snapshot now, of what is applied here.
 func (n *Node) Snapshot() error {
-	return n.host.snapshot()
+	return n.host.Snapshot()
 }
 
 // Leads reports whether raft leads here.
-func (n *Node) Leads() bool { return n.host.get().leads() }
+func (n *Node) Leads() bool { return n.host.Current().Leads() }
 
 // Outlived returns the error with which the node would end if it had been without a leader for long.
 func (n *Node) Outlived(ctx context.Context) error { return n.net.expelled(ctx, outlivedAfter) }
 
 // TransferLeadership has another node lead, where this one does.
-func (n *Node) TransferLeadership() error { return n.host.get().LeadershipTransfer().Error() }
+func (n *Node) TransferLeadership() error { return n.host.Current().LeadershipTransfer().Error() }
 
 // Identify returns whose a token is, as the node's API does.
 func (n *Node) Identify(token nodeapi.Secret) (nodeapi.Caller, error) {
@@ -43,7 +43,7 @@ func (n *Node) Identify(token nodeapi.Secret) (nodeapi.Caller, error) {
 func (n *Node) FirstLog() (uint64, error) { return n.store.stores.Log.FirstIndex() }
 
 // Incarnation tells raft's instances apart: it changes when raft is restarted.
-func (n *Node) Incarnation() any { return n.host.get() }
+func (n *Node) Incarnation() any { return n.host.Current() }
 
 // RecoverOn runs a recovery on platform g, and calls reached after each step.
 func (c RecoverConfig) RecoverOn(g Platform, reached func(step string) error) RecoverConfig {
@@ -78,7 +78,7 @@ func (n *Node) APIHandler() http.Handler { return n.server.Handler() }
 func (n *Node) AllowsLargeCommands(ctx context.Context, answering ...*Node) bool {
 	var ids []raft.ServerID
 	for _, other := range answering {
-		ids = append(ids, other.host.id)
+		ids = append(ids, other.host.ID)
 	}
 	n.planner.serverStats(ctx, ids)
 	return n.planner.largeCommands.Load()
@@ -87,5 +87,5 @@ func (n *Node) AllowsLargeCommands(ctx context.Context, answering ...*Node) bool
 // RecordNewSecret commits the short boot.config of a node with many destinations.
 func (n *Node) RecordNewSecret(ctx context.Context) error {
 	short := catalog.BootConfig{Sources: []string{"reloaded a secret"}}
-	return n.journal.commit(ctx, n.pipeline, n.store.view().Gates(), nodeapi.Act{ID: n.journal.id("secret"), Payload: short})
+	return n.journal.Commit(ctx, n.pipeline, n.store.view().Gates(), nodeapi.Act{ID: n.journal.ID("secret"), Payload: short})
 }

@@ -32,15 +32,15 @@ var ErrOlderEpoch = errors.New("the cluster was recovered after quorum loss with
 // consecutive checks without one.
 func (n *network) expelled(ctx context.Context, leaderless int) error {
 	self := n.id
-	_, member := n.members.server(self)
+	_, member := n.members.Server(self)
 	removed := fmt.Errorf("%w: it cannot rejoin as %s; to reuse the machine, move its data directory away and join as a new node", membership.ErrRemoved, self)
-	if !member && n.members.removed(self) {
+	if !member && n.members.RemovalRecorded(self) {
 		return removed
 	}
 	if leaderless == 0 {
 		return nil
 	}
-	for id, addr := range n.believedAddresses(ctx) {
+	for id, addr := range n.copies.TrustedAddresses(ctx) {
 		// Call the member by its ID: a different node at that address must not decide this.
 		hello, err := n.handler.Greet(ctx, func(ctx context.Context, addr, method string, payload []byte) ([]byte, string, error) {
 			reply, _, err := n.trans.Call(ctx, transport.ClassJoin, transport.PeerRef{NodeID: id, Addr: addr}, method, payload)
@@ -53,7 +53,7 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 			return fmt.Errorf("%w: this data directory is an old copy; to reuse the machine, move it away and join as a new node", ErrRetiredKey)
 		}
 		if err == nil && leaderless >= outlivedAfter && n.outlived(&hello) {
-			if !n.knowsAddress(id, addr) && !n.knowsAddress(id, hello.Self.PeerAddr) {
+			if !n.copies.KnowsAddress(id, addr) && !n.copies.KnowsAddress(id, hello.Self.PeerAddr) {
 				n.recovered.Log(n.log, id, slog.LevelWarn, "a member was recovered at a new address, or a copy of it was",
 					slog.String("member", n.nameOf(id)), slog.String("address", addr), slog.Uint64("epoch", hello.Epoch),
 					slog.String("hint", "if that is the real cluster, stop this node, move its data directory away, and join as a new node"))
@@ -75,5 +75,5 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 // configuration.
 func (n *network) outlived(hello *membership.Hello) bool {
 	return hello.State == membership.InRaft && hello.Epoch > n.store.epoch() && n.store.head().Size > 0 &&
-		!hello.Includes(string(n.host.id))
+		!hello.Includes(string(n.host.ID))
 }

@@ -186,7 +186,7 @@ func (n *Node) locate(addr string) string {
 	if n.net == nil {
 		return ""
 	}
-	if id := n.net.members.at(addr); id != "" {
+	if id := n.net.members.At(addr); id != "" {
 		return id
 	}
 	for _, rec := range n.store.view().Nodes() {

@@ -31,27 +31,27 @@ func (n *Node) runFenced(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	if err := n.host.stop(); err != nil {
+	if err := n.host.Stop(); err != nil {
 		return err
 	}
 	if err := n.store.ledger.Flush(); err != nil { // no later start applies raft's log
 		return fmt.Errorf("sync the ledger: %w", err)
 	}
 	for _, s := range n.net.servers() { // raft may never have run
-		if s.ID != n.host.id {
-			n.net.members.pin(s.ID, "")
+		if s.ID != n.host.ID {
+			n.net.members.Pin(s.ID, "")
 		}
 	}
 	if n.board.State().Forked != "" {
-		return n.net.runSplit(ctx)
+		return n.net.copies.RunFork(ctx)
 	}
-	return n.net.runBar(ctx)
+	return n.net.copies.RunBar(ctx)
 }
 
 // servers returns raft's configuration. A node that was fenced at its start has only the one in its chain.
 func (n *network) servers() []raft.Server {
-	if n.host.get() != nil || !n.board.State().Fenced() {
-		return n.members.configuration().Servers
+	if n.host.Current() != nil || !n.board.State().Fenced() {
+		return n.members.Configuration().Servers
 	}
 	var servers []raft.Server
 	for _, s := range n.store.view().Configuration().Servers {

@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/forward"
+	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/shared"
 	"github.com/exonode/exonode/transport"
 )
@@ -22,7 +23,7 @@ func (n *Node) openForwarder() {
 		return n.forwarder.Keep(theirs)
 	})
 	n.forwarder = forward.Open(shared.Config[forward.Positions]{
-		Path: n.store.dir.Path(datadir.PositionsFile), FS: n.store.dir.Files(), Peers: n.net.members.others, Voters: n.net.members.otherVoters, Log: n.log,
+		Path: n.store.dir.Path(datadir.PositionsFile), FS: n.store.dir.Files(), Peers: n.net.members.Others, Voters: n.net.members.OtherVoters, Log: n.log,
 		Exchange: func(ctx context.Context, nodeID string, mine forward.Positions) (forward.Positions, error) {
 			theirs, err := exchange(ctx, nodeID, mine)
 			if remote := new(transport.RemoteError); errors.As(err, &remote) && remote.Code == transport.CodeUnknownMethod {
@@ -31,7 +32,7 @@ func (n *Node) openForwarder() {
 			return theirs, err
 		},
 	}, forwardChain{n.reader, n.Acts, n.store}, n.cfg.Forward)
-	n.host.pause = n.forwarder.Pause
+	n.host.Pause = n.forwarder.Pause
 }
 
 // followDestinations applies the changes of the file of destinations. The configRecorder has recorded them already.
@@ -51,18 +52,18 @@ type forwardChain struct {
 }
 
 func (c forwardChain) Extent() (epoch, size uint64) {
-	view := c.view()
+	view := c.View()
 	return view.Epoch(), view.Head().Size
 }
 
-func (c forwardChain) Expiry() *chain.Expiry { return c.view().Expiry() }
+func (c forwardChain) Expiry() *chain.Expiry { return c.View().Expiry() }
 
 func (c forwardChain) LostBy(r *chain.Record) uint64 { return c.acts.LostBy(r) }
 
 // Scan leaves out lost entries, which would hold up all later ones for ever.
 func (c forwardChain) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	var warned chain.Loss
-	return scanAround(c.read(ctx), f, from, to, reverse, func(e *chain.LostError) {
+	return reads.ScanAround(c.storage.read(ctx), f, from, to, reverse, func(e *chain.LostError) {
 		if e.Loss != warned {
 			warned = e.Loss
 			c.storage.log.Warn("skipping entries that can't be forwarded", "sequence", e.Sequence, "error", e)
@@ -71,7 +72,7 @@ func (c forwardChain) Scan(ctx context.Context, f chain.Filter, from, to uint64,
 }
 
 func (c forwardChain) Header(sequence uint64) (chain.Header, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), optionalRead)
+	ctx, cancel := context.WithTimeout(context.Background(), reads.Optional)
 	defer cancel()
 	return c.storage.header(ctx, sequence)
 }

@@ -37,7 +37,7 @@ func (n *network) openGossip() (self membership.Member, err error) {
 		Genesis:     n.cfg.Cluster.Hash,
 		Key:         n.secret.inForce.GossipKey(),
 		Bind:        bind,
-		Allowed:     n.members.allowed,
+		Allowed:     n.members.Allowed,
 		OnEvent:     n.gossiped,
 		Links:       n.gossipLinks(),
 		Log:         n.log,
@@ -63,7 +63,7 @@ func (n *network) openGossip() (self membership.Member, err error) {
 		return self, fmt.Errorf("%w: %w", ErrPort, err)
 	}
 	return membership.Member{
-		NodeID: n.id, ServerID: string(n.host.id),
+		NodeID: n.id, ServerID: string(n.host.ID),
 		PeerAddr: config.Meta.PeerAddr, GossipAddr: n.gossip.Addr().String(),
 	}, nil
 }
@@ -124,7 +124,7 @@ func (n *network) unheard() []string {
 	for _, g := range n.gossip.Members() {
 		alive[g.NodeID] = g.State == membership.GossipAlive
 	}
-	return slices.DeleteFunc(n.members.others(), func(id string) bool { return alive[id] })
+	return slices.DeleteFunc(n.members.Others(), func(id string) bool { return alive[id] })
 }
 
 // runUnheard warns about members that respond to calls, but that gossip hasn't heard for two rounds. The
@@ -168,7 +168,7 @@ func (n *network) look(ctx context.Context, missing, told []string) []string {
 	n.settleAddress(ctx, "")
 	addrs := append(n.candidates(), told...)
 	for _, id := range missing {
-		addrs = append(addrs, n.members.addresses(id)...)
+		addrs = append(addrs, n.members.Addresses(id)...)
 	}
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
@@ -195,7 +195,7 @@ func (n *network) look(ctx context.Context, missing, told []string) []string {
 			gossip = append(gossip, h.Self.GossipAddr)
 		}
 		for _, m := range h.Members {
-			n.members.suggest(m.NodeID, m.PeerAddr)
+			n.members.Suggest(m.NodeID, m.PeerAddr)
 		}
 		for _, addr := range h.Peers {
 			if addr != self {
@@ -241,13 +241,13 @@ func (n *network) refusedPeer(nodeID string, class transport.Class, reason error
 // from members.
 func (n *network) runPins(ctx context.Context) error {
 	for wait.On(ctx, n.refresh) {
-		for id, addr := range n.believedAddresses(ctx) {
+		for id, addr := range n.copies.TrustedAddresses(ctx) {
 			if !n.isMember(id) {
 				continue
 			}
 			hello, err := n.handler.Greet(ctx, n.callJoin, addr)
 			if err == nil && hello.Self.NodeID == id && hello.State == membership.InRaft && hello.Epoch == n.store.epoch() {
-				n.members.pinAll(hello.Members)
+				n.members.PinAll(hello.Members)
 			}
 		}
 		wait.For(ctx, time.Second)
@@ -285,7 +285,7 @@ func (n *network) gossiped(e membership.GossipEvent) {
 		return
 	}
 	if e.State == membership.GossipAlive { // a node that is not alive may have moved
-		n.members.locate(e.NodeID, e.Meta.PeerAddr)
+		n.members.Locate(e.NodeID, e.Meta.PeerAddr)
 		wait.Wake(n.reroute, struct{}{})
 	}
 	for _, sighted := range n.sightings.gossiped(e.GossipMember, n.store.view().Rules()) {

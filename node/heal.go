@@ -20,7 +20,7 @@ func (n *network) healer() ledger.Healer {
 
 // copySources implements ledger.Healer.Peers.
 func (n *network) copySources() []ledger.Peer {
-	refs := n.members.fetchPeers()
+	refs := n.members.FetchPeers()
 	if len(refs) == 0 { // raft may not run yet
 		view := n.store.view()
 		for _, node := range view.Nodes() {

@@ -15,9 +15,11 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/cluster/copies"
 	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
+	"github.com/exonode/exonode/node/internal/journal"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -29,11 +31,11 @@ func (n *network) enterCluster(ctx context.Context) error {
 		return err
 	}
 	if state.Configured() {
-		if seated := n.checkAlone(ctx); !seated {
+		if seated := n.copies.CheckAlone(ctx); !seated {
 			<-ctx.Done() // Config.Fatal ends the process
 			return ctx.Err()
 		}
-		return n.host.start()
+		return n.host.Start()
 	}
 	defer n.joinTracker.end()
 	outcome := membership.FormationDecision{Step: membership.StepJoin}
@@ -61,8 +63,8 @@ func (n *network) enterCluster(ctx context.Context) error {
 	case membership.StepBootstrap:
 		return n.bootstrap(outcome.Members)
 	case membership.StepStart:
-		n.members.pinAll(outcome.Members)
-		return n.host.start()
+		n.members.PinAll(outcome.Members)
+		return n.host.Start()
 	}
 	return n.join(ctx, append(outcome.Addrs, n.store.dir.PeerAddrs()...))
 }
@@ -75,7 +77,7 @@ func nonce() (id chain.ID) {
 // bootstrap starts raft with the first configuration. The commit point is the entry in raft's
 // log. After a crash before that, the node still has its promise.
 func (n *network) bootstrap(ms []membership.Member) error {
-	n.members.pinAll(ms)
+	n.members.PinAll(ms)
 	var c raft.Configuration
 	for _, m := range ms {
 		c.Servers = append(c.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(m.ServerID), Address: raft.ServerAddress(m.NodeID)})
@@ -86,7 +88,7 @@ func (n *network) bootstrap(ms []membership.Member) error {
 	if err := n.recordBootstrap(ms); err != nil {
 		return err
 	}
-	return n.host.start()
+	return n.host.Start()
 }
 
 func (n *network) recordBootstrap(ms []membership.Member) error {
@@ -98,7 +100,7 @@ func (n *network) recordBootstrap(ms []membership.Member) error {
 		}
 		servers = append(servers, catalog.Object(b))
 	}
-	return n.journal.record("bootstrap", "", catalog.ClusterBootstrap{
+	return n.journal.Record("bootstrap", "", catalog.ClusterBootstrap{
 		Servers: servers, Expect: int64(n.cfg.Discovery.Expect),
 	})
 }
@@ -118,7 +120,7 @@ func (n *network) join(ctx context.Context, addrs []string) error {
 		Genesis:    n.cfg.Cluster.Hash,
 		Candidates: func() []string { return append(addrs, n.candidates()...) },
 		Call:       j.call,
-		Pin:        n.members.pinAll,
+		Pin:        n.members.PinAll,
 		Prefetch:   j.prefetch,
 		Failed:     func(err error) { j.failed(ctx, err) },
 		Rand:       mathrand.Float64,
@@ -127,7 +129,7 @@ func (n *network) join(ctx context.Context, addrs []string) error {
 	if err != nil {
 		return err
 	}
-	return n.host.start()
+	return n.host.Start()
 }
 
 // joining keeps the text that says what a joining node waits for. membership.Join calls its methods one at a time.
@@ -161,7 +163,8 @@ func (j *joining) checkHistory(ctx context.Context, addr string) error {
 	if dir == "" {
 		return nil
 	}
-	theirs, err := askTree(ctx, j.net.trans, "", addr, agreed.Size)
+	theirs, err := copies.AskTree(ctx, j.net.trans, "", addr, agreed.Size)
+	err = joinError(err)
 	if remote, ok := errors.AsType[*transport.RemoteError](err); ok && remote.Code == transport.CodeUnknownMethod {
 		return nil // an older build can't tell
 	}
@@ -224,7 +227,7 @@ func (n *network) pendingAdmission(ctx context.Context, _ transport.Peer, server
 
 // admissionKey returns the key of the entry that admits a server.
 func admissionKey(serverID string) chain.Key {
-	return chain.Key{Workspace: catalog.SystemWorkspace, Source: sourceNode, ID: "join/" + serverID}
+	return chain.Key{Workspace: catalog.SystemWorkspace, Source: journal.Source, ID: "join/" + serverID}
 }
 
 // candidates returns the addresses where nodes may be. They come from discovery, gossip, the
@@ -257,7 +260,7 @@ func (n *network) callJoin(ctx context.Context, addr, method string, payload []b
 func (n *network) callPeer(ctx context.Context, addr, method string, payload []byte) ([]byte, transport.Peer, error) {
 	reply, peer, err := callAt(ctx, n.trans, addr, method, payload)
 	if err == nil {
-		n.members.reached(peer.NodeID, addr)
+		n.members.Reached(peer.NodeID, addr)
 	}
 	n.secret.noticed(err)
 	return reply, peer, err
@@ -266,6 +269,11 @@ func (n *network) callPeer(ctx context.Context, addr, method string, payload []b
 // callAt calls the node at an address, over a connection of the join class.
 func callAt(ctx context.Context, t *transport.Transport, addr, method string, payload []byte) ([]byte, transport.Peer, error) {
 	reply, peer, err := t.Call(ctx, transport.ClassJoin, transport.PeerRef{Addr: addr}, method, payload)
+	return reply, peer, joinError(err)
+}
+
+// joinError adds the sentinel of package membership to a refusal by the transport.
+func joinError(err error) error {
 	switch {
 	case errors.Is(err, transport.ErrWrongSecret):
 		err = fmt.Errorf("%w: %w", membership.ErrWrongSecret, err)
@@ -276,7 +284,7 @@ func callAt(ctx context.Context, t *transport.Transport, addr, method string, pa
 	case errors.Is(err, transport.ErrVersion):
 		err = fmt.Errorf("%w: %w", membership.ErrRefused, err)
 	}
-	return reply, peer, err
+	return err
 }
 
 // clusterView implements membership.Cluster.
@@ -294,7 +302,7 @@ func (n clusterView) HasState() bool {
 // Members implements membership.Cluster.
 func (n clusterView) Members() []membership.Member {
 	var ms []membership.Member
-	for _, s := range n.members.configuration().Servers {
+	for _, s := range n.members.Configuration().Servers {
 		id := fsm.NodeID(string(s.ID))
 		m := membership.Member{NodeID: id, ServerID: string(s.ID)}
 		if id == n.id {

@@ -70,12 +70,6 @@ func strangerTransport(secret transport.Secret, genesis chain.Hash, self *transp
 	return callingTransport(secret, genesis, self, dial, transport.Rules{Newest: gates.NewestRules})
 }
 
-// surveyTransport is a strangerTransport that names no rules version, and so suits every build. Otherwise, a newer
-// cluster would report each temporary key as a node with an incompatible build.
-func (n *network) surveyTransport() (*transport.Transport, error) {
-	return callingTransport(n.secret.current(), n.cfg.Cluster.Hash, nil, n.cfg.Platform.Dial, transport.Rules{})
-}
-
 // callingTransport is strangerTransport with the rules versions that it names to its peers.
 func callingTransport(
 	secret transport.Secret, genesis chain.Hash, self *transport.Identity,

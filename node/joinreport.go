@@ -60,7 +60,7 @@ func (n *network) allJoiners() []nodeapi.Joiner {
 
 // isFromRefused reports whether a report comes from a process that has a member's ID, and that this node refuses.
 func (n *network) isFromRefused(j nodeapi.Joiner) bool {
-	refused := slices.ContainsFunc(n.currentRefusals(), func(r api.Refusal) bool { return r.NodeID == j.NodeID })
+	refused := slices.ContainsFunc(n.copies.Refusals(), func(r api.Refusal) bool { return r.NodeID == j.NodeID })
 	return refused && j.APIAddr != n.listing(j.NodeID).api
 }
 
@@ -87,8 +87,8 @@ func (n *network) tellMembers(ctx context.Context, report []byte) {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
 	var wg sync.WaitGroup
-	for _, id := range n.members.others() {
-		if addr, ok := n.members.resolve(id); ok {
+	for _, id := range n.members.Others() {
+		if addr, ok := n.members.Resolve(id); ok {
 			wg.Go(func() { _, _, _ = callAt(ctx, n.trans, addr, methodJoinReport, report) }) // the next report follows soon
 		}
 	}

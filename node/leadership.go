@@ -11,6 +11,8 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/cluster/members"
+	"github.com/exonode/exonode/internal/cluster/rafthost"
 	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
@@ -26,8 +28,8 @@ import (
 type leadership struct {
 	*process
 	store       *storage
-	host        *raftHost
-	members     *members
+	host        *rafthost.Host
+	members     *members.Set
 	pipeline    *pipeline.Pipeline
 	clocks      *clocks.Clocks
 	checkpoints *checkpoints.Service
@@ -68,8 +70,8 @@ func (l *leadership) run(ctx context.Context) error {
 	stop := func() {}
 	defer func() { stop() }()
 	for {
-		r := l.host.get()
-		l.leaders.see(r.leader(), r.CurrentTerm())
+		r := l.host.Current()
+		l.leaders.see(r.LeaderID(), r.CurrentTerm())
 		leading := r.State() == raft.Leader
 		switch {
 		case leading && r.CurrentTerm() != term:
@@ -88,15 +90,15 @@ func (l *leadership) run(ctx context.Context) error {
 		case err := <-l.refused:
 			return err
 		case <-tick.C:
-		case o := <-l.host.observed:
+		case o := <-l.host.Observed:
 			l.planner.observe(o)
 		}
 	}
 }
 
 // follow tells the pipeline about the current leader.
-func (l *leadership) follow(r *instance) {
-	role := pipeline.Role{Leader: r.leader(), Term: r.CurrentTerm()}
+func (l *leadership) follow(r *rafthost.Instance) {
+	role := pipeline.Role{Leader: r.LeaderID(), Term: r.CurrentTerm()}
 	if role.Leader == l.id {
 		role.Leader = "" // raft names this node just before its state says that it leads
 	}
@@ -106,8 +108,8 @@ func (l *leadership) follow(r *instance) {
 // startLeading runs lead for one term. The returned function stops it and waits for it. If lead
 // fails while raft still leads, startLeading retries: otherwise the cluster would have no
 // working leader.
-func (l *leadership) startLeading(ctx context.Context, r *instance, term uint64) (stop func()) {
-	end := spawn(ctx, func(ctx context.Context) {
+func (l *leadership) startLeading(ctx context.Context, r *rafthost.Instance, term uint64) (stop func()) {
+	end := wait.Spawn(ctx, func(ctx context.Context) {
 		for turn := mathrand.IntN(1 << 20); ; turn++ {
 			err := l.lead(ctx, r, term)
 			if ctx.Err() != nil {
@@ -119,7 +121,7 @@ func (l *leadership) startLeading(ctx context.Context, r *instance, term uint64)
 			}
 			l.log.Warn("stopped leading", "term", term, "error", err)
 			l.yield(r, err, turn)
-			if !r.leads() || r.CurrentTerm() != term || !wait.For(ctx, observeEvery) {
+			if !r.Leads() || r.CurrentTerm() != term || !wait.For(ctx, observeEvery) {
 				return
 			}
 		}
@@ -133,7 +135,7 @@ func (l *leadership) startLeading(ctx context.Context, r *instance, term uint64)
 // lead runs this node as the leader for one term. A new leader evaluates nothing before its
 // barrier: until then, it may not have applied everything that earlier leaders committed. It
 // commits nothing unless its clock agrees with a quorum's.
-func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
+func (l *leadership) lead(ctx context.Context, r *rafthost.Instance, term uint64) error {
 	began := time.Now()
 	for {
 		err := r.Barrier(barrierTimeout).Error()
@@ -165,7 +167,7 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 	}
 	// Stop leading as soon as the clocks disagree. The cause is a *clocks.DisagreeError then.
 	ctx, cancel := context.WithCancelCause(ctx)
-	defer spawn(ctx, func(ctx context.Context) { cancel(l.clocks.Watch(ctx)) })()
+	defer wait.Spawn(ctx, func(ctx context.Context) { cancel(l.clocks.Watch(ctx)) })()
 	if l.store.view().Genesis() == nil {
 		if err := l.beginChain(ctx, r); err != nil {
 			return err
@@ -176,19 +178,19 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 	defer l.pipeline.SetRole(pipeline.Role{})
 	l.pipeline.SetRole(pipeline.Role{Leading: true, Term: term})
 	l.log.Info("leading", "term", term)
-	if err := l.journal.record(fmt.Sprintf("leader/%d", term), "", catalog.ClusterLeader{
+	if err := l.journal.Record(fmt.Sprintf("leader/%d", term), "", catalog.ClusterLeader{
 		NodeID: l.id, Term: int64(term),
 	}); err != nil {
 		return err
 	}
-	defer spawn(ctx, l.runDocket)()
-	defer spawn(ctx, l.runRules)()
-	defer spawn(ctx, l.runSweeps)()
-	defer spawn(ctx, l.tallies.Lead)()
-	defer spawn(ctx, func(ctx context.Context) { l.acts.RunErasures(ctx, l.log) })()
-	defer spawn(ctx, func(ctx context.Context) { l.slowDisk.watch(ctx, r) })()
-	defer spawn(ctx, l.webhook.Lead)()
-	defer spawn(ctx, func(ctx context.Context) { l.forwarder.Lead(ctx, r.stillLeads) })()
+	defer wait.Spawn(ctx, l.runDocket)()
+	defer wait.Spawn(ctx, l.runRules)()
+	defer wait.Spawn(ctx, l.runSweeps)()
+	defer wait.Spawn(ctx, l.tallies.Lead)()
+	defer wait.Spawn(ctx, func(ctx context.Context) { l.acts.RunErasures(ctx, l.log) })()
+	defer wait.Spawn(ctx, func(ctx context.Context) { l.slowDisk.watch(ctx, r) })()
+	defer wait.Spawn(ctx, l.webhook.Lead)()
+	defer wait.Spawn(ctx, func(ctx context.Context) { l.forwarder.Lead(ctx, r.StillLeads) })()
 	l.planner.runPlans(ctx, r)
 	return context.Cause(ctx)
 }
@@ -200,13 +202,13 @@ func (l *leadership) lead(ctx context.Context, r *instance, term uint64) error {
 // an election.
 func (l *leadership) endTransfer() {
 	if !l.cfg.Platform.Without.TransferMend {
-		l.host.requestRestart("a leadership transfer is stuck")
+		l.host.RequestRestart("a leadership transfer is stuck")
 	}
 }
 
 // beginChain proposes entry 0. If an earlier leader has already started the chain, the state
 // machine does nothing.
-func (l *leadership) beginChain(ctx context.Context, r *instance) error {
+func (l *leadership) beginChain(ctx context.Context, r *rafthost.Instance) error {
 	rules, err := l.firstRules(ctx)
 	if err != nil {
 		return err
@@ -242,16 +244,16 @@ func (l *leadership) beginChain(ctx context.Context, r *instance) error {
 // yield transfers leadership to a voter with a better clock, if why says that this node's clock
 // is wrong. Until another node leads, callers learn why nothing is committed. Each turn tries the
 // next voter, since one that is catching up can't take over.
-func (l *leadership) yield(r *instance, why error, turn int) {
+func (l *leadership) yield(r *rafthost.Instance, why error, turn int) {
 	if !errors.As(why, new(*clocks.DisagreeError)) {
 		return
 	}
 	l.pipeline.SetRole(pipeline.Role{Unfit: why.Error()})
 	var to raft.Server
 	if better := l.clocks.Better(); len(better) > 0 {
-		to, _ = l.members.server(better[turn%len(better)])
+		to, _ = l.members.Server(better[turn%len(better)])
 	}
-	if err := r.transfer(to); err != nil {
+	if err := r.Transfer(to); err != nil {
 		l.log.Warn("failed to transfer leadership; will retry", "error", err)
 	}
 }

@@ -3,15 +3,24 @@ package node
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/cluster/copies"
+	"github.com/exonode/exonode/internal/cluster/members"
+	"github.com/exonode/exonode/internal/cluster/rafthost"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/testkit/leaderlog"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/raftstore"
+	"github.com/exonode/exonode/transport"
 )
 
 // TestRequestsEndWithWhoWaits: what an operator was told has failed is not done an
@@ -41,8 +50,8 @@ func TestRequestsEndWithWhoWaits(t *testing.T) {
 // yet, and is asked by a peer that believes it does.
 func TestOnlyTheLeaderAnswersForIt(t *testing.T) {
 	t.Parallel()
-	f := openFollower(t, t.TempDir(), raftstore.WAL, ledgertest.NewMemory())
-	p := (&planner{process: f.process, store: f.storage, host: f.host, members: newMembers("n1", f.host.get, f.fsm.View)}).init()
+	store, host := openFollower(t)
+	p := (&planner{process: store.process, store: store, host: host, members: members.New("n1", host, store.view)}).init()
 	ask := func(when string) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -55,12 +64,44 @@ func TestOnlyTheLeaderAnswersForIt(t *testing.T) {
 		}
 	}
 	ask("before raft runs")
-	if _, err := (&operator{process: &process{board: damage.NewBoard()}, host: f.host}).localStats(t.Context(), struct{}{}); err == nil {
+	if _, err := (&operator{process: &process{board: damage.NewBoard()}, host: host}).localStats(t.Context(), struct{}{}); err == nil {
 		t.Error("statistics of a raft that does not run")
 	}
-	f.start()
+	if err := host.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer host.Stop()
 	ask("as a follower")
 	if len(p.joins) != 0 {
 		t.Error("what was refused is kept for the next leadership")
 	}
+}
+
+// loneSession is a session of raft that reaches no peer.
+type loneSession struct{ *raft.InmemTransport }
+
+func (loneSession) Watch(transport.Role) {}
+
+// openFollower returns the storage and the raft of a node without a cluster. Raft doesn't run yet.
+func openFollower(t *testing.T) (*storage, *rafthost.Host) {
+	t.Helper()
+	cfg := Config{Fatal: func(err error) { t.Errorf("fatal: %v", err) }}
+	cfg.setDefaults()
+	stores, err := raftstore.Open(raftstore.Config{
+		Dir: t.TempDir(), Backend: raftstore.WAL, SegmentBytes: smallSegment, WriteTimeout: time.Minute, Fatal: cfg.Fatal,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { stores.Close() })
+	store := &storage{
+		process: &process{cfg: cfg, id: "n1", log: slog.New(slog.DiscardHandler)},
+		incarn:  "a",
+		stores:  stores,
+		fsm:     leaderlog.NewFSM(t, ledgertest.NewMemory(), wait.NewGrowth(0)),
+	}
+	host := newRaftHost(store, copies.NewCommitGate(time.Now), func() {})
+	_, link := raft.NewInmemTransport("n1")
+	host.Attach = func() (rafthost.Session, error) { return loneSession{link}, nil }
+	return store, host
 }

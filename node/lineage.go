@@ -25,8 +25,8 @@ type lineage struct {
 func (n *network) checkLineage(h *membership.Hello) {
 	// The chains are the same if either node is a member of the other's cluster: one is about
 	// to follow the other, or was recovered and has readmitted it.
-	_, member := n.members.server(h.Self.NodeID)
-	if n.lineage.own == "" || h.Lineage == n.lineage.own || member || h.Includes(string(n.host.id)) {
+	_, member := n.members.Server(h.Self.NodeID)
+	if n.lineage.own == "" || h.Lineage == n.lineage.own || member || h.Includes(string(n.host.ID)) {
 		return
 	}
 	mine, _, _ := strings.Cut(n.lineage.own, "/")

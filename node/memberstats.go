@@ -64,7 +64,7 @@ func (s *storage) takesLargeCommands() bool {
 
 // localStats reports this node's replication progress and clock to other members.
 func (o *operator) localStats(context.Context, struct{}) (none serverStats, err error) {
-	r := o.host.get()
+	r := o.host.Current()
 	if r == nil && o.board.State().Forked == "" {
 		return none, &transport.RemoteError{Code: "not_ready", Message: "raft is not running"}
 	}
@@ -111,12 +111,12 @@ func (o *operator) localStats(context.Context, struct{}) (none serverStats, err 
 func (n *network) storageOfMembers(ctx context.Context) []lastcopy.Member {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
-	servers := n.members.configuration().Servers
+	servers := n.members.Configuration().Servers
 	all := make([]lastcopy.Member, len(servers))
 	var wg sync.WaitGroup
 	for i, server := range servers {
 		id := fsm.NodeID(string(server.ID))
-		all[i] = lastcopy.Member{ID: id, Leaving: n.members.removed(id)}
+		all[i] = lastcopy.Member{ID: id, Leaving: n.members.RemovalRecorded(id)}
 		wg.Go(func() {
 			if s, err := n.stats(ctx, id, struct{}{}); err == nil {
 				all[i].Storage = s.Storage

@@ -1,8 +1,6 @@
 package node
 
 import (
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
@@ -58,7 +56,7 @@ func (n *Node) newMetrics(registry *prometheus.Registry) *metrics {
 		value      func() uint64
 	}{
 		{"exonode_catchup_fetched_entries_total", "Entries fetched from other nodes since the process started.", n.net.catchup.Fetched},
-		{"exonode_snapshot_failures_total", "Snapshots that this node failed to take.", n.host.failed.count.Load},
+		{"exonode_snapshot_failures_total", "Snapshots that this node failed to take.", n.host.FailedSnapshots},
 		{"exonode_pipeline_commands_total", "Raft commands that this node proposed as leader.", stats.Commands.Load},
 		{"exonode_pipeline_events_total", "Events in the raft commands that this node proposed as leader.", stats.Events.Load},
 		{"exonode_pipeline_forwards_total", "Groups of events that this node forwarded to the leader.", stats.Forwards.Load},
@@ -116,12 +114,6 @@ func (s shadowRules) Collect(ch chan<- prometheus.Metric) {
 	for rule, n := range s.counts() {
 		ch <- prometheus.MustNewConstMetric(shadowRulesDesc, prometheus.CounterValue, float64(n), rule)
 	}
-}
-
-// snapshot records the duration and size of a snapshot.
-func (m *metrics) snapshot(took time.Duration, bytes int64) {
-	m.snapshots.Observe(took.Seconds())
-	m.snapshotBytes.Set(float64(bytes))
 }
 
 func count[T any](all []T, counts func(T) bool) (n float64) {

@@ -46,7 +46,7 @@ func (n *network) recordAbout(cause, nodeID, name string, payload any) error {
 	if n.store.view().Rules() >= fsm.NameRules {
 		b = addNames(b, func(m *nodeapi.Member) { m.Name = name })
 	}
-	return n.journal.write(catalog.KindOf(payload), cause, nodeID, json.RawMessage(b))
+	return n.journal.Write(catalog.KindOf(payload), cause, nodeID, json.RawMessage(b))
 }
 
 func addNames(payload []byte, describe func(*nodeapi.Member)) []byte {

@@ -9,10 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/cluster/runs"
+	"github.com/exonode/exonode/internal/cluster/copies"
+	"github.com/exonode/exonode/internal/cluster/members"
+	"github.com/exonode/exonode/internal/cluster/rafthost"
 	"github.com/exonode/exonode/internal/files/durable"
 	"github.com/exonode/exonode/internal/helpers/logdedup"
 	"github.com/exonode/exonode/internal/network/conns"
@@ -33,8 +34,8 @@ const peerPatience = 250 * time.Millisecond
 type network struct {
 	*process
 	store   *storage
-	host    *raftHost
-	members *members
+	host    *rafthost.Host
+	members *members.Set
 	// planner admits nodes while this one leads, and learns of changes in gossip.
 	planner interface {
 		admit(context.Context, membership.Member) error
@@ -55,15 +56,9 @@ type network struct {
 	own       ownAddress
 	reroute   chan struct{} // wakes runRoutes
 
-	// runs decides which process is which member. copies and refusals have the others that were found.
-	runs     *runs.Book
-	cards    cards
-	copies   reports[api.Copy]
-	refusals reports[api.Refusal]
-	twins    twins
-	// bar and split describe why the node is fenced.
-	bar   bar
-	split splitFinder
+	// copies decides which process is which member. cards has what the counted processes have announced.
+	copies *copies.Detector
+	cards  cards
 
 	joined  atomic.Bool // this process joined a running cluster
 	lineage lineage
@@ -84,7 +79,7 @@ var ErrPort = errors.New("cannot listen")
 
 // listen opens the listeners and the transport. An occupied port is thus reported before the node joins
 // anything. No connection is accepted yet.
-func (n *network) listen(share conns.Shares) (err error) {
+func (n *network) listen(share conns.Shares, gate *copies.CommitGate) (err error) {
 	if n.peerListener, err = n.cfg.Platform.listen("peers", n.cfg.Listen.Peer); err != nil {
 		return err
 	}
@@ -97,7 +92,7 @@ func (n *network) listen(share conns.Shares) (err error) {
 	if n.secret, err = openSecret(n); err != nil {
 		return err
 	}
-	if err := n.openRuns(); err != nil {
+	if err := n.openCopies(gate); err != nil {
 		return err
 	}
 	trans := transport.Config{
@@ -105,39 +100,37 @@ func (n *network) listen(share conns.Shares) (err error) {
 		Incarnation:  n.store.incarn,
 		Listener:     n.peerListener,
 		Members:      n.members,
-		Key:          n.members.key,
-		Resolve:      n.members.resolve,
-		Missed:       n.members.missed,
+		Key:          n.members.Key,
+		Resolve:      n.members.Resolve,
+		Missed:       n.members.Missed,
 		Secret:       n.secret.inForce,
 		Genesis:      n.cfg.Cluster.Hash,
-		InstallGuard: n.host.guardInstall,
+		InstallGuard: n.host.GuardInstall,
 		Refused:      n.refusedPeer,
 		Dial:         n.cfg.Platform.Dial,
 		Logger:       n.log,
 		Rules:        n.store.rules,
 		Outdated:     n.outdated,
-		Awaited:      n.store.growth.awaited,
+		Awaited:      n.store.growth.Awaited,
 		Limits:       transport.Limits{Pending: share.Peers},
 	}
 	if !n.cfg.Platform.Without.Runs {
-		trans.Runs = n.runs
+		trans.Runs = n.copies.Book()
 	}
 	n.faultyTransport(&trans)
 	if n.trans, err = transport.New(trans); err != nil {
 		return err
 	}
-	n.host.attach = func() (raftSession, error) { return n.trans.AttachRaft() }
+	n.host.Attach = func() (rafthost.Session, error) { return n.trans.AttachRaft() }
 	n.trans.Handle(transport.ClassJoin, methodAbout, n.about)
 	n.trans.Handle(transport.ClassJoin, methodReached, n.reachedAt)
 	n.trans.Handle(transport.ClassJoin, methodJoinReport, n.hearJoiner) // without a quorum too, since it reveals nothing
 	n.trans.Handle(transport.ClassJoin, methodAdmission, n.unlessFenced(n.secret.guard(n.pendingAdmission)))
-	n.trans.Handle(transport.ClassJoin, methodChallenge, n.answerChallenge)
-	n.trans.Handle(transport.ClassJoin, methodTree, n.answerTree)
-	n.trans.Handle(transport.ClassCall, methodCard, n.answerCard)
+	n.copies.Serve(n.trans)
 	n.secret.exchange = serve(n.trans, n.id, methodSecret, n.secret.answer)
 	n.trans.Handle(transport.ClassFetch, methodRange, n.unlessFenced(n.secret.guard(ranges(n.store.ledger))))
 	n.trans.Handle(transport.ClassFetch, methodSweeps, n.unlessFenced(n.secret.guard(sweeps(n.store.view))))
-	n.catchup, err = fsm.NewCatchup(n.store.fsm, &archiveFirst{peers: &fetcher{trans: n.trans, peers: n.members.fetchPeers}, ledger: n.store.ledger})
+	n.catchup, err = fsm.NewCatchup(n.store.fsm, &archiveFirst{peers: &fetcher{trans: n.trans, peers: n.members.FetchPeers}, ledger: n.store.ledger})
 	return err
 }
 
@@ -156,8 +149,8 @@ func (n *network) openMembership() error {
 	})
 	n.handler, err = membership.NewHandler(membership.HandlerConfig{
 		Self: self, Genesis: n.cfg.Cluster.Hash, Expect: n.cfg.Discovery.Expect, Promises: promises, Lineage: n.lineage.own,
-		Cluster: clusterView{n, admit}, Epoch: n.store.epoch, Allowed: n.members.allowed,
-		Heard: n.members.moved, Log: n.log,
+		Cluster: clusterView{n, admit}, Epoch: n.store.epoch, Allowed: n.members.Allowed,
+		Heard: n.members.Moved, Log: n.log,
 	})
 	if err != nil {
 		return err
@@ -168,7 +161,7 @@ func (n *network) openMembership() error {
 	} {
 		handle := func(ctx context.Context, from transport.Peer, request []byte) ([]byte, error) {
 			n.settleAddress(ctx, from.Addr)
-			defer n.members.calledFrom(from)
+			defer n.members.CalledFrom(from)
 			return n.handler.Handle(ctx, from.NodeID, m, request), nil
 		}
 		if m == membership.MethodJoinCommit {
@@ -187,8 +180,8 @@ func (n *network) openMembership() error {
 			NodeID:   n.id,
 			Protocol: 1,
 			Port:     bound.Port(),
-			Wanted:   func() bool { return n.members.Leader() == "" || n.seeksTwins() },
-			Own:      n.twins.announced,
+			Wanted:   func() bool { return n.members.Leader() == "" || n.copies.SeeksTwins() },
+			Own:      n.copies.Announced,
 		}
 		if ip, err := netip.ParseAddr(n.cfg.Listen.Advertise); err == nil && !ip.IsLoopback() {
 			config.MDNS.Advertise = []netip.Addr{ip}

@@ -6,16 +6,15 @@ import (
 	"fmt"
 	"os"
 	"runtime"
-	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/cluster/copies"
+	"github.com/exonode/exonode/internal/cluster/rafthost"
 	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/network/conns"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/storage/damage"
 	"github.com/exonode/exonode/internal/storage/datadir"
@@ -24,6 +23,10 @@ import (
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/clocks"
 	"github.com/exonode/exonode/node/forward"
+	"github.com/exonode/exonode/node/internal/access"
+	"github.com/exonode/exonode/node/internal/journal"
+	"github.com/exonode/exonode/node/internal/purge"
+	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tallies"
 	"github.com/exonode/exonode/node/tokenuse"
@@ -35,13 +38,15 @@ import (
 type Node struct {
 	*process
 	store      *storage
-	host       *raftHost
+	host       *rafthost.Host
+	gate       *copies.CommitGate
+	metrics    *metrics
 	net        *network
 	clocks     *clocks.Clocks
 	pipeline   *pipeline.Pipeline
-	access     *access
+	access     *access.Access
 	leadership *leadership
-	purge      *purge
+	purge      *purge.Purge
 	webhook    *webhook.Sender
 	forwarder  *forward.Forwarder
 	tokens     *tokenuse.Tracker
@@ -54,6 +59,9 @@ type Node struct {
 	*operator
 	*notary
 }
+
+// reader lets Node embed a Reader without exporting the field.
+type reader = reads.Reader
 
 // New opens everything that the node uses on this machine: phases INIT, CONFIG and SERVICES,
 // and the listeners of NETWORK. The caller then calls Run.
@@ -122,18 +130,18 @@ func (n *Node) initialise(known []*damage.Error) (err error) {
 	if err := n.store.dir.OpenOutbox(); err != nil {
 		return err
 	}
-	n.journal = &journal{
-		nodeID: n.id,
-		boot:   acts.CallID(),
-		outbox: n.store.dir.Outbox,
-		dir:    n.store.dir.Path(datadir.OutboxDir),
-		clock:  n.faults.Now,
-		logger: n.log,
+	n.journal = &journal.Journal{
+		NodeID: n.id,
+		Boot:   acts.CallID(),
+		Outbox: n.store.dir.Outbox,
+		Dir:    n.store.dir.Path(datadir.OutboxDir),
+		Clock:  n.faults.Now,
+		Logger: n.log,
 	}
 	if len(known) == 0 { // or else the previous start was this process's own attempt
-		n.journal.warnOfEarlyEnds()
+		n.journal.WarnOfEarlyEnds()
 	}
-	return n.journal.record("init", "", catalog.BootInit{NodeID: n.id, Version: n.cfg.Version, Build: n.cfg.Build, GoVersion: runtime.Version()})
+	return n.journal.Record("init", "", catalog.BootInit{NodeID: n.id, Version: n.cfg.Version, Build: n.cfg.Build, GoVersion: runtime.Version()})
 }
 
 // configure runs phase CONFIG. It records the configuration, and from then on each change of its files.
@@ -149,176 +157,17 @@ func (n *Node) openServices() (err error) {
 	if err := n.store.open(); err != nil {
 		return err
 	}
-	n.host = newRaftHost(n.store, func() { n.notary.checkpoints.Installed() })
-	if n.purge, err = openPurge(n.store, n.host); err != nil {
+	n.gate = copies.NewCommitGate(n.faults.Now)
+	n.host = newRaftHost(n.store, n.gate, func() { n.notary.checkpoints.Installed() })
+	n.purge, err = purge.Open(purge.Config{
+		Dir: n.store.dir, Growth: n.store.growth, Board: n.board, Forget: n.host.Forget, Now: n.faults.Now, Log: n.log,
+	})
+	if err != nil {
 		return err
 	}
-	return n.journal.record("services", "", catalog.BootServices{
+	return n.journal.Record("services", "", catalog.BootServices{
 		NodeID: n.id, Services: []string{"outbox", "raft-" + string(n.store.stores.Backend), "ledger", "fsm"},
 	})
-}
-
-// connect opens the listeners, and creates the parts that depend on them.
-func (n *Node) connect() (err error) {
-	files := conns.FileLimit()
-	share := conns.Share(files)
-	if files < conns.EnoughFiles {
-		n.log.Warn("the limit on open files is low, so this node accepts few clients at a time", "files", files, "clients", share.Clients,
-			"hint", "raise the limit with ulimit -n, or with LimitNOFILE in the systemd unit")
-	}
-	p := n.process
-	store := n.store
-	host := n.host
-	members := newMembers(n.id, host.get, store.view)
-	n.net = &network{process: p, store: store, host: host, members: members, refresh: make(chan struct{}, 1)}
-	n.journal.names = n.net.withNames
-	if err := n.net.listen(share); err != nil {
-		return err
-	}
-	trans := n.net.trans
-	n.clocks = clocks.New(clocks.Config{
-		Now: n.faults.Now, Voters: members.otherVoters, Ask: n.net.askClock, Log: n.log, Trusting: n.cfg.Platform.Without.Clocks,
-	})
-	tokenUse := sharing(n.net, "tokens", datadir.TokensFile, func(r tokenuse.Record) tokenuse.Record { return n.tokens.Add(r) })
-	n.tokens = tokenuse.Open(tokenUse, &tokenChain{store: store})
-	n.access = newAccess(store)
-	n.access.used = n.tokens.Note
-	n.pipeline = pipeline.New(pipeline.Config{
-		NodeID:   n.id,
-		Log:      host,
-		Peer:     peerCaller{trans},
-		Identify: n.access.Identify,
-		Denied:   n.access.denied,
-		View:     store.view,
-		Head:     store.head,
-		Find:     store.read(context.Background()).Find, // a lookup never needs the archive
-		RecordContext: func(ctx context.Context, seq uint64) (chain.Record, error) {
-			return recordOrHeader(ctx, store.read(ctx), seq)
-		},
-		Clock:         n.clocks.Time,
-		Steady:        n.clocks.Steady,
-		Limits:        n.cfg.Limits,
-		Logger:        n.log,
-		LargeCommands: func() bool { return n.planner.largeCommands.Load() },
-		Committed: func(took time.Duration) {
-			host.metrics.commits.Observe(took.Seconds())
-			host.metrics.recentCommits.Observe(time.Now(), took)
-		},
-	})
-	servePipeline(trans, n.pipeline)
-	n.reader = &reader{
-		Prover:   prover{store.read(context.Background())},
-		store:    store.ledger,
-		growth:   store.growth,
-		pipeline: n.pipeline,
-		view:     store.view,
-		clock:    store.clock,
-		chainID:  n.cfg.Cluster.Genesis.ChainID,
-	}
-	n.Acts = acts.New(acts.Config{
-		NodeID:            n.id,
-		Chain:             actChain{n.reader},
-		Pipeline:          n.pipeline,
-		Transport:         trans,
-		Leader:            members.Leader,
-		Clock:             n.faults.Now,
-		Check:             n.access.again,
-		Refused:           n.access.refusedAct,
-		KubernetesAccount: n.cfg.API.KubernetesAccount,
-		Storage:           n.net.storageWithLeader,
-	})
-	plans := (&planner{
-		process:  p,
-		store:    store,
-		host:     host,
-		members:  members,
-		net:      n.net,
-		pipeline: n.pipeline,
-		acts:     n.Acts,
-		access:   n.access,
-		clocks:   n.clocks,
-	}).init()
-	counter := tallies.NewCounter(func(ctx context.Context) tallies.Index { return store.read(ctx) })
-	n.notary = &notary{process: p, store: store, acts: n.Acts, counter: counter}
-	if err := n.notary.open(trans, members, plans.leads); err != nil {
-		return err
-	}
-	checkpoints := n.notary.checkpoints
-	plans.checkpoints = checkpoints
-	host.checkSnapshot = n.notary.checkSnapshot
-	signed := checkpoints.Committed()
-	host.applyCommitted = sync.OnceValue(func() error { return store.dir.ApplyCommitted(signed) })
-	n.net.planner = plans
-	serveReplacements(plans)
-	if err := n.net.openMembership(); err != nil {
-		return err
-	}
-	progress := sharing(n.net, "webhook", datadir.WebhookFile, func(p webhook.Progress) webhook.Progress { return n.webhook.Add(p) })
-	n.webhook = webhook.Open(progress, webhookDocket{n.reader, n.Acts, n.consoleURL}, n.cfg.Webhook)
-	n.openForwarder()
-	n.leadership = &leadership{
-		process:     p,
-		store:       store,
-		host:        host,
-		members:     members,
-		pipeline:    n.pipeline,
-		clocks:      n.clocks,
-		checkpoints: checkpoints,
-		planner:     plans,
-		acts:        n.Acts,
-		webhook:     n.webhook,
-		forwarder:   n.forwarder,
-		slowDisk:    newSlowDisk(plans, trans),
-		tallies:     n.openTallies(counter),
-		refused:     make(chan error, 1),
-	}
-	n.operator = &operator{
-		process:     p,
-		store:       store,
-		host:        host,
-		members:     members,
-		net:         n.net,
-		planner:     plans,
-		reader:      n.reader,
-		pipeline:    n.pipeline,
-		access:      n.access,
-		tokens:      n.tokens,
-		forwarder:   n.forwarder,
-		clocks:      n.clocks,
-		checkpoints: checkpoints,
-		webhook:     n.webhook,
-		condition:   &condition{process: p, store: store, catchup: n.net.catchup, seats: n.net.describeSeats},
-		remove:      acts.AtLeader(n.Acts, methodRemove, plans.remove),
-		purged:      serve(trans, n.id, methodPurged, n.purge.state),
-	}
-	n.net.stats = serve(trans, n.id, methodStats, n.operator.localStats)
-	n.operator.keptCopies = serve(trans, n.id, methodKeeps, n.operator.keptCopiesHere)
-	n.operator.refill = serve(trans, n.id, methodRefill, n.operator.refillHere)
-	n.operator.transfer = acts.AtLeader(n.Acts, methodTransfer, n.operator.transferHere)
-	n.operator.left, n.operator.end = context.WithCancel(context.Background())
-	registry := prometheus.NewRegistry()
-	host.metrics = n.newMetrics(registry)
-	n.leadership.leaders = leaderChanges{log: n.log, name: n.net.nameOf, changes: host.metrics.leaderChanges}
-	n.server, err = server.New(n.faultyAPI(server.Config{
-		Node:        n,
-		Access:      n.access,
-		PublicLog:   n.cfg.API.PublicLog,
-		Listener:    n.net.apiListener,
-		Connections: share.Clients,
-		TLS:         n.cfg.API.TLS,
-		Log:         n.log,
-		Registry:    registry,
-		Tracer:      n.cfg.API.Tracer,
-		Maintenance: newMaintenance(n.operator, registry),
-		Lab:         n.cfg.API.Lab,
-		Forked:      n.board.Fenced(),
-		Hooks:       n.cfg.API.Hooks,
-		HookFile:    n.cfg.API.HookFile,
-		Latency:     clusterLatency(n.operator, &host.metrics.recentCommits),
-		History:     n.history,
-		Rehearsal:   n.cfg.Rehearsal,
-	}))
-	return err
 }
 
 // Run serves until ctx ends, the node has left the cluster, or it fails. It then stops
@@ -362,8 +211,8 @@ func (n *Node) Run(ctx context.Context) error {
 	work("join reports", n.net.runJoinReports)
 	work("losses", n.store.runLossChecks)
 	run("address", n.net.runAddress)
-	work("twins", n.net.runTwins)
-	run("refusals", n.net.runRefusals)
+	work("twins", n.net.copies.RunTwins)
+	run("refusals", n.net.copies.RunRefusals)
 	work("destinations", n.followDestinations)
 	run("discovery", func(ctx context.Context) error { return n.net.discovery.Run(ctx, n.net.discovered) })
 	pipelineCtx, stopPipeline := context.WithCancel(groupCtx)
@@ -414,9 +263,9 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 		return nil
 	}
 	run("membership", n.net.runMembership)
-	run("cards", n.net.runCards)
+	run("cards", n.net.copies.RunCards)
 	run("routes", n.net.runRoutes)
-	run("other addresses", n.net.runOtherAddresses)
+	run("other addresses", n.net.copies.RunOtherAddresses)
 	run("unheard", n.net.runUnheard)
 	run("name", n.net.runName)
 	run("builds", n.net.runMismatches)
@@ -424,14 +273,14 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	run("secret", n.net.secret.run)
 	run("reconfigured", func(ctx context.Context) error { return n.store.runReconfigured(ctx, n.net.trans.Recheck) })
 	run("expulsion", n.operator.runExpulsion)
-	run("restarts", n.host.runRestarts)
+	run("restarts", n.host.RunRestarts)
 	run("clocks", n.clocks.Run)
 	run("leadership", n.leadership.run)
-	run("outbox", func(ctx context.Context) error { return n.journal.drain(ctx, n.pipeline) })
-	run("compaction", n.host.compactLog)
-	run("purge", n.purge.run)
-	run("access", n.access.run)
-	if !n.access.open {
+	run("outbox", func(ctx context.Context) error { return n.journal.Drain(ctx, n.pipeline) })
+	run("compaction", n.host.CompactLog)
+	run("purge", n.purge.Run)
+	run("access", n.access.Run)
+	if !n.access.Open() {
 		run("token use", n.tokens.Run)
 	}
 	if n.cfg.Webhook != nil {
@@ -462,7 +311,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	n.tokens.Begin(time.Since(n.started))
 	n.enter(Ready)
 	head := n.store.head()
-	return n.journal.record("ready", "", catalog.BootReady{
+	return n.journal.Record("ready", "", catalog.BootReady{
 		NodeID: n.id, ElapsedMS: time.Since(n.started).Milliseconds(), HeadSeq: int64(head.Size) - 1, HeadHash: head.Hash.String(),
 	})
 }

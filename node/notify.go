@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/internal/records/about"
 	"github.com/exonode/exonode/internal/records/wording"
 	"github.com/exonode/exonode/node/acts"
+	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/webhook"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/server/console"
@@ -26,6 +27,7 @@ import (
 // webhookDocket implements webhook.Docket.
 type webhookDocket struct {
 	*reader
+	storage *storage
 	acts    *acts.Acts
 	console func() string
 }
@@ -68,7 +70,7 @@ func webhookFailure(s *webhook.Sender) *nodeapi.WebhookFailure {
 }
 
 func (d webhookDocket) Pending() (epoch, size uint64, requests []uint64) {
-	view := d.view()
+	view := d.View()
 	for _, r := range view.Gates().Requests() {
 		requests = append(requests, r.Sequence)
 	}
@@ -77,7 +79,7 @@ func (d webhookDocket) Pending() (epoch, size uint64, requests []uint64) {
 
 func (d webhookDocket) Opened(ctx context.Context, from, to uint64) (requests []uint64, _ error) {
 	filter := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernanceEscalate}
-	for r, err := range scanAround(d.read(ctx), filter, from, to, false, nil) {
+	for r, err := range reads.ScanAround(d.storage.read(ctx), filter, from, to, false, nil) {
 		if err != nil {
 			return nil, err
 		}
@@ -103,7 +105,7 @@ func (d webhookDocket) Describe(ctx context.Context, request uint64) (r webhook.
 	if err != nil {
 		return r, err
 	}
-	view := d.view()
+	view := d.View()
 	r = webhook.Request{
 		Cluster:    view.Genesis().ClusterName,
 		Sequence:   request,

@@ -11,12 +11,17 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/cluster/copies"
+	"github.com/exonode/exonode/internal/cluster/members"
+	"github.com/exonode/exonode/internal/cluster/rafthost"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/clocks"
 	"github.com/exonode/exonode/node/forward"
+	"github.com/exonode/exonode/node/internal/access"
+	"github.com/exonode/exonode/node/internal/purge"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tokenuse"
 	"github.com/exonode/exonode/node/webhook"
@@ -27,13 +32,13 @@ import (
 type operator struct {
 	*process
 	store       *storage
-	host        *raftHost
-	members     *members
+	host        *rafthost.Host
+	members     *members.Set
 	net         *network
 	planner     *planner
 	reader      *reader
 	pipeline    *pipeline.Pipeline
-	access      *access
+	access      *access.Access
 	tokens      *tokenuse.Tracker
 	condition   *condition
 	webhook     *webhook.Sender
@@ -42,7 +47,7 @@ type operator struct {
 	checkpoints *checkpoints.Service
 	remove      acts.Operation[string, struct{}]
 	transfer    acts.Operation[string, struct{}]
-	purged      memberCall[uint64, purgeState]
+	purged      memberCall[uint64, purge.State]
 	keptCopies  memberCall[uint64, keptCopies]
 	refill      memberCall[refillRequest, api.Refilled]
 
@@ -82,18 +87,18 @@ func (o *operator) Transfer(ctx context.Context, caller nodeapi.Caller, nodeID s
 
 // transferHere serves methodTransfer.
 func (o *operator) transferHere(_ context.Context, caller nodeapi.Caller, nodeID string) (none struct{}, err error) {
-	r := o.host.get()
-	if !r.leads() {
+	r := o.host.Current()
+	if !r.Leads() {
 		return none, &api.Error{Code: api.Precondition, Message: "the leader has just changed", Hint: "retry"}
 	}
-	to, member := o.members.server(nodeID)
+	to, member := o.members.Server(nodeID)
 	if nodeID != "" && !member {
 		return none, &api.Error{Code: api.NotFound, Field: "node_id", Message: "no member has the node id " + nodeID}
 	}
-	if err := r.transfer(to); err != nil {
+	if err := r.Transfer(to); err != nil {
 		return none, &api.Error{Code: api.Precondition, Message: fmt.Sprintf("leadership was not transferred: %v", err), Hint: "retry"}
 	}
-	o.access.did(caller, catalog.KindClusterTransfer, nodeID)
+	o.access.Did(caller, catalog.KindClusterTransfer, nodeID)
 	return none, nil
 }
 
@@ -106,7 +111,7 @@ func (o *operator) Ready() error {
 		return &api.Error{Code: api.NotReady, Message: "the node's chain has forked: " + how, Hint: "use another node, and run `exonode status`"}
 	}
 	if o.board.State().Barred {
-		return errBarred
+		return copies.ErrBarred
 	}
 	if p := o.phase.Load(); p == Ready {
 		since := o.pipeline.Leaderless()

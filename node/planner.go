@@ -19,12 +19,15 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/cluster/members"
+	"github.com/exonode/exonode/internal/cluster/rafthost"
 	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/clocks"
+	"github.com/exonode/exonode/node/internal/access"
 	"github.com/exonode/exonode/node/pipeline"
 )
 
@@ -33,12 +36,12 @@ import (
 type planner struct {
 	*process
 	store       *storage
-	host        *raftHost
-	members     *members
+	host        *rafthost.Host
+	members     *members.Set
 	net         *network
 	pipeline    *pipeline.Pipeline
 	acts        *acts.Acts
-	access      *access
+	access      *access.Access
 	checkpoints *checkpoints.Service
 	clocks      *clocks.Clocks
 	// poke wakes runPlans, to plan at once.
@@ -91,11 +94,11 @@ func (p *planner) recall(ctx context.Context) {
 	defer cancel()
 	seen := make(map[string]bool)
 	read := 0
-	servers := len(p.members.configuration().Servers)
+	servers := len(p.members.Configuration().Servers)
 	var failed error
 	err := newest(ctx, p.store, p.store.head().Size, func(seq uint64, s catalog.ClusterPeerState) bool {
 		read++
-		if _, member := p.members.server(s.NodeID); !member || seen[s.NodeID] {
+		if _, member := p.members.Server(s.NodeID); !member || seen[s.NodeID] {
 			return read < recallStates
 		}
 		seen[s.NodeID] = true
@@ -197,12 +200,12 @@ func (p *planner) leads() bool {
 // final, the cluster needs a quorum of the previous voters to confirm it, however many new ones
 // there are.
 type promoting struct {
-	*instance
+	*rafthost.Instance
 	confirm func()
 }
 
 func (p promoting) AddVoter(id raft.ServerID, addr raft.ServerAddress, previous uint64, timeout time.Duration) raft.IndexFuture {
-	f := p.instance.AddVoter(id, addr, previous, timeout)
+	f := p.Instance.AddVoter(id, addr, previous, timeout)
 	if f.Error() == nil {
 		p.confirm()
 	}
@@ -210,11 +213,11 @@ func (p promoting) AddVoter(id raft.ServerID, addr raft.ServerAddress, previous 
 }
 
 // runPlans carries out membership plans until ctx ends.
-func (p *planner) runPlans(ctx context.Context, r *instance) {
+func (p *planner) runPlans(ctx context.Context, r *rafthost.Instance) {
 	p.recall(ctx)
 	changer := membership.NewChanger(promoting{r, p.checkpoints.Want}, p.sealChange, p.log)
 	pilot := membership.Autopilot{Changer: changer, Input: p.planInput, Stats: p.serverStats, Reconcile: reconcileEvery, Log: p.log}
-	defer spawn(ctx, pilot.Run)()
+	defer wait.Spawn(ctx, pilot.Run)()
 	tick := time.NewTicker(planEvery)
 	defer tick.Stop()
 	for {
@@ -235,7 +238,7 @@ func (p *planner) carryOut(ctx context.Context, changer *membership.Changer, a m
 		p.refuse(a.NodeID, fmt.Errorf("%w: %s", membership.ErrRefused, a.Reason))
 		return
 	}
-	voters := p.members.voters()
+	voters := p.members.Voters()
 	if err := changer.Apply(ctx, a); err != nil {
 		if ctx.Err() == nil {
 			p.log.Warn("failed to apply membership change", "change", string(a.Do), "server", a.ServerID, "error", err)
@@ -284,7 +287,7 @@ func (p *planner) sealChange(ctx context.Context, a membership.Action) error {
 	default:
 		return fmt.Errorf("no event kind for %q", a.Record)
 	}
-	return p.journal.commit(ctx, p.pipeline, p.store.view().Gates(), nodeapi.Act{ID: p.journal.id("change/" + acts.CallID()), Payload: payload})
+	return p.journal.Commit(ctx, p.pipeline, p.store.view().Gates(), nodeapi.Act{ID: p.journal.ID("change/" + acts.CallID()), Payload: payload})
 }
 
 // sealPeer commits the entry for a joining node, on the leader. Each incarnation gets one
@@ -301,7 +304,7 @@ func (p *planner) sealPeer(ctx context.Context, m membership.Member) error {
 		if g.PeerAddr != m.PeerAddr { // gossip describes another process; the node records its addresses itself
 			g = membership.Meta{}
 		}
-		err = p.journal.commit(ctx, p.pipeline, p.store.view().Gates(), nodeapi.Act{ID: key.ID, Payload: catalog.ClusterPeerAdd{
+		err = p.journal.Commit(ctx, p.pipeline, p.store.view().Gates(), nodeapi.Act{ID: key.ID, Payload: catalog.ClusterPeerAdd{
 			NodeID: m.NodeID, ServerID: m.ServerID, Name: p.net.joinerName(ctx, m), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 			PeerAddr: m.PeerAddr, APIAddr: g.APIAddr,
 		}})
@@ -321,7 +324,7 @@ func (p *planner) sealPeer(ctx context.Context, m membership.Member) error {
 func (p *planner) planInput() membership.PlanInput {
 	view := p.store.view()
 	in := membership.PlanInput{
-		Now: time.Now(), Self: string(p.host.id), GossipSince: p.started,
+		Now: time.Now(), Self: string(p.host.ID), GossipSince: p.started,
 		Gossip: p.net.countedGossip(), Removed: view.RemovedNodes(),
 		Policy: membership.DefaultPolicy(), Stuck: p.checkpoints.Status().Problem != "",
 	}
@@ -335,7 +338,7 @@ func (p *planner) planInput() membership.PlanInput {
 	in.LeaderSince = p.since
 	in.Noted = maps.Clone(p.noted)
 	in.Full = maps.Clone(p.full)
-	for _, s := range p.members.configuration().Servers {
+	for _, s := range p.members.Configuration().Servers {
 		id := fsm.NodeID(string(s.ID))
 		known, _ := view.Node(id)
 		// A plan uses name, address and order of joining to recognise a node that replaces another one. Gossip
@@ -362,23 +365,23 @@ func (p *planner) planInput() membership.PlanInput {
 
 // admit waits until a joining node is in the configuration. It runs on the leader.
 func (p *planner) admit(ctx context.Context, m membership.Member) error {
-	if !p.host.get().leads() {
+	if !p.host.Current().Leads() {
 		return errNotLeader
 	}
 	if p.store.view().Removed(m.NodeID) {
 		return fmt.Errorf("%w: node %s", membership.ErrRemoved, m.NodeID)
 	}
-	p.members.locate(m.NodeID, m.PeerAddr)
+	p.members.Locate(m.NodeID, m.PeerAddr)
 	// Take a snapshot first. The joining node has fetched the chain up to a member's head. It
 	// can't go back to an older manifest, and would fetch the whole chain again.
-	if _, member := p.members.server(m.NodeID); !member {
-		if err := p.host.snapshotAll(); err != nil {
+	if _, member := p.members.Server(m.NodeID); !member {
+		if err := p.host.SnapshotAll(); err != nil {
 			p.log.Warn("failed to take a snapshot for a joining node", "joiner", short(m.NodeID), "error", err)
 		}
 	}
 	defer p.ask(m.NodeID, func() { p.joins[m.NodeID] = m })()
 	return p.until(ctx, m.NodeID, func() bool {
-		s, ok := p.members.server(m.NodeID)
+		s, ok := p.members.Server(m.NodeID)
 		return ok && string(s.ID) == m.ServerID
 	})
 }
@@ -398,7 +401,7 @@ func (p *planner) until(ctx context.Context, nodeID string, done func() bool) er
 		switch {
 		case refused != nil:
 			return refused
-		case !leading && !p.host.get().leads():
+		case !leading && !p.host.Current().Leads():
 			return errNotLeader
 		}
 		if !wait.For(ctx, 50*time.Millisecond) {
@@ -414,7 +417,7 @@ func (p *planner) serverStats(ctx context.Context, ids []raft.ServerID) map[raft
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	var mu sync.Mutex // guards out and large
-	large := map[raft.ServerID]bool{p.host.id: p.store.takesLargeCommands()}
+	large := map[raft.ServerID]bool{p.host.ID: p.store.takesLargeCommands()}
 	out := make(map[raft.ServerID]autopilot.ServerStats, len(ids))
 	var wg sync.WaitGroup
 	for _, id := range ids {
@@ -433,7 +436,7 @@ func (p *planner) serverStats(ctx context.Context, ids []raft.ServerID) map[raft
 		})
 	}
 	wg.Wait()
-	anyLimited := slices.ContainsFunc(p.members.configuration().Servers, func(s raft.Server) bool { return !large[s.ID] })
+	anyLimited := slices.ContainsFunc(p.members.Configuration().Servers, func(s raft.Server) bool { return !large[s.ID] })
 	p.largeCommands.Store(!anyLimited)
 	return out
 }

@@ -1,14 +1,13 @@
 package node
 
 import (
-	"context"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/node/internal/journal"
 )
 
 // Phase is a phase of the node's life, from startup to shutdown.
@@ -35,7 +34,7 @@ type process struct {
 	id      string // the node ID
 	started time.Time
 	faults  *faults.Set // nil unless the node was started for chaos tests
-	journal *journal
+	journal *journal.Journal
 	emptied *emptiedFiles
 	board   *damage.Board
 	phase   atomic.Value // Phase
@@ -52,14 +51,3 @@ func (p *process) enter(phase Phase) {
 
 // short returns a node ID as log lines show it.
 func short(nodeID string) string { return nodeID[:min(len(nodeID), 9)] }
-
-// spawn runs f in a goroutine. stop ends its context, and waits for it to return.
-func spawn(ctx context.Context, f func(context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	wg.Go(func() { f(ctx) })
-	return func() {
-		cancel()
-		wg.Wait()
-	}
-}

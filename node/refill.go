@@ -59,7 +59,7 @@ func (n *Node) RefillArchive(ctx context.Context, caller nodeapi.Caller, request
 		result.Problem = cmp.Or(others.problem, "another node still reports a fault, which this one does not find")
 	}
 	if result.Entries > 0 {
-		n.access.did(caller, methodRefill, fmt.Sprintf("%d entries, restore erased: %t", result.Entries, request.RestoreErased))
+		n.access.Did(caller, methodRefill, fmt.Sprintf("%d entries, restore erased: %t", result.Entries, request.RestoreErased))
 	}
 	return result, nil
 }
@@ -84,7 +84,7 @@ func (r *memberRefills) askAll(ctx context.Context) {
 }
 
 func (r *memberRefills) askFollowers(ctx context.Context, leader string) {
-	for _, s := range r.operator.members.configuration().Servers {
+	for _, s := range r.operator.members.Configuration().Servers {
 		if id := fsm.NodeID(string(s.ID)); id != leader {
 			r.ask(ctx, id)
 		}
@@ -116,7 +116,7 @@ func (o *operator) refillWith(ctx context.Context, q refillRequest, copies api.R
 		return api.Refilled{}, errors.New("this node uses no archive")
 	}
 	request := archive.Refill{
-		Current:   o.reader.current,
+		Current:   o.isCurrent,
 		Elsewhere: o.othersSeeArchive,
 		Suspects:  q.Suspects,
 		Erased:    q.RestoreErased,

@@ -95,10 +95,10 @@ func (p *planner) remove(ctx context.Context, caller nodeapi.Caller, nodeID stri
 	// approval.
 	if err := p.store.view().Gates().Writes(caller.Principal, catalog.KindClusterPeerRemove); err != nil {
 		err = pipeline.Refusal(err)
-		p.access.refusedAct(caller, catalog.KindClusterPeerRemove, nodeID, err)
+		p.access.RefusedAct(caller, catalog.KindClusterPeerRemove, nodeID, err)
 		return none, err
 	}
-	if !p.members.removed(nodeID) { // an earlier attempt may have recorded it
+	if !p.members.RemovalRecorded(nodeID) { // an earlier attempt may have recorded it
 		if err := p.sealRemoval(ctx, caller, nodeID); err != nil {
 			return none, err
 		}
@@ -107,7 +107,7 @@ func (p *planner) remove(ctx context.Context, caller nodeapi.Caller, nodeID stri
 	waiting, cancel := context.WithTimeout(ctx, patience(ctx))
 	defer cancel()
 	err = p.until(waiting, nodeID, func() bool {
-		_, member := p.members.server(nodeID)
+		_, member := p.members.Server(nodeID)
 		return !member
 	})
 	switch {

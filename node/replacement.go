@@ -13,6 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/cluster/members"
+	"github.com/exonode/exonode/internal/cluster/rejoin"
 	"github.com/exonode/exonode/internal/cluster/runs"
 	"github.com/exonode/exonode/internal/storage/lastcopy"
 	"github.com/exonode/exonode/node/signing"
@@ -44,16 +46,16 @@ const turnFor = 10 * time.Minute
 // serveReplacements answers methodRejoin.
 func serveReplacements(p *planner) {
 	r := &replacements{planner: p}
-	atLeader := serve(p.net.trans, p.id, methodRejoin, r.decide)
+	atLeader := serve(p.net.trans, p.id, rejoin.Method, r.decide)
 	ask := p.net.secret.guard(func(ctx context.Context, from transport.Peer, b []byte) ([]byte, error) {
-		var request rejoinRequest
+		var request rejoin.Request
 		if err := json.Unmarshal(b, &request); err != nil {
 			return nil, err
 		}
 		request.Addr = withCallerHost(request.Addr, from.Addr)
 		leader := p.members.Leader()
 		if leader == "" {
-			return json.Marshal(rejoinAnswer{Objection: "they have no leader"})
+			return json.Marshal(rejoin.Answer{Objection: "they have no leader"})
 		}
 		answer, err := atLeader(ctx, leader, request)
 		if err != nil {
@@ -61,9 +63,9 @@ func serveReplacements(p *planner) {
 		}
 		return json.Marshal(answer)
 	})
-	p.net.trans.Handle(transport.ClassJoin, methodRejoin, func(ctx context.Context, from transport.Peer, b []byte) ([]byte, error) {
+	p.net.trans.Handle(transport.ClassJoin, rejoin.Method, func(ctx context.Context, from transport.Peer, b []byte) ([]byte, error) {
 		if p.board.State().Barred {
-			return nil, &transport.RemoteError{Code: codeBarred, Message: "it is barred"}
+			return nil, &transport.RemoteError{Code: rejoin.CodeBarred, Message: "it is barred"}
 		}
 		return ask(ctx, from, b)
 	})
@@ -79,22 +81,22 @@ func withCallerHost(listen, caller string) string {
 	if err == nil && !bind.Addr().IsUnspecified() {
 		return listen
 	}
-	return onHost(source.Addr(), listen)
+	return members.OnHost(source.Addr(), listen)
 }
 
 // decide agrees if the other voters form a quorum, and have everything that the damaged node is known to have.
-func (r *replacements) decide(ctx context.Context, q rejoinRequest) (rejoinAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, rejoinCall/2)
+func (r *replacements) decide(ctx context.Context, q rejoin.Request) (rejoin.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, rejoin.CallTimeout/2)
 	defer cancel()
-	object := func(final bool, format string, args ...any) (rejoinAnswer, error) {
-		return rejoinAnswer{Objection: fmt.Sprintf(format, args...), Final: final}, nil
+	object := func(final bool, format string, args ...any) (rejoin.Answer, error) {
+		return rejoin.Answer{Objection: fmt.Sprintf(format, args...), Final: final}, nil
 	}
 	// The damaged node doesn't run raft, so this barrier passes without it. Its leader has every
 	// committed entry, including those that the damaged node has acknowledged.
-	if !r.leads() || r.host.Barrier(rejoinCall/2) != nil {
+	if !r.leads() || r.host.Barrier(rejoin.CallTimeout/2) != nil {
 		return object(false, "they have no leader")
 	}
-	servers := r.members.configuration().Servers
+	servers := r.members.Configuration().Servers
 	at := slices.IndexFunc(servers, func(s raft.Server) bool {
 		id, incarnation, _ := strings.Cut(string(s.ID), ".")
 		return id == q.NodeID || incarnation == q.Incarnation
@@ -105,28 +107,28 @@ func (r *replacements) decide(ctx context.Context, q rejoinRequest) (rejoinAnswe
 		q.NodeID = fsm.NodeID(string(old.ID))
 	}
 	switch {
-	case r.members.removed(q.NodeID):
+	case r.members.RemovalRecorded(q.NodeID):
 		return object(true, "this node was removed from the cluster")
 	case at < 0 && !q.Joining:
 		return object(true, "this node is not a member of the cluster that the other nodes form, so it may hold the only copy of its chain")
 	case at >= 0 && r.contact(old.ID) <= 0:
-		if seat := r.net.seatOf(ctx, old.ID); seat != "" { // the node that asks doesn't listen
-			r.net.report(runs.Report{NodeID: q.NodeID, Seat: seat, Addr: q.Addr, Stops: true})
-			return rejoinAnswer{Objection: "another process has this node's identity", Final: true, Rival: seat}, nil
+		if seat := r.net.copies.SeatOf(ctx, old.ID); seat != "" { // the node that asks doesn't listen
+			r.net.copies.Report(runs.Report{NodeID: q.NodeID, Seat: seat, Addr: q.Addr, Stops: true})
+			return rejoin.Answer{Objection: "another process has this node's identity", Final: true, Rival: seat}, nil
 		}
 		return object(false, "a node with this one's ID still responds to the leader")
 	}
 	if atRisk, _ := r.net.mayHaveLastCopy(ctx, q.NodeID); atRisk {
-		return rejoinAnswer{Objection: lastcopy.Reason + ", so this node may hold the only copy of some", Final: true, Refill: true}, nil
+		return rejoin.Answer{Objection: lastcopy.Reason + ", so this node may hold the only copy of some", Final: true, Refill: true}, nil
 	}
 	if why, final := r.lacks(ctx, q); why != "" {
 		return object(final, "%s", why)
 	}
 	if other := r.takeTurn(old.ID); other != "" {
-		return rejoinAnswer{Objection: "node " + r.net.nameOf(other) + " is joining again, and only one node does so at a time", Queued: true}, nil
+		return rejoin.Answer{Objection: "node " + r.net.nameOf(other) + " is joining again, and only one node does so at a time", Queued: true}, nil
 	}
 	meta := r.store.ledger.Meta()
-	answer := rejoinAnswer{Tree: signing.Head{Size: meta.Head.Size, Root: meta.Root}}
+	answer := rejoin.Answer{Tree: signing.Head{Size: meta.Head.Size, Root: meta.Root}}
 	for _, m := range (clusterView{network: r.net}).Members() {
 		if m.NodeID != q.NodeID && m.PeerAddr != "" {
 			answer.Members = append(answer.Members, m.PeerAddr)
@@ -137,7 +139,7 @@ func (r *replacements) decide(ctx context.Context, q rejoinRequest) (rejoinAnswe
 
 // lacks says what the cluster would lose with the damaged node's state, or returns "". final is set if
 // waiting alone can't help.
-func (r *replacements) lacks(ctx context.Context, q rejoinRequest) (why string, final bool) {
+func (r *replacements) lacks(ctx context.Context, q rejoin.Request) (why string, final bool) {
 	size := r.store.head().Size
 	for _, tree := range q.Trees {
 		if tree.Size > size {
@@ -175,7 +177,7 @@ func (r *replacements) takeTurn(id raft.ServerID) (other string) {
 		return "" // the node isn't a member yet
 	}
 	last, taken := r.turn.take(id, time.Now(), func(s raft.ServerID) bool {
-		_, member := r.members.server(fsm.NodeID(string(s)))
+		_, member := r.members.Server(fsm.NodeID(string(s)))
 		return member && r.contact(s) > 0
 	})
 	if !taken {

@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/files/durable"
 	"github.com/exonode/exonode/internal/storage/datadir"
+	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/rotation"
 	"github.com/exonode/exonode/transport"
 )
@@ -56,7 +57,7 @@ func ReadHeritage(ctx context.Context, source chain.Source, size uint64) (*Herit
 func (h *Heritage) Add(rec *chain.Record) error {
 	if rec.Sequence == 0 {
 		var first catalog.ChainGenesis
-		err := decodePayload(rec, &first)
+		err := reads.DecodePayload(rec, &first)
 		h.Document = []byte(first.Document)
 		return err
 	}
@@ -68,7 +69,7 @@ func (h *Heritage) Add(rec *chain.Record) error {
 		return err
 	}
 	var d catalog.AuthDecision
-	if err := decodePayload(rec, &d); err != nil {
+	if err := reads.DecodePayload(rec, &d); err != nil {
 		return err
 	}
 	if d.Allowed {

@@ -2,13 +2,12 @@ package node
 
 import (
 	"context"
-	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/cluster/members"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )
@@ -30,7 +29,7 @@ func (n *network) runRoutes(ctx context.Context) error {
 		case <-n.reroute:
 		}
 		var wg sync.WaitGroup
-		for _, id := range n.members.others() {
+		for _, id := range n.members.Others() {
 			if n.heard(id).State == membership.GossipAlive {
 				wg.Go(func() { n.greetMember(ctx, id) })
 			}
@@ -41,7 +40,7 @@ func (n *network) runRoutes(ctx context.Context) error {
 
 // greetMember greets a member's addresses, best first, until the member answers at one.
 func (n *network) greetMember(ctx context.Context, nodeID string) {
-	for _, addr := range n.members.addresses(nodeID) {
+	for _, addr := range n.members.Addresses(nodeID) {
 		hello := n.greet(ctx, addr)
 		if hello.Self.NodeID == nodeID {
 			return
@@ -82,11 +81,11 @@ func (n *network) route(ctx context.Context, addr string) (membership.Hello, net
 	if err != nil {
 		return h, netip.Addr{}
 	}
-	samePort := onHost(remote.Addr(), h.Self.PeerAddr) == remote.String()
+	samePort := members.OnHost(remote.Addr(), h.Self.PeerAddr) == remote.String()
 	if !samePort {
 		return h, netip.Addr{}
 	}
-	reached := onHost(remote.Addr(), h.Self.GossipAddr)
+	reached := members.OnHost(remote.Addr(), h.Self.GossipAddr)
 	h.Self.GossipAddr = n.gossip.Route(ctx, h.Self.NodeID, h.Self.GossipAddr, reached)
 	return h, remote.Addr()
 }
@@ -101,40 +100,4 @@ func (n *network) reachedAt(_ context.Context, from transport.Peer, text []byte)
 		n.own.report(ip, time.Now())
 	}
 	return nil, nil
-}
-
-// addresses returns the addresses where a node may be, best first.
-func (m *members) addresses(nodeID string) []string {
-	best, _ := m.resolve(nodeID)
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	first := membership.AddAddr(nil, best, 1) // empty if there is no best address
-	return slices.Compact(slices.Concat(first, m.addrs[nodeID]))
-}
-
-// calledFrom adds the host from which a node has called to its addresses, as the last. A node behind NAT may be
-// reachable nowhere else.
-func (m *members) calledFrom(p transport.Peer) {
-	source, err := netip.ParseAddrPort(p.Addr)
-	if err != nil {
-		return
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	known := m.addrs[p.NodeID]
-	if len(known) == 0 {
-		return // its port is unknown
-	}
-	addr := onHost(source.Addr(), known[0])
-	if slices.Contains(known, addr) {
-		return
-	}
-	kept := slices.Clone(known[:min(len(known), maxAddrs-1)])
-	m.addrs[p.NodeID] = append(kept, addr)
-}
-
-// onHost replaces the host in host:port.
-func onHost(ip netip.Addr, addr string) string {
-	_, port, _ := net.SplitHostPort(addr)
-	return net.JoinHostPort(ip.String(), port)
 }

@@ -17,8 +17,8 @@ import (
 func (l *leadership) runRules(ctx context.Context) {
 	for l.store.view().Rules() < gates.NewestRules {
 		if version := l.agreedRules(ctx); version > l.store.view().Rules() {
-			act := nodeapi.Act{ID: l.journal.id(fmt.Sprintf("rules/%d", version)), Payload: catalog.ClusterRules{Version: int64(version)}}
-			if err := l.journal.commit(ctx, l.pipeline, l.store.view().Gates(), act); err == nil {
+			act := nodeapi.Act{ID: l.journal.ID(fmt.Sprintf("rules/%d", version)), Payload: catalog.ClusterRules{Version: int64(version)}}
+			if err := l.journal.Commit(ctx, l.pipeline, l.store.view().Gates(), act); err == nil {
 				l.log.Info("raised the rules version; older builds can no longer run in this cluster", "rules", version)
 			} else if ctx.Err() == nil {
 				l.log.Warn("failed to raise the rules version; will retry", "rules", version, "error", err)
@@ -63,7 +63,7 @@ func (l *leadership) agreedRules(ctx context.Context) uint64 {
 	defer cancel()
 	agreed := uint64(gates.NewestRules)
 	inForce := l.store.view().Rules()
-	for _, member := range l.members.configuration().Servers {
+	for _, member := range l.members.Configuration().Servers {
 		if agreed <= inForce {
 			break
 		}

@@ -91,7 +91,7 @@ func (k *secretKeeper) record(s rotation.State) error {
 	if err != nil {
 		return err
 	}
-	return k.net.journal.record(fmt.Sprintf("secret/%s/%d", resource, len(s.Retired)), "", catalog.AuthDecision{
+	return k.net.journal.Record(fmt.Sprintf("secret/%s/%d", resource, len(s.Retired)), "", catalog.AuthDecision{
 		Principal: fsm.NodePrincipal(k.net.id), Method: rotation.MethodRecord, Resource: resource, Allowed: true, Reason: reason,
 	})
 }
@@ -186,7 +186,7 @@ func (k *secretKeeper) sync(ctx context.Context, hurry bool) (missing []string, 
 	if mine.Secret != "" && !k.mayShare(mine) {
 		mine = rotation.State{}
 	}
-	voters, votes := k.net.members.otherVoters()
+	voters, votes := k.net.members.OtherVoters()
 	needed := len(voters)/2 + 1 // among the other voters
 	if votes {
 		needed = (len(voters) + 1) / 2
@@ -200,7 +200,7 @@ func (k *secretKeeper) sync(ctx context.Context, hurry bool) (missing []string, 
 	}
 	var mu sync.Mutex // guards missing and needed
 	var wg sync.WaitGroup
-	for _, id := range k.net.members.others() {
+	for _, id := range k.net.members.Others() {
 		wg.Go(func() {
 			theirs, err := k.exchange(ctx, id, mine)
 			if err == nil {
@@ -286,11 +286,7 @@ func (m *maintenance) RotateSecret(ctx context.Context, caller nodeapi.Caller, c
 	if err != nil {
 		return nil, err
 	}
-	// Unlike with access.did, open chains record this too, and it is never counted among other attempts.
-	m.access.write(attempt{
-		kind: catalog.KindAuthDecision, principal: caller.Principal, method: rotation.MethodRotate,
-		resource: fmt.Sprint("generation ", state.Generation), reason: "done", allowed: true,
-	}, 0)
+	m.access.DidAlways(caller, rotation.MethodRotate, fmt.Sprint("generation ", state.Generation))
 	if err := k.record(state); err != nil {
 		return nil, err
 	}

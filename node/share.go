@@ -13,7 +13,7 @@ import (
 // add is the value's Add.
 func sharing[T any](n *network, name, file string, add func(T) T) shared.Config[T] {
 	return shared.Config[T]{
-		Path: n.store.dir.Path(file), FS: n.store.dir.Files(), Peers: n.members.others, Log: n.log,
+		Path: n.store.dir.Path(file), FS: n.store.dir.Files(), Peers: n.members.Others, Log: n.log,
 		Exchange: serve(n.trans, n.id, name, func(_ context.Context, theirs T) (T, error) { return add(theirs), nil }),
 	}
 }

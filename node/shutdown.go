@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/cluster/rafthost"
 )
 
 // Time limits for parts of a shutdown.
@@ -40,13 +41,13 @@ func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopB
 		reason = "left the cluster"
 	}
 	head := n.store.head()
-	errs = append(errs, n.journal.record("shutdown", "", catalog.BootShutdown{
+	errs = append(errs, n.journal.Record("shutdown", "", catalog.BootShutdown{
 		NodeID: n.id, Reason: reason, HeadSeq: int64(head.Size) - 1, HeadHash: head.Hash.String(),
 	}))
-	r := n.host.get()
+	r := n.host.Current()
 	if r != nil && reason == "stopped" {
 		n.awaitOutbox(ctx, pipelineDone)
-		if r.leads() && len(n.net.members.configuration().Servers) > 1 {
+		if r.Leads() && len(n.net.members.Configuration().Servers) > 1 {
 			if err := handOver(ctx, r); err != nil {
 				n.log.Warn("failed to transfer leadership before shutdown", "error", err)
 			}
@@ -55,9 +56,9 @@ func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopB
 	stopPipeline()
 	<-pipelineDone
 	if r != nil && reason == "stopped" {
-		n.host.awaitApplied(ctx)
+		n.host.AwaitApplied(ctx)
 	}
-	errs = append(errs, n.host.stop())
+	errs = append(errs, n.host.Stop())
 	if err := n.net.gossip.Leave(goodbye); err != nil {
 		n.log.Debug("failed to leave gossip", "error", err)
 	}
@@ -87,7 +88,7 @@ func (n *Node) awaitOutbox(ctx context.Context, pipelineDone <-chan struct{}) {
 	}
 }
 
-func handOver(ctx context.Context, r *instance) error {
+func handOver(ctx context.Context, r *rafthost.Instance) error {
 	done := make(chan error, 1)
 	go func() { // ends at raft's own deadlines
 		// The barrier tells the other nodes that everything before it is committed. They may be
@@ -111,7 +112,7 @@ func handOver(ctx context.Context, r *instance) error {
 func (n *Node) close() error {
 	errs := []error{closeOpen(n.server)}
 	if n.host != nil {
-		errs = append(errs, n.host.stop())
+		errs = append(errs, n.host.Stop())
 	}
 	if n.net != nil {
 		errs = append(errs, n.net.close())

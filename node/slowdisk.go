@@ -17,10 +17,12 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/cluster/handover"
+	"github.com/exonode/exonode/internal/cluster/rafthost"
 	"github.com/exonode/exonode/internal/helpers/backoff"
 	"github.com/exonode/exonode/internal/helpers/logdedup"
 	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/internal/journal"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -104,7 +106,7 @@ func newSlowDisk(p *planner, t *transport.Transport) *slowDisk {
 }
 
 func (d *slowDisk) answer(ctx context.Context, q syncsRequest) (a syncsAnswer, err error) {
-	a.Syncs.Log = d.host.syncs.Median(time.Now().Add(-q.Within))
+	a.Syncs.Log = d.host.Syncs.Median(time.Now().Add(-q.Within))
 	if q.Ledger {
 		a.Syncs.Ledger, err = d.probe(ctx)
 	}
@@ -133,10 +135,10 @@ func (d *slowDisk) probe(ctx context.Context) (time.Duration, error) {
 }
 
 // watch checks the disk during one term as the leader. It ends with ctx.
-func (d *slowDisk) watch(ctx context.Context, r *instance) {
+func (d *slowDisk) watch(ctx context.Context, r *rafthost.Instance) {
 	if s := d.announced.Swap(nil); s != nil && s.Term+1 == r.CurrentTerm() {
 		d.trial.Store(&timedTrial{s.Trial, time.Now().Add(handover.TrialFor)})
-		defer spawn(ctx, func(ctx context.Context) { d.recordSuccession(ctx, s) })()
+		defer wait.Spawn(ctx, func(ctx context.Context) { d.recordSuccession(ctx, s) })()
 	}
 	var log logdedup.Filter
 	var wholeTerm handover.Trial // counts this term's longest run of fast checks
@@ -149,12 +151,12 @@ func (d *slowDisk) watch(ctx context.Context, r *instance) {
 	applied := uint64(0)
 	pauses := backoff.Delays{First: checkDiskEvery, Max: maxHandoverPause}
 	for wait.On(ctx, tick.C) {
-		c := handover.Check{Now: time.Now(), Applied: applied, Voters: d.members.voters()}
+		c := handover.Check{Now: time.Now(), Applied: applied, Voters: d.members.Voters()}
 		if c.Voters < 3 { // the others can't form a quorum
 			continue
 		}
 		applied = d.store.view().Meta().Applied
-		c.Own.Log = d.host.syncs.Median(checked)
+		c.Own.Log = d.host.Syncs.Median(checked)
 		probeDue := c.Own.Log > 0 && c.Now.Sub(probed) >= probeEvery
 		ledgerSuspected := suspicion.Checks > 0 && own.Slow().Ledger > 0
 		if probeDue || ledgerSuspected {
@@ -187,7 +189,7 @@ func (d *slowDisk) watch(ctx context.Context, r *instance) {
 			return
 		}
 		err := d.handOver(ctx, r, c, to)
-		if err == nil || ctx.Err() != nil || !r.leads() {
+		if err == nil || ctx.Err() != nil || !r.Leads() {
 			return
 		}
 		// Each attempt interrupts commits.
@@ -200,7 +202,7 @@ func (d *slowDisk) watch(ctx context.Context, r *instance) {
 func (d *slowDisk) askPeers(ctx context.Context, q syncsRequest) []handover.Peer {
 	ctx, cancel := context.WithTimeout(ctx, askSyncsFor)
 	defer cancel()
-	voters, _ := d.members.otherVoters()
+	voters, _ := d.members.OtherVoters()
 	peers := make([]handover.Peer, len(voters))
 	var wg sync.WaitGroup
 	for i, id := range voters {
@@ -208,7 +210,7 @@ func (d *slowDisk) askPeers(ctx context.Context, q syncsRequest) []handover.Peer
 			asked := time.Now()
 			if a, err := d.ask(ctx, id, q); err == nil {
 				d.clocks.Heard(id, time.Unix(0, a.Clock), asked)
-				peers[i] = handover.Peer{ID: id, Syncs: a.Syncs, Applied: a.Applied, Fit: a.Ready && !d.members.removed(id), Trial: a.Trial}
+				peers[i] = handover.Peer{ID: id, Syncs: a.Syncs, Applied: a.Applied, Fit: a.Ready && !d.members.RemovalRecorded(id), Trial: a.Trial}
 			}
 		})
 	}
@@ -223,14 +225,14 @@ func (d *slowDisk) askPeers(ctx context.Context, q syncsRequest) []handover.Peer
 // permitted reports whether the policy permits a transfer of leadership without approval.
 func (d *slowDisk) permitted(to string) bool {
 	payload, _ := json.Marshal(catalog.ClusterTransfer{FromNode: d.id, ToNode: to}) // strings always encode
-	p := (&note{Kind: catalog.KindClusterTransfer, Payload: payload}).proposal(d.id)
+	p := (&journal.Note{Kind: catalog.KindClusterTransfer, Payload: payload}).Proposal(d.id)
 	v := d.store.view().Evaluate(&p, d.clocks.Time().UnixNano())
 	return v == nil || v.Decision != chain.Deny && v.Decision != chain.Escalate
 }
 
 // handOver transfers leadership. The successor records that: a commit on this node may take many seconds.
-func (d *slowDisk) handOver(ctx context.Context, r *instance, c handover.Check, to *handover.Peer) error {
-	successor, member := d.members.server(to.ID)
+func (d *slowDisk) handOver(ctx context.Context, r *rafthost.Instance, c handover.Check, to *handover.Peer) error {
+	successor, member := d.members.Server(to.ID)
 	if !member {
 		return errors.New("the successor has left the cluster")
 	}
@@ -245,13 +247,13 @@ func (d *slowDisk) handOver(ctx context.Context, r *instance, c handover.Check, 
 	if _, err := d.announce(ctx, to.ID, s); err != nil {
 		return err
 	}
-	return r.transfer(successor)
+	return r.Transfer(successor)
 }
 
 // recordSuccession records the handover by which this node leads.
 func (d *slowDisk) recordSuccession(ctx context.Context, s *succession) {
-	act := nodeapi.Act{ID: d.journal.id(fmt.Sprintf("transfer/%d", s.Term+1)), Payload: catalog.ClusterTransfer{FromNode: s.From, ToNode: d.id}}
-	if err := d.journal.commit(ctx, d.pipeline, d.store.view().Gates(), act); err != nil && ctx.Err() == nil {
+	act := nodeapi.Act{ID: d.journal.ID(fmt.Sprintf("transfer/%d", s.Term+1)), Payload: catalog.ClusterTransfer{FromNode: s.From, ToNode: d.id}}
+	if err := d.journal.Commit(ctx, d.pipeline, d.store.view().Gates(), act); err != nil && ctx.Err() == nil {
 		d.log.Warn("failed to record a transfer of leadership", "error", err)
 	}
 }

@@ -2,13 +2,11 @@ package node
 
 import (
 	"context"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/nodeapi"
@@ -35,10 +33,10 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 	if have, want, ok := o.net.catchup.Progress(); ok {
 		s.CatchUp = &nodeapi.Progress{Have: have, Want: want}
 	}
-	if r := o.host.get(); r != nil {
+	if r := o.host.Current(); r != nil {
 		s.State = r.State().String()
 		s.Term = r.CurrentTerm()
-		s.CommitIndex = o.host.log.Synced(r.CommitIndex())
+		s.CommitIndex = o.host.CommitIndex()
 		s.LastLogIndex = r.LastIndex()
 		s.Leader = o.members.Leader()
 	}
@@ -69,35 +67,15 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 	s.Storage = o.condition.status()
 	s.WebhookFailure = webhookFailure(o.webhook)
 	if s.Leader == "" {
-		s.Storage.LogEnd = o.host.logEnd()
+		s.Storage.LogEnd = o.host.LogEnd()
 	}
 	s.Joined = o.net.joined.Load()
 	s.Joiners = o.net.allJoiners()
 	s.BlockingLoss = o.store.blockingLoss()
 	s.Rehearsal = o.cfg.Rehearsal
-	s.SnapshotProblem = o.host.failed.problem()
+	s.SnapshotProblem = o.host.SnapshotProblem()
 	s.Open = o.cfg.Exposed()
 	return s, nil
-}
-
-// logEnd returns the position of the last entry in raft's log, or nil if that is unknown.
-func (h *raftHost) logEnd() *api.LogPosition {
-	if r := h.get(); r != nil { // its disk may hang
-		term, _ := strconv.ParseUint(r.Stats()["last_log_term"], 10, 64) // raft has formatted it
-		return &api.LogPosition{Term: term, Index: r.LastIndex()}
-	}
-	state, err := h.stores.State()
-	if err != nil || !state.Configured() {
-		return nil
-	}
-	if state.LastLog <= state.SnapshotIndex {
-		return &api.LogPosition{Term: state.SnapshotTerm, Index: state.SnapshotIndex}
-	}
-	var last raft.Log
-	if h.stores.Log.GetLog(state.LastLog, &last) != nil {
-		return nil
-	}
-	return &api.LogPosition{Term: last.Term, Index: last.Index}
 }
 
 // memberList combines raft's configuration with gossip.
@@ -106,7 +84,7 @@ func (o *operator) memberList(leader string) []nodeapi.Member {
 	seen := make(map[string]bool)
 	for _, s := range o.net.servers() {
 		m := nodeapi.Member{NodeID: fsm.NodeID(string(s.ID)), ServerID: string(s.ID), Suffrage: "voter", LastContact: o.planner.contact(s.ID)}
-		m.Removing = o.members.removed(m.NodeID)
+		m.Removing = o.members.RemovalRecorded(m.NodeID)
 		if s.Suffrage != raft.Voter {
 			m.Suffrage = "nonvoter"
 		}
@@ -152,7 +130,7 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	defer cancel()
 	var wg sync.WaitGroup
 	wg.Go(func() { status.Checkpoint = o.checkpoints.Explained(ctx).CheckpointStatus })
-	if !o.access.open {
+	if !o.access.Open() {
 		wg.Go(func() { status.ForgottenTokens = o.tokens.Forgotten(ctx) })
 	}
 	wg.Go(func() {

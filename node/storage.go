@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"sync/atomic"
@@ -12,9 +10,11 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/cluster/rafthost"
 	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/raftstore"
 )
 
@@ -30,7 +30,7 @@ type storage struct {
 
 	recent *recent
 	// growth and clock follow the applied entries.
-	growth *growth
+	growth *wait.Growth
 	clock  *chainClock
 	// configIndex is the raft index of the last applied configuration, and recorded holds the
 	// node records from then. Only raft's goroutine uses them. reconfigured signals that either has changed.
@@ -55,15 +55,6 @@ func (s *storage) epoch() uint64 { return s.fsm.View().Epoch() }
 // read returns a reader of the ledger that waits for the archive or a peer until ctx ends.
 func (s *storage) read(ctx context.Context) ledger.Reader {
 	return s.ledger.Reader(ctx, ledger.ReachPeers)
-}
-
-// optionalRead is how long a duty waits for old entries if it can do without them: a start, the status and metrics.
-// A download continues meanwhile, so that the next attempt may find them.
-const optionalRead = 500 * time.Millisecond
-
-// notAtHand reports whether such a read failed only because the entry is damaged, or slow to read.
-func notAtHand(err error) bool {
-	return ledger.IsEntryDamage(err) || errors.Is(err, context.DeadlineExceeded)
 }
 
 // header returns a decoded header.
@@ -103,7 +94,7 @@ func (s *storage) dirConfig() datadir.Config {
 		Log:           s.log,
 		Fatal:         s.cfg.Fatal,
 	}
-	c.Raft.CachedEntries = commandsIn(cacheBytes, s.cfg.Limits.Payload)
+	c.Raft.CachedEntries = rafthost.CachedEntries(s.cfg.Limits.Payload)
 	if cluster := s.cfg.Cluster; cluster != nil { // a recovery has none
 		c.Genesis = cluster.Hash.String()
 		c.ChainID = cluster.Genesis.ChainID
@@ -122,7 +113,7 @@ func (s *storage) open() error {
 	s.stores = s.dir.Stores
 	s.ledger = s.dir.Ledger
 	head := s.ledger.Meta().Head
-	s.growth = newGrowth(head.Size)
+	s.growth = wait.NewGrowth(head.Size)
 	s.clock = newChainClock(head, s.faults.Now())
 	s.recent = &recent{Store: s.ledger.Patient()}
 	if err := s.dir.OpenState(s.recent, s.applied); err != nil {
@@ -135,7 +126,7 @@ func (s *storage) open() error {
 // recordRepairs moves the records of repairs to the outbox.
 func (s *storage) recordRepairs(ctx context.Context) error {
 	return s.dir.RecordRepairs(ctx, func(id string, r catalog.ClusterRepair) error {
-		return s.journal.put(catalog.KindClusterRepair, id, s.id, r)
+		return s.journal.Put(catalog.KindClusterRepair, id, s.id, r)
 	})
 }
 
@@ -159,7 +150,7 @@ func (s *storage) applied(v *fsm.View) {
 		s.cfg.Fatal(err)
 	}
 	s.clock.set(v.Head())
-	s.growth.set(v.Head().Size)
+	s.growth.Set(v.Head().Size)
 	// Every change to the node records creates a new slice, so there is no need to compare the contents.
 	index := v.Configuration().RaftIndex
 	nodes := v.Nodes()
@@ -222,14 +213,14 @@ func (s *storage) recoveredBy() (string, error) {
 	if !ok {
 		return "", nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), optionalRead)
+	ctx, cancel := context.WithTimeout(context.Background(), reads.Optional)
 	defer cancel()
 	var header []byte
 	slot, ok, err := s.read(ctx).Find(key)
 	if err == nil && ok {
 		header, err = s.read(ctx).Header(slot.Sequence)
 	}
-	if notAtHand(err) {
+	if reads.NotAtHand(err) {
 		return "", nil // that must not prevent the start
 	}
 	if err != nil || !ok {
@@ -242,26 +233,14 @@ func (s *storage) recoveredBy() (string, error) {
 // visit returns false.
 func newest[P any](ctx context.Context, s *storage, below uint64, visit func(seq uint64, payload P) bool) error {
 	filter := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindOf(*new(P))}
-	for rec, err := range scanAround(s.read(ctx), filter, 0, below, true, nil) {
+	for rec, err := range reads.ScanAround(s.read(ctx), filter, 0, below, true, nil) {
 		if err != nil {
 			return fmt.Errorf("read %s entries: %w", filter.Kind, err)
 		}
 		var payload P
-		if err := decodePayload(&rec, &payload); err != nil || !visit(rec.Sequence, payload) {
+		if err := reads.DecodePayload(&rec, &payload); err != nil || !visit(rec.Sequence, payload) {
 			return err
 		}
-	}
-	return nil
-}
-
-// decodePayload decodes the payload of an entry of workspace system, which is never redacted.
-func decodePayload(rec *chain.Record, into any) error {
-	e, err := chain.DecodeEnvelope(rec.Envelope)
-	if err == nil {
-		err = json.Unmarshal(e.Payload, into)
-	}
-	if err != nil {
-		return fmt.Errorf("entry %d: %w", rec.Sequence, err)
 	}
 	return nil
 }

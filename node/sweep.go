@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/node/checkpoints"
+	"github.com/exonode/exonode/node/internal/journal"
 )
 
 const (
@@ -105,9 +106,9 @@ func (s *sweeper) plan(ctx context.Context, view *fsm.View) {
 
 func (s *sweeper) commit(ctx context.Context, sweep *chain.Sweep) error {
 	s.attempts++
-	id := s.journal.id(fmt.Sprintf("expire/%d/%d", sweep.Clock, s.attempts))
-	n := note{Kind: catalog.KindChainExpire, ID: id, Time: s.journal.clock().UnixNano(), Payload: sweep.Encode()}
-	acks, err := submit(ctx, s.pipeline, []fsm.Proposal{n.proposal(s.id)})
+	id := s.journal.ID(fmt.Sprintf("expire/%d/%d", sweep.Clock, s.attempts))
+	n := journal.Note{Kind: catalog.KindChainExpire, ID: id, Time: s.journal.Clock().UnixNano(), Payload: sweep.Encode()}
+	acks, err := journal.Submit(ctx, s.pipeline, []fsm.Proposal{n.Proposal(s.id)})
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/proofs/tally"
+	"github.com/exonode/exonode/node/internal/journal"
+	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/tallies"
 )
 
@@ -43,12 +45,12 @@ func (n *Node) openTallies(counter *tallies.Counter) *tallies.Recorder {
 // commitTally commits one of a tally's two entries. Monitors have only headers, so the subject says everything.
 func (n *Node) commitTally(ctx context.Context, kind, id, subject string) error {
 	payload, _ := json.Marshal(catalog.ChainTally{NodeID: n.id}) // a string always encodes
-	e := note{Kind: kind, ID: id, Subject: subject, Payload: payload}
-	proposal := e.proposal(n.id)
+	e := journal.Note{Kind: kind, ID: id, Subject: subject, Payload: payload}
+	proposal := e.Proposal(n.id)
 	if kind == tally.Kind {
 		proposal.Source = tally.Source
 	}
-	acks, err := submit(ctx, n.pipeline, []fsm.Proposal{proposal})
+	acks, err := journal.Submit(ctx, n.pipeline, []fsm.Proposal{proposal})
 	if err != nil {
 		return err
 	}
@@ -65,5 +67,5 @@ func (n *Node) TalliesAround(ctx context.Context, q nodeapi.TallyQuery) (nodeapi
 			Hint:    "retry; if it persists, run `exonode status` to check the leader and the archive",
 		}
 	}
-	return bounds, readError(err)
+	return bounds, reads.Error(err)
 }

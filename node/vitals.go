@@ -10,15 +10,16 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/exonode/exonode/internal/cluster/handover"
+	"github.com/exonode/exonode/internal/cluster/rafthost"
 	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/internal/reads"
 )
 
 // vitals collects the node's build, and the state of its ledger, leader, disk and certificate at each scrape.
 // It omits values that it can't read, since a zero would raise a false alert.
 type vitals struct {
 	*process
-	host  *raftHost
+	host  *rafthost.Host
 	store *storage
 	// began is the time of entry 0 in Unix nanoseconds, or 0 until it has been read.
 	began atomic.Int64
@@ -51,7 +52,7 @@ func (v *vitals) Collect(ch chan<- prometheus.Metric) {
 // ledgerBegan returns the time of entry 0, or 0 if the node can't read it yet.
 func (v *vitals) ledgerBegan() int64 {
 	if v.began.Load() == 0 {
-		ctx, cancel := context.WithTimeout(context.Background(), optionalRead)
+		ctx, cancel := context.WithTimeout(context.Background(), reads.Optional)
 		defer cancel()
 		if h, err := v.store.header(ctx, 0); err == nil {
 			v.began.Store(h.Time)
@@ -61,7 +62,7 @@ func (v *vitals) ledgerBegan() int64 {
 }
 
 func (v *vitals) heartbeatAge() time.Duration {
-	r := v.host.get()
+	r := v.host.Current()
 	switch {
 	case r != nil && r.State() == raft.Leader:
 		return 0
@@ -83,21 +84,4 @@ func certificate(cfg *tls.Config) *tls.Certificate {
 		return &cfg.Certificates[0]
 	}
 	return nil
-}
-
-// timedLog measures appends to raft's log, each of which ends with a sync.
-type timedLog struct {
-	raft.LogStore
-	seconds prometheus.Observer
-	recent  *handover.Meter
-}
-
-// StoreLogs implements raft.LogStore. Raft only calls StoreLog to bootstrap.
-func (l timedLog) StoreLogs(logs []*raft.Log) error {
-	began := time.Now()
-	err := l.LogStore.StoreLogs(logs)
-	ended := time.Now()
-	l.seconds.Observe(ended.Sub(began).Seconds())
-	l.recent.Observe(ended, ended.Sub(began))
-	return err
 }

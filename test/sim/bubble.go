@@ -10,12 +10,10 @@ import (
 	"testing/synctest"
 )
 
-// stuck are goroutines that raft is known to leave behind; they are let pass, and
-// counted. It may drop a future without an answer when it ends: what waits for it,
-// node.instance.wait, stays for as long as the process runs, as its comment says. And
-// the second transfer of leadership to a follower whose replication hangs never ends,
-// where the leader steps down before it goes on (raft.go:1002).
-var stuck = []string{"node.(*instance).wait.func1", "raft.(*Raft).leadershipTransfer", "raft.(*Raft).leaderLoop.func2"}
+// stuck names the goroutines that raft is known to leave behind. They are counted, but are no problem. When raft ends, it
+// may drop a future, for which a goroutine then waits for ever. A second transfer of leadership to a follower whose
+// replication hangs never ends either, if the leader steps down first (raft.go:1002).
+var stuck = []string{"rafthost.future.Error.func1", "raft.(*Raft).leadershipTransfer", "raft.(*Raft).leaderLoop.func2"}
 
 // inBubble runs f in a bubble and returns what is wrong with the goroutines that it
 // leaves.

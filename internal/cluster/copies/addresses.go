@@ -1,4 +1,4 @@
-package node
+package copies
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/cluster/runs"
 	"github.com/exonode/exonode/internal/helpers/wait"
 )
@@ -16,16 +15,16 @@ import (
 // the members are. A clone of the cluster gives such answers too. So while any member still answers where this node
 // counts it, the node believes no other address.
 
-// anyMemberAnswers reports whether a member accepts this node at the address at which this node counts it.
-func (n *network) anyMemberAnswers(ctx context.Context) bool {
+// AnyMemberAnswers reports whether a member accepts this node at the address at which this node counts it.
+func (d *Detector) AnyMemberAnswers(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
 	var found atomic.Bool
 	var wg sync.WaitGroup
-	for _, id := range n.members.others() {
-		server, _ := n.members.Member(id)
+	for _, id := range d.cfg.Members.Others() {
+		server, _ := d.cfg.Members.Member(id)
 		wg.Go(func() {
-			if n.seatOf(ctx, server) != "" {
+			if d.SeatOf(ctx, server) != "" {
 				found.Store(true)
 				cancel()
 			}
@@ -35,18 +34,18 @@ func (n *network) anyMemberAnswers(ctx context.Context) bool {
 	return found.Load()
 }
 
-// believedAddresses returns the address at which to ask each other member, by node ID, if this node will act on the answer.
-func (n *network) believedAddresses(ctx context.Context) map[string]string {
-	onlyCounted := n.anyMemberAnswers(ctx)
+// TrustedAddresses returns the address at which to ask each other member, by node ID, if this node will act on the answer.
+func (d *Detector) TrustedAddresses(ctx context.Context) map[string]string {
+	onlyCounted := d.AnyMemberAnswers(ctx)
 	addrs := make(map[string]string)
-	for _, id := range n.members.others() {
-		server, _ := n.members.Member(id)
-		counted := n.runs.Mark(server).Addr
+	for _, id := range d.cfg.Members.Others() {
+		server, _ := d.cfg.Members.Member(id)
+		counted := d.book.Mark(server).Addr
 		if onlyCounted && counted != "" {
 			addrs[id] = counted
 			continue
 		}
-		if addr, ok := n.members.resolve(id); ok && !n.isClone(id, addr) {
+		if addr, ok := d.cfg.Members.Resolve(id); ok && !d.isClone(id, addr) {
 			addrs[id] = addr
 		}
 	}
@@ -54,39 +53,31 @@ func (n *network) believedAddresses(ctx context.Context) map[string]string {
 }
 
 // isClone reports whether this node has recently refused a clone of a member at an address.
-func (n *network) isClone(nodeID, addr string) bool {
-	return slices.Contains(n.currentRefusals(), api.Refusal{NodeID: nodeID, Address: addr, Cloned: true})
+func (d *Detector) isClone(nodeID, addr string) bool {
+	return slices.Contains(d.Refusals(), api.Refusal{NodeID: nodeID, Address: addr, Cloned: true})
 }
 
-// knowsAddress reports whether this node has counted a member at an address, or has that address in its chain.
-func (n *network) knowsAddress(nodeID, addr string) bool {
-	server, _ := n.members.Member(nodeID)
-	recorded, _ := n.store.view().Node(nodeID)
+// KnowsAddress reports whether this node has counted a member at an address, or has that address in its chain.
+func (d *Detector) KnowsAddress(nodeID, addr string) bool {
+	server, _ := d.cfg.Members.Member(nodeID)
+	recorded, _ := d.view().Node(nodeID)
 	if addr == "" {
 		return false
 	}
-	return addr == n.runs.Mark(server).Addr || addr == recorded.PeerAddr
+	return addr == d.book.Mark(server).Addr || addr == recorded.PeerAddr
 }
 
-// outdated implements transport.Config.Outdated. The node can't apply the log, so it stops. It doesn't if its own
-// cluster still accepts it: the peer may belong to a clone that rehearses an upgrade.
-func (n *network) outdated(inForce uint64) {
-	if !n.host.get().leads() && !n.anyMemberAnswers(context.Background()) {
-		n.cfg.Fatal(gates.Supported(inForce))
-	}
-}
-
-// runOtherAddresses looks at the members' other addresses. A clone adds its own by a greeting or by gossip, which need no
+// RunOtherAddresses looks at the members' other addresses. A clone adds its own by a greeting or by gossip, which need no
 // meeting. Catch-up would then fetch from there.
-func (n *network) runOtherAddresses(ctx context.Context) error {
-	for wait.For(ctx, regossip) {
+func (d *Detector) RunOtherAddresses(ctx context.Context) error {
+	for wait.For(ctx, addressesEvery) {
 		var wg sync.WaitGroup
-		for _, id := range n.members.others() {
-			server, _ := n.members.Member(id)
-			mark := n.runs.Mark(server)
-			for _, addr := range n.members.addresses(id) {
+		for _, id := range d.cfg.Members.Others() {
+			server, _ := d.cfg.Members.Member(id)
+			mark := d.book.Mark(server)
+			for _, addr := range d.cfg.Members.Addresses(id) {
 				if mark.Addr != "" && addr != mark.Addr {
-					wg.Go(func() { n.checkOtherAddress(ctx, id, addr, mark) })
+					wg.Go(func() { d.checkOtherAddress(ctx, id, addr, mark) })
 				}
 			}
 		}
@@ -96,20 +87,20 @@ func (n *network) runOtherAddresses(ctx context.Context) error {
 }
 
 // checkOtherAddress reports a second process of a member, and prefers the address of the counted one.
-func (n *network) checkOtherAddress(ctx context.Context, nodeID, addr string, mark runs.Mark) {
+func (d *Detector) checkOtherAddress(ctx context.Context, nodeID, addr string, mark runs.Mark) {
 	ctx, cancel := context.WithTimeout(ctx, 2*askFor)
 	defer cancel()
-	other, err := challengeAt(ctx, n.trans, nodeID, addr, challenge{})
+	other, err := challengeAt(ctx, d.trans, nodeID, addr, challenge{})
 	if err != nil || other.Self.ID == mark.ID {
 		return
 	}
 	// The counted run must answer afterwards. Otherwise the member may just have restarted.
-	counted, err := challengeAt(ctx, n.trans, nodeID, mark.Addr, challenge{})
+	counted, err := challengeAt(ctx, d.trans, nodeID, mark.Addr, challenge{})
 	if err != nil || counted.Self.ID != mark.ID {
 		return
 	}
-	n.members.reached(nodeID, mark.Addr)
+	d.cfg.Members.Reached(nodeID, mark.Addr)
 	if other.Started { // a barred node reports itself
-		n.report(runs.Report{NodeID: nodeID, Addr: addr, Seat: mark.Addr, Cloned: true})
+		d.Report(runs.Report{NodeID: nodeID, Addr: addr, Seat: mark.Addr, Cloned: true})
 	}
 }

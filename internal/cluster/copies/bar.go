@@ -1,16 +1,16 @@
-package node
+package copies
 
 import (
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/cluster/runs"
@@ -35,8 +35,8 @@ type bar struct {
 	lasting  bool
 }
 
-// readAccusations returns the accusations of a stored bar. If they are unknown, it returns one that can't be refuted.
-func readAccusations(stored datadir.Bar) runs.Accusations {
+// ReadAccusations returns the accusations of a stored bar. If they are unknown, it returns one that can't be refuted.
+func ReadAccusations(stored datadir.Bar) runs.Accusations {
 	var all runs.Accusations
 	err := json.Unmarshal([]byte(stored.Accusations), &all)
 	if err != nil || len(all) == 0 {
@@ -46,74 +46,59 @@ func readAccusations(stored datadir.Bar) runs.Accusations {
 }
 
 // loadBar reads the bar of an earlier run, if there is one.
-func (n *network) loadBar() {
-	if stored, barred := n.store.dir.ReadBar(); barred {
-		n.bar.first = stored.Peer
-		n.bar.accusations = readAccusations(stored)
-		n.bar.obstacle = "the other voters have not answered yet"
+func (d *Detector) loadBar() {
+	if stored, barred := d.cfg.Dir.ReadBar(); barred {
+		d.bar.first = stored.Peer
+		d.bar.accusations = ReadAccusations(stored)
+		d.bar.obstacle = "the other voters have not answered yet"
 	}
 }
 
 // accused implements runs.Config.Bar. The node restarts without telling its peers that it leaves, since another
 // process may have its seat.
-func (n *network) accused(a runs.Accusation) (end func()) {
-	state := n.board.State()
+func (d *Detector) accused(a runs.Accusation) (end func()) {
+	state := d.cfg.Board.State()
 	if state.Forked != "" {
 		return func() {} // it will never vote again anyway
 	}
-	stored, err := n.storeAccusation(a)
+	stored, err := d.storeAccusation(a)
 	switch {
 	case err != nil:
-		return func() { n.cfg.Fatal(errors.Join(stored.Err(), err)) }
+		return func() { d.cfg.Node.Fatal(errors.Join(stored.Err(), err)) }
 	case state.Barred:
 		return func() {}
 	}
-	return func() { n.cfg.Fatal(n.restartFor(stored.Err())) }
-}
-
-// restartFor returns the error that restarts the process. It notes a shutdown in the outbox, so that the restart doesn't
-// count as a crash. The note reaches the chain only if the node keeps its ID.
-func (n *network) restartFor(reason error) error {
-	// The node may join again only if the cluster has all that its ledger has.
-	if err := errors.Join(n.host.applyCommitted(), n.store.ledger.Flush()); err != nil {
-		n.log.Warn("failed to complete the ledger before the restart", "error", err)
-	}
-	head := n.store.head()
-	note := catalog.BootShutdown{NodeID: n.id, Reason: "stopped", HeadSeq: int64(head.Size) - 1, HeadHash: head.Hash.String()}
-	if err := n.journal.record("shutdown", "", note); err != nil {
-		n.log.Warn("failed to note the restart", "error", err)
-	}
-	return datadir.Restart(reason)
+	return func() { d.cfg.Node.Fatal(d.cfg.Node.Restart(stored.Err())) }
 }
 
 // storeAccusation adds an accusation to the bar on disk.
-func (n *network) storeAccusation(a runs.Accusation) (datadir.Bar, error) {
-	name := n.nameOf(fsm.NodeID(string(a.Server)))
-	n.bar.mu.Lock()
-	defer n.bar.mu.Unlock()
-	if len(n.bar.accusations) == 0 {
-		n.bar.first = name
+func (d *Detector) storeAccusation(a runs.Accusation) (datadir.Bar, error) {
+	name := d.cfg.Node.NameOf(fsm.NodeID(string(a.Server)))
+	d.bar.mu.Lock()
+	defer d.bar.mu.Unlock()
+	if len(d.bar.accusations) == 0 {
+		d.bar.first = name
 	}
-	stored := datadir.Bar{Peer: n.bar.first}
-	all, changed := n.bar.accusations.With(a)
+	stored := datadir.Bar{Peer: d.bar.first}
+	all, changed := d.bar.accusations.With(a)
 	if !changed {
 		return stored, nil
 	}
-	n.bar.accusations = all
-	if n.store.view().Rules() >= gates.BarRules {
+	d.bar.accusations = all
+	if d.view().Rules() >= gates.BarRules {
 		text, _ := json.Marshal(all) // strings and numbers always encode
 		stored.Accusations = string(text)
 	}
-	return stored, n.store.dir.WriteBar(stored)
+	return stored, d.cfg.Dir.WriteBar(stored)
 }
 
 // stopAsCopy implements runs.Config.Stop. The node ends without telling its peers that it leaves, since they would
 // take that for the word of the other process.
-func (n *network) stopAsCopy(rival string) (end func()) {
-	n.bar.mu.Lock()
-	defer n.bar.mu.Unlock()
-	err := n.store.dir.MarkCopy(rival)
-	return func() { n.cfg.Fatal(err) }
+func (d *Detector) stopAsCopy(rival string) (end func()) {
+	d.bar.mu.Lock()
+	defer d.bar.mu.Unlock()
+	err := d.cfg.Dir.MarkCopy(rival)
+	return func() { d.cfg.Node.Fatal(err) }
 }
 
 func (b *bar) current() runs.Accusations {
@@ -122,26 +107,26 @@ func (b *bar) current() runs.Accusations {
 	return b.accusations
 }
 
-// runBar runs while the node is barred. It ends the process once the bar can end.
-func (n *network) runBar(ctx context.Context) error {
-	stored, _ := n.store.dir.ReadBar()
-	end := cmp.Or(n.host.logEnd(), new(api.LogPosition))
-	n.log.Error("this node is barred, and serves only its status", "error", stored.Err(), "last_term", end.Term, "last_index", end.Index,
+// RunBar runs while the node is barred. It ends the process once the bar can end.
+func (d *Detector) RunBar(ctx context.Context) error {
+	stored, _ := d.cfg.Dir.ReadBar()
+	end := cmp.Or(d.cfg.Raft.LogEnd(), new(api.LogPosition))
+	d.cfg.Log.Error("this node is barred, and serves only its status", "error", stored.Err(), "last_term", end.Term, "last_index", end.Index,
 		"hint", "run `exonode status`, with a token that is older than this disk; "+
 			"if most disks have gone back, run `exonode cluster recover` on the node whose log ends last")
 	var obstacles logdedup.Filter
 	for {
-		n.sendCards(ctx) // the meetings tell the members about the bar, and bring further accusations
-		err := n.endBar(ctx)
+		d.sendCards(ctx) // the meetings tell the members about the bar, and bring further accusations
+		err := d.endBar(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
 		if err != nil {
-			n.cfg.Fatal(err)
+			d.cfg.Node.Fatal(err)
 			return nil
 		}
-		why := n.barStatus().Obstacle
-		obstacles.Log(n.log, why, slog.LevelWarn, "this node can't join again yet", slog.String("reason", why))
+		why := d.barStatus().Obstacle
+		obstacles.Log(d.cfg.Log, why, slog.LevelWarn, "this node can't join again yet", slog.String("reason", why))
 		if !wait.For(ctx, barEvery) {
 			return nil
 		}
@@ -155,47 +140,47 @@ var (
 )
 
 // endBar tries each way out once. It returns the error that must end the process, or nil if the node stays barred.
-func (n *network) endBar(ctx context.Context) error {
-	lifted, err := n.liftIfRefuted(ctx)
+func (d *Detector) endBar(ctx context.Context) error {
+	lifted, err := d.liftIfRefuted(ctx)
 	if err != nil {
-		return err
+		return fmt.Errorf("lift the bar: %w", err)
 	}
 	if lifted {
-		return n.restartFor(errBarRefuted)
+		return d.cfg.Node.Restart(errBarRefuted)
 	}
-	request, err := n.store.dir.RejoinRequest()
+	request, err := d.cfg.Dir.RejoinRequest()
 	if err != nil {
-		n.bar.setObstacle(err.Error(), true)
+		d.bar.setObstacle(err.Error(), true)
 		return nil
 	}
-	answer, err := n.store.askRound(ctx, request, n.candidates(), n.bar.current())
+	answer, err := d.cfg.Node.AskToRejoin(ctx, request, d.bar.current())
 	switch {
 	case err != nil:
-		n.bar.setObstacle(err.Error(), false)
+		d.bar.setObstacle(err.Error(), false)
 	case answer.Objection == "":
 		// The next start asks again, and may not find these members by itself.
-		if err := n.store.dir.SavePeerAddrs(answer.Members); err != nil {
-			return err
+		if err := d.cfg.Dir.SavePeerAddrs(answer.Members); err != nil {
+			return fmt.Errorf("save the members' addresses: %w", err)
 		}
-		return n.restartFor(errMayRejoin)
-	case answer.Rival != "" && answer.fromKnown:
-		return n.store.dir.MarkCopy(answer.Rival)
+		return d.cfg.Node.Restart(errMayRejoin)
+	case answer.Rival != "" && answer.FromKnown:
+		return d.cfg.Dir.MarkCopy(answer.Rival)
 	case answer.Rival != "":
-		return n.noteRival(answer.Rival)
+		return d.noteRival(answer.Rival)
 	case answer.Final:
-		n.bar.setObstacle(answer.advice(n.cfg.DataDir), true)
+		d.bar.setObstacle(answer.Advice(d.cfg.Dir.DataDir), true)
 	default:
-		n.bar.setObstacle(answer.Objection, false)
+		d.bar.setObstacle(answer.Objection, false)
 	}
 	return nil
 }
 
 // noteRival stores that an unknown host counts another process as this node. That host may belong to a clone, so this
 // node keeps running. But it must not take the other's place when that one restarts.
-func (n *network) noteRival(addr string) error {
-	a := n.bar.current()[0]
+func (d *Detector) noteRival(addr string) error {
+	a := d.bar.current()[0]
 	a.Rival = addr
-	_, err := n.storeAccusation(a)
+	_, err := d.storeAccusation(a)
 	return err
 }
 
@@ -207,23 +192,23 @@ func (b *bar) setObstacle(why string, lasting bool) {
 }
 
 // barStatus describes the bar, or returns nil if the node hasn't started with one.
-func (n *network) barStatus() *api.Bar {
-	if !n.board.State().Barred {
+func (d *Detector) barStatus() *api.Bar {
+	if !d.cfg.Board.State().Barred {
 		return nil
 	}
-	n.bar.mu.Lock()
-	defer n.bar.mu.Unlock()
-	s := &api.Bar{Accuser: n.bar.first, Rival: n.bar.accusations.Rival(), Obstacle: n.bar.obstacle, Lasting: n.bar.lasting}
-	if n.bar.accusations.Refutable() {
-		a := n.bar.accusations[0]
+	d.bar.mu.Lock()
+	defer d.bar.mu.Unlock()
+	s := &api.Bar{Accuser: d.bar.first, Rival: d.bar.accusations.Rival(), Obstacle: d.bar.obstacle, Lasting: d.bar.lasting}
+	if d.bar.accusations.Refutable() {
+		a := d.bar.accusations[0]
 		s.AccuserAddress = a.Run.Addr
 		s.AccuserFormerAddress = a.Mark.Addr
 	}
 	return s
 }
 
-// errBarred says why a barred node isn't ready.
-var errBarred = &api.Error{
+// ErrBarred says why a barred node isn't ready.
+var ErrBarred = &api.Error{
 	Code:    api.NotReady,
 	Message: "the node is barred, since its disk is older than its peers know it to be",
 	Hint:    "use another node, and run `exonode status`",

@@ -1,7 +1,6 @@
-package node
+package copies
 
 import (
-	"errors"
 	"sync"
 	"time"
 
@@ -16,13 +15,10 @@ const (
 	pausedAfter = time.Second
 )
 
-// errLostSeat refuses the commands that are in flight when the gate is locked.
-var errLostSeat = errors.New("node: another process has this node's seat")
-
-// commitGate holds back a sole voter's commands while it decides whether a twin has its seat. It closes by itself after
+// CommitGate holds back a sole voter's commands while it decides whether a twin has its seat. It closes by itself after
 // a pause of the process, in which an operator may have started the disk elsewhere. A process often hangs in a write, so
 // a command passes twice: before raft takes it, and before it is applied. The gate is safe for concurrent use.
-type commitGate struct {
+type CommitGate struct {
 	now func() time.Time
 	// paused signals that the gate has closed by itself.
 	paused chan struct{}
@@ -39,12 +35,13 @@ type commitGate struct {
 	passed uint64
 }
 
-func newCommitGate(now func() time.Time) *commitGate {
-	return &commitGate{now: now, paused: make(chan struct{}, 1)}
+// NewCommitGate returns an open gate. now is the host's clock.
+func NewCommitGate(now func() time.Time) *CommitGate {
+	return &CommitGate{now: now, paused: make(chan struct{}, 1)}
 }
 
 // watch is a beat. It also starts or ends the watch for pauses.
-func (g *commitGate) watch(on bool) {
+func (g *CommitGate) watch(on bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if !on {
@@ -57,7 +54,7 @@ func (g *commitGate) watch(on bool) {
 
 // notePause closes the gate if the last beat is long ago. After a pause, any goroutine may be the first to run, so
 // each use of the gate checks that. The caller holds g.mu.
-func (g *commitGate) notePause() {
+func (g *CommitGate) notePause() {
 	if g.lastBeat.IsZero() {
 		return
 	}
@@ -77,7 +74,7 @@ func (g *commitGate) notePause() {
 
 // beginCheck reports whether the process has been paused since the last call. The caller must then look for a twin, and
 // open or lock the gate.
-func (g *commitGate) beginCheck() (paused bool) {
+func (g *CommitGate) beginCheck() (paused bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.notePause()
@@ -86,16 +83,16 @@ func (g *commitGate) beginCheck() (paused bool) {
 	return paused
 }
 
-func (g *commitGate) isClosed() bool {
+func (g *CommitGate) isClosed() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.notePause()
 	return g.opened != nil || g.locked
 }
 
-// pass returns once the gate is open. index is that of a committed entry, or 0 for a new command.
+// Pass returns once the gate is open. index is that of a committed entry, or 0 for a new command.
 // A timeout of 0 means none. The errors are raft's for a command that it hasn't taken.
-func (g *commitGate) pass(index uint64, timeout time.Duration) error {
+func (g *CommitGate) Pass(index uint64, timeout time.Duration) error {
 	var expired <-chan time.Time
 	for {
 		opened, err := g.tryPass(index)
@@ -114,7 +111,7 @@ func (g *commitGate) pass(index uint64, timeout time.Duration) error {
 }
 
 // tryPass returns a channel to wait for if the gate is closed.
-func (g *commitGate) tryPass(index uint64) (opened <-chan struct{}, err error) {
+func (g *CommitGate) tryPass(index uint64) (opened <-chan struct{}, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.notePause()
@@ -128,14 +125,14 @@ func (g *commitGate) tryPass(index uint64) (opened <-chan struct{}, err error) {
 }
 
 // lastPassed returns the highest Raft index that callers may see. It doesn't change while the gate is closed.
-func (g *commitGate) lastPassed() uint64 {
+func (g *CommitGate) lastPassed() uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.passed
 }
 
 // close closes the gate. It reports false if the gate wasn't open.
-func (g *commitGate) close() bool {
+func (g *CommitGate) close() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.notePause()
@@ -147,7 +144,7 @@ func (g *commitGate) close() bool {
 }
 
 // open lets the waiting commands pass, unless the process has been paused again.
-func (g *commitGate) open() {
+func (g *CommitGate) open() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.notePause()
@@ -157,7 +154,7 @@ func (g *commitGate) open() {
 }
 
 // release ends the wait of all commands. The caller holds g.mu.
-func (g *commitGate) release() {
+func (g *CommitGate) release() {
 	if g.opened != nil {
 		close(g.opened)
 		g.opened = nil
@@ -165,7 +162,7 @@ func (g *commitGate) release() {
 }
 
 // lock refuses all commands from now on.
-func (g *commitGate) lock() {
+func (g *CommitGate) lock() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.locked = true
@@ -173,15 +170,9 @@ func (g *commitGate) lock() {
 }
 
 // retire opens the gate for good, unless it is locked. Nothing would check a later pause.
-func (g *commitGate) retire() {
+func (g *CommitGate) retire() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.lastBeat = time.Time{}
 	g.release()
 }
-
-// refusedCommand is the future of a command that didn't pass the gate.
-type refusedCommand struct{ err error }
-
-func (r refusedCommand) Error() error { return r.err }
-func (refusedCommand) Response() any  { return nil }

@@ -1,4 +1,4 @@
-package node
+package copies
 
 import (
 	"errors"
@@ -14,25 +14,25 @@ func TestCommitGate(t *testing.T) {
 		watches bool
 		gap     time.Duration
 		// decide ends the wait. It is nil if the command must not wait.
-		decide func(*commitGate)
+		decide func(*CommitGate)
 		want   error
 	}{
 		"a late beat":                {watches: true, gap: pausedAfter - time.Millisecond},
 		"a pause among other voters": {gap: time.Hour},
-		"a pause without a twin": {watches: true, gap: pausedAfter, decide: func(g *commitGate) {
+		"a pause without a twin": {watches: true, gap: pausedAfter, decide: func(g *CommitGate) {
 			g.beginCheck()
 			g.open()
 		}},
-		"a pause with a successor": {watches: true, gap: pausedAfter, decide: (*commitGate).lock, want: raft.ErrNotLeader},
+		"a pause with a successor": {watches: true, gap: pausedAfter, decide: (*CommitGate).lock, want: raft.ErrNotLeader},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				now := time.Now()
-				g := newCommitGate(func() time.Time { return now })
+				g := NewCommitGate(func() time.Time { return now })
 				g.watch(test.watches)
 				now = now.Add(test.gap) // no beat has noticed that yet
 				result := make(chan error, 1)
-				go func() { result <- g.pass(7, 0) }()
+				go func() { result <- g.Pass(7, 0) }()
 				synctest.Wait()
 				if waits := len(result) == 0; waits != (test.decide != nil) || waits != (len(g.paused) == 1) {
 					t.Errorf("the command waits: %v; signals: %d", waits, len(g.paused))
@@ -52,7 +52,7 @@ func TestCommitGate(t *testing.T) {
 // TestCommitGateAfterSecondPause pauses the process during its check, whose answers then prove nothing.
 func TestCommitGateAfterSecondPause(t *testing.T) {
 	now := time.Now()
-	g := newCommitGate(func() time.Time { return now })
+	g := NewCommitGate(func() time.Time { return now })
 	g.watch(true)
 	for pause := range 2 {
 		now = now.Add(pausedAfter)

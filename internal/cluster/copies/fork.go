@@ -1,4 +1,4 @@
-package node
+package copies
 
 import (
 	"context"
@@ -22,41 +22,34 @@ import (
 const methodTree = "tree"
 
 // answerTree handles methodTree.
-func (n *network) answerTree(ctx context.Context, _ transport.Peer, request []byte) ([]byte, error) {
+func (d *Detector) answerTree(ctx context.Context, _ transport.Peer, request []byte) ([]byte, error) {
 	var size uint64
 	if err := json.Unmarshal(request, &size); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("decode the tree's size: %w", err)
 	}
-	tree, err := n.ownTree(ctx, size)
+	tree, err := d.ownTree(ctx, size)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("read the tree of %d entries: %w", size, err)
 	}
 	return json.Marshal(tree)
 }
 
-func (n *network) ownTree(ctx context.Context, size uint64) (tree signing.Head, err error) {
-	tree.Size = min(size, n.store.head().Size)
-	tree.Root, err = n.store.read(ctx).RootAt(tree.Size)
+func (d *Detector) ownTree(ctx context.Context, size uint64) (tree signing.Head, err error) {
+	tree.Size = min(size, d.view().Head().Size)
+	tree.Root, err = d.read(ctx).RootAt(tree.Size)
 	return tree, err
 }
 
-// treeAt is askTree for a node that must answer promptly.
+// treeAt is AskTree for a node that must answer promptly.
 func treeAt(ctx context.Context, t *transport.Transport, nodeID, addr string, size uint64) (signing.Head, error) {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
-	return askTree(ctx, t, nodeID, addr, size)
+	return AskTree(ctx, t, nodeID, addr, size)
 }
 
-// askTree calls methodTree at an address. Unless nodeID is "", the process there must prove that it is that node.
-func askTree(ctx context.Context, t *transport.Transport, nodeID, addr string, size uint64) (tree signing.Head, err error) {
-	reply, peer, err := callAt(ctx, t, addr, methodTree, fmt.Append(nil, size))
-	if err != nil {
-		return tree, err
-	}
-	if nodeID != "" && peer.NodeID != nodeID {
-		return tree, fmt.Errorf("%w: %s", transport.ErrWrongIdentity, addr)
-	}
-	err = json.Unmarshal(reply, &tree)
+// AskTree calls methodTree at an address. Unless nodeID is "", the process there must prove that it is that node.
+func AskTree(ctx context.Context, t *transport.Transport, nodeID, addr string, size uint64) (tree signing.Head, err error) {
+	err = call(ctx, t, nodeID, addr, methodTree, fmt.Append(nil, size), &tree)
 	return tree, err
 }
 
@@ -100,26 +93,26 @@ func firstDifference(size uint64, ours, theirs treeSource) (sequence uint64, fou
 	return common, true, nil
 }
 
-// splitFinder holds what a forked node has found out about the other members' chains.
-type splitFinder struct {
+// forkFinder holds what a forked node has found out about the other members' chains.
+type forkFinder struct {
 	found atomic.Pointer[api.Split] // never changed in place
 }
 
-// runSplit runs once the chain has forked. It finds the members with another history, and the entry at which that
+// RunFork runs once the chain has forked. It finds the members with another history, and the entry at which that
 // begins. Members that are down may come back, so it keeps asking.
-func (n *network) runSplit(ctx context.Context) error {
-	if n.store.view().Rules() < gates.BarRules {
+func (d *Detector) RunFork(ctx context.Context) error {
+	if d.view().Rules() < gates.BarRules {
 		return nil
 	}
 	var differing []string // node IDs
 	for {
-		for _, id := range n.members.others() {
+		for _, id := range d.cfg.Members.Others() {
 			if slices.Contains(differing, id) {
 				continue
 			}
-			if sequence, found := n.splitFrom(ctx, id); found {
+			if sequence, found := d.forkFrom(ctx, id); found {
 				differing = append(differing, id)
-				n.split.add(sequence, n.nameOf(id))
+				d.fork.add(sequence, d.cfg.Node.NameOf(id))
 			}
 		}
 		if !wait.For(ctx, lookAgain) {
@@ -128,12 +121,12 @@ func (n *network) runSplit(ctx context.Context) error {
 	}
 }
 
-// splitFrom compares this node's chain with a member's. found is false if they agree, or the member doesn't answer.
-func (n *network) splitFrom(ctx context.Context, nodeID string) (sequence uint64, found bool) {
-	ours := func(size uint64) (signing.Head, error) { return n.ownTree(ctx, size) }
-	for _, addr := range n.members.addresses(nodeID) {
-		theirs := func(size uint64) (signing.Head, error) { return treeAt(ctx, n.trans, nodeID, addr, size) }
-		sequence, found, _ := firstDifference(n.store.head().Size, ours, theirs) // after an error, the next round asks again
+// forkFrom compares this node's chain with a member's. found is false if they agree, or the member doesn't answer.
+func (d *Detector) forkFrom(ctx context.Context, nodeID string) (sequence uint64, found bool) {
+	ours := func(size uint64) (signing.Head, error) { return d.ownTree(ctx, size) }
+	for _, addr := range d.cfg.Members.Addresses(nodeID) {
+		theirs := func(size uint64) (signing.Head, error) { return treeAt(ctx, d.trans, nodeID, addr, size) }
+		sequence, found, _ := firstDifference(d.view().Head().Size, ours, theirs) // after an error, the next round asks again
 		if found {
 			return sequence, true
 		}
@@ -142,7 +135,7 @@ func (n *network) splitFrom(ctx context.Context, nodeID string) (sequence uint64
 }
 
 // add notes a member whose chain differs from a sequence on. Only one goroutine may call it.
-func (f *splitFinder) add(sequence uint64, name string) {
+func (f *forkFinder) add(sequence uint64, name string) {
 	next := api.Split{Sequence: sequence, Others: []string{name}}
 	if before := f.found.Load(); before != nil {
 		next.Sequence = min(sequence, before.Sequence)

@@ -1,4 +1,4 @@
-package node
+package copies
 
 import (
 	"context"
@@ -13,7 +13,6 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/cluster/runs"
 	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/node/acts"
 )
 
 // This file reports the processes that this node doesn't count: in the log, the status and the chain.
@@ -23,7 +22,7 @@ const (
 	copyShown = 10 * time.Minute
 	twinShown = 3 * twinsEvery
 	// refusalShown is how long it reports a refused process that no longer answers.
-	refusalShown = 3 * regossip
+	refusalShown = 3 * addressesEvery
 )
 
 // reports has things that the status shows for a while. The zero value is usable, and safe for concurrent use.
@@ -59,49 +58,49 @@ func (r *reports[T]) forget(thing T) {
 	delete(r.until, thing)
 }
 
-// report implements runs.Config.Report.
-func (n *network) report(r runs.Report) {
+// Report shows a process that this node doesn't count.
+func (d *Detector) Report(r runs.Report) {
 	if r.Stops {
-		n.reportCopy(api.Copy{NodeID: r.NodeID, SeatAddress: r.Seat, Address: r.Addr, Stopped: true})
+		d.reportCopy(api.Copy{NodeID: r.NodeID, SeatAddress: r.Seat, Address: r.Addr, Stopped: true})
 		return
 	}
-	news := n.reportRefusal(api.Refusal{NodeID: r.NodeID, Address: r.Addr, Cloned: r.Cloned})
+	news := d.reportRefusal(api.Refusal{NodeID: r.NodeID, Address: r.Addr, Cloned: r.Cloned})
 	if news && r.Seat != "" {
-		n.recordCopy(api.Copy{NodeID: r.NodeID, SeatAddress: r.Seat, Address: r.Addr})
+		d.recordCopy(api.Copy{NodeID: r.NodeID, SeatAddress: r.Seat, Address: r.Addr})
 	}
 }
 
 // reportCopy shows a copy in the log and the status, and records it.
-func (n *network) reportCopy(c api.Copy) {
+func (d *Detector) reportCopy(c api.Copy) {
 	shown := twinShown
 	if c.Stopped {
 		shown = copyShown
-		n.copies.forget(api.Copy{NodeID: c.NodeID, SeatAddress: c.SeatAddress, Address: c.Address})
+		d.copies.forget(api.Copy{NodeID: c.NodeID, SeatAddress: c.SeatAddress, Address: c.Address})
 	}
-	if news := n.copies.add(c, shown); !news {
+	if news := d.copies.add(c, shown); !news {
 		return
 	}
-	n.log.Error("two hosts use the same identity, so one runs on a copy of a data directory", "member", n.nameOf(c.NodeID),
+	d.cfg.Log.Error("two hosts use the same identity, so one runs on a copy of a data directory", "member", d.cfg.Node.NameOf(c.NodeID),
 		"address", c.SeatAddress, "other_address", c.Address, "hint", "start the second host with an empty data directory")
-	n.recordCopy(c)
+	d.recordCopy(c)
 }
 
 // recordCopy adds a copy to the chain, once the cluster has formed.
-func (n *network) recordCopy(c api.Copy) {
-	if n.store.view().Rules() < gates.RunRules || n.board.State().Fenced() {
+func (d *Detector) recordCopy(c api.Copy) {
+	if d.view().Rules() < gates.RunRules || d.cfg.Board.State().Fenced() {
 		return
 	}
 	record := catalog.ClusterCopy{NodeID: c.NodeID, SeatAddr: c.SeatAddress, CopyAddr: c.Address, Stopped: c.Stopped}
-	if err := n.journal.record("copy/"+acts.CallID(), c.NodeID, record); err != nil {
-		n.log.Error("failed to record a copy of a node", "error", err)
+	if err := d.cfg.Node.Record(record); err != nil {
+		d.cfg.Log.Error("failed to record a copy of a node", "error", err)
 	}
 }
 
 // currentCopies returns the copies for the status. A copy is over once its host has joined as a new node.
-func (n *network) currentCopies() []api.Copy {
-	all := n.copies.current(func(c api.Copy) bool {
-		return slices.ContainsFunc(n.members.others(), func(id string) bool {
-			addr, _ := n.members.resolve(id)
+func (d *Detector) currentCopies() []api.Copy {
+	all := d.copies.current(func(c api.Copy) bool {
+		return slices.ContainsFunc(d.cfg.Members.Others(), func(id string) bool {
+			addr, _ := d.cfg.Members.Resolve(id)
 			return id != c.NodeID && addr == c.Address
 		})
 	})
@@ -111,65 +110,65 @@ func (n *network) currentCopies() []api.Copy {
 
 // reportRefusal shows a refused process in the log and the status, and reports whether it is news. A barred node
 // refuses all peers, so it reports none.
-func (n *network) reportRefusal(r api.Refusal) bool {
-	if n.board.State().Barred {
+func (d *Detector) reportRefusal(r api.Refusal) bool {
+	if d.cfg.Board.State().Barred {
 		return false
 	}
-	if news := n.refusals.add(r, refusalShown); !news {
+	if news := d.refusals.add(r, refusalShown); !news {
 		return false
 	}
 	if r.Cloned {
-		n.log.Warn("refused a process from a copy of this cluster", "member", n.nameOf(r.NodeID), "address", r.Address,
+		d.cfg.Log.Warn("refused a process from a copy of this cluster", "member", d.cfg.Node.NameOf(r.NodeID), "address", r.Address,
 			"hint", "stop the copy, or cut its network from this cluster's")
 	} else {
-		n.log.Warn("refused a process whose disk lacks what this cluster has seen of it",
-			"member", n.nameOf(r.NodeID), "address", r.Address)
+		d.cfg.Log.Warn("refused a process whose disk lacks what this cluster has seen of it",
+			"member", d.cfg.Node.NameOf(r.NodeID), "address", r.Address)
 	}
 	return true
 }
 
-// currentRefusals returns the refused processes for the status.
-func (n *network) currentRefusals() []api.Refusal {
-	all := n.refusals.current(func(api.Refusal) bool { return false })
+// Refusals returns the refused processes for the status.
+func (d *Detector) Refusals() []api.Refusal {
+	all := d.refusals.current(func(api.Refusal) bool { return false })
 	slices.SortFunc(all, func(a, b api.Refusal) int { return strings.Compare(a.Address, b.Address) })
 	return all
 }
 
-// runRefusals reports each refused process for as long as it answers. It may not call again by itself.
-func (n *network) runRefusals(ctx context.Context) error {
+// RunRefusals reports each refused process for as long as it answers. It may not call again by itself.
+func (d *Detector) RunRefusals(ctx context.Context) error {
 	for wait.For(ctx, lookAgain) {
-		for _, r := range n.currentRefusals() {
-			n.recheckRefusal(ctx, r)
+		for _, r := range d.Refusals() {
+			d.recheckRefusal(ctx, r)
 		}
 	}
 	return nil
 }
 
-func (n *network) recheckRefusal(ctx context.Context, r api.Refusal) {
+func (d *Detector) recheckRefusal(ctx context.Context, r api.Refusal) {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
-	answer, err := challengeAt(ctx, n.trans, "", r.Address, challenge{})
+	answer, err := challengeAt(ctx, d.trans, "", r.Address, challenge{})
 	if err != nil {
 		return // the report expires, unless the process calls again from behind a NAT
 	}
-	server, _ := n.members.Member(r.NodeID)
+	server, _ := d.cfg.Members.Member(r.NodeID)
 	isNewNode := !strings.HasPrefix(string(answer.Server), r.NodeID)
-	isCounted := answer.Self.ID == n.runs.Mark(server).ID
+	isCounted := answer.Self.ID == d.book.Mark(server).ID
 	if isNewNode || isCounted {
-		n.refusals.forget(r)
+		d.refusals.forget(r)
 		return
 	}
-	n.refusals.add(r, refusalShown)
+	d.refusals.add(r, refusalShown)
 }
 
-// describeSeats adds what this node knows about copies, bars and forks to its status.
-func (n *network) describeSeats(s *api.StorageStatus) {
-	if copies := n.currentCopies(); len(copies) > 0 {
+// Describe adds what this node knows about copies, bars and forks to its status.
+func (d *Detector) Describe(s *api.StorageStatus) {
+	if copies := d.currentCopies(); len(copies) > 0 {
 		s.Copies = &copies
 	}
-	if refusals := n.currentRefusals(); len(refusals) > 0 {
+	if refusals := d.Refusals(); len(refusals) > 0 {
 		s.Refusals = &refusals
 	}
-	s.Bar = n.barStatus()
-	s.Split = n.split.found.Load()
+	s.Bar = d.barStatus()
+	s.Split = d.fork.found.Load()
 }

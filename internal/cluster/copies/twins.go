@@ -1,4 +1,4 @@
-package node
+package copies
 
 import (
 	"context"
@@ -24,6 +24,8 @@ const (
 	firstAnswers = time.Second
 	// askMDNSFor is how long after its start a sole voter keeps using mDNS. Its network may come up late.
 	askMDNSFor = 2 * time.Minute
+	// maxAnnounced limits the addresses that it keeps from mDNS.
+	maxAnnounced = 64
 )
 
 // twins is what a sole voter keeps for its search.
@@ -36,46 +38,44 @@ type twins struct {
 	addrs []string
 }
 
-// announced implements discovery.MDNS.Own.
-func (t *twins) announced(addr string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.addrs = membership.AddAddr(t.addrs, addr, maxTold)
+// Announced notes an address that mDNS gives for this node's ID.
+func (d *Detector) Announced(addr string) {
+	d.twins.mu.Lock()
+	defer d.twins.mu.Unlock()
+	d.twins.addrs = membership.AddAddr(d.twins.addrs, addr, maxAnnounced)
 }
 
 // hasVoters reports whether the ledger has other voters, which decide who has this node's seat.
-func (n *network) hasVoters() bool {
-	isOtherVoter := func(s fsm.Server) bool { return s.Voter && fsm.NodeID(s.ID) != n.id }
-	return slices.ContainsFunc(n.store.view().Configuration().Servers, isOtherVoter)
+func (d *Detector) hasVoters() bool {
+	isOtherVoter := func(s fsm.Server) bool { return s.Voter && fsm.NodeID(s.ID) != d.id }
+	return slices.ContainsFunc(d.view().Configuration().Servers, isOtherVoter)
 }
 
-// seeksTwins reports whether this node needs mDNS although it has a leader.
-func (n *network) seeksTwins() bool { return time.Since(n.started) < askMDNSFor && !n.hasVoters() }
+// SeeksTwins reports whether this node needs mDNS although it has a leader.
+func (d *Detector) SeeksTwins() bool { return time.Since(d.cfg.Started) < askMDNSFor && !d.hasVoters() }
 
 // mayHaveTwin reports whether this node needs no other voter, and has a way to find other hosts.
-func (n *network) mayHaveTwin() bool {
-	d := n.cfg.Discovery
-	canSearch := len(d.Seeds) > 0 || d.MDNS
-	return !n.hasVoters() && canSearch
+func (d *Detector) mayHaveTwin() bool {
+	return !d.hasVoters() && d.cfg.CanSearch
 }
 
-// checkAlone keeps a sole voter from adding entries before it has asked. It returns false if the node has lost its seat.
-func (n *network) checkAlone(ctx context.Context) bool {
-	if !n.mayHaveTwin() {
+// CheckAlone keeps a sole voter from adding entries before it has asked. It returns false if the node has lost its seat.
+func (d *Detector) CheckAlone(ctx context.Context) bool {
+	if !d.mayHaveTwin() {
 		return true
 	}
 	if !wait.For(ctx, firstSearch) {
 		return true
 	}
-	return n.askHosts(ctx, firstAnswers, false)
+	return d.askHosts(ctx, firstAnswers, false)
 }
 
-// runTwins keeps asking before the cluster has formed, and while this node is its only voter. After a pause, it asks at
+// RunTwins keeps asking before the cluster has formed, and while this node is its only voter. After a pause, it asks at
 // once, and the node commits nothing meanwhile.
-func (n *network) runTwins(ctx context.Context) error {
-	gate := n.host.gate
+func (d *Detector) RunTwins(ctx context.Context) error {
+	gate := d.cfg.Gate
 	defer gate.retire()
-	defer spawn(ctx, n.beat)()
+	defer wait.Spawn(ctx, d.beat)()
 	for {
 		select {
 		case <-ctx.Done():
@@ -84,8 +84,8 @@ func (n *network) runTwins(ctx context.Context) error {
 		case <-time.After(twinsEvery):
 		}
 		woken := gate.beginCheck()
-		if !n.hasVoters() {
-			seated := n.askHosts(ctx, twinsEvery, woken)
+		if !d.hasVoters() {
+			seated := d.askHosts(ctx, twinsEvery, woken)
 			if !seated {
 				return nil
 			}
@@ -97,9 +97,9 @@ func (n *network) runTwins(ctx context.Context) error {
 }
 
 // beat lets the gate notice a pause of this process.
-func (n *network) beat(ctx context.Context) {
+func (d *Detector) beat(ctx context.Context) {
 	for {
-		n.host.gate.watch(n.mayHaveTwin())
+		d.cfg.Gate.watch(d.mayHaveTwin())
 		if !wait.For(ctx, beatEvery) {
 			return
 		}
@@ -107,6 +107,6 @@ func (n *network) beat(ctx context.Context) {
 }
 
 // foundTwin reports another process with this node's identity.
-func (n *network) foundTwin(addr string, stops bool) {
-	n.reportCopy(api.Copy{NodeID: n.id, SeatAddress: n.runs.Self().Addr, Address: addr, Stopped: stops})
+func (d *Detector) foundTwin(addr string, stops bool) {
+	d.reportCopy(api.Copy{NodeID: d.id, SeatAddress: d.book.Self().Addr, Address: addr, Stopped: stops})
 }

@@ -1,4 +1,4 @@
-package node
+package copies
 
 import (
 	"context"
@@ -20,7 +20,7 @@ import (
 
 // hostSurvey is one round of challenges.
 type hostSurvey struct {
-	*network
+	*Detector
 	// trans has a temporary key, since a transport refuses a peer with its own.
 	trans    *transport.Transport
 	patience time.Duration
@@ -30,26 +30,26 @@ type hostSurvey struct {
 }
 
 // askHosts challenges all known addresses. It returns false if this node has lost its seat.
-func (n *network) askHosts(ctx context.Context, patience time.Duration, woken bool) (seated bool) {
-	addrs := n.hostsToAsk(ctx, patience, woken)
-	if len(addrs) == 0 || n.cfg.Platform.Without.Runs {
+func (d *Detector) askHosts(ctx context.Context, patience time.Duration, woken bool) (seated bool) {
+	addrs := d.hostsToAsk(ctx, patience, woken)
+	if len(addrs) == 0 || d.cfg.WithoutTwins {
 		return true
 	}
-	trans, err := n.surveyTransport()
+	trans, err := d.cfg.Node.StrangerTransport()
 	if err != nil {
-		n.log.Warn("failed to look for copies of this node", "error", err)
+		d.cfg.Log.Warn("failed to look for copies of this node", "error", err)
 		return true
 	}
 	defer trans.Close()
-	s := &hostSurvey{network: n, trans: trans, patience: patience, woken: woken, shown: n.runs.Previous()}
+	s := &hostSurvey{Detector: d, trans: trans, patience: patience, woken: woken, shown: d.book.Previous()}
 	if woken {
-		s.shown = n.runs.Self()
-		s.shown.Index = n.host.gate.lastPassed()
+		s.shown = d.book.Self()
+		s.shown.Index = d.cfg.Gate.lastPassed()
 	}
 	answers := s.askAll(ctx, addrs)
 	for i, answer := range answers {
-		isTwin := answer.Server == n.host.id && answer.Self.ID != n.runs.Self().ID
-		if !isTwin || n.hasVoters() {
+		isTwin := answer.Server == d.cfg.Server && answer.Self.ID != d.book.Self().ID
+		if !isTwin || d.hasVoters() {
 			continue
 		}
 		if seated := s.meetTwin(ctx, addrs[i], answer); !seated {
@@ -57,7 +57,7 @@ func (n *network) askHosts(ctx context.Context, patience time.Duration, woken bo
 		}
 	}
 	for i, answer := range answers {
-		accuses := n.formed() && !n.runs.Covers(answer.Seen)
+		accuses := d.formed() && !d.book.Covers(answer.Seen)
 		if !accuses {
 			continue
 		}
@@ -69,13 +69,13 @@ func (n *network) askHosts(ctx context.Context, patience time.Duration, woken bo
 }
 
 // hostsToAsk returns the addresses at which a twin or an accuser may be, sorted.
-func (n *network) hostsToAsk(ctx context.Context, patience time.Duration, woken bool) []string {
-	n.twins.mu.Lock()
-	addrs := slices.Concat(n.twins.addrs, n.candidates())
-	n.twins.mu.Unlock()
+func (d *Detector) hostsToAsk(ctx context.Context, patience time.Duration, woken bool) []string {
+	d.twins.mu.Lock()
+	addrs := slices.Concat(d.twins.addrs, d.cfg.Node.Candidates())
+	d.twins.mu.Unlock()
 	if woken { // a name may lead elsewhere by now, and announcements were missed
 		lookup, cancel := context.WithTimeout(ctx, patience)
-		found := n.discovery.Lookup(lookup)
+		found := d.cfg.Node.Lookup(lookup)
 		cancel()
 		addrs = append(addrs, found...)
 	}
@@ -83,7 +83,7 @@ func (n *network) hostsToAsk(ctx context.Context, patience time.Duration, woken 
 	return slices.Compact(addrs)
 }
 
-func (n *network) formed() bool { return len(n.store.view().Configuration().Servers) > 0 }
+func (d *Detector) formed() bool { return len(d.view().Configuration().Servers) > 0 }
 
 // askAll challenges all addresses at once, and returns the answers in the same order.
 func (s *hostSurvey) askAll(ctx context.Context, addrs []string) []challengeAnswer {
@@ -100,7 +100,7 @@ func (s *hostSurvey) askAll(ctx context.Context, addrs []string) []challengeAnsw
 func (s *hostSurvey) ask(ctx context.Context, addr string, c challenge) challengeAnswer {
 	ctx, cancel := context.WithTimeout(ctx, s.patience)
 	defer cancel()
-	c.Server = s.host.id
+	c.Server = s.cfg.Server
 	answer, _ := challengeAt(ctx, s.trans, "", addr, c) // the next round asks again
 	return answer
 }
@@ -108,12 +108,12 @@ func (s *hostSurvey) ask(ctx context.Context, addr string, c challenge) challeng
 // meetTwin applies the rule for twins, and tells the twin. It returns false if this node has lost its seat.
 func (s *hostSurvey) meetTwin(ctx context.Context, addr string, twin challengeAnswer) (seated bool) {
 	facts := runs.Twins{
-		Started:        s.host.get() != nil,
+		Started:        s.cfg.Raft.Started(),
 		Woken:          s.woken,
-		CopiedFromTwin: s.runs.Follows(twin.Self),
+		CopiedFromTwin: s.book.Follows(twin.Self),
 		TwinStarted:    twin.Started,
 		TwinCovers:     twin.Covers,
-		TwinHasVoters:  twin.VotersAt > s.store.view().Configuration().RaftIndex,
+		TwinHasVoters:  twin.VotersAt > s.view().Configuration().RaftIndex,
 	}
 	givesWay := func(tookEvents bool) bool {
 		facts.TookEvents = tookEvents
@@ -125,11 +125,11 @@ func (s *hostSurvey) meetTwin(ctx context.Context, addr string, twin challengeAn
 	}
 	if !locked {
 		s.foundTwin(addr, false)
-		s.ask(ctx, addr, challenge{Twin: s.runs.Self()})
+		s.ask(ctx, addr, challenge{Twin: s.book.Self()})
 		return true
 	}
 	end := s.stopAsCopy(addr)
-	s.ask(ctx, addr, challenge{Twin: s.runs.Self(), Stops: true})
+	s.ask(ctx, addr, challenge{Twin: s.book.Self(), Stops: true})
 	end()
 	return false
 }
@@ -150,7 +150,7 @@ func (s *hostSurvey) hearAccuser(ctx context.Context, addr string, host challeng
 
 // lacksOurChain reports whether a host has shown that it lacks an entry which this node had when the process began.
 func (s *hostSurvey) lacksOurChain(ctx context.Context, addr string) bool {
-	if s.store.view().Rules() < gates.BarRules {
+	if s.view().Rules() < gates.BarRules {
 		return false
 	}
 	theirs, err := treeAt(ctx, s.trans, "", addr, s.twins.began.Size)
@@ -163,7 +163,7 @@ func (s *hostSurvey) lockGateIf(ctx context.Context, rule func(tookEvents bool) 
 	if !rule(s.tookEvents(ctx)) {
 		return false
 	}
-	gate := s.host.gate
+	gate := s.cfg.Gate
 	if s.woken { // the gate is closed already
 		gate.lock()
 		return true
@@ -184,7 +184,7 @@ func (s *hostSurvey) lockGateIf(ctx context.Context, rule func(tookEvents bool) 
 func (s *hostSurvey) awaitPassed(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
-	for s.store.view().Meta().Applied < s.host.gate.lastPassed() {
+	for s.view().Meta().Applied < s.cfg.Gate.lastPassed() {
 		if !wait.For(ctx, 10*time.Millisecond) {
 			return false
 		}
@@ -194,8 +194,8 @@ func (s *hostSurvey) awaitPassed(ctx context.Context) bool {
 
 // tookEvents reports whether this process has applied an entry that no node wrote for itself. It also reports true
 // if it can't read an entry.
-func (n *network) tookEvents(ctx context.Context) bool {
-	for rec, err := range n.store.read(ctx).Scan(chain.Filter{}, n.twins.began.Size, n.store.head().Size, true) {
+func (d *Detector) tookEvents(ctx context.Context) bool {
+	for rec, err := range d.read(ctx).Scan(chain.Filter{}, d.twins.began.Size, d.view().Head().Size, true) {
 		if err != nil {
 			return true
 		}

@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"errors"
@@ -24,7 +24,7 @@ func checkAppend(req *raft.AppendEntriesRequest, log *raftstore.Overlap) error {
 
 // checkedSession is a session whose appends pass checkAppend.
 type checkedSession struct {
-	raftSession
+	Session
 	log *raftstore.Overlap
 }
 
@@ -33,12 +33,12 @@ func (s checkedSession) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	if err := checkAppend(req, s.log); err != nil {
 		return err
 	}
-	return s.raftSession.AppendEntries(id, target, req, resp)
+	return s.Session.AppendEntries(id, target, req, resp)
 }
 
 // AppendEntriesPipeline implements raft.Transport.
 func (s checkedSession) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
-	p, err := s.raftSession.AppendEntriesPipeline(id, target)
+	p, err := s.Session.AppendEntriesPipeline(id, target)
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"errors"
@@ -10,7 +10,7 @@ import (
 // errSent is how a sendingSession says that an append would have left the node.
 var errSent = errors.New("sent")
 
-type sendingSession struct{ raftSession }
+type sendingSession struct{ Session }
 
 func (sendingSession) AppendEntries(raft.ServerID, raft.ServerAddress, *raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error {
 	return errSent
@@ -30,7 +30,7 @@ func (sendingPipeline) AppendEntries(*raft.AppendEntriesRequest, *raft.AppendEnt
 func TestPlaceholderIsNeverSent(t *testing.T) {
 	for _, backend := range backends {
 		source, node := followed(t, backend)
-		if err := node.install(source.snapshot(t, 5)); err != nil {
+		if err := node.install(snapshotOf(t, source, 5)); err != nil {
 			t.Fatal(err)
 		}
 		placeholder := new(raft.Log)
@@ -42,7 +42,7 @@ func TestPlaceholderIsNeverSent(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		commands := source.entries(4, 6)
+		commands := source.Entries(4, 6)
 		for name, test := range map[string]struct {
 			entries []*raft.Log
 			want    error

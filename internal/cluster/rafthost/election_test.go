@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"log/slog"
@@ -24,7 +24,7 @@ func TestElectIfAlone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				host := &raftHost{timing: LAN(), id: self.ID, logger: slog.New(slog.DiscardHandler)}
+				host := &Host{timing: lan, ID: self.ID, logger: slog.New(slog.DiscardHandler)}
 				store, manifests, session := raft.NewInmemStore(), raft.NewInmemSnapshotStore(), newFakeSession()
 				if tc.servers != nil {
 					if err := raft.BootstrapCluster(host.config(), store, store, manifests, session, raft.Configuration{Servers: tc.servers}); err != nil {
@@ -35,7 +35,7 @@ func TestElectIfAlone(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				i := &instance{Raft: r, session: session, ended: make(chan struct{})}
+				i := &Instance{Raft: r, session: session, ended: make(chan struct{})}
 				defer i.shutdown()
 				if err := i.electIfAlone(); err != nil {
 					t.Fatal(err)

@@ -1,7 +1,8 @@
-package node
+package rafthost
 
 import (
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -10,8 +11,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/testkit/leaderlog"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/node/raftstore"
+	"github.com/exonode/exonode/transport"
 )
 
 func TestTrailing(t *testing.T) {
@@ -53,7 +56,7 @@ func TestStalledApply(t *testing.T) {
 		release := make(chan struct{})
 		store := ledgertest.NewMemory()
 		f, err := fsm.New(fsm.Config{
-			Store: store, Staging: store, ChainID: chainOfTest, NodeID: "n1", Logger: slog.New(slog.DiscardHandler),
+			Store: store, Staging: store, ChainID: leaderlog.ChainID, NodeID: "n1", Logger: slog.New(slog.DiscardHandler),
 			Fatal:   func(err error) { t.Errorf("fatal: %v", err) },
 			Applied: func(*fsm.View) { <-release },
 		})
@@ -62,7 +65,7 @@ func TestStalledApply(t *testing.T) {
 		}
 		var stalled []error
 		const limit = 30 * time.Second
-		machine := &raftFSM{FSM: f, log: raftstore.NewOverlap(nil, nil), gate: newCommitGate(time.Now), limit: limit, stalled: func(err error) { stalled = append(stalled, err) }}
+		machine := &raftFSM{FSM: f, log: raftstore.NewOverlap(nil, nil), gate: openGate{}, limit: limit, stalled: func(err error) { stalled = append(stalled, err) }}
 		configuration := func(index uint64) []*raft.Log {
 			c := raft.Configuration{Servers: []raft.Server{{ID: "n1.a", Address: "n1"}}}
 			return []*raft.Log{{Index: index, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}}
@@ -107,10 +110,9 @@ func TestDiskHangsDuringApply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hangs atomic.Bool
 		thaw, ended, logger := make(chan struct{}), make(chan error, 2), slog.New(slog.DiscardHandler)
-		cfg := Config{Timing: Loopback(), Fatal: func(err error) { ended <- err }}
-		cfg.setDefaults()
+		cfg := Config{Timing: loopback, Limits: usualLimits, Fatal: func(err error) { ended <- err }}
 		stores, err := raftstore.Open(raftstore.Config{
-			Dir: dir, WriteTimeout: cfg.Storage.WriteTimeout, Fatal: cfg.Fatal,
+			Dir: dir, WriteTimeout: cfg.Limits.WriteTimeout, Fatal: cfg.Fatal,
 			Wrap: func(log raft.LogStore, stable raft.StableStore) (raft.LogStore, raft.StableStore) {
 				return hangingLog{log, &hangs, thaw}, stable
 			},
@@ -124,7 +126,7 @@ func TestDiskHangsDuringApply(t *testing.T) {
 		}
 		store := ledgertest.NewMemory()
 		f, err := fsm.New(fsm.Config{
-			Store: store, Staging: store, ChainID: chainOfTest, NodeID: "n1", Logger: logger, Fatal: cfg.Fatal,
+			Store: store, Staging: store, ChainID: leaderlog.ChainID, NodeID: "n1", Logger: logger, Fatal: cfg.Fatal,
 			Applied: func(*fsm.View) {
 				hangs.Store(true)
 				<-thaw
@@ -133,19 +135,58 @@ func TestDiskHangsDuringApply(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		host := newRaftHost(&storage{process: &process{cfg: cfg, id: "n1", log: logger}, incarn: "a", stores: stores, fsm: f}, func() {})
-		host.attach = func() (raftSession, error) { return newFakeSession(), nil }
+		host := newHost(cfg, "n1", stores, f)
+		host.Attach = func() (Session, error) { return newFakeSession(), nil }
 		began := time.Now()
-		if err := host.start(); err != nil {
+		if err := host.Start(); err != nil {
 			t.Fatal(err)
 		}
 		cause := <-ended
-		if took := time.Since(began); took > cfg.Storage.WriteTimeout+2*time.Second {
+		if took := time.Since(began); took > cfg.Limits.WriteTimeout+2*time.Second {
 			t.Errorf("the node ended after %v: %v", took, cause)
 		}
 		close(thaw)
-		if err := host.stop(); err != nil {
+		if err := host.Stop(); err != nil {
 			t.Error(err)
 		}
 	})
+}
+
+// These are the timings and default limits of package node.
+var (
+	usualLimits = Limits{WriteTimeout: 10 * time.Second, ApplyTimeout: 30 * time.Second, SnapshotBytes: 64 << 20, SnapshotLogs: 16384}
+	lan         = Timing{Heartbeat: time.Second, Election: time.Second, Lease: 500 * time.Millisecond, Commit: 50 * time.Millisecond}
+	loopback    = Timing{Heartbeat: 600 * time.Millisecond, Election: 600 * time.Millisecond, Lease: 400 * time.Millisecond, Commit: 25 * time.Millisecond}
+)
+
+// openGate lets every command pass.
+type openGate struct{}
+
+func (openGate) Pass(uint64, time.Duration) error { return nil }
+
+// newHost completes a configuration, and returns its host.
+func newHost(cfg Config, name string, stores *raftstore.Stores, f *fsm.FSM) *Host {
+	cfg.ID = transport.ServerID(name, "a")
+	cfg.Stores = stores
+	cfg.FSM = f
+	cfg.Gate = openGate{}
+	cfg.Log = slog.New(slog.DiscardHandler)
+	cfg.Restored = func() {}
+	cfg.Forked = cfg.Fatal
+	return New(cfg)
+}
+
+// TestLatestConfiguration checks that a configuration counts before it is committed.
+func TestLatestConfiguration(t *testing.T) {
+	leader := leaderlog.New(t)
+	f := openFollower(t, t.TempDir(), raftstore.WAL, ledgertest.NewMemory())
+	if len(f.host.Configuration().Servers) != 0 || f.host.LeaderID() != "" {
+		t.Error("the host knows other nodes before raft runs")
+	}
+	if !f.start().append(2, 0, 0, 0, leader.Entries(1, 1)...) {
+		t.Fatal("the configuration is refused")
+	}
+	if got := f.host.Configuration().Servers; !slices.Equal(got, leader.Conf.Servers) || f.host.LeaderID() != "n2" {
+		t.Errorf("the servers are %v, and the leader is %q", got, f.host.LeaderID())
+	}
 }

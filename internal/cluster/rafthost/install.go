@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"bytes"
@@ -14,28 +14,28 @@ import (
 	"github.com/exonode/exonode/node/raftstore"
 )
 
-// guardInstall is the node's transport.InstallGuard: it sees every InstallSnapshot before raft
+// GuardInstall is the node's transport.InstallGuard: it sees every InstallSnapshot before raft
 // does. Raft only gets manifests that can be promoted at once, because its main goroutine waits
 // for Restore (raft.go:1924).
 //
 //   - If the entries are already applied, or the log has the last one with the same term,
-//     guardInstall answers the request itself. Raft would drop the log entries after them,
+//     GuardInstall answers the request itself. Raft would drop the log entries after them,
 //     which may be acknowledged (raft.go:1943). The Raft paper keeps these entries too (figure
 //     13).
 //   - If entries are missing, the node fetches them in the background. The leader waits as long
 //     as it can, and is then told to retry.
 //   - If the snapshot belongs to another history, the node stops as forked.
-func (h *raftHost) guardInstall(ctx context.Context, req *raft.InstallSnapshotRequest, data io.Reader) (bool, io.Reader, *raft.InstallSnapshotResponse, error) {
+func (h *Host) GuardInstall(ctx context.Context, req *raft.InstallSnapshotRequest, data io.Reader) (bool, io.Reader, *raft.InstallSnapshotResponse, error) {
 	if req.Size > raftstore.MaxManifestSize {
 		return false, nil, nil, fmt.Errorf("manifest of %d bytes, limit %d", req.Size, raftstore.MaxManifestSize)
 	}
-	current := h.get()
+	current := h.Current()
 	if current == nil {
 		return false, nil, nil, errNoRaft
 	}
 	b, err := io.ReadAll(io.LimitReader(data, req.Size))
 	if err != nil {
-		return false, nil, nil, err
+		return false, nil, nil, fmt.Errorf("read the leader's manifest: %w", err)
 	}
 	if req.Term >= current.CurrentTerm() { // raft ignores a former leader
 		if err := h.checkHistory(ctx, fsm.NodeID(string(req.ID)), b); err != nil {
@@ -57,15 +57,15 @@ func (h *raftHost) guardInstall(ctx context.Context, req *raft.InstallSnapshotRe
 }
 
 // checkHistory returns an error if a leader's manifest belongs to another history.
-func (h *raftHost) checkHistory(ctx context.Context, leader string, manifest []byte) error {
-	if h.checkSnapshot == nil {
+func (h *Host) checkHistory(ctx context.Context, leader string, manifest []byte) error {
+	if h.CheckSnapshot == nil {
 		return nil
 	}
 	m, err := fsm.DecodeManifest(manifest)
 	if err != nil {
 		return fmt.Errorf("install snapshot: %w", err)
 	}
-	return h.checkSnapshot(ctx, leader, m)
+	return h.CheckSnapshot(ctx, leader, m)
 }
 
 // errNoRaft is returned to the leader before raft runs: raft's transport session starts
@@ -79,19 +79,19 @@ var errNoRaft = errors.New("raft is not running yet")
 // guard made sure of that. Raft truncates the log, but keeps the old end in memory and would
 // refuse every append. So raft is restarted over an empty log. If a leader has appended
 // matching entries before the restart, they stay.
-func (h *raftHost) installed(index uint64) {
-	last := h.get().LastIndex()
+func (h *Host) installed(index uint64) {
+	last := h.Current().LastIndex()
 	h.logger.Info("snapshot installed", "raft_index", index, "entries", h.fsm.View().Head().Size, "last_index", last)
 	if last >= index && !h.without.InstallRestart {
-		h.requestRestart("its log does not continue from the installed snapshot")
+		h.RequestRestart("its log does not continue from the installed snapshot")
 	}
 }
 
-// requestRestart requests a restart of raft in place.
-func (h *raftHost) requestRestart(why string) { wait.Wake(h.restarts, why) }
+// RequestRestart requests a restart of raft in place.
+func (h *Host) RequestRestart(why string) { wait.Wake(h.restarts, why) }
 
-// runRestarts restarts raft on request.
-func (h *raftHost) runRestarts(ctx context.Context) error {
+// RunRestarts restarts raft on request.
+func (h *Host) RunRestarts(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():

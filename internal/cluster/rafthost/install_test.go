@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"bytes"
@@ -12,9 +12,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/testkit/leaderlog"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/transport"
@@ -69,29 +69,16 @@ func (s *fakeSession) TimeoutNow(raft.ServerID, raft.ServerAddress, *raft.Timeou
 // follower is the part of a node that takes appends and installs, over real
 // stores of raft and a ledger in memory.
 type follower struct {
-	*storage
-	host *raftHost
-	t    *testing.T
+	stores *raftstore.Stores
+	fsm    *fsm.FSM
+	log    *slog.Logger
+	host   *Host
+	t      *testing.T
 	// applied is how far the state machine is, in raft's indexes.
-	applied *growth
+	applied *wait.Growth
 	// sessions are told each time raft starts.
 	sessions chan *fakeSession
 	session  *fakeSession
-}
-
-var chainOfTest = chain.ID{0xc0, 0xff}
-
-func newFSM(t *testing.T, store *ledgertest.Memory, applied *growth) *fsm.FSM {
-	t.Helper()
-	f, err := fsm.New(fsm.Config{
-		Store: store, Staging: store, ChainID: chainOfTest, NodeID: "n1",
-		Applied: func(v *fsm.View) { applied.set(v.Meta().Applied) },
-		Fatal:   func(err error) { t.Errorf("fatal: %v", err) }, Logger: slog.New(slog.DiscardHandler),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return f
 }
 
 // smallSegment is a size for the segments of raft's log that no test fills. Each one is allocated as a whole, and
@@ -108,12 +95,14 @@ func openFollower(t *testing.T, dir string, backend raftstore.Backend, store *le
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { stores.Close() })
-	f := &follower{t: t, applied: newGrowth(0), sessions: make(chan *fakeSession, 8)}
-	f.storage = &storage{process: &process{log: slog.New(slog.DiscardHandler)}, stores: stores, fsm: newFSM(t, store, f.applied)}
+	f := &follower{t: t, applied: wait.NewGrowth(0), sessions: make(chan *fakeSession, 8)}
+	f.stores = stores
+	f.fsm = leaderlog.NewFSM(t, store, f.applied)
+	f.log = slog.New(slog.DiscardHandler)
 	patient := Timing{Heartbeat: time.Hour, Election: time.Hour, Lease: time.Hour, Commit: time.Hour}
-	f.host = &raftHost{gate: newCommitGate(time.Now), timing: patient, id: "n1.a", stores: stores, logger: f.log, restarts: make(chan string, 1)}
+	f.host = &Host{gate: openGate{}, timing: patient, ID: "n1.a", stores: stores, logger: f.log, restarts: make(chan string, 1)}
 	f.host.fsm = &raftFSM{FSM: f.fsm, holds: f.host.holds, restored: f.host.installed, gate: f.host.gate, limit: time.Hour}
-	f.host.attach = func() (raftSession, error) {
+	f.host.Attach = func() (Session, error) {
 		s := newFakeSession()
 		f.sessions <- s
 		return s, nil
@@ -123,12 +112,12 @@ func openFollower(t *testing.T, dir string, backend raftstore.Backend, store *le
 
 func (f *follower) start() *follower {
 	f.t.Helper()
-	if err := f.host.start(); err != nil {
+	if err := f.host.Start(); err != nil {
 		f.t.Fatal(err)
 	}
 	f.session = <-f.sessions
 	f.t.Cleanup(func() {
-		if err := f.host.stop(); err != nil {
+		if err := f.host.Stop(); err != nil {
 			f.t.Error(err)
 		}
 	})
@@ -170,7 +159,7 @@ type manifestRequest struct {
 func (f *follower) guard(m manifestRequest) (handled bool, resp *raft.InstallSnapshotResponse, err error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // no time to wait for what is missing
-	handled, replay, resp, err := f.host.guardInstall(ctx, m.req, bytes.NewReader(m.data))
+	handled, replay, resp, err := f.host.GuardInstall(ctx, m.req, bytes.NewReader(m.data))
 	if err == nil && !handled {
 		if b, rerr := io.ReadAll(replay); rerr != nil || !bytes.Equal(b, m.data) {
 			f.t.Errorf("raft would get %d bytes, %v, not the manifest", len(b), rerr)
@@ -192,7 +181,7 @@ func (f *follower) install(m manifestRequest) error {
 // await returns once the state machine has applied an index.
 func (f *follower) await(index uint64) {
 	f.t.Helper()
-	if err := f.applied.await(f.t.Context(), index); err != nil {
+	if err := f.applied.Await(f.t.Context(), index); err != nil {
 		f.t.Fatal(err)
 	}
 }
@@ -203,102 +192,24 @@ func (f *follower) has(index, term uint64) bool {
 	return f.stores.Log.GetLog(index, &l) == nil && l.Term == term
 }
 
-// memorySink is a raft.SnapshotSink.
-type memorySink struct{ bytes.Buffer }
-
-func (*memorySink) ID() string    { return "" }
-func (*memorySink) Cancel() error { return nil }
-func (*memorySink) Close() error  { return nil }
-
-// leaderLog is what the test's leader has: a configuration, genesis, and a
-// command for each index up to 4; 5 is a barrier.
-type leaderLog struct {
-	logs []*raft.Log // from index 1
-	conf raft.Configuration
-}
-
-func newLeaderLog(t *testing.T) *leaderLog {
+// snapshotOf returns the leader's snapshot at an index.
+func snapshotOf(t *testing.T, l *leaderlog.Log, index uint64) manifestRequest {
 	t.Helper()
-	l := &leaderLog{conf: raft.Configuration{Servers: []raft.Server{{ID: "n1.a", Address: "n1"}, {ID: "n2.b", Address: "n2"}}}}
-	policy, err := gates.BuiltIn(gates.Development)
-	if err != nil {
-		t.Fatal(err)
-	}
-	document, err := (&fsm.Genesis{
-		Format: fsm.GenesisFormat, ChainID: chainOfTest, ClusterName: "test", Created: time.Unix(1, 0),
-		Environment: string(gates.Development), Policy: policy.Encode(),
-	}).Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.add(raft.LogConfiguration, raft.EncodeConfiguration(l.conf))
-	l.command(t, fsm.Command{Genesis: &fsm.GenesisCommand{Stamp: 1, Node: "n2", Document: document, LogKey: [32]byte{2}}})
-	for range 2 {
-		l.event(t)
-	}
-	l.add(raft.LogBarrier, nil)
-	return l
-}
-
-func (l *leaderLog) add(typ raft.LogType, data []byte) {
-	l.logs = append(l.logs, &raft.Log{Index: uint64(len(l.logs)) + 1, Term: 2, Type: typ, Data: data})
-}
-
-func (l *leaderLog) command(t *testing.T, c fsm.Command) {
-	t.Helper()
-	b, err := c.AppendBinary(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.add(raft.LogCommand, b)
-}
-
-func (l *leaderLog) event(t *testing.T) {
-	t.Helper()
-	n := len(l.logs)
-	l.command(t, fsm.Command{Batch: &fsm.Batch{Stamp: int64(n), Node: "n2", Revision: 1, Events: []fsm.Proposal{{
-		Event: chain.Event{
-			Workspace: "default", Source: "test", ID: fmt.Sprint(n), Kind: "hnsw.insert", SchemaVersion: 1,
-			Payload: []byte(`{"id":"x"}`), ContentType: "application/json", Salt: &[chain.SaltSize]byte{byte(n)},
-		},
-		Principal: "local",
-	}}}})
-}
-
-// entries are those of [from, to].
-func (l *leaderLog) entries(from, to uint64) []*raft.Log { return l.logs[from-1 : to] }
-
-// snapshot is the leader's at an index.
-func (l *leaderLog) snapshot(t *testing.T, index uint64) manifestRequest {
-	t.Helper()
-	f := newFSM(t, ledgertest.NewMemory(), newGrowth(0))
-	for _, e := range l.entries(1, index) {
-		if e.Type != raft.LogBarrier {
-			f.ApplyBatch([]*raft.Log{e})
-		}
-	}
-	s, err := f.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	sink := new(memorySink)
-	if err := s.Persist(sink); err != nil {
-		t.Fatal(err)
-	}
-	return manifestRequest{data: sink.Bytes(), req: &raft.InstallSnapshotRequest{
+	data := l.Manifest(t, index)
+	return manifestRequest{data: data, req: &raft.InstallSnapshotRequest{
 		RPCHeader: header(), SnapshotVersion: 1, Term: 2, Leader: []byte("n2"), LastLogIndex: index, LastLogTerm: 2,
-		Configuration: raft.EncodeConfiguration(l.conf), ConfigurationIndex: 1, Size: int64(sink.Len()),
+		Configuration: raft.EncodeConfiguration(l.Conf), ConfigurationIndex: 1, Size: int64(len(data)),
 	}}
 }
 
 // followed returns a leader's log of seven entries, and a follower that applied the first four.
-func followed(t *testing.T, backend raftstore.Backend) (*leaderLog, *follower) {
+func followed(t *testing.T, backend raftstore.Backend) (*leaderlog.Log, *follower) {
 	t.Helper()
-	leader := newLeaderLog(t)
-	leader.event(t)
-	leader.event(t)
+	leader := leaderlog.New(t)
+	leader.Event(t)
+	leader.Event(t)
 	f := openFollower(t, t.TempDir(), backend, ledgertest.NewMemory()).start()
-	if !f.append(2, 0, 0, 4, leader.entries(1, 4)...) {
+	if !f.append(2, 0, 0, 4, leader.Entries(1, 4)...) {
 		t.Fatal("the first entries are refused")
 	}
 	f.await(4)
@@ -311,11 +222,11 @@ func followed(t *testing.T, backend raftstore.Backend) (*leaderLog, *follower) {
 func TestTrapRepeatedInstall(t *testing.T) {
 	leader, f := followed(t, raftstore.WAL)
 	f.host.fsm.unguarded = true
-	manifest := leader.snapshot(t, 5)
+	manifest := snapshotOf(t, leader, 5)
 	if err := f.install(manifest); err != nil {
 		t.Fatal(err)
 	}
-	if !f.append(2, 5, 2, 5, leader.entries(6, 7)...) || !f.has(6, 2) || !f.has(7, 2) {
+	if !f.append(2, 5, 2, 5, leader.Entries(6, 7)...) || !f.has(6, 2) || !f.has(7, 2) {
 		t.Fatal("entries 6 and 7 are refused")
 	}
 	if err := f.install(manifest); err != nil {
@@ -340,7 +251,7 @@ func TestRepeatedInstall(t *testing.T) {
 	for _, backend := range backends {
 		t.Run(string(backend), func(t *testing.T) {
 			leader, f := followed(t, backend)
-			manifest := leader.snapshot(t, 5)
+			manifest := snapshotOf(t, leader, 5)
 			for range 2 {
 				if handled, _, err := f.guard(manifest); handled || err != nil {
 					t.Fatalf("the guard: %v, %v", handled, err)
@@ -349,7 +260,7 @@ func TestRepeatedInstall(t *testing.T) {
 			if err := f.install(manifest); err != nil {
 				t.Fatal(err)
 			}
-			if !f.append(2, 5, 2, 5, leader.entries(6, 7)...) {
+			if !f.append(2, 5, 2, 5, leader.Entries(6, 7)...) {
 				t.Fatal("entries 6 and 7 are refused")
 			}
 			if err := f.install(manifest); err == nil {
@@ -378,11 +289,11 @@ func TestInstallOverAnotherEnd(t *testing.T) {
 		for _, last := range []uint64{5, 30} {
 			for _, crash := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s/%d/crash=%v", backend, last, crash), func(t *testing.T) {
-					leader := newLeaderLog(t)
-					leader.event(t)
+					leader := leaderlog.New(t)
+					leader.Event(t)
 					dir, store := t.TempDir(), ledgertest.NewMemory()
 					f := openFollower(t, dir, backend, store).start()
-					logs := leader.entries(1, 4)
+					logs := leader.Entries(1, 4)
 					for i := uint64(5); i <= last; i++ {
 						logs = append(logs[:len(logs):len(logs)], &raft.Log{Index: i, Term: 1, Type: raft.LogNoop})
 					}
@@ -390,7 +301,7 @@ func TestInstallOverAnotherEnd(t *testing.T) {
 						t.Fatal("the first entries are refused")
 					}
 					f.await(4)
-					manifest := leader.snapshot(t, 5)
+					manifest := snapshotOf(t, leader, 5)
 					if handled, _, err := f.guard(manifest); handled || err != nil {
 						t.Fatalf("the guard: %v, %v", handled, err)
 					}
@@ -400,7 +311,7 @@ func TestInstallOverAnotherEnd(t *testing.T) {
 					if crash {
 						// Of the process: the log is as raft left it, or as
 						// it was before raft came to remove it.
-						if err := f.host.stop(); err != nil {
+						if err := f.host.Stop(); err != nil {
 							t.Fatal(err)
 						}
 						if err := f.stores.Log.StoreLogs(logs[4:]); err != nil {
@@ -417,7 +328,7 @@ func TestInstallOverAnotherEnd(t *testing.T) {
 					} else {
 						ctx, cancel := context.WithCancel(t.Context())
 						done := make(chan error)
-						go func() { done <- f.host.runRestarts(ctx) }()
+						go func() { done <- f.host.RunRestarts(ctx) }()
 						f.session = <-f.sessions // it was restarted
 						defer func() {
 							cancel()
@@ -426,7 +337,7 @@ func TestInstallOverAnotherEnd(t *testing.T) {
 							}
 						}()
 					}
-					if !f.append(2, 5, 2, 5, leader.entries(6, 6)...) {
+					if !f.append(2, 5, 2, 5, leader.Entries(6, 6)...) {
 						t.Fatal("raft does not go on from the manifest")
 					}
 					if !f.append(2, 6, 2, 6) {
@@ -446,13 +357,13 @@ func TestAnotherEndAfterInstall(t *testing.T) {
 	for _, backend := range backends {
 		t.Run(string(backend), func(t *testing.T) {
 			leader, f := followed(t, backend)
-			if err := f.install(leader.snapshot(t, 5)); err != nil {
+			if err := f.install(snapshotOf(t, leader, 5)); err != nil {
 				t.Fatal(err)
 			}
 			if f.has(4, 2) {
 				t.Error("the log has a hole where the manifest's entry would be")
 			}
-			if !f.append(2, 5, 2, 5, leader.entries(6, 7)...) {
+			if !f.append(2, 5, 2, 5, leader.Entries(6, 7)...) {
 				t.Fatal("entries 6 and 7 are refused")
 			}
 			if !f.append(3, 5, 2, 5, &raft.Log{Index: 6, Term: 3, Type: raft.LogNoop}) {
@@ -468,7 +379,7 @@ func TestAnotherEndAfterInstall(t *testing.T) {
 				return
 			}
 			// An earlier version left such holes in raft-boltdb: a leader would send what is made up.
-			if err := f.stores.Log.StoreLogs(leader.entries(4, 4)); err != nil {
+			if err := f.stores.Log.StoreLogs(leader.Entries(4, 4)); err != nil {
 				t.Fatal(err)
 			}
 			var l raft.Log
@@ -481,19 +392,19 @@ func TestAnotherEndAfterInstall(t *testing.T) {
 
 // TestGuardInstall is what becomes of an install before raft sees it.
 func TestGuardInstall(t *testing.T) {
-	leader := newLeaderLog(t)
-	leader.event(t)
+	leader := leaderlog.New(t)
+	leader.Event(t)
 	f := openFollower(t, t.TempDir(), raftstore.WAL, ledgertest.NewMemory())
-	if _, _, err := f.guard(leader.snapshot(t, 5)); !errors.Is(err, errNoRaft) {
+	if _, _, err := f.guard(snapshotOf(t, leader, 5)); !errors.Is(err, errNoRaft) {
 		t.Errorf("before raft runs: %v", err)
 	}
 	f.start()
-	if !f.append(2, 0, 0, 3, leader.entries(1, 4)...) {
+	if !f.append(2, 0, 0, 3, leader.Entries(1, 4)...) {
 		t.Fatal("the first entries are refused")
 	}
 	f.await(3)
 	change := func(index uint64, change func(*manifestRequest)) manifestRequest {
-		m := leader.snapshot(t, index)
+		m := snapshotOf(t, leader, index)
 		if change != nil {
 			change(&m)
 		}

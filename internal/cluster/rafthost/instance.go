@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"errors"
@@ -13,32 +13,32 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-// raftSession is the raft.Transport of one instance. *transport.RaftTransport implements it.
-type raftSession interface {
+// Session is the raft.Transport of one instance. *transport.RaftTransport implements it.
+type Session interface {
 	raft.Transport
 	raft.WithPreVote
 	raft.WithClose
 	Watch(transport.Role)
 }
 
-// instance is one run of raft, with its session of the transport. It overrides the calls whose
+// Instance is one run of raft, with its session of the transport. It overrides the calls whose
 // futures raft may never answer: at shutdown, raft drops the requests that are queued for it or for
 // the state machine (fsm.go, runFSM). These futures end with raft.ErrRaftShutdown instead, and
 // their outcome is unknown.
-type instance struct {
+type Instance struct {
 	*raft.Raft
-	session raftSession
+	session Session
 	// ended is closed once all of raft's goroutines have ended.
 	ended chan struct{}
 	once  sync.Once
 	// pause holds back work that the next leader would repeat. It may be nil.
 	pause func() (resume func())
-	// verified is when stillLeads last asked a quorum with success.
+	// verified is when StillLeads last asked a quorum with success.
 	verified atomic.Pointer[time.Time]
 }
 
 // shutdown stops raft and waits for it. It may be called twice.
-func (i *instance) shutdown() (err error) {
+func (i *Instance) shutdown() (err error) {
 	i.once.Do(func() {
 		stopped := i.Raft.Shutdown()
 		// Raft waits for its running RPCs, which would take seconds if a peer is silent.
@@ -72,40 +72,40 @@ func (f future) Error() error {
 func (f future) Index() uint64 { return f.Future.(raft.IndexFuture).Index() }
 func (f future) Response() any { return f.Future.(raft.ApplyFuture).Response() }
 
-func (i *instance) Apply(command []byte, timeout time.Duration) raft.ApplyFuture {
+func (i *Instance) Apply(command []byte, timeout time.Duration) raft.ApplyFuture {
 	return future{i.Raft.Apply(command, timeout), i.ended}
 }
 
-func (i *instance) Barrier(timeout time.Duration) raft.Future {
+func (i *Instance) Barrier(timeout time.Duration) raft.Future {
 	return future{i.Raft.Barrier(timeout), i.ended}
 }
 
-func (i *instance) AddNonvoter(id raft.ServerID, address raft.ServerAddress, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
+func (i *Instance) AddNonvoter(id raft.ServerID, address raft.ServerAddress, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
 	return future{i.Raft.AddNonvoter(id, address, prevIndex, timeout), i.ended}
 }
 
-func (i *instance) AddVoter(id raft.ServerID, address raft.ServerAddress, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
+func (i *Instance) AddVoter(id raft.ServerID, address raft.ServerAddress, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
 	return future{i.Raft.AddVoter(id, address, prevIndex, timeout), i.ended}
 }
 
-func (i *instance) DemoteVoter(id raft.ServerID, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
+func (i *Instance) DemoteVoter(id raft.ServerID, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
 	return future{i.Raft.DemoteVoter(id, prevIndex, timeout), i.ended}
 }
 
-func (i *instance) RemoveServer(id raft.ServerID, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
+func (i *Instance) RemoveServer(id raft.ServerID, prevIndex uint64, timeout time.Duration) raft.IndexFuture {
 	return future{i.Raft.RemoveServer(id, prevIndex, timeout), i.ended}
 }
 
-func (i *instance) LeadershipTransfer() raft.Future {
+func (i *Instance) LeadershipTransfer() raft.Future {
 	return i.paused(i.Raft.LeadershipTransfer)
 }
 
-func (i *instance) LeadershipTransferToServer(id raft.ServerID, address raft.ServerAddress) raft.Future {
+func (i *Instance) LeadershipTransferToServer(id raft.ServerID, address raft.ServerAddress) raft.Future {
 	return i.paused(func() raft.Future { return i.Raft.LeadershipTransferToServer(id, address) })
 }
 
 // paused runs a transfer of leadership during a pause. The pause ends with the future's Error.
-func (i *instance) paused(transfer func() raft.Future) raft.Future {
+func (i *Instance) paused(transfer func() raft.Future) raft.Future {
 	resume := func() {}
 	if i.pause != nil {
 		resume = i.pause()
@@ -122,13 +122,13 @@ type outcome func() error
 
 func (o outcome) Error() error { return o() }
 
-// verifiedFor is how long stillLeads relies on a quorum's answer. An election takes several times as long.
+// verifiedFor is how long StillLeads relies on a quorum's answer. An election takes several times as long.
 const verifiedFor = 100 * time.Millisecond
 
-// stillLeads reports whether a quorum has just confirmed that this node leads.
-func (i *instance) stillLeads() bool {
+// StillLeads reports whether a quorum has just confirmed that this node leads.
+func (i *Instance) StillLeads() bool {
 	if at := i.verified.Load(); at != nil && time.Since(*at) < verifiedFor {
-		return i.leads()
+		return i.Leads()
 	}
 	now := time.Now()
 	if (future{i.VerifyLeader(), i.ended}).Error() != nil {
@@ -141,7 +141,7 @@ func (i *instance) stillLeads() bool {
 // electIfAlone starts the election at once if this node is the cluster's only member, since no
 // leader's heartbeat can arrive. Raft has no call for that, but its timer fires whenever the
 // heartbeat timeout is lowered. Raft still decides whether the node may stand.
-func (i *instance) electIfAlone() error {
+func (i *Instance) electIfAlone() error {
 	if len(i.GetConfiguration().Configuration().Servers) != 1 {
 		return nil
 	}
@@ -155,10 +155,11 @@ func (i *instance) electIfAlone() error {
 	return nil
 }
 
-func (i *instance) leads() bool { return i != nil && i.State() == raft.Leader }
+// Leads reports whether this node leads. i may be nil.
+func (i *Instance) Leads() bool { return i != nil && i.State() == raft.Leader }
 
-// leader returns the node ID of the leader, or "". i may be nil.
-func (i *instance) leader() string {
+// LeaderID returns the node ID of the leader, or "". i may be nil.
+func (i *Instance) LeaderID() string {
 	if i == nil {
 		return ""
 	}
@@ -166,8 +167,8 @@ func (i *instance) leader() string {
 	return fsm.NodeID(string(id))
 }
 
-// transfer transfers leadership to a server, or to the best one if to is the zero value.
-func (i *instance) transfer(to raft.Server) error {
+// Transfer transfers leadership to a server, or to the best one if to is the zero value.
+func (i *Instance) Transfer(to raft.Server) error {
 	if to.ID == "" {
 		return i.LeadershipTransfer().Error()
 	}

@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"errors"
@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/testkit/leaderlog"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/node/raftstore"
 )
@@ -31,7 +32,7 @@ func TestFuturesEndWithRaft(t *testing.T) {
 	var f *fsm.FSM
 	store := ledgertest.NewMemory()
 	f, err = fsm.New(fsm.Config{
-		Store: store, Staging: store, ChainID: chainOfTest, NodeID: "n1", Logger: slog.New(slog.DiscardHandler),
+		Store: store, Staging: store, ChainID: leaderlog.ChainID, NodeID: "n1", Logger: slog.New(slog.DiscardHandler),
 		Fatal: func(err error) { t.Errorf("fatal: %v", err) },
 		Applied: func(*fsm.View) {
 			select {
@@ -44,26 +45,26 @@ func TestFuturesEndWithRaft(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	host := &raftHost{gate: newCommitGate(time.Now), timing: Loopback(), id: "n1.a", stores: stores, logger: slog.New(slog.DiscardHandler)}
+	host := &Host{gate: openGate{}, timing: loopback, ID: "n1.a", stores: stores, logger: slog.New(slog.DiscardHandler)}
 	host.fsm = &raftFSM{FSM: f, holds: host.holds, gate: host.gate, restored: func(uint64) {}, limit: time.Hour}
-	host.attach = func() (raftSession, error) { return newFakeSession(), nil }
-	if err := host.start(); err != nil {
+	host.Attach = func() (Session, error) { return newFakeSession(), nil }
+	if err := host.Start(); err != nil {
 		t.Fatal(err)
 	}
 	<-busy // the configuration is being applied; raft leads, or is about to
-	r := host.get()
-	for !r.leads() {
+	r := host.Current()
+	for !r.Leads() {
 		<-r.LeaderCh()
 	}
 	var futures []raft.Future
-	command := newLeaderLog(t).logs[1].Data
+	command := leaderlog.New(t).Logs[1].Data
 	for range 20 {
 		futures = append(futures, r.Barrier(time.Minute), r.Apply(command, time.Minute))
 	}
 	change := r.AddNonvoter("n2.b", "n2", 0, time.Minute)
 	futures = append(futures, change, r.LeadershipTransfer())
 	stopped := make(chan error)
-	go func() { stopped <- host.stop() }()
+	go func() { stopped <- host.Stop() }()
 	close(release)
 	if err := <-stopped; err != nil {
 		t.Fatal(err)
@@ -77,7 +78,7 @@ func TestFuturesEndWithRaft(t *testing.T) {
 	if err := r.Barrier(time.Minute).Error(); !errors.Is(err, raft.ErrRaftShutdown) {
 		t.Errorf("after the end: %v", err)
 	}
-	if err := host.stop(); err != nil {
+	if err := host.Stop(); err != nil {
 		t.Errorf("stopped twice: %v", err)
 	}
 }

@@ -1,10 +1,11 @@
-package node
+package rafthost
 
 import (
 	"testing"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/exonode/exonode/internal/testkit/leaderlog"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/node/raftstore"
 )
@@ -35,14 +36,14 @@ func TestDeletionDestroys(t *testing.T) {
 // watchedFollower returns a follower that has seven entries of term 2, and has applied four. forks gets its alarms.
 func watchedFollower(t *testing.T, backend raftstore.Backend) (f *follower, forks chan error) {
 	t.Helper()
-	leader := newLeaderLog(t)
-	leader.event(t)
-	leader.event(t)
+	leader := leaderlog.New(t)
+	leader.Event(t)
+	leader.Event(t)
 	forks = make(chan error, 1)
 	f = openFollower(t, t.TempDir(), backend, ledgertest.NewMemory())
 	f.host.forked = func(why error) { forks <- why }
 	f.start()
-	if !f.append(2, 0, 0, 4, leader.entries(1, 7)...) {
+	if !f.append(2, 0, 0, 4, leader.Entries(1, 7)...) {
 		t.Fatal("the first entries are refused")
 	}
 	f.await(4)
@@ -67,7 +68,7 @@ func TestCommittedSuffixIsKept(t *testing.T) {
 			t.Run(string(backend), func(t *testing.T) {
 				f, forks := watchedFollower(t, backend)
 				if snapshot {
-					if err := f.host.get().Snapshot().Error(); err != nil {
+					if err := f.host.Current().Snapshot().Error(); err != nil {
 						t.Fatal(err)
 					}
 				}

@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"github.com/exonode/exonode/chain"
@@ -19,3 +19,6 @@ const (
 func commandsIn(budget, payloadLimit int) int {
 	return budget / max(payloadLimit, chain.DefaultMaxPayload)
 }
+
+// CachedEntries returns how many of the newest entries a node keeps in memory.
+func CachedEntries(payloadLimit int) int { return commandsIn(cacheBytes, payloadLimit) }

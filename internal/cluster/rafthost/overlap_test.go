@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/testkit/leaderlog"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/transport"
@@ -57,7 +58,7 @@ type threeHosts struct {
 	dirs      [3]string
 	links     [3]*raft.InmemTransport
 	logs      [3]*heldLog
-	hosts     [3]*raftHost
+	hosts     [3]*Host
 }
 
 // newThreeHosts returns a cluster that the first host leads.
@@ -89,8 +90,7 @@ func (c *threeHosts) start(i int, members *raft.Configuration) {
 	for _, other := range c.links {
 		link.Connect(other.LocalAddr(), other)
 	}
-	name, cfg := string(link.LocalAddr()), Config{Timing: Loopback(), Fatal: func(error) {}}
-	cfg.setDefaults()
+	name, cfg := string(link.LocalAddr()), Config{Timing: loopback, Limits: usualLimits, Fatal: func(error) {}}
 	stores, err := raftstore.Open(raftstore.Config{
 		Dir: c.dirs[i], SegmentBytes: smallSegment, WriteTimeout: time.Minute, Fatal: cfg.Fatal,
 		Wrap: func(under raft.LogStore, stable raft.StableStore) (raft.LogStore, raft.StableStore) {
@@ -105,20 +105,20 @@ func (c *threeHosts) start(i int, members *raft.Configuration) {
 		c.t.Fatal(err)
 	}
 	store := ledgertest.NewMemory()
-	f, err := fsm.New(fsm.Config{Store: store, Staging: store, ChainID: chainOfTest, NodeID: name, Logger: logger, Fatal: cfg.Fatal})
+	f, err := fsm.New(fsm.Config{Store: store, Staging: store, ChainID: leaderlog.ChainID, NodeID: name, Logger: logger, Fatal: cfg.Fatal})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	host := newRaftHost(&storage{process: &process{cfg: cfg, id: name, log: logger}, incarn: "a", stores: stores, fsm: f}, func() {})
-	host.attach = func() (raftSession, error) { return memorySession{link, c.pipelines}, nil }
-	if err := host.start(); err != nil {
+	host := newHost(cfg, name, stores, f)
+	host.Attach = func() (Session, error) { return memorySession{link, c.pipelines}, nil }
+	if err := host.Start(); err != nil {
 		c.t.Fatal(err)
 	}
 	c.hosts[i], c.logs[i] = host, log
 }
 
 func (c *threeHosts) stop(i int) {
-	if err := errors.Join(c.hosts[i].stop(), c.hosts[i].stores.Close()); err != nil {
+	if err := errors.Join(c.hosts[i].Stop(), c.hosts[i].stores.Close()); err != nil {
 		c.t.Error(err)
 	}
 }
@@ -155,7 +155,7 @@ func TestOverlap(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newThreeHosts(t, test.pipelines)
 				leader := c.hosts[0]
-				index := leader.get().LastIndex() + 1
+				index := leader.Current().LastIndex() + 1
 				c.logs[0].hold.Store(true)
 				future := leader.Apply(command, time.Second)
 				if stored, applied := c.progress(moment, index, command); stored != followers || applied != none {

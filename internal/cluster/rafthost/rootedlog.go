@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"github.com/hashicorp/raft"

@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"context"
@@ -78,26 +78,26 @@ func (s snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 
 // compact takes a snapshot if the log has grown enough, or if the newest manifest cannot be
 // read.
-func (h *raftHost) compact() error {
+func (h *Host) compact() error {
 	if h.unreadable.Swap(false) && !h.without.SnapshotMend {
 		h.logger.Warn("failed to read a snapshot manifest; taking a new snapshot")
-		return h.snapshot()
+		return h.Snapshot()
 	}
-	if h.fsm.sinceBytes.Load() < h.storage.SnapshotBytes && h.fsm.sinceLogs.Load() < h.storage.SnapshotLogs {
+	if h.fsm.sinceBytes.Load() < h.limits.SnapshotBytes && h.fsm.sinceLogs.Load() < h.limits.SnapshotLogs {
 		return nil
 	}
-	return h.snapshot()
+	return h.Snapshot()
 }
 
-// snapshot takes a snapshot now, if there are new entries.
-func (h *raftHost) snapshot() error {
-	return h.snapshotLeaving(h.fsm.recent.trailing(h.storage.SnapshotBytes, h.storage.SnapshotLogs))
+// Snapshot takes a snapshot now, if there are new entries.
+func (h *Host) Snapshot() error {
+	return h.snapshotLeaving(h.fsm.recent.trailing(h.limits.SnapshotBytes, h.limits.SnapshotLogs))
 }
 
-// snapshotLeaving is like snapshot, but keeps the given number of log entries. It logs
+// snapshotLeaving is like Snapshot, but keeps the given number of log entries. It logs
 // failures, so that callers needn't.
-func (h *raftHost) snapshotLeaving(trailing uint64) error {
-	r := h.get()
+func (h *Host) snapshotLeaving(trailing uint64) error {
+	r := h.Current()
 	reload := r.ReloadableConfig()
 	reload.TrailingLogs = trailing
 	if err := r.ReloadConfig(reload); err != nil {
@@ -122,29 +122,32 @@ func (h *raftHost) snapshotLeaving(trailing uint64) error {
 	if err != nil {
 		return fmt.Errorf("open the snapshot just taken: %w", err)
 	}
-	h.metrics.snapshot(took, meta.Size)
+	h.Metrics.snapshot(took, meta.Size)
 	h.logger.Info("snapshot taken", "raft_index", meta.Index, "bytes", meta.Size, "took", took, "trailing_logs", reload.TrailingLogs)
 	return rc.Close()
 }
 
-// snapshotAll takes a snapshot of everything committed so far. It runs on the leader.
-func (h *raftHost) snapshotAll() error {
+// barrierTimeout limits the barrier of SnapshotAll.
+const barrierTimeout = 10 * time.Second
+
+// SnapshotAll takes a snapshot of everything committed so far. It runs on the leader.
+func (h *Host) SnapshotAll() error {
 	if err := h.Barrier(barrierTimeout); err != nil {
 		return fmt.Errorf("barrier: %w", err)
 	}
-	return h.snapshot()
+	return h.Snapshot()
 }
 
-// forgetEvery is the interval between attempts of forget.
+// forgetEvery is the interval between attempts of Forget.
 const forgetEvery = 100 * time.Millisecond
 
-// forget returns once no file of raft's log contains the entries up to an applied index. Later
+// Forget returns once no file of raft's log contains the entries up to an applied index. Later
 // entries stay: a follower that lacks one of the deleted entries needs a manifest.
-func (h *raftHost) forget(ctx context.Context, index uint64) error {
+func (h *Host) Forget(ctx context.Context, index uint64) error {
 	for {
 		first, err := h.stores.Log.FirstIndex()
 		if err != nil {
-			return err
+			return fmt.Errorf("find the start of raft's log: %w", err)
 		}
 		if first == 0 || first > index {
 			return h.stores.Rewrite()
@@ -153,7 +156,7 @@ func (h *raftHost) forget(ctx context.Context, index uint64) error {
 		// a configuration change. Another snapshot may also come first and keep more entries.
 		// In these cases, try again.
 		if h.fsm.recent.any() {
-			if err := h.snapshotLeaving(h.get().LastIndex() - index); err != nil {
+			if err := h.snapshotLeaving(h.Current().LastIndex() - index); err != nil {
 				h.logger.Debug("failed to take a snapshot for a redaction; will retry", "error", err)
 			}
 		}
@@ -211,8 +214,8 @@ func (r *recentLogs) trailing(everyBytes, everyLogs uint64) uint64 {
 	return max(minTrailing, most)
 }
 
-// compactLog takes snapshots as the log grows.
-func (h *raftHost) compactLog(ctx context.Context) error {
+// CompactLog takes snapshots as the log grows.
+func (h *Host) CompactLog(ctx context.Context) error {
 	for wait.For(ctx, compactEvery) {
 		if err := h.compact(); err != nil {
 			h.logger.Debug("failed to take a snapshot; will retry", "error", err)

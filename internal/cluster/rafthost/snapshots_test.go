@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/exonode/exonode/internal/testkit/leaderlog"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/node/raftstore"
 )
@@ -17,18 +18,18 @@ import (
 // TestFailedSnapshots checks that a failed snapshot is logged and counted. The status must
 // report the error until a snapshot succeeds.
 func TestFailedSnapshots(t *testing.T) {
-	leader, dir := newLeaderLog(t), t.TempDir()
+	leader, dir := leaderlog.New(t), t.TempDir()
 	f := openFollower(t, dir, raftstore.WAL, ledgertest.NewMemory())
 	var log bytes.Buffer
 	f.host.logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))
-	f.host.storage = Storage{SnapshotBytes: 1, SnapshotLogs: 1}
-	f.host.metrics = &metrics{
-		syncs:         prometheus.NewHistogram(prometheus.HistogramOpts{Name: "syncs"}),
-		snapshots:     prometheus.NewHistogram(prometheus.HistogramOpts{Name: "seconds"}),
-		snapshotBytes: prometheus.NewGauge(prometheus.GaugeOpts{Name: "bytes"}),
+	f.host.limits = Limits{SnapshotBytes: 1, SnapshotLogs: 1}
+	f.host.Metrics = &Metrics{
+		Syncs:         prometheus.NewHistogram(prometheus.HistogramOpts{Name: "syncs"}),
+		Snapshots:     prometheus.NewHistogram(prometheus.HistogramOpts{Name: "seconds"}),
+		SnapshotBytes: prometheus.NewGauge(prometheus.GaugeOpts{Name: "bytes"}),
 	}
 	f.start()
-	if !f.append(2, 0, 0, 4, leader.entries(1, 4)...) {
+	if !f.append(2, 0, 0, 4, leader.Entries(1, 4)...) {
 		t.Fatal("the entries are refused")
 	}
 	f.await(4)

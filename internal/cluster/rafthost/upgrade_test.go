@@ -1,4 +1,4 @@
-package node
+package rafthost
 
 import (
 	"errors"
@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/storage/datadir"
+	"github.com/exonode/exonode/internal/testkit/leaderlog"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/node/raftstore"
 )
@@ -24,8 +25,8 @@ import (
 // raft's log before it can send them to another node, and write its own manifest. Entries that
 // were not applied must stay.
 func TestUpgrade(t *testing.T) {
-	leader := newLeaderLog(t) // entry 5 is a barrier
-	leader.event(t)
+	leader := leaderlog.New(t) // entry 5 is a barrier
+	leader.Event(t)
 	for name, test := range map[string]struct{ commit, applied, snapshot, want uint64 }{
 		"some not applied":       {commit: 3, applied: 3, want: 3},
 		"all applied":            {commit: 6, applied: 6, want: 6},
@@ -36,11 +37,11 @@ func TestUpgrade(t *testing.T) {
 			t.Run(name+"/"+string(backend), func(t *testing.T) {
 				dir, store := t.TempDir(), ledgertest.NewMemory()
 				f := openFollower(t, dir, backend, store).start()
-				if !f.append(2, 0, 0, test.commit, leader.entries(1, 6)...) {
+				if !f.append(2, 0, 0, test.commit, leader.Entries(1, 6)...) {
 					t.Fatal("the entries are refused")
 				}
 				f.await(test.applied)
-				if err := f.host.stop(); err != nil {
+				if err := f.host.Stop(); err != nil {
 					t.Fatal(err)
 				}
 				makeOlder(t, f, store, leader, test.snapshot)
@@ -79,7 +80,7 @@ func TestUpgrade(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if diff := cmp.Diff(leader.conf, metas[0].Configuration); diff != "" || metas[0].ConfigurationIndex != 1 {
+				if diff := cmp.Diff(leader.Conf, metas[0].Configuration); diff != "" || metas[0].ConfigurationIndex != 1 {
 					t.Errorf("another configuration, of index %d: %s", metas[0].ConfigurationIndex, diff)
 				}
 				if m, err := f.newestManifest(); err != nil || m.State != nil {
@@ -87,7 +88,7 @@ func TestUpgrade(t *testing.T) {
 				}
 				f.start()
 				// The next leader may lack entries that were not committed.
-				if !f.append(3, test.want, 2, test.want) || !f.append(3, test.want, 2, 6, leader.entries(test.want+1, 6)...) {
+				if !f.append(3, test.want, 2, test.want) || !f.append(3, test.want, 2, 6, leader.Entries(test.want+1, 6)...) {
 					t.Fatal("raft does not go on")
 				}
 				f.await(6)
@@ -99,19 +100,19 @@ func TestUpgrade(t *testing.T) {
 // TestUpgradeAfterCrash checks that a newer build doesn't start if it would have to apply an older
 // build's act about principals, and that it leaves raft's log to that build.
 func TestUpgradeAfterCrash(t *testing.T) {
-	leader := newLeaderLog(t)
-	leader.command(t, fsm.Command{Batch: &fsm.Batch{Stamp: 9, Node: "n2", Revision: 1, Events: []fsm.Proposal{{
+	leader := leaderlog.New(t)
+	leader.Command(t, fsm.Command{Batch: &fsm.Batch{Stamp: 9, Node: "n2", Revision: 1, Events: []fsm.Proposal{{
 		Event:     chain.Event{Workspace: "system", Source: "test", ID: "1", Kind: catalog.KindAuthRevoke, Salt: new([chain.SaltSize]byte)},
 		Principal: "olga",
 	}}}})
-	leader.logs[5].Data[2] = 3 // the version, after the map's header and key 0
+	leader.Logs[5].Data[2] = 3 // the version, after the map's header and key 0
 	dir, store := t.TempDir(), ledgertest.NewMemory()
 	f := openFollower(t, dir, raftstore.WAL, store).start()
-	if !f.append(2, 0, 0, 3, leader.entries(1, 6)...) {
+	if !f.append(2, 0, 0, 3, leader.Entries(1, 6)...) {
 		t.Fatal("the entries are refused")
 	}
 	f.await(3)
-	if err := f.host.stop(); err != nil {
+	if err := f.host.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	makeOlder(t, f, store, leader, 0)
@@ -119,7 +120,7 @@ func TestUpgradeAfterCrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	f = openFollower(t, dir, raftstore.WAL, store)
-	if err := f.renew(func() error { return errors.New("migrated too early") }); !errors.Is(err, ErrDataMissing) || !strings.Contains(err.Error(), "start that version once more") || !strings.Contains(err.Error(), "cluster recover") {
+	if err := f.renew(func() error { return errors.New("migrated too early") }); !errors.Is(err, datadir.ErrDataMissing) || !strings.Contains(err.Error(), "start that version once more") || !strings.Contains(err.Error(), "cluster recover") {
 		t.Errorf("the upgrade ends with %v", err)
 	}
 	if state, err := f.stores.State(); err != nil || state.FirstLog != 1 || state.SnapshotIndex != 0 {
@@ -149,10 +150,10 @@ func (f *follower) newestManifest() (*fsm.Manifest, error) {
 
 // makeOlder changes the state of a stopped node to an older build's. It adds a manifest at an
 // index, unless that is 0.
-func makeOlder(t *testing.T, f *follower, store *ledgertest.Memory, leader *leaderLog, snapshot uint64) {
+func makeOlder(t *testing.T, f *follower, store *ledgertest.Memory, leader *leaderlog.Log, snapshot uint64) {
 	t.Helper()
 	meta := f.fsm.View().Meta()
-	m, err := fsm.DecodeManifest(leader.snapshot(t, max(snapshot, 3)).data)
+	m, err := fsm.DecodeManifest(snapshotOf(t, leader, max(snapshot, 3)).data)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +170,7 @@ func makeOlder(t *testing.T, f *follower, store *ledgertest.Memory, leader *lead
 		t.Fatal(err)
 	}
 	data[2] = 1 // the version, after the map's header and key 0
-	sink, err := f.stores.Manifests.Create(1, snapshot, 2, leader.conf, 1, nil)
+	sink, err := f.stores.Manifests.Create(1, snapshot, 2, leader.Conf, 1, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,14 +186,14 @@ func makeOlder(t *testing.T, f *follower, store *ledgertest.Memory, leader *lead
 // TestStopsApplied checks that a node learns what is committed before it stops. A newer build
 // that starts next must find nothing to apply that other nodes have already applied.
 func TestStopsApplied(t *testing.T) {
-	leader := newLeaderLog(t)
+	leader := leaderlog.New(t)
 	f := openFollower(t, t.TempDir(), raftstore.WAL, ledgertest.NewMemory()).start()
-	if !f.append(2, 0, 0, 2, leader.entries(1, 5)...) {
+	if !f.append(2, 0, 0, 2, leader.Entries(1, 5)...) {
 		t.Fatal("the entries are refused")
 	}
 	stopped := make(chan uint64)
 	go func() {
-		f.host.awaitApplied(t.Context())
+		f.host.AwaitApplied(t.Context())
 		stopped <- f.fsm.View().Meta().Applied
 	}()
 	for commit := uint64(3); commit <= 5; commit++ {
@@ -208,16 +209,16 @@ func TestStopsApplied(t *testing.T) {
 // it stops.
 func TestStopsAppliedNotCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		leader := newLeaderLog(t)
-		leader.event(t)
+		leader := leaderlog.New(t)
+		leader.Event(t)
 		f := openFollower(t, t.TempDir(), raftstore.WAL, ledgertest.NewMemory()).start()
-		if !f.append(2, 0, 0, 2, leader.entries(1, 6)...) {
+		if !f.append(2, 0, 0, 2, leader.Entries(1, 6)...) {
 			t.Fatal("the entries are refused")
 		}
 		stopped := make(chan uint64, 1)
 		began := time.Now()
 		go func() {
-			f.host.awaitApplied(t.Context())
+			f.host.AwaitApplied(t.Context())
 			stopped <- f.fsm.View().Meta().Applied
 		}()
 		synctest.Wait()

@@ -3,6 +3,7 @@ package wait
 
 import (
 	"context"
+	"sync"
 	"time"
 )
 
@@ -24,5 +25,16 @@ func Wake[T any](c chan<- T, v T) {
 	select {
 	case c <- v:
 	default:
+	}
+}
+
+// Spawn runs f in a goroutine. stop ends its context, and waits for it to return.
+func Spawn(ctx context.Context, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() { f(ctx) })
+	return func() {
+		cancel()
+		wg.Wait()
 	}
 }

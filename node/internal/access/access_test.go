@@ -1,4 +1,4 @@
-package node
+package access
 
 import (
 	"bytes"
@@ -35,7 +35,7 @@ var began = time.Date(2026, 7, 1, 0, 0, 0, 0, time.UTC)
 
 // watched is an access together with what it recorded. Its chain makes olga an operator.
 type watched struct {
-	*access
+	*Access
 	now     time.Time
 	records []string
 }
@@ -81,16 +81,16 @@ func newWatched(t *testing.T, logged []string, more ...gates.FirstToken) *watche
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.access = &access{
-		used: func(gates.Token, time.Time) {},
-		view: machine.View, now: func() time.Time { return w.now }, log: slog.New(slog.DiscardHandler), waiting: func() string { return "for the cluster" },
-		record: func(kind, cause, subject string, payload any) error {
+	w.Access = New(Config{
+		Used: func(gates.Token, time.Time) {},
+		View: machine.View, Now: func() time.Time { return w.now }, Log: slog.New(slog.DiscardHandler), Waiting: func() string { return "for the cluster" },
+		Record: func(kind, cause, subject string, payload any) error {
 			b, err := json.Marshal(payload)
 			w.records = append(w.records, kind+" "+string(b))
 			return err
 		},
-		attempts: map[attempt]int{}, various: map[attempt]int{}, hosts: map[string]int{}, soon: make(chan attempt, 2),
-	}
+	})
+	w.soon = make(chan attempt, 2)
 	if _, err := w.Identify(goodToken); api.CodeOf(err) != api.NotReady || w.Rights().Has("olga", "operator") || w.Open() {
 		t.Errorf("before the node knows its chain: %v", err)
 	}
@@ -122,7 +122,7 @@ func TestIdentify(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	w.anonymous = "olga"
+	w.cfg.Anonymous = "olga"
 	if caller, err := w.Identify(""); err != nil || caller.Principal != "olga" {
 		t.Errorf("for development: %+v, %v", caller, err)
 	}
@@ -195,7 +195,7 @@ func TestIdentifyCertificate(t *testing.T) {
 		"not registered": {certified(t, keys[2], began), "the certificate is unknown or revoked"},
 	} {
 		caller, err := w.Identify(test.shown)
-		again := w.again(olga, test.shown)
+		again := w.Recheck(olga, test.shown)
 		if test.want == "" {
 			if want := (nodeapi.Caller{Principal: "olga", Credential: olga.Credential, Token: test.shown}); err != nil || again != nil || caller != want {
 				t.Errorf("%s: %+v, %v, %v", name, caller, err, again)
@@ -206,7 +206,7 @@ func TestIdentifyCertificate(t *testing.T) {
 			t.Errorf("%s: %+v, %v, %v", name, caller, err, again)
 		}
 	}
-	if err := w.again(nodeapi.Caller{Principal: "jane", Credential: olga.Credential}, certified(t, keys[0], began)); api.CodeOf(err) != api.Unauthorized {
+	if err := w.Recheck(nodeapi.Caller{Principal: "jane", Credential: olga.Credential}, certified(t, keys[0], began)); api.CodeOf(err) != api.Unauthorized {
 		t.Errorf("another's name: %v", err)
 	}
 	if err := w.Refused(nodeapi.Caller{Credential: "mtls"}, "192.0.2.1", &api.Error{Code: api.Unauthorized}); err == nil || !strings.Contains(w.records[0], `"method":"mtls"`) {
@@ -219,7 +219,7 @@ func TestIdentifyCertificate(t *testing.T) {
 func TestLeaderAsksAgain(t *testing.T) {
 	w := newWatched(t, nil)
 	olga := nodeapi.Caller{Principal: "olga", Credential: "token:goodtoken"}
-	if err := w.again(olga, goodToken); err != nil {
+	if err := w.Recheck(olga, goodToken); err != nil {
 		t.Error(err)
 	}
 	for name, test := range map[string]struct {
@@ -231,15 +231,15 @@ func TestLeaderAsksAgain(t *testing.T) {
 		"a node":        {nodeapi.Caller{Principal: fsm.NodePrincipal("n2")}, ""},
 		"another token": {olga, lateToken},
 	} {
-		if err := w.again(test.caller, test.token); api.CodeOf(err) != api.Unauthorized {
+		if err := w.Recheck(test.caller, test.token); api.CodeOf(err) != api.Unauthorized {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	open := &access{open: true}
-	if err := open.again(nodeapi.Caller{Principal: "local"}, ""); err != nil {
+	open := &Access{cfg: Config{Open: true}}
+	if err := open.Recheck(nodeapi.Caller{Principal: "local"}, ""); err != nil {
 		t.Errorf("in an open chain: %v", err)
 	}
-	if err := open.again(nodeapi.Caller{Principal: fsm.NodePrincipal("n1")}, ""); api.CodeOf(err) != api.Unauthorized {
+	if err := open.Recheck(nodeapi.Caller{Principal: fsm.NodePrincipal("n1")}, ""); api.CodeOf(err) != api.Unauthorized {
 		t.Errorf("a node, in an open chain: %v", err)
 	}
 }
@@ -274,13 +274,13 @@ func TestAttemptsAreFolded(t *testing.T) {
 	}
 	w.records = nil
 	for i := range 1000 {
-		w.refusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, fmt.Sprint(i), refused)
+		w.RefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, fmt.Sprint(i), refused)
 	}
 	// Attempts by another method or principal are still recorded separately.
-	w.refusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthRevoke, "judge", refused)
-	w.refusedAct(nodeapi.Caller{Principal: "jane"}, catalog.KindAuthGrant, "jane", refused)
-	w.denied(pipeline.Denial{Principal: "olga", Workspace: "payments", Kind: "tool.execute", Gate: "tool.execute", Reasons: "tool.rate"})
-	w.denied(pipeline.Denial{Principal: "olga"})
+	w.RefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthRevoke, "judge", refused)
+	w.RefusedAct(nodeapi.Caller{Principal: "jane"}, catalog.KindAuthGrant, "jane", refused)
+	w.Denied(pipeline.Denial{Principal: "olga", Workspace: "payments", Kind: "tool.execute", Gate: "tool.execute", Reasons: "tool.rate"})
+	w.Denied(pipeline.Denial{Principal: "olga"})
 	w.flush()
 	for _, want := range []string{
 		`auth.decision {"principal":"olga","method":"auth.revoke","resource":"judge","allowed":false,"reason":"no"}`,
@@ -298,13 +298,13 @@ func TestAttemptsAreFolded(t *testing.T) {
 		t.Errorf("%d records, the last %s", len(w.records), w.records[len(w.records)-1])
 	}
 	w.records = nil
-	w.refusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, "x", &api.Error{Code: api.Escalated, HasSequence: true})
-	w.refusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, "x", &api.Error{Code: api.NoLeader})
-	w.refusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindGovernancePermit, "x", &api.Error{Code: api.GateDenied})
+	w.RefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, "x", &api.Error{Code: api.Escalated, HasSequence: true})
+	w.RefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, "x", &api.Error{Code: api.NoLeader})
+	w.RefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindGovernancePermit, "x", &api.Error{Code: api.GateDenied})
 	if len(w.records) != 0 {
 		t.Errorf("recorded %s", w.records)
 	}
-	w.did(nodeapi.Caller{Principal: "olga"}, catalog.KindClusterTransfer, "n2")
+	w.Did(nodeapi.Caller{Principal: "olga"}, catalog.KindClusterTransfer, "n2")
 	w.flush()
 	if want := []string{`auth.decision {"principal":"olga","method":"cluster.transfer","resource":"n2","allowed":true,"reason":"done"}`}; !slices.Equal(w.records, want) {
 		t.Errorf("recorded %s, want %s", w.records, want)
@@ -318,7 +318,7 @@ func TestRefusedEventsAreFolded(t *testing.T) {
 	for i := range 1000 {
 		kind := fmt.Sprintf("my.kind%d", i)
 		for range 2 {
-			w.denied(pipeline.Denial{Principal: "olga", Workspace: "w", Kind: kind, Reasons: "no " + kind})
+			w.Denied(pipeline.Denial{Principal: "olga", Workspace: "w", Kind: kind, Reasons: "no " + kind})
 		}
 	}
 	if len(w.records) != 0 {

@@ -1,4 +1,4 @@
-package node
+package journal
 
 import (
 	"log/slog"
@@ -17,16 +17,16 @@ func TestWarnOfEarlyEnds(t *testing.T) {
 	}
 	defer queue.Close()
 	var log strings.Builder
-	j := &journal{outbox: queue, clock: time.Now, logger: slog.New(slog.NewTextHandler(&log, nil))}
+	j := &Journal{Outbox: queue, Clock: time.Now, Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	for i, step := range []struct {
 		payload any
 		want    string
 	}{{catalog.BootInit{}, "1"}, {catalog.BootNetwork{}, "1"}, {catalog.BootInit{}, "2"}, {catalog.BootShutdown{}, ""}} {
-		if err := j.record("x", "", step.payload); err != nil {
+		if err := j.Record("x", "", step.payload); err != nil {
 			t.Fatal(err)
 		}
 		log.Reset()
-		j.warnOfEarlyEnds()
+		j.WarnOfEarlyEnds()
 		_, rest, _ := strings.Cut(log.String(), "starts_in_a_row=")
 		if got, _, _ := strings.Cut(rest, " "); got != step.want {
 			t.Errorf("step %d: the log has %q", i, &log)

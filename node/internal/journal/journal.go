@@ -1,4 +1,6 @@
-package node
+// Package journal records a node's own events in the chain, such as its start and the peers that it finds. All parts of a
+// node write to it.
+package journal
 
 import (
 	"context"
@@ -24,11 +26,11 @@ import (
 	"github.com/exonode/exonode/outbox"
 )
 
-// sourceNode is the source of the events that a node records about itself.
-const sourceNode = "exonode:node"
+// Source is the source of the events that a node records about itself.
+const Source = "exonode:node"
 
-// note is an event about the node itself, as the outbox stores it.
-type note struct {
+// Note is an event about the node itself, as the outbox stores it.
+type Note struct {
 	Kind    string          `json:"kind"`
 	ID      string          `json:"id"`
 	Subject string          `json:"subject,omitempty"`
@@ -36,12 +38,12 @@ type note struct {
 	Payload json.RawMessage `json:"payload"`
 }
 
-// proposal converts the note to an event for workspace system.
-func (n *note) proposal(nodeID string) fsm.Proposal {
+// Proposal converts the note to an event for workspace system.
+func (n *Note) Proposal(nodeID string) fsm.Proposal {
 	return fsm.Proposal{
 		Event: chain.Event{
 			Workspace:   pipeline.SystemWorkspace,
-			Source:      sourceNode,
+			Source:      Source,
 			ID:          n.ID,
 			Kind:        n.Kind,
 			Subject:     n.Subject,
@@ -53,44 +55,44 @@ func (n *note) proposal(nodeID string) fsm.Proposal {
 	}
 }
 
-// journal records in the chain what the node does and observes. Events first go into the
+// Journal records in the chain what the node does and observes. Events first go into the
 // outbox, which is synced: neither a crash nor a missing leader loses them. Then they go
 // through the pipeline.
-type journal struct {
-	nodeID string
-	// boot identifies this run of the process in event IDs.
-	boot   string
-	outbox *outbox.Queue
-	dir    string // of the outbox
-	clock  func() time.Time
-	logger *slog.Logger
-	// names adds the names and addresses of nodes to a payload. It is nil until the network is open.
-	names func(kind string, payload []byte) []byte
+type Journal struct {
+	NodeID string
+	// Boot identifies this run of the process in event IDs.
+	Boot   string
+	Outbox *outbox.Queue
+	Dir    string // of the outbox
+	Clock  func() time.Time
+	Logger *slog.Logger
+	// Names adds the names and addresses of nodes to a payload. It is nil until the network is open.
+	Names func(kind string, payload []byte) []byte
 }
 
 // encode returns the payload of an event as JSON.
-func (j *journal) encode(kind string, payload any) ([]byte, error) {
+func (j *Journal) encode(kind string, payload any) ([]byte, error) {
 	b, err := json.Marshal(payload)
-	if err != nil || j.names == nil {
+	if err != nil || j.Names == nil {
 		return b, err
 	}
-	return j.names(kind, b), nil
+	return j.Names(kind, b), nil
 }
 
-// write puts an event into the outbox. Its return is the commit point. The ID is derived from
+// Write puts an event into the outbox. Its return is the commit point. The ID is derived from
 // the node, this boot and the cause, so that an event that is delivered twice is committed
 // once.
-func (j *journal) write(kind, cause, subject string, payload any) error {
-	return j.put(kind, j.id(cause), subject, payload)
+func (j *Journal) Write(kind, cause, subject string, payload any) error {
+	return j.Put(kind, j.ID(cause), subject, payload)
 }
 
-// put is like write, for an event with an ID of its own.
-func (j *journal) put(kind, id, subject string, payload any) error {
-	err := j.append(kind, id, subject, payload)
+// Put is like Write, for an event with an ID of its own.
+func (j *Journal) Put(kind, id, subject string, payload any) error {
+	err := j.Append(kind, id, subject, payload)
 	if errors.Is(err, outbox.ErrFull) {
 		// The outbox fills up if there is no leader for a long time. The node must keep
 		// running: it may be the one that brings a leader back.
-		j.logger.Error("outbox full; dropped a node event", "kind", kind, "id", id, "error", err)
+		j.Logger.Error("outbox full; dropped a node event", "kind", kind, "id", id, "error", err)
 		return nil
 	}
 	if err != nil {
@@ -99,22 +101,22 @@ func (j *journal) put(kind, id, subject string, payload any) error {
 	return nil
 }
 
-// append is like put, but fails if the outbox is full.
-func (j *journal) append(kind, id, subject string, payload any) error {
+// Append is like Put, but fails if the outbox is full.
+func (j *Journal) Append(kind, id, subject string, payload any) error {
 	b, err := j.encode(kind, payload)
 	if err != nil {
 		return err
 	}
-	n := note{Kind: kind, ID: id, Subject: subject, Time: j.clock().UnixNano(), Payload: b}
+	n := Note{Kind: kind, ID: id, Subject: subject, Time: j.Clock().UnixNano(), Payload: b}
 	item, _ := json.Marshal(n) // strings and valid JSON always encode
-	_, err = j.outbox.Append(item)
+	_, err = j.Outbox.Append(item)
 	return err
 }
 
-// id returns the ID of an event of this boot. It hashes a cause that is too long: causes
+// ID returns the ID of an event of this boot. It hashes a cause that is too long: causes
 // contain addresses.
-func (j *journal) id(cause string) string {
-	id := j.nodeID + "/" + j.boot + "/"
+func (j *Journal) ID(cause string) string {
+	id := j.NodeID + "/" + j.Boot + "/"
 	if len(id)+len(cause) > chain.MaxID {
 		sum := sha256.Sum256([]byte(cause))
 		cause = hex.EncodeToString(sum[:])
@@ -125,15 +127,15 @@ func (j *journal) id(cause string) string {
 // drainBatch is the number of notes delivered at a time.
 const drainBatch = 64
 
-// drain delivers the outbox to the chain until ctx ends.
-func (j *journal) drain(ctx context.Context, p *pipeline.Pipeline) error {
+// Drain delivers the outbox to the chain until ctx ends.
+func (j *Journal) Drain(ctx context.Context, p *pipeline.Pipeline) error {
 	for {
-		items, err := j.outbox.Peek(drainBatch)
+		items, err := j.Outbox.Peek(drainBatch)
 		if err != nil {
-			return &damage.Error{Path: j.dir, Remedy: damage.Reset, Err: err}
+			return &damage.Error{Path: j.Dir, Remedy: damage.Reset, Err: err}
 		}
 		if len(items) == 0 {
-			if !wait.On(ctx, j.outbox.Ready(0)) {
+			if !wait.On(ctx, j.Outbox.Ready(0)) {
 				return nil
 			}
 			continue
@@ -142,31 +144,31 @@ func (j *journal) drain(ctx context.Context, p *pipeline.Pipeline) error {
 			if ctx.Err() != nil {
 				return nil
 			}
-			j.logger.Debug("failed to deliver the outbox; will retry", "items", len(items), "error", err)
+			j.Logger.Debug("failed to deliver the outbox; will retry", "items", len(items), "error", err)
 			if !wait.For(ctx, time.Second) {
 				return nil
 			}
 			continue
 		}
-		if err := j.outbox.Ack(items[len(items)-1].ID); err != nil {
+		if err := j.Outbox.Ack(items[len(items)-1].ID); err != nil {
 			return fmt.Errorf("acknowledge the outbox: %w", err)
 		}
 	}
 }
 
 // deliver returns nil once every item is in the chain or can never be.
-func (j *journal) deliver(ctx context.Context, p *pipeline.Pipeline, items []outbox.Item) error {
+func (j *Journal) deliver(ctx context.Context, p *pipeline.Pipeline, items []outbox.Item) error {
 	proposals := make([]fsm.Proposal, 0, len(items))
 	for _, item := range items {
-		var n note
+		var n Note
 		if err := json.Unmarshal(item.Data, &n); err != nil {
 			// Retrying doesn't help, and this item must not hold up the others.
-			j.logger.Error("dropped a malformed outbox item", "item", item.ID, "error", err)
+			j.Logger.Error("dropped a malformed outbox item", "item", item.ID, "error", err)
 			continue
 		}
-		proposals = append(proposals, n.proposal(j.nodeID))
+		proposals = append(proposals, n.Proposal(j.NodeID))
 	}
-	acks, err := submit(ctx, p, proposals)
+	acks, err := Submit(ctx, p, proposals)
 	if err != nil {
 		return err
 	}
@@ -178,10 +180,10 @@ func (j *journal) deliver(ctx context.Context, p *pipeline.Pipeline, items []out
 			return ack.Err
 		}
 		level := slog.LevelError
-		if !strings.HasPrefix(proposals[i].ID, j.nodeID) && proposals[i].Kind != catalog.KindClusterRepair {
+		if !strings.HasPrefix(proposals[i].ID, j.NodeID) && proposals[i].Kind != catalog.KindClusterRepair {
 			level = slog.LevelInfo // the node has joined again, and can't speak for its previous ID
 		}
-		j.logger.Log(ctx, level, "node event rejected; dropping it", "kind", proposals[i].Kind, "error", ack.Err)
+		j.Logger.Log(ctx, level, "node event rejected; dropping it", "kind", proposals[i].Kind, "error", ack.Err)
 	}
 	return nil
 }
@@ -192,8 +194,8 @@ func retriable(ack nodeapi.Ack) bool {
 	return !ok || slices.Contains([]api.Code{api.NoLeader, api.NotReady, api.UnknownOutcome, api.QueueFull, api.DeadlineExceeded}, e.Code)
 }
 
-// submit submits events of workspace system, and waits for their results.
-func submit(ctx context.Context, p *pipeline.Pipeline, proposals []fsm.Proposal) ([]nodeapi.Ack, error) {
+// Submit submits events of workspace system, and waits for their results.
+func Submit(ctx context.Context, p *pipeline.Pipeline, proposals []fsm.Proposal) ([]nodeapi.Ack, error) {
 	pending, err := p.SubmitActsContext(ctx, proposals)
 	if err != nil {
 		return nil, err
@@ -201,19 +203,19 @@ func submit(ctx context.Context, p *pipeline.Pipeline, proposals []fsm.Proposal)
 	return pending.Wait(ctx)
 }
 
-// commit commits events of this node without the outbox, on the leader. It returns the first error.
-func (j *journal) commit(ctx context.Context, p *pipeline.Pipeline, state gates.State, events ...nodeapi.Act) error {
+// Commit commits events of this node without the outbox, on the leader. It returns the first error.
+func (j *Journal) Commit(ctx context.Context, p *pipeline.Pipeline, state gates.State, events ...nodeapi.Act) error {
 	var proposals []fsm.Proposal
 	for _, e := range events {
 		kind := catalog.KindOf(e.Payload)
 		b, err := j.encode(kind, e.Payload)
 		if err != nil {
-			return err
+			return fmt.Errorf("encode %s: %w", kind, err)
 		}
-		n := note{Kind: kind, ID: e.ID, Subject: state.Subject(kind, b), Time: j.clock().UnixNano(), Payload: b}
-		proposals = append(proposals, n.proposal(j.nodeID))
+		n := Note{Kind: kind, ID: e.ID, Subject: state.Subject(kind, b), Time: j.Clock().UnixNano(), Payload: b}
+		proposals = append(proposals, n.Proposal(j.NodeID))
 	}
-	acks, err := submit(ctx, p, proposals)
+	acks, err := Submit(ctx, p, proposals)
 	for i, ack := range acks {
 		if ack.Err != nil {
 			return fmt.Errorf("commit %s: %w", proposals[i].Kind, ack.Err)
@@ -222,7 +224,7 @@ func (j *journal) commit(ctx context.Context, p *pipeline.Pipeline, state gates.
 	return err
 }
 
-// record is like write, for the kind of a payload of package catalog.
-func (j *journal) record(cause, subject string, payload any) error {
-	return j.write(catalog.KindOf(payload), cause, subject, payload)
+// Record is like Write, for the kind of a payload of package catalog.
+func (j *Journal) Record(cause, subject string, payload any) error {
+	return j.Write(catalog.KindOf(payload), cause, subject, payload)
 }

@@ -1,4 +1,4 @@
-package node
+package journal
 
 import (
 	"bytes"
@@ -17,6 +17,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/testkit/leaderlog"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/outbox"
@@ -45,7 +47,7 @@ func (i *instant) Barrier(time.Duration) error { return nil }
 
 // telling is a node with events to record, and a leader that accepts them.
 type telling struct {
-	*journal
+	*Journal
 	fsm      *fsm.FSM
 	store    *ledgertest.Memory
 	pipeline *pipeline.Pipeline
@@ -61,14 +63,14 @@ func newTelling(t *testing.T, options outbox.Options) *telling {
 	}
 	t.Cleanup(func() { box.Close() })
 	n := &telling{store: ledgertest.NewMemory()}
-	n.fsm = newFSM(t, n.store, newGrowth(0))
-	leader := newLeaderLog(t)
+	n.fsm = leaderlog.NewFSM(t, n.store, wait.NewGrowth(0))
+	leader := leaderlog.New(t)
 	log := &instant{fsm: n.fsm}
-	for _, e := range leader.entries(1, 2) {
+	for _, e := range leader.Entries(1, 2) {
 		n.fsm.ApplyBatch([]*raft.Log{e})
 		log.index = e.Index
 	}
-	n.journal = &journal{nodeID: "n1", boot: "b00t", outbox: box, clock: time.Now, logger: slog.New(slog.NewTextHandler(&n.log, nil))}
+	n.Journal = &Journal{NodeID: "n1", Boot: "b00t", Outbox: box, Clock: time.Now, Logger: slog.New(slog.NewTextHandler(&n.log, nil))}
 	n.pipeline = pipeline.New(pipeline.Config{
 		NodeID: "n1", Log: log, View: n.fsm.View, Record: n.store.Record, Find: n.store.Find, Head: func() chain.Head { return n.fsm.View().Head() },
 		Clock: time.Now, Logger: slog.New(slog.DiscardHandler),
@@ -92,13 +94,13 @@ func (n *telling) drained(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- n.drain(ctx, n.pipeline) }()
-	for n.outbox.Len() > 0 {
+	go func() { ended <- n.Drain(ctx, n.pipeline) }()
+	for n.Outbox.Len() > 0 {
 		select {
 		case err := <-ended:
 			t.Fatalf("drain ended: %v", err)
 		case <-t.Context().Done():
-			t.Fatalf("%d items are left", n.outbox.Len())
+			t.Fatalf("%d items are left", n.Outbox.Len())
 		case <-time.After(time.Millisecond):
 		}
 	}
@@ -118,7 +120,7 @@ func (n *telling) told(t *testing.T) (ids []string) {
 		}
 		if h, err := chain.DecodeHeader(rec.Header); err != nil {
 			t.Fatal(err)
-		} else if h.Source == sourceNode {
+		} else if h.Source == Source {
 			ids = append(ids, strings.TrimPrefix(h.ID, "n1/b00t/"))
 		}
 	}
@@ -127,7 +129,7 @@ func (n *telling) told(t *testing.T) (ids []string) {
 
 func (n *telling) say(t *testing.T, cause string) {
 	t.Helper()
-	if err := n.write(catalog.KindMeshDisconnect, cause, "n2", catalog.MeshDisconnect{NodeID: "n2", Address: "a:1", Reason: "dead"}); err != nil {
+	if err := n.Write(catalog.KindMeshDisconnect, cause, "n2", catalog.MeshDisconnect{NodeID: "n2", Address: "a:1", Reason: "dead"}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -137,11 +139,11 @@ func (n *telling) say(t *testing.T, cause string) {
 func TestJournalDelivers(t *testing.T) {
 	n := newTelling(t, outbox.Options{})
 	n.say(t, "first")
-	if _, err := n.outbox.Append([]byte("not an event")); err != nil {
+	if _, err := n.Outbox.Append([]byte("not an event")); err != nil {
 		t.Fatal(err)
 	}
 	refused := catalog.MeshDisconnect{} // lacks fields that its schema requires
-	if err := n.write("no.such.kind", "refused", "", refused); err != nil {
+	if err := n.Write("no.such.kind", "refused", "", refused); err != nil {
 		t.Fatal(err)
 	}
 	var want []string
@@ -171,7 +173,7 @@ func TestJournalFull(t *testing.T) {
 	for i := range 20 {
 		n.say(t, fmt.Sprint(i))
 	}
-	kept := n.outbox.Len()
+	kept := n.Outbox.Len()
 	if kept == 0 || kept == 20 {
 		t.Fatalf("%d of 20 events are kept", kept)
 	}
@@ -185,24 +187,24 @@ func TestJournalFull(t *testing.T) {
 	if got := n.told(t); len(got) != kept+1 || got[kept] != "after" {
 		t.Errorf("the chain has %v", got)
 	}
-	if err := n.outbox.Close(); err != nil {
+	if err := n.Outbox.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.write("mesh.connect", "x", "", struct{}{}); err == nil || errors.Is(err, outbox.ErrFull) {
+	if err := n.Write("mesh.connect", "x", "", struct{}{}); err == nil || errors.Is(err, outbox.ErrFull) {
 		t.Errorf("a closed outbox: %v", err)
 	}
 }
 
 // TestJournalID checks IDs for causes that are longer than an ID may be.
 func TestJournalID(t *testing.T) {
-	w := &journal{nodeID: "n1", boot: "b00t"}
-	if id := w.id("init"); id != "n1/b00t/init" {
+	w := &Journal{NodeID: "n1", Boot: "b00t"}
+	if id := w.ID("init"); id != "n1/b00t/init" {
 		t.Errorf("id is %s", id)
 	}
 	long := make([]byte, chain.MaxID)
 	rand.Read(long)
-	a, b := w.id(fmt.Sprintf("%x1", long)), w.id(fmt.Sprintf("%x2", long))
-	if len(a) > chain.MaxID || a == b || a != w.id(fmt.Sprintf("%x1", long)) {
+	a, b := w.ID(fmt.Sprintf("%x1", long)), w.ID(fmt.Sprintf("%x2", long))
+	if len(a) > chain.MaxID || a == b || a != w.ID(fmt.Sprintf("%x1", long)) {
 		t.Errorf("ids are %s and %s", a, b)
 	}
 }

@@ -1,4 +1,6 @@
-package node
+// Package purge removes redacted and expired payloads from raft's log, and says when a node's disk has no copy left. It
+// doesn't decide what is erased: the chain's entries say that.
+package purge
 
 import (
 	"cmp"
@@ -7,17 +9,21 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/storage/damage"
 	"github.com/exonode/exonode/internal/storage/datadir"
+	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/pipeline"
 )
 
-// purge removes the bytes of redacted and expired envelopes from this node's disk, in the background.
+// Purge removes the bytes of redacted and expired envelopes from this node's disk, in the background.
 // The ledger erases them when the redaction is applied, but they are then still in raft's log.
 // A sweep counts as a redaction: a retry can put even an old payload into raft's log again.
 // The outbox isn't affected: it only contains events for
@@ -25,13 +31,11 @@ import (
 //
 // A file in the data directory records what is done. After a crash before that file is written,
 // the next start repeats the work, as for a node that was offline.
-type purge struct {
-	*process
-	store *storage
-	host  *raftHost
+type Purge struct {
+	cfg Config
 	// poke requests an immediate check.
 	poke chan struct{}
-	// forgotten is the newest redaction whose event has left raft's log. Only run's goroutine uses it.
+	// forgotten is the newest redaction whose event has left raft's log. Only Run's goroutine uses it.
 	forgotten uint64
 
 	mu sync.Mutex // guards the fields below
@@ -62,13 +66,27 @@ const (
 	purgeAgain = 2 * time.Second
 	// purgePoll is the interval at which the ledger is asked whether it has finished.
 	purgePoll = 100 * time.Millisecond
+	// answerWithin limits the wait in State. A member that asks waits twice as long.
+	answerWithin = 500 * time.Millisecond
 )
 
-// openPurge reads what is already done.
-func openPurge(store *storage, host *raftHost) (*purge, error) {
-	path := store.dir.Path(datadir.PurgedFile)
-	p := &purge{process: store.process, store: store, host: host, poke: make(chan struct{}, 1), changed: make(chan struct{})}
-	b, err := store.dir.Files().ReadFile(path)
+// Config connects a Purge with its node.
+type Config struct {
+	// Dir is the open data directory, with its ledger and state machine.
+	Dir    *datadir.Dir
+	Growth *wait.Growth
+	Board  *damage.Board
+	// Forget returns once no file of raft's log has the entries up to an applied index.
+	Forget func(ctx context.Context, index uint64) error
+	Now    func() time.Time
+	Log    *slog.Logger
+}
+
+// Open reads what is already done.
+func Open(cfg Config) (*Purge, error) {
+	path := cfg.Dir.Path(datadir.PurgedFile)
+	p := &Purge{cfg: cfg, poke: make(chan struct{}, 1), changed: make(chan struct{})}
+	b, err := cfg.Dir.Files().ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	}
@@ -80,11 +98,11 @@ func openPurge(store *storage, host *raftHost) (*purge, error) {
 		return p, nil // repeating the work is harmless
 	}
 	// If the entry is in an archive that is down, it is old, and raft's log has long lost what it redacted.
-	ctx, cancel := context.WithTimeout(context.Background(), optionalRead)
+	ctx, cancel := context.WithTimeout(context.Background(), reads.Optional)
 	defer cancel()
-	h, err := store.read(ctx).Header(last.Sequence)
+	h, err := p.read(ctx).Header(last.Sequence)
 	sameChain := err == nil && chain.HeaderHash(h) == last.Hash
-	if !sameChain && !notAtHand(err) {
+	if !sameChain && !reads.NotAtHand(err) {
 		return p, nil
 	}
 	if len(last.Times) == 0 {
@@ -95,8 +113,12 @@ func openPurge(store *storage, host *raftHost) (*purge, error) {
 	return p, nil
 }
 
-// run removes redacted payloads from the disk for as long as the node runs.
-func (p *purge) run(ctx context.Context) error {
+func (p *Purge) read(ctx context.Context) ledger.Reader {
+	return p.cfg.Dir.Ledger.Reader(ctx, ledger.ReachPeers)
+}
+
+// Run removes redacted payloads from the disk for as long as the node runs.
+func (p *Purge) Run(ctx context.Context) error {
 	for {
 		err := p.purgeNew(ctx)
 		if ctx.Err() != nil {
@@ -104,7 +126,7 @@ func (p *purge) run(ctx context.Context) error {
 		}
 		size := p.attempted(err)
 		if err != nil {
-			p.log.Warn("failed to purge redacted payloads from disk; will retry", "error", err)
+			p.cfg.Log.Warn("failed to purge redacted payloads from disk; will retry", "error", err)
 			if !wait.For(ctx, purgeAgain) {
 				return nil
 			}
@@ -115,7 +137,7 @@ func (p *purge) run(ctx context.Context) error {
 			return nil
 		case <-p.poke:
 			continue
-		case <-p.store.growth.beyond(size):
+		case <-p.cfg.Growth.Beyond(size):
 		}
 		select {
 		case <-ctx.Done():
@@ -127,7 +149,7 @@ func (p *purge) run(ctx context.Context) error {
 
 // attempted tells waiting callers how an attempt ended. It returns the number of entries
 // searched so far.
-func (p *purge) attempted(err error) (size uint64) {
+func (p *Purge) attempted(err error) (size uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.problem = ""
@@ -141,19 +163,19 @@ func (p *purge) attempted(err error) (size uint64) {
 
 // purgeNew searches the entries added since the last attempt for redactions, and carries them
 // out.
-func (p *purge) purgeNew(ctx context.Context) error {
+func (p *Purge) purgeNew(ctx context.Context) error {
 	p.mu.Lock()
 	from := p.size
 	last := p.last
 	p.mu.Unlock()
-	meta := p.store.ledger.Meta()
+	meta := p.cfg.Dir.Ledger.Meta()
 	// A purge covers all that came before it, so only the newest entry of each kind is read. One that is in an archive
 	// that is down must not delay the purge for the other.
 	var found, redacted bool
 	var failed error
 	for _, kind := range []string{chain.RedactKind, chain.ExpireKind} {
 		filter := chain.Filter{Workspace: pipeline.SystemWorkspace, Kind: kind}
-		for r, err := range scanAround(p.store.read(ctx), filter, from, meta.Head.Size, true, nil) {
+		for r, err := range reads.ScanAround(p.read(ctx), filter, from, meta.Head.Size, true, nil) {
 			if err != nil {
 				failed = err
 			} else {
@@ -169,7 +191,7 @@ func (p *purge) purgeNew(ctx context.Context) error {
 	if failed != nil && !found {
 		return fmt.Errorf("look for redactions and sweeps: %w", failed)
 	}
-	if found && p.board.State().Rejoining {
+	if found && p.cfg.Board.State().Rejoining {
 		return errors.New("the node's previous state stays on its disk until it has caught up")
 	}
 	if found {
@@ -177,7 +199,7 @@ func (p *purge) purgeNew(ctx context.Context) error {
 		// Raft's log contains the events as they were submitted. Each is in an earlier command
 		// than its redaction.
 		if p.forgotten != last.Sequence {
-			if err := p.host.forget(ctx, meta.Applied); err != nil {
+			if err := p.cfg.Forget(ctx, meta.Applied); err != nil {
 				return err
 			}
 			p.forgotten = last.Sequence
@@ -185,14 +207,14 @@ func (p *purge) purgeNew(ctx context.Context) error {
 		if err := p.awaitLedger(ctx, meta.Head.Size); err != nil {
 			return err
 		}
-		last.At = p.faults.Now()
+		last.At = p.cfg.Now()
 		if redacted || failed != nil { // an entry that couldn't be read may be a redaction
 			last.Times = last.Times.with(last.Sequence, last.At)
 		}
 		if err := p.save(last); err != nil {
 			return err
 		}
-		p.log.Info("purged redacted payloads from disk", "through", last.Sequence, "took", time.Since(began).Round(time.Millisecond))
+		p.cfg.Log.Info("purged redacted payloads from disk", "through", last.Sequence, "took", time.Since(began).Round(time.Millisecond))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -202,29 +224,29 @@ func (p *purge) purgeNew(ctx context.Context) error {
 }
 
 // save records what is done.
-func (p *purge) save(done purged) error {
-	if p.store.view().Rules() < gates.PurgeTimesRules {
+func (p *Purge) save(done purged) error {
+	if p.cfg.Dir.FSM.View().Rules() < gates.PurgeTimesRules {
 		done.Times = nil
 	}
 	b, err := json.Marshal(done)
 	if err != nil {
 		return err
 	}
-	return p.store.dir.Replace(datadir.PurgedFile, b)
+	return p.cfg.Dir.Replace(datadir.PurgedFile, b)
 }
 
 // awaitLedger returns once the ledger has carried out the redactions and sweeps among its first entries, in
 // compressed segments, the name index and the archive too. It returns an error if something prevents that.
-func (p *purge) awaitLedger(ctx context.Context, size uint64) error {
-	if err := p.store.growth.await(ctx, size); err != nil { // the ledger then knows the sweeps
+func (p *Purge) awaitLedger(ctx context.Context, size uint64) error {
+	if err := p.cfg.Growth.Await(ctx, size); err != nil { // the ledger then knows the sweeps
 		return err
 	}
 	for {
 		// Before these rules, the archive is unused, and no round would ever find it clean.
-		if p.store.view().Rules() < gates.RepairRules && p.store.ledger.Unerased() == 0 {
+		if p.cfg.Dir.FSM.View().Rules() < gates.RepairRules && p.cfg.Dir.Ledger.Unerased() == 0 {
 			return nil
 		}
-		if pending, obstacle := p.store.ledger.Erasing(); !pending || obstacle != nil {
+		if pending, obstacle := p.cfg.Dir.Ledger.Erasing(); !pending || obstacle != nil {
 			return obstacle
 		}
 		if !wait.For(ctx, purgePoll) {
@@ -233,19 +255,19 @@ func (p *purge) awaitLedger(ctx context.Context, size uint64) error {
 	}
 }
 
-// methodPurged is the call that asks a member for the state of its purge.
-const methodPurged = "purged"
+// Method is the call that asks a member for the state of its purge.
+const Method = "purged"
 
-// purgeState is a member's answer about a redaction.
-type purgeState struct {
+// State is a member's answer about a redaction.
+type State struct {
 	Gone    time.Time `json:"gone"` // zero until it is done
 	Problem string    `json:"problem,omitempty"`
 }
 
-// state reports whether a redaction is done. If not, it requests an immediate purge and waits
+// State reports whether a redaction is done. If not, it requests an immediate purge and waits
 // for a moment, so that callers needn't poll often.
-func (p *purge) state(ctx context.Context, sequence uint64) (purgeState, error) {
-	ctx, cancel := context.WithTimeout(ctx, askFor/2)
+func (p *Purge) State(ctx context.Context, sequence uint64) (State, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	for {
 		p.mu.Lock()
@@ -255,16 +277,16 @@ func (p *purge) state(ctx context.Context, sequence uint64) (purgeState, error) 
 		changed := p.changed
 		p.mu.Unlock()
 		if sequence < size {
-			return purgeState{Gone: cmp.Or(last.Times.of(sequence), last.At)}, nil
+			return State{Gone: cmp.Or(last.Times.of(sequence), last.At)}, nil
 		}
 		wait.Wake(p.poke, struct{}{})
 		if problem != "" {
-			return purgeState{Problem: problem}, nil
+			return State{Problem: problem}, nil
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return purgeState{}, nil
+			return State{}, nil
 		}
 	}
 }

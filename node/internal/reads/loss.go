@@ -1,4 +1,4 @@
-package node
+package reads
 
 import (
 	"errors"
@@ -8,9 +8,9 @@ import (
 	"github.com/exonode/exonode/ledger"
 )
 
-// scanAround is like r.Scan, but leaves out the entries that can't be read because of a recorded loss. It is for the
+// ScanAround is like r.Scan, but leaves out the entries that can't be read because of a recorded loss. It is for the
 // node's own duties, which would otherwise retry them for ever. It tells skipped of each gap, unless that is nil.
-func scanAround(
+func ScanAround(
 	r ledger.Reader, f chain.Filter, from, to uint64, reverse bool, skipped func(*chain.LostError),
 ) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
@@ -46,7 +46,7 @@ func scanAround(
 	}
 }
 
-// unreadSpan has the sequences [from, to), which scanAround still has to read.
+// unreadSpan has the sequences [from, to), which ScanAround still has to read.
 type unreadSpan struct{ from, to uint64 }
 
 func (s unreadSpan) contains(seq uint64) bool { return s.from <= seq && seq < s.to }

@@ -1,4 +1,4 @@
-package node
+package reads
 
 import (
 	"context"
@@ -7,6 +7,6 @@ import (
 )
 
 // Outlines implements forecast.Index.
-func (r *reader) Outlines(ctx context.Context, from, to uint64, visit func(*seek.Outline)) error {
-	return readError(r.read(ctx).Outlines(from, to, visit))
+func (r *Reader) Outlines(ctx context.Context, from, to uint64, visit func(*seek.Outline)) error {
+	return Error(r.read(ctx).Outlines(from, to, visit))
 }

@@ -1,8 +1,9 @@
-package node
+package reads
 
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
@@ -16,7 +17,7 @@ var policyKinds = [...]string{catalog.KindGovernanceAmend, catalog.KindGovernanc
 
 // PolicyAt implements nodeapi.Reader. The chain contains every policy, so a past one can be
 // read without folding the entries again.
-func (r *reader) PolicyAt(ctx context.Context, size uint64) (nodeapi.Policy, error) {
+func (r *Reader) PolicyAt(ctx context.Context, size uint64) (nodeapi.Policy, error) {
 	var newest *chain.Record
 	from := uint64(0)
 	for _, kind := range policyKinds {
@@ -40,6 +41,18 @@ func (r *reader) PolicyAt(ctx context.Context, size uint64) (nodeapi.Policy, err
 		Policy     json.RawMessage `json:"policy"`
 		ToRevision uint64          `json:"to_revision"`
 	}{ToRevision: 1}
-	err := decodePayload(newest, &p)
+	err := DecodePayload(newest, &p)
 	return nodeapi.Policy{Document: p.Policy, Hash: chain.PolicyHash(p.Policy), Revision: p.ToRevision, Sequence: newest.Sequence}, err
+}
+
+// DecodePayload decodes the payload of an entry of workspace system, which is never redacted.
+func DecodePayload(rec *chain.Record, into any) error {
+	e, err := chain.DecodeEnvelope(rec.Envelope)
+	if err == nil {
+		err = json.Unmarshal(e.Payload, into)
+	}
+	if err != nil {
+		return fmt.Errorf("entry %d: %w", rec.Sequence, err)
+	}
+	return nil
 }

@@ -1,12 +1,12 @@
-package node
+// Package reads serves a node's reads from its ledger. It waits for the consistency that a caller wants, and converts the
+// ledger's errors to those of the API. It checks no rights: the server does that.
+package reads
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"iter"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -18,109 +18,60 @@ import (
 	"github.com/exonode/exonode/node/pipeline"
 )
 
-// growth tells readers when the chain grows.
-type growth struct {
-	waiting atomic.Int32 // calls of await that are blocked
-
-	mu   sync.Mutex // guards the fields below
-	size uint64
-	// moved is closed and replaced when size grows.
-	moved chan struct{}
-}
-
-func newGrowth(size uint64) *growth { return &growth{size: size, moved: make(chan struct{})} }
-
-func (g *growth) set(size uint64) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if size <= g.size {
-		return
-	}
-	g.size = size
-	close(g.moved)
-	g.moved = make(chan struct{})
-}
-
-var closedChannel = func() chan struct{} {
-	c := make(chan struct{})
-	close(c)
-	return c
-}()
-
-// beyond returns a channel that is closed once there are more than size entries.
-func (g *growth) beyond(size uint64) <-chan struct{} {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.size > size {
-		return closedChannel
-	}
-	return g.moved
-}
-
-// await returns once the chain has at least size entries.
-func (g *growth) await(ctx context.Context, size uint64) error {
-	for {
-		g.mu.Lock()
-		have := g.size
-		moved := g.moved
-		g.mu.Unlock()
-		if have >= size {
-			return nil
-		}
-		g.waiting.Add(1)
-		grown := wait.On(ctx, moved)
-		g.waiting.Add(-1)
-		if !grown {
-			return ctx.Err()
-		}
-	}
-}
-
-// awaited reports whether a call of await is waiting.
-func (g *growth) awaited() bool { return g.waiting.Load() > 0 }
-
-// reader implements nodeapi.Reader over the ledger.
-type reader struct {
+// Reader implements nodeapi.Reader over the ledger. node.Node embeds it, so its exported names are part of the public API.
+type Reader struct {
 	// Prover has no deadline. The server uses ProverFor.
 	nodeapi.Prover
 	store    *ledger.Store
-	growth   *growth
+	growth   *wait.Growth
 	pipeline *pipeline.Pipeline
 	view     func() *fsm.View
-	clock    *chainClock
+	now      func() time.Time
 	chainID  chain.ID
 }
 
-// readError is like nodeapi.StoreError, but lets the caller retry if an entry is not at hand. After a deadline, the
-// error thus says what the node was waiting for.
-func readError(err error) error {
-	if lost, ok := errors.AsType[*chain.LostError](err); ok {
-		return nodeapi.Lost(lost)
-	}
-	if !notAtHand(err) || errors.As(err, new(*nodeapi.Interrupted)) {
-		return nodeapi.StoreError(err)
-	}
-	hint := "retry, or use another node"
-	if ledger.IsArchiveFailure(err) {
-		hint = "retry later; `exonode status` shows the archive's problems, and what to do"
-	}
-	return &api.Error{Code: api.NotReady, Message: err.Error(), Hint: hint, RetryAfterMillis: 200}
+// Config connects a Reader with its node.
+type Config struct {
+	Store *ledger.Store
+	// Growth and View follow the applied entries. Now returns the chain's time.
+	Growth *wait.Growth
+	View   func() *fsm.View
+	Now    func() time.Time
+	// Pipeline asks the leader for the chain's size.
+	Pipeline *pipeline.Pipeline
+	ChainID  chain.ID
 }
 
+// New returns a Reader. It is safe for concurrent use.
+func New(cfg Config) *Reader {
+	r := &Reader{store: cfg.Store, growth: cfg.Growth, pipeline: cfg.Pipeline, view: cfg.View, now: cfg.Now, chainID: cfg.ChainID}
+	r.Prover = r.ProverFor(context.Background())
+	return r
+}
+
+// The server looks for these at run time, and would do without them.
+var (
+	_ nodeapi.ContextProver = (*Reader)(nil)
+	_ nodeapi.EventCounter  = (*Reader)(nil)
+	_ nodeapi.NameIndex     = (*Reader)(nil)
+	_ nodeapi.Prefetcher    = (*Reader)(nil)
+	_ nodeapi.Searcher      = (*Reader)(nil)
+)
+
 // read returns the ledger's reader for one request.
-func (r *reader) read(ctx context.Context) ledger.Reader {
+func (r *Reader) read(ctx context.Context) ledger.Reader {
 	return r.store.Reader(ctx, ledger.ReachPeers)
 }
 
 // ProverFor implements nodeapi.ContextProver.
-func (r *reader) ProverFor(ctx context.Context) nodeapi.Prover { return prover{r.read(ctx)} }
+func (r *Reader) ProverFor(ctx context.Context) nodeapi.Prover { return prover{r.read(ctx)} }
 
 // prover implements nodeapi.Prover. It converts the error of a proof if an entry is not at hand. The server converts all others.
 type prover struct{ ledger ledger.Reader }
 
 func proved[T any](proof T, err error) (T, error) {
-	if notAtHand(err) {
-		err = readError(err)
+	if NotAtHand(err) {
+		err = Error(err)
 	}
 	return proof, err
 }
@@ -136,22 +87,22 @@ func (p prover) ConsistencyProof(from, to uint64) ([]chain.Hash, error) {
 func (p prover) RootAt(size uint64) (chain.Hash, error) { return proved(p.ledger.RootAt(size)) }
 
 // View implements nodeapi.Reader.
-func (r *reader) View() *fsm.View { return r.view() }
+func (r *Reader) View() *fsm.View { return r.view() }
 
 // Now implements nodeapi.Reader.
-func (r *reader) Now() time.Time { return r.clock.Now() }
+func (r *Reader) Now() time.Time { return r.now() }
 
 // AwaitSize implements acts.Chain.
-func (r *reader) AwaitSize(ctx context.Context, size uint64) error { return r.growth.await(ctx, size) }
+func (r *Reader) AwaitSize(ctx context.Context, size uint64) error { return r.growth.Await(ctx, size) }
 
 // Slot implements acts.Chain. It never waits for the archive, and for a peer only as long as the ledger does.
-func (r *reader) Slot(key chain.Key) (chain.Slot, bool, error) {
+func (r *Reader) Slot(key chain.Key) (chain.Slot, bool, error) {
 	slot, ok, err := r.read(context.Background()).Find(key)
-	return slot, ok, readError(err)
+	return slot, ok, Error(err)
 }
 
 // Await implements nodeapi.Reader.
-func (r *reader) Await(ctx context.Context, c nodeapi.Consistency) (uint64, error) {
+func (r *Reader) Await(ctx context.Context, c nodeapi.Consistency) (uint64, error) {
 	need := uint64(0)
 	switch c.Level {
 	case nodeapi.Linearizable:
@@ -163,7 +114,7 @@ func (r *reader) Await(ctx context.Context, c nodeapi.Consistency) (uint64, erro
 	case nodeapi.Session:
 		need = c.Sequence + 1
 	}
-	if err := r.growth.await(ctx, need); err != nil {
+	if err := r.growth.Await(ctx, need); err != nil {
 		if errors.Is(err, context.Canceled) {
 			return 0, err
 		}
@@ -178,28 +129,28 @@ func (r *reader) Await(ctx context.Context, c nodeapi.Consistency) (uint64, erro
 }
 
 // Head implements nodeapi.Reader.
-func (r *reader) Head(context.Context) (nodeapi.Head, error) {
+func (r *Reader) Head(context.Context) (nodeapi.Head, error) {
 	m := r.store.Meta()
 	return nodeapi.Head{Head: m.Head, Root: m.Root, Chain: r.chainID, Epoch: r.view().Epoch()}, nil
 }
 
 // Record implements nodeapi.Reader.
-func (r *reader) Record(ctx context.Context, seq uint64) (chain.Record, error) {
-	rec, err := recordOrHeader(ctx, r.read(ctx), seq)
+func (r *Reader) Record(ctx context.Context, seq uint64) (chain.Record, error) {
+	rec, err := RecordOrHeader(ctx, r.read(ctx), seq)
 	if errors.Is(err, chain.ErrNotFound) {
 		return chain.Record{}, &api.Error{
 			Code:    api.NotFound,
 			Message: fmt.Sprintf("entry %d does not exist; this node has %d entries", seq, r.store.Meta().Head.Size),
 		}
 	}
-	return rec, readError(err)
+	return rec, Error(err)
 }
 
 // Lookup implements nodeapi.Reader.
-func (r *reader) Lookup(ctx context.Context, key chain.Key) (nodeapi.Lookup, error) {
+func (r *Reader) Lookup(ctx context.Context, key chain.Key) (nodeapi.Lookup, error) {
 	slot, ok, err := r.read(ctx).Find(key)
 	if err != nil {
-		return nodeapi.Lookup{}, readError(err)
+		return nodeapi.Lookup{}, Error(err)
 	}
 	if !ok {
 		return nodeapi.Lookup{}, &api.Error{
@@ -211,19 +162,19 @@ func (r *reader) Lookup(ctx context.Context, key chain.Key) (nodeapi.Lookup, err
 }
 
 // Grown implements nodeapi.Reader.
-func (r *reader) Grown(size uint64) <-chan struct{} { return r.growth.beyond(size) }
+func (r *Reader) Grown(size uint64) <-chan struct{} { return r.growth.Beyond(size) }
 
 // TreeSize implements nodeapi.Tiles.
-func (r *reader) TreeSize(context.Context) (uint64, error) { return r.store.Meta().Head.Size, nil }
+func (r *Reader) TreeSize(context.Context) (uint64, error) { return r.store.Meta().Head.Size, nil }
 
 // ReadTile implements nodeapi.Tiles.
-func (r *reader) ReadTile(ctx context.Context, level int, index uint64, width int) ([]byte, error) {
+func (r *Reader) ReadTile(ctx context.Context, level int, index uint64, width int) ([]byte, error) {
 	tile, err := r.read(ctx).ReadTile(level, index, width)
-	return tile, readError(err)
+	return tile, Error(err)
 }
 
 // Headers implements nodeapi.Tiles.
-func (r *reader) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte, error] {
+func (r *Reader) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		for rec, err := range r.Scan(ctx, chain.Filter{}, from, to, false) {
 			if !yield(rec.Header, err) || err != nil {

@@ -1,4 +1,4 @@
-package node
+package reads
 
 import (
 	"context"
@@ -15,24 +15,24 @@ import (
 // This file hands the server's searches to the ledger, and converts its errors.
 
 // Scan implements nodeapi.Reader.
-func (r *reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+func (r *Reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return r.Search(ctx, seek.Query{Filter: f, From: from, To: to, Reverse: reverse})
 }
 
 // Topic implements nodeapi.Searcher.
-func (r *reader) Topic(ctx context.Context, seq uint64) (seek.Topic, error) {
+func (r *Reader) Topic(ctx context.Context, seq uint64) (seek.Topic, error) {
 	t, err := r.read(ctx).Topic(seq)
-	return t, readError(err)
+	return t, Error(err)
 }
 
 // Search implements nodeapi.Searcher.
-func (r *reader) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
+func (r *Reader) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
-		for rec, err := range recordsOrHeaders(ctx, r.read(nodeapi.WithoutScanLimit(ctx)), q) {
+		for rec, err := range RecordsOrHeaders(ctx, r.read(nodeapi.WithoutScanLimit(ctx)), q) {
 			if i, ok := errors.AsType[*ledger.Interrupted](err); ok {
 				err = &nodeapi.Interrupted{Next: i.Next, Err: i.Err}
 			}
-			if !yield(rec, readError(err)) || err != nil {
+			if !yield(rec, Error(err)) || err != nil {
 				return
 			}
 		}
@@ -40,27 +40,27 @@ func (r *reader) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Recor
 }
 
 // CountEvents implements nodeapi.EventCounter.
-func (r *reader) CountEvents(ctx context.Context, f chain.Filter, to uint64) (n, rest uint64, err error) {
+func (r *Reader) CountEvents(ctx context.Context, f chain.Filter, to uint64) (n, rest uint64, err error) {
 	return r.read(ctx).CountEvents(f, to)
 }
 
 // WorkspaceNames implements nodeapi.NameIndex.
-func (r *reader) WorkspaceNames(ctx context.Context, prefix string) ([]string, error) {
+func (r *Reader) WorkspaceNames(ctx context.Context, prefix string) ([]string, error) {
 	names, err := r.read(ctx).Workspaces(prefix)
-	return names, readError(err)
+	return names, Error(err)
 }
 
 // KindNames implements nodeapi.NameIndex.
-func (r *reader) KindNames(ctx context.Context, prefix string) ([]string, error) {
+func (r *Reader) KindNames(ctx context.Context, prefix string) ([]string, error) {
 	names, err := r.read(ctx).Kinds(prefix)
-	return names, readError(err)
+	return names, Error(err)
 }
 
 // Prefetch implements nodeapi.Prefetcher.
-func (r *reader) Prefetch(ctx context.Context, seqs []uint64) ([]chain.Header, error) {
+func (r *Reader) Prefetch(ctx context.Context, seqs []uint64) ([]chain.Header, error) {
 	headers, err := r.read(ctx).Prefetch(seqs)
 	if e, archived := errors.AsType[*segments.ArchiveError](err); archived && isOutage(e) {
-		return nil, readError(err) // the caller's own read would take another wait
+		return nil, Error(err) // the caller's own read would take another wait
 	}
 	return headers, nil
 }
@@ -82,8 +82,8 @@ func fallsBack(ctx context.Context, err error) (near uint64, ok bool) {
 	return e.Sequence, !isOutage(e)
 }
 
-// recordOrHeader is like r.Record.
-func recordOrHeader(ctx context.Context, r ledger.Reader, seq uint64) (chain.Record, error) {
+// RecordOrHeader is like r.Record.
+func RecordOrHeader(ctx context.Context, r ledger.Reader, seq uint64) (chain.Record, error) {
 	read := r.Record
 	if nodeapi.Brief(ctx) {
 		read = r.Brief
@@ -96,8 +96,8 @@ func recordOrHeader(ctx context.Context, r ledger.Reader, seq uint64) (chain.Rec
 	return chain.Record{Sequence: seq, Header: header}, err
 }
 
-// recordsOrHeaders is like r.Search. A reverse search doesn't fall back, nor does a count.
-func recordsOrHeaders(ctx context.Context, r ledger.Reader, q seek.Query) iter.Seq2[chain.Record, error] {
+// RecordsOrHeaders is like r.Search. A reverse search doesn't fall back, nor does a count.
+func RecordsOrHeaders(ctx context.Context, r ledger.Reader, q seek.Query) iter.Seq2[chain.Record, error] {
 	q.Brief = nodeapi.Brief(ctx)
 	if q.Reverse || q.Tally != nil || !nodeapi.HeaderFallback(ctx) {
 		return r.Search(ctx, q)
@@ -131,7 +131,7 @@ func searchWithFallback(ctx context.Context, r ledger.Reader, q seek.Query, from
 
 // yieldIfMatch yields an entry, or only its header, if it matches a filter. It reports whether the search may continue.
 func yieldIfMatch(ctx context.Context, r ledger.Reader, filter chain.Filter, seq uint64, yield func(chain.Record, error) bool) bool {
-	rec, err := recordOrHeader(ctx, r, seq)
+	rec, err := RecordOrHeader(ctx, r, seq)
 	if err != nil {
 		yield(rec, err)
 		return false

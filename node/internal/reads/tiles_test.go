@@ -1,4 +1,4 @@
-package node
+package reads
 
 import (
 	"bytes"
@@ -6,12 +6,13 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/ledger/ledgertest"
 )
 
-var _ nodeapi.Tiles = (*reader)(nil)
+var _ nodeapi.Tiles = (*Reader)(nil)
 
 // TestReaderTiles: headers and tiles of a stored ledger make the root that it says.
 func TestReaderTiles(t *testing.T) {
@@ -23,7 +24,7 @@ func TestReaderTiles(t *testing.T) {
 	if err := s.Commit(ledgertest.NewBuilder(1).NextN(300, 10)); err != nil {
 		t.Fatal(err)
 	}
-	r := reader{store: s, growth: newGrowth(300), view: func() *fsm.View { return new(fsm.View) }}
+	r := Reader{store: s, growth: wait.NewGrowth(300), view: func() *fsm.View { return new(fsm.View) }}
 	ctx := t.Context()
 	size, err := r.TreeSize(ctx)
 	if err != nil || size < 300 {

@@ -78,14 +78,14 @@ outcast: # Node n3 exits because it believes that it was removed.
   checkers: [replicas, recovery]
   edits:
   - in: node
-    find: "if !member && n.members.removed(self) {"
+    find: "if !member && n.members.RemovalRecorded(self) {"
     before: |
       if planted("outcast") && n.cfg.Name == "n3" && n.store.head().Size > 100 { return removed }
 
 overwrite: # A leader may cut committed entries from a follower's log.
   forks: true
   edits:
-  - in: node
+  - in: internal/cluster
     find: "if !d.destroys() {"
     replace: 'if planted("overwrite") || !d.destroys() {'
 

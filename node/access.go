@@ -1,0 +1,25 @@
+package node
+
+import (
+	"time"
+
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/internal/access"
+)
+
+// newAccess connects package access to the node. used notes each use of a valid token.
+func newAccess(s *storage, used func(gates.Token, time.Time)) *access.Access {
+	return access.New(access.Config{
+		Open:      len(s.cfg.Cluster.Genesis.Grants) == 0,
+		Anonymous: s.cfg.API.Anonymous,
+		View:      s.view,
+		Waiting:   func() string { return s.waiting.Load().(string) },
+		Now:       s.clock.Now,
+		Record:    s.journal.Write,
+		Used:      used,
+		Log:       s.log,
+	})
+}
+
+// SplitToken returns the parts of a token, exo_<id>_<secret>.
+func SplitToken(token string) (id, secret string, ok bool) { return access.SplitToken(token) }
