@@ -47,7 +47,7 @@ func TestNodeReadsWithContext(t *testing.T) {
 			stored = append(stored, name)
 		}
 	})
-	if !slices.Equal(stored, []string{"node/checkpoint.go", "node/peers.go"}) {
+	if !slices.Equal(stored, []string{"node/notary.go", "node/network_calls.go"}) {
 		t.Errorf("these files read expired payloads: %v", stored)
 	}
 	checked, imports := 0, readImports(t)

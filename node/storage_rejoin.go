@@ -17,7 +17,7 @@ import (
 )
 
 // This file is the side of a damaged node that asks whether it may rejoin. The leader's side is in
-// replacement.go.
+// planner_replacement.go.
 
 const (
 	// rejoinPatience is how long a damaged node waits for the other voters. They may be starting too.
