@@ -48,15 +48,40 @@ export const changesPeriods = ({ differences = [] }) => differences.some(ofPerio
  * @param {Checked} checked @param {Promise<import("./deletion.js").Preview> | false} deletion @param {AbortSignal} signal
  */
 export function consequences({ canonical, from_revision, differences }, deletion, signal) {
-	if (!differences) return [h("section", null, h("h3", null, "Nothing would change"), h("p", null, `This is the same as policy ${from_revision}, which is in force.`))];
+	if (!differences)
+		return [
+			h(
+				"section",
+				null,
+				h("h3", null, "Nothing would change"),
+				h("p", null, `This is the same as policy ${from_revision}, which is in force.`),
+			),
+		];
 	const line = (/** @type {"del" | "ins"} */ tag, /** @type {string} */ path, /** @type {string | undefined} */ value) =>
 		value !== undefined && h(tag, null, tag === "del" ? "− " : "+ ", visible(path), ": ", h("b", null, visible(value)));
-	const sections = [h("section", null, h("h3", null, "What would change ", h("small", null, `from policy ${from_revision}`)),
-		h("pre", { class: "diff" }, differences.map((d) => [line("del", d.path, d.from_words ?? d.from), line("ins", d.path, d.to_words ?? d.to)])))];
+	const sections = [
+		h(
+			"section",
+			null,
+			h("h3", null, "What would change ", h("small", null, `from policy ${from_revision}`)),
+			h(
+				"pre",
+				{ class: "diff" },
+				differences.map((d) => [line("del", d.path, d.from_words ?? d.from), line("ins", d.path, d.to_words ?? d.to)]),
+			),
+		),
+	];
 	if (deletion) sections.push(deletionSection(deletion));
 	if (differences.every(ofPeriod)) return sections; // periods change no verdict
-	return [...sections, h("section", null, h("h3", null, "What it would have changed"),
-		hasRole(...readers) ? trial(canonical, 0, signal) : notAllowed("compare past verdicts", ["reader", "auditor"]))];
+	return [
+		...sections,
+		h(
+			"section",
+			null,
+			h("h3", null, "What it would have changed"),
+			hasRole(...readers) ? trial(canonical, 0, signal) : notAllowed("compare past verdicts", ["reader", "auditor"]),
+		),
+	];
 }
 
 /**
@@ -69,7 +94,7 @@ function trial(canonical, end, signal) {
 	/** @param {Response} response */
 	const read = async (response) => {
 		const reader = /** @type {ReadableStream} */ (response.body).pipeThrough(new TextDecoderStream()).getReader();
-		for (let rest = "", chunk; !(chunk = await reader.read()).done;) {
+		for (let rest = "", chunk; !(chunk = await reader.read()).done; ) {
 			const lines = (rest + chunk.value).split("\n");
 			rest = lines.pop() ?? "";
 			if (!lines.length) continue;
@@ -81,33 +106,60 @@ function trial(canonical, end, signal) {
 		}
 		throw new ApiError("internal", "The node's answer is incomplete");
 	};
-	upload("/v1/policy/try", { canonical: true, to: end, consistency: "stale" }, new Blob([canonical]), signal, read).then(({ from, next, to, result }) => {
-		const { verdicts, differ, changes, since } = result;
-		const listed = changes.reduce((sum, c) => sum + c.count, 0);
-		const older = (/** @type {Event} */ event) => /** @type {Element} */ (event.currentTarget).replaceWith(trial(canonical, from, signal));
-		root.replaceChildren();
-		patch(root,
-			h("p", null, verdicts ? `Of ${plural(verdicts, "verdict")}` : "There are no verdicts", since && [" since ", time(since)],
-				end || from || next < to ? ` (entries ${number(from)} to ${number(Math.max(from, next - 1))})` : "",
-				verdicts ? `, ${differ ? number(differ) : "none"} would have been different.` : " to compare."),
-			differ > 0 && h("table", null, h("tbody", null, changes.map(change))),
-			listed < differ && h("p", null, `${number(differ - listed)} of them are in smaller groups, which aren't listed.`),
-			next < to && h("p", { class: "alarm" }, `The node stopped before it reached the last ${plural(to - next, "entry")}.`),
-			result.restricted && h("small", null, "This covers only the entries that you may read. An auditor can compare all of them."),
-			from > 0 && h("button", { type: "button", onclick: older }, "Compare older entries"));
-	}, (error) => patch(root, failure(error, "Past verdicts couldn't be compared")));
+	upload("/v1/policy/try", { canonical: true, to: end, consistency: "stale" }, new Blob([canonical]), signal, read).then(
+		({ from, next, to, result }) => {
+			const { verdicts, differ, changes, since } = result;
+			const listed = changes.reduce((sum, c) => sum + c.count, 0);
+			const older = (/** @type {Event} */ event) =>
+				/** @type {Element} */ (event.currentTarget).replaceWith(trial(canonical, from, signal));
+			root.replaceChildren();
+			patch(
+				root,
+				h(
+					"p",
+					null,
+					verdicts ? `Of ${plural(verdicts, "verdict")}` : "There are no verdicts",
+					since && [" since ", time(since)],
+					end || from || next < to ? ` (entries ${number(from)} to ${number(Math.max(from, next - 1))})` : "",
+					verdicts ? `, ${differ ? number(differ) : "none"} would have been different.` : " to compare.",
+				),
+				differ > 0 && h("table", null, h("tbody", null, changes.map(change))),
+				listed < differ && h("p", null, `${number(differ - listed)} of them are in smaller groups, which aren't listed.`),
+				next < to && h("p", { class: "alarm" }, `The node stopped before it reached the last ${plural(to - next, "entry")}.`),
+				result.restricted && h("small", null, "This covers only the entries that you may read. An auditor can compare all of them."),
+				from > 0 && h("button", { type: "button", onclick: older }, "Compare older entries"),
+			);
+		},
+		(error) => patch(root, failure(error, "Past verdicts couldn't be compared")),
+	);
 	return root;
 }
 
 /** @type {Record<string, string>} */
-const outcomes = { none: "permitted", permit: "permitted", warn: "warned", escalate: "waiting for approval", deny: "denied", emergency: "permitted as an emergency", refuse: "refused" };
+const outcomes = {
+	none: "permitted",
+	permit: "permitted",
+	warn: "warned",
+	escalate: "waiting for approval",
+	deny: "denied",
+	emergency: "permitted as an emergency",
+	refuse: "refused",
+};
 
 /** @param {Change} c */
 function change(c) {
 	const would = c.needs ? `waiting for ${c.needs}` : outcomes[c.would];
 	const was = c.needs && c.needed ? c.needed : outcomes[c.was];
-	return h("tr", null,
+	return h(
+		"tr",
+		null,
 		h("td", { class: "num" }, number(c.count)),
 		h("td", null, h("code", null, c.kind), ` ${would}, instead of ${was}`, c.why && h("small", null, `Reason: ${c.why}`)),
-		h("td", null, c.count > c.examples.length ? "such as " : c.count > 1 ? "entries " : "entry ", c.examples.map((n, i) => [i > 0 && ", ", entryLink(n)])));
+		h(
+			"td",
+			null,
+			c.count > c.examples.length ? "such as " : c.count > 1 ? "entries " : "entry ",
+			c.examples.map((n, i) => [i > 0 && ", ", entryLink(n)]),
+		),
+	);
 }

@@ -16,7 +16,9 @@ export const aborted = (error) => error instanceof DOMException && error.name ==
 
 /** @param {string} path @param {Query} query */
 function withQuery(path, query) {
-	const pairs = Object.entries(query).filter(([, v]) => v !== undefined && v !== "").map(([k, v]) => [k, String(v)]);
+	const pairs = Object.entries(query)
+		.filter(([, v]) => v !== undefined && v !== "")
+		.map(([k, v]) => [k, String(v)]);
 	return pairs.length ? `${path}?${new URLSearchParams(pairs)}` : path;
 }
 
@@ -35,11 +37,14 @@ async function call(path, options, repeatable) {
 			return await request(session.base, path, { ...options, token, failover: givenUp.signal });
 		} catch (error) {
 			if (!(error instanceof ApiError)) throw error;
-			if (error.status === 401) token === session.token && signOut(error); // not after a new sign-in
+			if (error.status === 401)
+				token === session.token && signOut(error); // not after a new sign-in
 			else if (error.code === "unreachable") await suspect();
 			else throw error;
 			if (repeatable) continue;
-			throw error.status === 401 ? error : new ApiError("unknown_outcome", "The node stopped answering", "check whether the change was made before you repeat it");
+			throw error.status === 401
+				? error
+				: new ApiError("unknown_outcome", "The node stopped answering", "check whether the change was made before you repeat it");
 		}
 	}
 }
@@ -147,13 +152,18 @@ export async function follow(path, query, signal, receive) {
 	/** @param {Response} response */
 	const read = async (response) => {
 		const reader = /** @type {ReadableStream} */ (response.body).pipeThrough(new TextDecoderStream()).getReader();
-		for (let rest = "", chunk; !(chunk = await reader.read()).done;) {
+		for (let rest = "", chunk; !(chunk = await reader.read()).done; ) {
 			heard = true;
 			const events = (rest + chunk.value).split("\n\n");
 			rest = events.pop() ?? "";
 			const batch = [];
 			for (const event of events) {
-				const field = (/** @type {string} */ name) => event.split("\n").find((l) => l.startsWith(`${name}:`))?.slice(name.length + 1).trim();
+				const field = (/** @type {string} */ name) =>
+					event
+						.split("\n")
+						.find((l) => l.startsWith(`${name}:`))
+						?.slice(name.length + 1)
+						.trim();
 				const [id, data] = [field("id"), field("data")];
 				if (id) headers["Last-Event-ID"] = id;
 				if (data && !field("event")) batch.push(data);

@@ -69,9 +69,14 @@ let styles;
 
 /** Loads the styles of the views other than the Overview, which doesn't wait for them. */
 function loadStyles() {
-	return (styles ??= Promise.all(["events", "inbox", "records", "policy", "people", "lab"].map((view) => new Promise((resolve) => {
-		document.head.append(h("link", { rel: "stylesheet", href: `views/${view}.css`, onload: resolve, onerror: resolve }));
-	}))));
+	return (styles ??= Promise.all(
+		["events", "inbox", "records", "policy", "people", "lab"].map(
+			(view) =>
+				new Promise((resolve) => {
+					document.head.append(h("link", { rel: "stylesheet", href: `views/${view}.css`, onload: resolve, onerror: resolve }));
+				}),
+		),
+	));
 }
 
 async function navigate() {
@@ -87,7 +92,12 @@ async function navigate() {
 	if (shown?.name === to.view && shown.update) return shown.update(to);
 	shown?.end.abort();
 	shown?.root.remove();
-	const view = (shown = { name: to.view, root: h("section", { class: "view", hidden: Boolean(form) }, module && loading()), end: new AbortController(), update: undefined });
+	const view = (shown = {
+		name: to.view,
+		root: h("section", { class: "view", hidden: Boolean(form) }, module && loading()),
+		end: new AbortController(),
+		update: undefined,
+	});
 	main.append(view.root);
 	if (!module) return view.root.append(state("There is no such view", h("a", { href: "#overview" }, "Go to the overview")));
 	try {
@@ -103,7 +113,11 @@ async function navigate() {
 function prepare() {
 	loadStyles();
 	for (const a of links) import(`./views/${a.hash.slice(1)}.js`).catch(() => {});
-	if (session.status && offered("lab")) get("/v1/lab").then(() => links.forEach((a) => (a.hidden = !offered(a.hash.slice(1)))), () => {});
+	if (session.status && offered("lab"))
+		get("/v1/lab").then(
+			() => links.forEach((a) => (a.hidden = !offered(a.hash.slice(1)))),
+			() => {},
+		);
 }
 
 function refresh() {

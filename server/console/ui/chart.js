@@ -26,7 +26,9 @@ export function chart(points, unit, width, height) {
 	const minutes = [];
 	for (let at = Math.ceil(first / 60_000) * 60_000; x(at) < width - 16; at += 60_000) minutes.push(at);
 	// "h0" gives a single value a dot.
-	const path = points.map(({ at, value }, i) => (value === undefined ? "" : `${points[i - 1]?.value === undefined ? "M" : "L"}${x(at).toFixed(1)} ${y(value).toFixed(1)}h0`));
+	const path = points.map(({ at, value }, i) =>
+		value === undefined ? "" : `${points[i - 1]?.value === undefined ? "M" : "L"}${x(at).toFixed(1)} ${y(value).toFixed(1)}h0`,
+	);
 	return [
 		[0, top / 2, top].map((value) => [
 			svg("line", { class: value ? "grid" : "axis", x1: left, x2: width, y1: y(value), y2: y(value) }),

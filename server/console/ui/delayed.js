@@ -16,7 +16,9 @@ export async function unwrap(response) {
 	/** @type {{status?: number, header?: Record<string, string[]>}} */
 	const { status, header } = JSON.parse(line);
 	if (!status) throw new Error("the delayed response has no status");
-	const headers = new Headers(Object.entries(header ?? {}).map(([name, values]) => /** @type {[string, string]} */ ([name, values.join(", ")])));
+	const headers = new Headers(
+		Object.entries(header ?? {}).map(([name, values]) => /** @type {[string, string]} */ ([name, values.join(", ")])),
+	);
 	if (status === 204 || status === 304) return new Response(null, { status, headers });
 	let body = remainder(rest, reader, Number(headers.get("Content-Length")));
 	if (headers.get("Content-Encoding") === "gzip") body = body.pipeThrough(new DecompressionStream("gzip"));

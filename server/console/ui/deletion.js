@@ -55,15 +55,26 @@ function describe(d) {
 	const rows = d.periods.map((p) => [selected(p.what), p.for, ...periodCounts(p)]);
 	const unused = d.periods.filter((p) => p.for !== "forever" && !p.payloads && !p.later && !p.held);
 	const offers = d.warnings.length > 0 ? [] : d.offers; // a mistaken period would offer to erase nearly everything
-	return h("div", { class: "report" },
+	return h(
+		"div",
+		{ class: "report" },
 		remarks(d.warnings, "warning"),
 		h("p", { class: d.payloads > 0 && "alarm" }, h("b", null, localProse(d.summary))),
 		table(["Events", "Kept for", "#Expire at once", "#Expire later", "#Held", "Next expiry"], rows),
-		unused.map((p) => h("p", { class: "warning" }, "No payload was found for the period of ", selected(p.what), ". If you expected some, check the spelling.")),
+		unused.map((p) =>
+			h(
+				"p",
+				{ class: "warning" },
+				"No payload was found for the period of ",
+				selected(p.what),
+				". If you expected some, check the spelling.",
+			),
+		),
 		d.kinds.length > 0 && kindTable(d.kinds),
 		remarks(d.notes),
 		// A hold still covers the rest of an erasure, so that has no button yet.
-		offers.map((o) => (o.erasure.rest_of ? remarks([`${sentence(o.text)} Records offers that after the release.`]) : offer(o))));
+		offers.map((o) => (o.erasure.rest_of ? remarks([`${sentence(o.text)} Records offers that after the release.`]) : offer(o))),
+	);
 }
 
 /**
@@ -88,7 +99,8 @@ export function selected(what) {
  * Returns the cells with a period's counts and its next expiry. The node doesn't count payloads that stay for ever.
  * @param {v1.Period} p
  */
-export const periodCounts = (p) => (p.for === "forever" ? ["", "", "", "never"] : [number(p.payloads), number(p.later), number(p.held), p.next && time(p.next)]);
+export const periodCounts = (p) =>
+	p.for === "forever" ? ["", "", "", "never"] : [number(p.payloads), number(p.later), number(p.held), p.next && time(p.next)];
 
 /**
  * Returns an erasure that the node suggests, with the button that previews it.
@@ -96,5 +108,10 @@ export const periodCounts = (p) => (p.for === "forever" ? ["", "", "", "never"] 
  */
 export function offer({ text, erasure }) {
 	const button = h("button", { type: "button", onclick: () => eraseDialog(erasure) }, erasure.rest_of ? "Erase the rest…" : "Erase these…");
-	return h("div", { class: "offer" }, h("p", null, localProse(sentence(text))), hasFullRole("operator") ? button : h("small", null, "An operator can erase them."));
+	return h(
+		"div",
+		{ class: "offer" },
+		h("p", null, localProse(sentence(text))),
+		hasFullRole("operator") ? button : h("small", null, "An operator can erase them."),
+	);
 }

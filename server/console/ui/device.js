@@ -35,5 +35,7 @@ export async function keepToken(token) {
 }
 
 /** Returns the kept token, or "". */
-export const keptToken = () => stored("readonly", (store) => store.get("token"))
-	.then(async (kept) => (kept ? new TextDecoder().decode(await crypto.subtle.decrypt(kept.cipher, kept.key, kept.sealed)) : "")).catch(() => "");
+export const keptToken = () =>
+	stored("readonly", (store) => store.get("token"))
+		.then(async (kept) => (kept ? new TextDecoder().decode(await crypto.subtle.decrypt(kept.cipher, kept.key, kept.sealed)) : ""))
+		.catch(() => "");

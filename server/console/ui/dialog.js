@@ -15,8 +15,17 @@ export function openDialog(title) {
 	const end = new AbortController();
 	const close = () => end.abort();
 	const body = h("div", { class: "report" });
-	const dialog = h("dialog", { "aria-label": title, onclose: close },
-		h("header", null, h("h2", null, title), h("button", { type: "button", class: "plain", "aria-label": "Close", onclick: close }, icon("cross"))), body);
+	const dialog = h(
+		"dialog",
+		{ "aria-label": title, onclose: close },
+		h(
+			"header",
+			null,
+			h("h2", null, title),
+			h("button", { type: "button", class: "plain", "aria-label": "Close", onclick: close }, icon("cross")),
+		),
+		body,
+	);
 	document.querySelector("main > .view")?.appendChild(dialog).showModal();
 	addEventListener("hashchange", close, { signal: end.signal });
 	end.signal.addEventListener("abort", () => {
@@ -61,7 +70,13 @@ export function askFirst(dialog, fields, help, preview) {
 		end = new AbortController();
 		preview({ body: below.appendChild(h("div", { class: "report" })), signal: end.signal, close: dialog.close });
 	}
-	const form = h("form", { class: "question", onsubmit, oninput: discard }, fields, h("small", null, help), h("div", { class: "buttons" }, h("button", null, "Preview")));
+	const form = h(
+		"form",
+		{ class: "question", onsubmit, oninput: discard },
+		fields,
+		h("small", null, help),
+		h("div", { class: "buttons" }, h("button", null, "Preview")),
+	);
 	fill(dialog, form, below);
 	/** @type {HTMLElement | null} */ (form.querySelector("input:not([readonly])"))?.focus();
 }
@@ -89,10 +104,20 @@ export const tick = (statement) => h("label", { class: "stay" }, h("input", { ty
 export function confirmation(dialog, change) {
 	const reason = h("input", { autocomplete: "off", required: true, value: change.reason, placeholder: "A ticket, without personal data" });
 	const result = h("div");
-	const controls = h("fieldset", { class: "confirm" }, change.fields, field("Reason, which the chain keeps for ever", reason),
-		change.deletes && tick("I understand that this can't be undone"), result,
-		h("div", { class: "buttons" }, h("button", { type: "button", class: change.deletes ? "danger" : "main", "data-writes": true, onclick: confirm }, change.verb),
-			h("button", { type: "button", onclick: dialog.close }, "Cancel")));
+	const controls = h(
+		"fieldset",
+		{ class: "confirm" },
+		change.fields,
+		field("Reason, which the chain keeps for ever", reason),
+		change.deletes && tick("I understand that this can't be undone"),
+		result,
+		h(
+			"div",
+			{ class: "buttons" },
+			h("button", { type: "button", class: change.deletes ? "danger" : "main", "data-writes": true, onclick: confirm }, change.verb),
+			h("button", { type: "button", onclick: dialog.close }, "Cancel"),
+		),
+	);
 
 	async function confirm() {
 		reason.value = reason.value.trim();
@@ -128,5 +153,10 @@ export const outcome = (title, ...text) => h("div", { role: "status" }, state(ti
 function awaitsApproval(error, later) {
 	if (!(error instanceof ApiError && error.code === "escalated")) throw error;
 	refresh();
-	return outcome("This needs approval", `${later} once `, h("a", { href: `#inbox/${error.sequence}` }, `request ${error.sequence}`), " is approved. That page says who can approve it, and whether a delay follows.");
+	return outcome(
+		"This needs approval",
+		`${later} once `,
+		h("a", { href: `#inbox/${error.sequence}` }, `request ${error.sequence}`),
+		" is approved. That page says who can approve it, and whether a delay follows.",
+	);
 }

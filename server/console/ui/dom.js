@@ -106,7 +106,9 @@ export function visible(text) {
  * @param {string} text
  */
 export function prose(text) {
-	return visible(text).split("`").map((part, i) => (i % 2 ? h("code", null, part) : part));
+	return visible(text)
+		.split("`")
+		.map((part, i) => (i % 2 ? h("code", null, part) : part));
 }
 
 /**
@@ -114,17 +116,24 @@ export function prose(text) {
  * @param {string} text @param {string} label
  */
 export function copyButton(text, label = "Copy") {
-	return h("button", {
-		type: "button",
-		onclick: async (/** @type {Event} */ event) => {
-			const button = /** @type {HTMLElement} */ (event.currentTarget);
-			// Browsers offer the clipboard only over HTTPS and on localhost.
-			const copied = await navigator.clipboard?.writeText(text).then(() => true, () => false);
-			if (!copied) return void prompt("Copy this text:", text);
-			button.textContent = "Copied";
-			setTimeout(() => (button.textContent = label), 1500);
+	return h(
+		"button",
+		{
+			type: "button",
+			onclick: async (/** @type {Event} */ event) => {
+				const button = /** @type {HTMLElement} */ (event.currentTarget);
+				// Browsers offer the clipboard only over HTTPS and on localhost.
+				const copied = await navigator.clipboard?.writeText(text).then(
+					() => true,
+					() => false,
+				);
+				if (!copied) return void prompt("Copy this text:", text);
+				button.textContent = "Copied";
+				setTimeout(() => (button.textContent = label), 1500);
+			},
 		},
-	}, label);
+		label,
+	);
 }
 
 /**

@@ -42,13 +42,22 @@ export const deletable = (e) => (e.workspace === "system" ? Boolean(e.beside) : 
  *   undecided: number}>}
  */
 export async function* pages(query, signal) {
-	for (let token = ""; ;) {
+	for (let token = ""; ; ) {
 		const page = members(await getText("/v1/entries", { ...query, consistency: "stale", page_token: token }, signal));
 		const [size, scanned, total] = ["chain_size", "scanned", "total"].map((name) => Number(page.get(name)));
 		token = JSON.parse(page.get("next_page_token") ?? '""');
 		const notice = JSON.parse(page.get("notice") ?? '""');
 		const undecided = Number(page.get("undecided") ?? 0);
-		yield { texts: elements(page.get("entries") ?? "[]"), size, scanned, total, last: !token, partial: page.get("partial") === "true", notice, undecided };
+		yield {
+			texts: elements(page.get("entries") ?? "[]"),
+			size,
+			scanned,
+			total,
+			last: !token,
+			partial: page.get("partial") === "true",
+			notice,
+			undecided,
+		};
 		if (!token) return;
 	}
 }
@@ -62,7 +71,9 @@ export function content(entry, part = "payload") {
 	const fields = members(members(entry).get(part) ?? "{}");
 	const [data, base64] = [fields.get("data") ?? '""', fields.get("data_base64")];
 	if (base64) return { text: JSON.parse(base64), form: "base64" };
-	return data.startsWith('"') && !/json/i.test(fields.get("content_type") ?? "") ? { text: JSON.parse(data), form: "text" } : { text: data, form: "json" };
+	return data.startsWith('"') && !/json/i.test(fields.get("content_type") ?? "")
+		? { text: JSON.parse(data), form: "text" }
+		: { text: data, form: "json" };
 }
 
 /**
@@ -76,7 +87,8 @@ export function concerns({ workspace, kind, subject = "", payload }) {
 		return kind === "governance.call" && called ? { kind: called, subject: rest.join(" ") } : { kind, subject };
 	}
 	if (/^governance\.(escalate|deny)$/.test(kind) && payload?.data?.kind) ({ workspace, kind } = payload.data);
-	const operation = workspace === "system" && /^governance\.(permit|warn|start|forgo)$/.test(kind) && /^\S+ (\S+) "(?:[^"\\]|\\.)*" ?(.*)$/s.exec(subject);
+	const operation =
+		workspace === "system" && /^governance\.(permit|warn|start|forgo)$/.test(kind) && /^\S+ (\S+) "(?:[^"\\]|\\.)*" ?(.*)$/s.exec(subject);
 	return operation ? { kind: operation[1], subject: operation[2] } : { kind, subject };
 }
 
@@ -109,7 +121,8 @@ export const actorOf = (e) => String(e.extra?.extensions?.authid ?? "");
  * couldn't hold is any text that the sender chose.
  * @param {Entry} e
  */
-export const happened = ({ time, extra: { client_time, extensions } }) => (client_time && client_time !== String(extensions?.time) ? client_time : time);
+export const happened = ({ time, extra: { client_time, extensions } }) =>
+	client_time && client_time !== String(extensions?.time) ? client_time : time;
 
 /** The most characters of a summary. No screen shows more on one line. */
 const maxSummary = 240;
@@ -159,7 +172,8 @@ function cell(text) {
 }
 
 /** The first line of a CSV file, with the columns of `exonode list -o csv`. Its byte order mark makes Excel read UTF-8. */
-export const csvHeader = "\ufeffsequence,time,occurred,workspace,kind,verdict,subject,source,principal,id,causes,hash,redacted,payload,payload_base64,content_type,extensions,expired,actor\r\n";
+export const csvHeader =
+	"\ufeffsequence,time,occurred,workspace,kind,verdict,subject,source,principal,id,causes,hash,redacted,payload,payload_base64,content_type,extensions,expired,actor\r\n";
 
 /**
  * Returns an entry as a line of CSV.
@@ -171,9 +185,30 @@ export function csvLine(text) {
 	const fields = members(text);
 	const data = members(fields.get("payload") ?? "{}").get("data") ?? "";
 	// If its cell changes the payload, the next one has the bytes.
-	const exact = harmless(data) === data ? e.payload.data_base64 : btoa(Array.from(new TextEncoder().encode(content(text).text), (b) => String.fromCharCode(b)).join(""));
-	const cells = [e.sequence, e.time, e.extra.client_time || e.time, e.workspace, e.kind, e.verdict?.decision, e.subject, e.source, e.principal, e.id,
-		e.causes?.join(" "), e.hash, e.payload.lost ? "lost" : Boolean(e.payload.redacted), data, exact, e.payload.content_type, members(fields.get("extra") ?? "{}").get("extensions"),
-		Boolean(e.payload.expired), e.extra.extensions?.authid];
+	const exact =
+		harmless(data) === data
+			? e.payload.data_base64
+			: btoa(Array.from(new TextEncoder().encode(content(text).text), (b) => String.fromCharCode(b)).join(""));
+	const cells = [
+		e.sequence,
+		e.time,
+		e.extra.client_time || e.time,
+		e.workspace,
+		e.kind,
+		e.verdict?.decision,
+		e.subject,
+		e.source,
+		e.principal,
+		e.id,
+		e.causes?.join(" "),
+		e.hash,
+		e.payload.lost ? "lost" : Boolean(e.payload.redacted),
+		data,
+		exact,
+		e.payload.content_type,
+		members(fields.get("extra") ?? "{}").get("extensions"),
+		Boolean(e.payload.expired),
+		e.extra.extensions?.authid,
+	];
 	return cells.map((value) => cell(String(value ?? ""))).join(",") + "\r\n";
 }

@@ -49,20 +49,62 @@ const maxKinds = 50;
 export const abridged = (json) => json.replace(/("(?:entries|kept)":"[\d,*]{60})[\d,*]+"/g, '$1…"');
 
 /** @param {string} title @param {Child[]} items */
-const points = (title, items) => items.length > 0 && h("div", null, h("h4", null, title), h("ul", null, items.map((item) => h("li", null, item))));
+const points = (title, items) =>
+	items.length > 0 &&
+	h(
+		"div",
+		null,
+		h("h4", null, title),
+		h(
+			"ul",
+			null,
+			items.map((item) => h("li", null, item)),
+		),
+	);
 
 /** @param {Note} note */
-const noteText = ({ text, count, sequences }) => h("span", null,
-	plural(count, "entry"), count <= 5 && [" (", sequences.map((s, i) => [i > 0 && ", ", entryLink(s)]), ")"], ": ", prose(text));
+const noteText = ({ text, count, sequences }) =>
+	h(
+		"span",
+		null,
+		plural(count, "entry"),
+		count <= 5 && [" (", sequences.map((s, i) => [i > 0 && ", ", entryLink(s)]), ")"],
+		": ",
+		prose(text),
+	);
 
 /** @param {v1.KindCount[]} kinds */
 export function kindTable(kinds) {
-	const rows = kinds.slice(0, maxKinds).map((k) => h("tr", null,
-		h("td", null, k.kind ? [h("code", null, k.kind), h("small", null, ` in ${k.workspace}`)] : "Kinds that you may not read"),
-		h("td", { class: "num" }, number(k.count)), h("td", null, k.first && time(k.first)), h("td", null, k.last && time(k.last))));
+	const rows = kinds
+		.slice(0, maxKinds)
+		.map((k) =>
+			h(
+				"tr",
+				null,
+				h("td", null, k.kind ? [h("code", null, k.kind), h("small", null, ` in ${k.workspace}`)] : "Kinds that you may not read"),
+				h("td", { class: "num" }, number(k.count)),
+				h("td", null, k.first && time(k.first)),
+				h("td", null, k.last && time(k.last)),
+			),
+		);
 	return [
-		h("table", { class: "plain-table" }, h("thead", null, h("tr", null, h("th", null, "Kind"), h("th", { class: "num" }, "Entries"), h("th", null, "First recorded"), h("th", null, "Last recorded"))),
-			h("tbody", null, rows)),
+		h(
+			"table",
+			{ class: "plain-table" },
+			h(
+				"thead",
+				null,
+				h(
+					"tr",
+					null,
+					h("th", null, "Kind"),
+					h("th", { class: "num" }, "Entries"),
+					h("th", null, "First recorded"),
+					h("th", null, "Last recorded"),
+				),
+			),
+			h("tbody", null, rows),
+		),
 		kinds.length > maxKinds && h("p", null, `${plural(kinds.length - maxKinds, "rarer kind")} not shown.`),
 	];
 }
@@ -73,13 +115,22 @@ export function kindTable(kinds) {
  */
 export function survey(e) {
 	return [
-		e.left.length > 0 && h("p", null, `The table counts the whole selection of ${plural(e.entries, "entry")}, including what ${e.state === "done" ? "was not" : "won't be"} erased.`),
+		e.left.length > 0 &&
+			h(
+				"p",
+				null,
+				`The table counts the whole selection of ${plural(e.entries, "entry")}, including what ${e.state === "done" ? "was not" : "won't be"} erased.`,
+			),
 		...kindTable(e.kinds),
-		e.erasable_names && h("p", null, `Actors and subjects go with their payloads${e.kept_names ? `, except for ${plural(e.kept_names, "entry")}` : ""}.`),
+		e.erasable_names &&
+			h("p", null, `Actors and subjects go with their payloads${e.kept_names ? `, except for ${plural(e.kept_names, "entry")}` : ""}.`),
 		points("Without this erasure", (e.retained ?? []).map(noteText)),
 		points(e.state === "done" ? "Not erased" : "Not to be erased now", e.left.map(noteText)),
-		points("Stays in the chain", ["of every entry: its workspace, source, ID, kind, times, principal and extensions", ...e.stays.map(noteText),
-			...(e.own ? [`${plural(e.own, "entry")} of the cluster's own, which match but have no event's payload`] : [])]),
+		points("Stays in the chain", [
+			"of every entry: its workspace, source, ID, kind, times, principal and extensions",
+			...e.stays.map(noteText),
+			...(e.own ? [`${plural(e.own, "entry")} of the cluster's own, which match but have no event's payload`] : []),
+		]),
 	];
 }
 
@@ -91,23 +142,36 @@ function copies({ members, searched, archives = [], outOfReach = [] }) {
 	const pending = (/** @type {string} */ why) => h("b", null, "pending: ", prose(why));
 	return [
 		points("Copies in the cluster", [
-			...members.sort((a, b) => (a.name ?? "").localeCompare(b.name ?? "")).map((m) => [`node ${visible(m.name || m.nodeId)}: `, m.gone ? h("span", null, "deleted by ", fullTime(m.gone))
-				: pending(m.problem || (m.answers ? "in progress" : "the node is down, and will delete them when it returns"))]),
+			...members
+				.sort((a, b) => (a.name ?? "").localeCompare(b.name ?? ""))
+				.map((m) => [
+					`node ${visible(m.name || m.nodeId)}: `,
+					m.gone
+						? h("span", null, "deleted by ", fullTime(m.gone))
+						: pending(m.problem || (m.answers ? "in progress" : "the node is down, and will delete them when it returns")),
+				]),
 			...archives.map((a) => [`archive ${visible(a.location)}: `, a.done ? "deleted" : pending(a.problem ?? "")]),
 		]),
 		points("Out of reach", [
-			...outOfReach.map(prose), ...(searched ? [] : ["the disks of removed nodes, state that nodes have set aside, and destinations of forwarded entries"]),
-			"backups, exports and copies of a node's disk made before that node deleted the payloads", "audit reports and extracts made before the erasure", "copies that clients keep",
+			...outOfReach.map(prose),
+			...(searched ? [] : ["the disks of removed nodes, state that nodes have set aside, and destinations of forwarded entries"]),
+			"backups, exports and copies of a node's disk made before that node deleted the payloads",
+			"audit reports and extracts made before the erasure",
+			"copies that clients keep",
 		]),
 	];
 }
 
 /** @param {Erasure} e  It is done. */
 function achieved({ erased, entries, later = 0, rest = 0, redacted }) {
-	return h("p", { role: "status" }, h("b", null, `Erased the payloads of ${number(erased - later)} of ${plural(entries, "entry")}.`),
+	return h(
+		"p",
+		{ role: "status" },
+		h("b", null, `Erased the payloads of ${number(erased - later)} of ${plural(entries, "entry")}.`),
 		redacted && [" Done on ", fullTime(redacted), "."],
 		later > 0 && ` ${plural(later, "more was", "more were")} erased later.`,
-		rest > 0 && ` ${number(rest)} more can be erased now, in Records.`);
+		rest > 0 && ` ${number(rest)} more can be erased now, in Records.`,
+	);
 }
 
 /**
@@ -134,9 +198,18 @@ export function followErasure(which, signal) {
 	(async () => {
 		/** @type {Erasure} */
 		let e = typeof which === "object" ? which : await report(which);
-		for (; e.state === "running"; e = await report(e.sequence)) { // the node waits before it answers
-			patch(element, h("p", { role: "status" }, `Erasing: about ${number(e.erased)} of ${plural(e.entries, "entry")} so far. The cluster finishes even if you leave this page.`),
-				h("progress", { max: e.entries, value: e.erased, "aria-label": "Progress" }), e.problem ? h("p", null, `It waits, since ${e.problem}`) : null);
+		for (; e.state === "running"; e = await report(e.sequence)) {
+			// the node waits before it answers
+			patch(
+				element,
+				h(
+					"p",
+					{ role: "status" },
+					`Erasing: about ${number(e.erased)} of ${plural(e.entries, "entry")} so far. The cluster finishes even if you leave this page.`,
+				),
+				h("progress", { max: e.entries, value: e.erased, "aria-label": "Progress" }),
+				e.problem ? h("p", null, `It waits, since ${e.problem}`) : null,
+			);
 		}
 		if (e.state !== "done") return patch(element, e.state === "refused" ? h("p", null, "This request erased nothing.") : survey(e));
 		const result = () => [achieved(e), ...survey(e)];

@@ -56,7 +56,11 @@ export function time(when) {
 	const [d, now] = [date(when), new Date()];
 	const year = d.getFullYear() === now.getFullYear() ? "" : ` ${d.getFullYear()}`;
 	const prefix = d.toDateString() === now.toDateString() ? "" : `${d.getDate()} ${d.toDateString().slice(4, 7)}${year}, `;
-	return h("time", { datetime: d.toISOString(), title: d.toISOString().replace("T", " ").replace("Z", " UTC") }, prefix + d.toTimeString().slice(0, 8));
+	return h(
+		"time",
+		{ datetime: d.toISOString(), title: d.toISOString().replace("T", " ").replace("Z", " UTC") },
+		prefix + d.toTimeString().slice(0, 8),
+	);
 }
 
 /**

@@ -24,23 +24,59 @@ export function setCount(view, n, meaning) {
 export function drawFrame() {
 	const { state, me, status, token } = session;
 	const node = nodeName(status?.nodeId) || new URL(session.base).host;
-	patch(part(".who"), state !== "signed-out" && me && !me.open && [
-		h("span", { title: list(roles()) }, visible(me.principal.name)),
-		h("button", { class: "plain", type: "button", onclick: token ? leave : askForToken }, token ? "Sign out" : "Sign in"),
-	]);
+	patch(
+		part(".who"),
+		state !== "signed-out" &&
+			me &&
+			!me.open && [
+				h("span", { title: list(roles()) }, visible(me.principal.name)),
+				h("button", { class: "plain", type: "button", onclick: token ? leave : askForToken }, token ? "Sign out" : "Sign in"),
+			],
+	);
 	const final = status?.checkpoint;
-	const connected = session.late ? `${node} doesn't answer` : session.leaderless ? `${node} has no leader` : session.stale ? `${node} is behind` : `Connected to ${node}`;
+	const connected = session.late
+		? `${node} doesn't answer`
+		: session.leaderless
+			? `${node} has no leader`
+			: session.stale
+				? `${node} is behind`
+				: `Connected to ${node}`;
 	const words = { connecting: "Connecting", connected, lost: "Disconnected", "signed-out": "Signed out" };
-	patch(part(".foot"), h("span", { class: state === "connected" && (session.late || session.leaderless || session.stale) ? "live alarm" : "live", role: "status" }, words[state]), state !== "signed-out" && status && !limited() && [
-		h("span", { class: "far" }, plural(status.head?.size, "entry")),
-		h("span", null, final?.finalAt ? `final up to ${number(Number(final.finalSize) - 1)}, ${ago(final.finalAt)}` : "nothing is final yet"),
-		h("span", { class: "far chain", title: status.head?.chainId }, `chain ${short(status.head?.chainId ?? "")}`),
-	]);
-	patch(part(".banner"), state === "lost" ? banner(node) : state === "connected" && (session.stale || (session.leaderless > 0 && Date.now() - session.leaderless > election)) && [
-		h("b", null, session.leaderless ? "The cluster has no leader" : `${node} is behind the cluster`),
-		h("span", null, session.leaderless > 0 && `Either too few nodes run, or ${node} is cut off from them. `, `This page shows what ${node} has, and may be missing new entries.`),
-		!limited() && h("a", { href: "#overview" }, "See what to do"),
-	]);
+	patch(
+		part(".foot"),
+		h(
+			"span",
+			{ class: state === "connected" && (session.late || session.leaderless || session.stale) ? "live alarm" : "live", role: "status" },
+			words[state],
+		),
+		state !== "signed-out" &&
+			status &&
+			!limited() && [
+				h("span", { class: "far" }, plural(status.head?.size, "entry")),
+				h(
+					"span",
+					null,
+					final?.finalAt ? `final up to ${number(Number(final.finalSize) - 1)}, ${ago(final.finalAt)}` : "nothing is final yet",
+				),
+				h("span", { class: "far chain", title: status.head?.chainId }, `chain ${short(status.head?.chainId ?? "")}`),
+			],
+	);
+	patch(
+		part(".banner"),
+		state === "lost"
+			? banner(node)
+			: state === "connected" &&
+					(session.stale || (session.leaderless > 0 && Date.now() - session.leaderless > election)) && [
+						h("b", null, session.leaderless ? "The cluster has no leader" : `${node} is behind the cluster`),
+						h(
+							"span",
+							null,
+							session.leaderless > 0 && `Either too few nodes run, or ${node} is cut off from them. `,
+							`This page shows what ${node} has, and may be missing new entries.`,
+						),
+						!limited() && h("a", { href: "#overview" }, "See what to do"),
+					],
+	);
 }
 
 /** An election usually takes less than this many milliseconds, and needs no banner. */
@@ -50,14 +86,22 @@ const election = 2000;
 function banner(node) {
 	const { me, error, answered } = session;
 	if (error?.code === "other_cluster") {
-		return [h("b", null, error.message), h("span", null, "This page still shows the previous one."), h("button", { type: "button", onclick: () => location.reload() }, "Reload")];
+		return [
+			h("b", null, error.message),
+			h("span", null, "This page still shows the previous one."),
+			h("button", { type: "button", onclick: () => location.reload() }, "Reload"),
+		];
 	}
 	const silent = error?.code === "unreachable";
 	return [
 		h("b", null, silent ? "No node answers" : `${node} can't serve the console`),
-		h("span", null,
+		h(
+			"span",
+			null,
 			error && !silent && [prose(`${sentence(error.message, false)} ${sentence(error.hint)}`), " "],
-			me && ["This page shows the cluster as of ", time(answered), ". "], "It reconnects automatically."),
+			me && ["This page shows the cluster as of ", time(answered), ". "],
+			"It reconnects automatically.",
+		),
 		h("button", { type: "button", onclick: check }, "Try now"),
 	];
 }
@@ -114,13 +158,40 @@ export function signInForm() {
 	};
 	const { me, error } = session;
 	const expired = error?.reason === "credential_expired";
-	return h("section", { class: "view page" }, h("form", { class: "sign-in", onsubmit },
-		h("header", { class: "lead" },
-			h("h1", null, !error ? "Sign in" : expired ? "Your token has expired" : "Your token is not valid"),
-			h("p", null, error && !expired && prose(`${sentence(error.message)} `), me && error ? "Sign in again to continue. What you typed is still there." : location.hash.startsWith("#inbox/") ? `Paste your token to ${me ? "decide" : "see"} the request.` : "Paste your token.")),
-		h("label", null, "Token", input), stay,
-		h("div", { class: "buttons" }, h("button", { class: "main" }, "Sign in"), me && !error && h("button", { type: "button", onclick: check }, "Cancel")),
-		me && !error && h("p", null, prose("In a trial cluster, your token is in the file `credentials/NAME.token` of the cluster's directory.")),
-		h("p", null, prose("`exonode ui` opens this page with the token that the command line uses, also after `exonode login`.")),
-		h("p", null, result)));
+	return h(
+		"section",
+		{ class: "view page" },
+		h(
+			"form",
+			{ class: "sign-in", onsubmit },
+			h(
+				"header",
+				{ class: "lead" },
+				h("h1", null, !error ? "Sign in" : expired ? "Your token has expired" : "Your token is not valid"),
+				h(
+					"p",
+					null,
+					error && !expired && prose(`${sentence(error.message)} `),
+					me && error
+						? "Sign in again to continue. What you typed is still there."
+						: location.hash.startsWith("#inbox/")
+							? `Paste your token to ${me ? "decide" : "see"} the request.`
+							: "Paste your token.",
+				),
+			),
+			h("label", null, "Token", input),
+			stay,
+			h(
+				"div",
+				{ class: "buttons" },
+				h("button", { class: "main" }, "Sign in"),
+				me && !error && h("button", { type: "button", onclick: check }, "Cancel"),
+			),
+			me &&
+				!error &&
+				h("p", null, prose("In a trial cluster, your token is in the file `credentials/NAME.token` of the cluster's directory.")),
+			h("p", null, prose("`exonode ui` opens this page with the token that the command line uses, also after `exonode login`.")),
+			h("p", null, result),
+		),
+	);
 }

@@ -23,7 +23,9 @@ export const base64 = (data) => btoa(String.fromCharCode(...new Uint8Array(data)
 export const utf8 = (text) => new TextEncoder().encode(text);
 
 /** Why this page can't use cryptography, or "". */
-export const noCrypto = crypto.subtle ? "" : "Browsers offer WebCrypto only over HTTPS or on localhost, and this page came over plain HTTP.";
+export const noCrypto = crypto.subtle
+	? ""
+	: "Browsers offer WebCrypto only over HTTPS or on localhost, and this page came over plain HTTP.";
 
 /** @param {string} message @param {string} hint */
 const unusable = (message, hint = "") => new ApiError("bad_key", message, hint);
@@ -64,18 +66,23 @@ export async function importKey(file) {
 		if (revoked) throw unusable(`The key in ${file.name} was revoked`, "choose your current key");
 		return void (await stored("readwrite", (store) => store.put({ id, key }, slot())));
 	}
-	throw unusable(`The key in ${file.name} is not registered to ${name}`, "choose your own key, or register this one with `exonode key register`");
+	throw unusable(
+		`The key in ${file.name} is not registered to ${name}`,
+		"choose your own key, or register this one with `exonode key register`",
+	);
 }
 
 /** @param {File} file */
 async function parse(file) {
 	const text = (await file.slice(0, 65536).text()).replaceAll("\0", ""); // PowerShell writes UTF-16
 	const [, label = "", body = ""] = /-----BEGIN ([A-Z ]+)-----([^-]*)-----END/.exec(text) ?? [];
-	if (label.startsWith("ENCRYPTED")) throw unusable(`${file.name} is protected by a password`, "save the key without one: `openssl pkey -in FILE -out NEW`");
+	if (label.startsWith("ENCRYPTED"))
+		throw unusable(`${file.name} is protected by a password`, "save the key without one: `openssl pkey -in FILE -out NEW`");
 	try {
 		return await crypto.subtle.importKey("pkcs8", bytes(body), "Ed25519", false, ["sign"]);
 	} catch (error) {
-		if (error instanceof DOMException && error.name === "NotSupportedError") throw unusable("This browser can't sign with Ed25519", "update it, or use `exonode request`");
+		if (error instanceof DOMException && error.name === "NotSupportedError")
+			throw unusable("This browser can't sign with Ed25519", "update it, or use `exonode request`");
 		const holds = text.includes("exo_") ? "a token, not a key" : "no Ed25519 private key in PEM form";
 		throw unusable(`${file.name} contains ${holds}`, "choose the .key file that `exonode init` or `exonode key new` wrote");
 	}

@@ -31,7 +31,11 @@ export function places(n, width, height, marginX = 56, marginY = 52) {
 		const [low, high] = [Math.min(...values), Math.max(...values)];
 		return values.map((v) => (high - low < 1e-6 ? size / 2 : margin + ((v - low) / (high - low)) * (size - 2 * margin)));
 	};
-	const ys = spread(angles.map((a) => -Math.sin(a)), height, marginY);
+	const ys = spread(
+		angles.map((a) => -Math.sin(a)),
+		height,
+		marginY,
+	);
 	return spread(angles.map(Math.cos), width, marginX).map((x, i) => ({ x, y: ys[i] }));
 }
 
@@ -43,11 +47,14 @@ export function nodeShape({ name, kind, word }, { x, y }, height) {
 	const fits = name.length <= 4;
 	const short = name.length > 18 ? `${name.slice(0, 8)}…${name.slice(-8)}` : name;
 	const above = y < height / 2 - 1;
-	return svg("g", { class: `node ${kind}` },
+	return svg(
+		"g",
+		{ class: `node ${kind}` },
 		svg("title", null, `${name}: ${word}`),
 		svg("circle", { cx: x, cy: y, r: fits ? 20 : 12 }),
 		fits ? svg("text", { class: "name", x, y: y + 5 }, name) : svg("text", { class: "word caption", x, y: above ? y - 36 : y + 28 }, short),
-		svg("text", { class: "word", x, y: above ? y - (fits ? 30 : 20) : y + (fits ? 38 : 44) }, word));
+		svg("text", { class: "word", x, y: above ? y - (fits ? 30 : 20) : y + (fits ? 38 : 44) }, word),
+	);
 }
 
 /**
@@ -56,10 +63,12 @@ export function nodeShape({ name, kind, word }, { x, y }, height) {
  */
 export function map(nodes, reaches, width, height) {
 	const at = places(nodes.length, width, height);
-	const links = nodes.flatMap((a, i) => nodes.slice(0, i).map((b, j) => {
-		const kinds = [a.kind, b.kind];
-		const kind = !reaches(i, j) ? "link off" : kinds.includes("leads") && kinds.includes("follows") ? "link feeds" : "link";
-		return svg("g", { class: kind }, svg("line", { x1: at[i].x, y1: at[i].y, x2: at[j].x, y2: at[j].y }));
-	}));
+	const links = nodes.flatMap((a, i) =>
+		nodes.slice(0, i).map((b, j) => {
+			const kinds = [a.kind, b.kind];
+			const kind = !reaches(i, j) ? "link off" : kinds.includes("leads") && kinds.includes("follows") ? "link feeds" : "link";
+			return svg("g", { class: kind }, svg("line", { x1: at[i].x, y1: at[i].y, x2: at[j].x, y2: at[j].y }));
+		}),
+	);
 	return [links, nodes.map((node, i) => nodeShape(node, at[i], height))];
 }

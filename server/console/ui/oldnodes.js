@@ -10,7 +10,8 @@ export const oldReason = (status, message) => (status === 401 && message.include
  * Returns the remedy if a node doesn't know a newer parameter, or "".
  * @param {string} message
  */
-export const oldParameter = (message) => (/ (actor|clock|person) is unknown$/.test(message) ? "this node runs an older release: upgrade it" : "");
+export const oldParameter = (message) =>
+	/ (actor|clock|person) is unknown$/.test(message) ? "this node runs an older release: upgrade it" : "";
 
 /**
  * Returns the entry with the event of an approved request.

@@ -31,9 +31,12 @@ export function* flattened(path, json, depth = 1) {
 	if (depth === 1 && /^(""|\[\]|\{\}|null)$/.test(json)) return;
 	const [inner, label] = [parts(json), path && `${path}: `];
 	if (inner.length === 0) yield label + (plain(json) || json);
-	else if (json[0] === "[" && inner.every(([, value]) => !"{[".includes(value[0]))) yield `${label}[${inner.map(([, value]) => plain(value)).join(", ")}]`;
+	else if (json[0] === "[" && inner.every(([, value]) => !"{[".includes(value[0])))
+		yield `${label}[${inner.map(([, value]) => plain(value)).join(", ")}]`;
 	else if (depth >= maxDepth) yield `${label}…`;
-	else for (const [name, value] of inner) yield* flattened(path + (typeof name === "number" ? `[${name}]` : path ? `.${name}` : name), value, depth + 1);
+	else
+		for (const [name, value] of inner)
+			yield* flattened(path + (typeof name === "number" ? `[${name}]` : path ? `.${name}` : name), value, depth + 1);
 }
 
 /**
@@ -42,12 +45,25 @@ export function* flattened(path, json, depth = 1) {
  */
 export function outline(json, budget = { fields: maxFields }, depth = 0) {
 	const inner = parts(json);
-	if (inner.length === 0) return h("bdi", { class: json[0] === '"' && json !== '""' ? "" : "literal" }, visible(cut(plain(json) || json, maxText)));
+	if (inner.length === 0)
+		return h("bdi", { class: json[0] === '"' && json !== '""' ? "" : "literal" }, visible(cut(plain(json) || json, maxText)));
 	// A level takes its share before those below it, so a long list doesn't hide the fields that follow it.
 	const shown = inner.slice(0, depth < maxDepth ? Math.min(budget.fields, maxFields / 3) : 0);
 	budget.fields -= shown.length;
-	return h("ul", null, shown.map(([name, value]) => {
-		const [label, content] = [h("bdi", { class: "name" }, typeof name === "number" ? `[${name}]` : visible(cut(name, maxText))), outline(value, budget, depth + 1)];
-		return h("li", null, content.tagName === "UL" ? h("details", { open: true }, h("summary", null, label), content) : [label, ": ", content]);
-	}), shown.length < inner.length && h("li", { class: "name" }, `… and ${number(inner.length - shown.length)} more in the JSON below`));
+	return h(
+		"ul",
+		null,
+		shown.map(([name, value]) => {
+			const [label, content] = [
+				h("bdi", { class: "name" }, typeof name === "number" ? `[${name}]` : visible(cut(name, maxText))),
+				outline(value, budget, depth + 1),
+			];
+			return h(
+				"li",
+				null,
+				content.tagName === "UL" ? h("details", { open: true }, h("summary", null, label), content) : [label, ": ", content],
+			);
+		}),
+		shown.length < inner.length && h("li", { class: "name" }, `… and ${number(inner.length - shown.length)} more in the JSON below`),
+	);
 }

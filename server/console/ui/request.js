@@ -6,7 +6,8 @@ import { oldParameter, oldReason } from "./oldnodes.js";
 /** The longest path with its query. A node drops a longer request, which would look like an outage. */
 const maxPath = 60_000;
 
-const tooLarge = () => Object.assign(new ApiError("bad_field", "The filter is too large", "search for fewer or shorter values"), { status: 400 });
+const tooLarge = () =>
+	Object.assign(new ApiError("bad_field", "The filter is too large", "search for fewer or shorter values"), { status: 400 });
 
 /** An error of the API. The code "unreachable" means that no response arrived. */
 export class ApiError extends Error {
@@ -53,8 +54,18 @@ export async function request(base, path, { read, body, headers, token, signal, 
 	const accept = `${headers?.Accept ?? "*/*"}, ${delayedType}`; // so that proxies don't end a slow call
 	try {
 		const received = await fetch(base + path, {
-			method: body ? "POST" : "GET", body: body instanceof Blob ? body : body && JSON.stringify(body), signal: done.signal, cache: "no-store", redirect: "error",
-			headers: { "X-Exonode-Console": "1", ...(body && { "Content-Type": "application/json" }), ...(token && { Authorization: `Bearer ${token}` }), ...headers, Accept: accept },
+			method: body ? "POST" : "GET",
+			body: body instanceof Blob ? body : body && JSON.stringify(body),
+			signal: done.signal,
+			cache: "no-store",
+			redirect: "error",
+			headers: {
+				"X-Exonode-Console": "1",
+				...(body && { "Content-Type": "application/json" }),
+				...(token && { Authorization: `Bearer ${token}` }),
+				...headers,
+				Accept: accept,
+			},
 		});
 		const response = await unwrap(received);
 		if (!response.ok) throw refusal(response, await response.text());
@@ -86,5 +97,10 @@ function refusal(response, text) {
 	const error = new ApiError(detail.code, detail.message ?? `The server answered with status ${response.status}`, detail.hint);
 	error.hint = oldParameter(error.message) || error.hint;
 	const reason = detail.reason ?? oldReason(response.status, error.message);
-	return Object.assign(error, { status: response.status, reason, field: detail.field ?? "", sequence: detail.sequence && Number(detail.sequence) });
+	return Object.assign(error, {
+		status: response.status,
+		reason,
+		field: detail.field ?? "",
+		sequence: detail.sequence && Number(detail.sequence),
+	});
 }

@@ -40,9 +40,13 @@ export function scale(score) {
 	const end = Math.max(1, score.value, score.elevate);
 	const x = (/** @type {number} */ n) => `${(100 * n) / end}%`;
 	const bar = (/** @type {string} */ name, /** @type {number} */ n) => svg("line", { class: name, x1: 0, x2: x(n), y1: 8, y2: 8 });
-	return svg("svg", { class: "scale", "aria-hidden": "true" },
-		bar("track", end), bar(exceeded(score) === undefined ? "value" : "value over", score.value),
-		[score.elevate, score.reject].map((n) => n !== undefined && svg("line", { class: "mark", x1: x(n), x2: x(n), y1: 2, y2: 14 })));
+	return svg(
+		"svg",
+		{ class: "scale", "aria-hidden": "true" },
+		bar("track", end),
+		bar(exceeded(score) === undefined ? "value" : "value over", score.value),
+		[score.elevate, score.reject].map((n) => n !== undefined && svg("line", { class: "mark", x1: x(n), x2: x(n), y1: 2, y2: 14 })),
+	);
 }
 
 /**
@@ -50,8 +54,34 @@ export function scale(score) {
  * @param {Score[]} scores
  */
 export function scales(scores) {
-	return scores.length > 0 && h("table", { class: "scales" },
-		h("thead", { class: "unseen" }, h("tr", null, ["Effect", "Value", "Picture", "Threshold"].map((name) => h("th", null, name)))),
-		h("tbody", null, scores.map((s) => h("tr", { class: exceeded(s) !== undefined && "over" },
-			h("th", { scope: "row" }, s.name), h("td", { class: "num" }, value(s)), h("td", null, scale(s)), h("td", null, position(s))))));
+	return (
+		scores.length > 0 &&
+		h(
+			"table",
+			{ class: "scales" },
+			h(
+				"thead",
+				{ class: "unseen" },
+				h(
+					"tr",
+					null,
+					["Effect", "Value", "Picture", "Threshold"].map((name) => h("th", null, name)),
+				),
+			),
+			h(
+				"tbody",
+				null,
+				scores.map((s) =>
+					h(
+						"tr",
+						{ class: exceeded(s) !== undefined && "over" },
+						h("th", { scope: "row" }, s.name),
+						h("td", { class: "num" }, value(s)),
+						h("td", null, scale(s)),
+						h("td", null, position(s)),
+					),
+				),
+			),
+		)
+	);
 }

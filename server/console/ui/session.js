@@ -84,7 +84,8 @@ export const hasRole = (...wanted) => Boolean(session.me?.open) || roles().some(
  * Reports whether the caller has one of some roles without a scope.
  * @param {string[]} wanted
  */
-export const hasFullRole = (...wanted) => Boolean(session.me?.open || session.me?.principal.grants?.some((g) => !g.scope && wanted.includes(g.role)));
+export const hasFullRole = (...wanted) =>
+	Boolean(session.me?.open || session.me?.principal.grants?.some((g) => !g.scope && wanted.includes(g.role)));
 
 /** Returns the workspaces to which all of the caller's roles are limited, or null if the caller's rights go further. */
 export function workspaces() {
@@ -106,7 +107,9 @@ export const nodeName = (id) => session.status?.members?.find((m) => m.nodeId ==
 export function origins() {
 	const local = (/** @type {string} */ host) => /^(localhost|127\.|\[::1\])/.test(host);
 	// Another machine's loopback address belongs to some other program here, which must not get the token.
-	const others = (session.status?.members ?? []).filter((m) => m.apiAddr && m.suffrage !== "SUFFRAGE_NONE" && m.nodeId !== session.status?.nodeId && local(m.apiAddr) === local(location.host));
+	const others = (session.status?.members ?? []).filter(
+		(m) => m.apiAddr && m.suffrage !== "SUFFRAGE_NONE" && m.nodeId !== session.status?.nodeId && local(m.apiAddr) === local(location.host),
+	);
 	return [...new Set([session.base, ...others.map((m) => `${location.protocol}//${m.apiAddr}`), location.origin])];
 }
 
@@ -124,7 +127,8 @@ async function probe(base, timeout = patience) {
 	const get = (/** @type {string} */ name) => request(base, `/exonode.v1.${name}`, { body: {}, token: session.token, timeout, read });
 	const who = await get("AccessService/WhoAmI");
 	const me = who.answer;
-	if (session.me && me.chainId !== session.me.chainId) throw new ApiError("other_cluster", `${new URL(base).host} now belongs to another cluster`);
+	if (session.me && me.chainId !== session.me.chainId)
+		throw new ApiError("other_cluster", `${new URL(base).host} now belongs to another cluster`);
 	const { grants, teams, suspensions } = me.principal;
 	// The node would refuse the status, and record each refusal.
 	const barred = !me.open && ((!grants && !teams) || suspensions?.some((/** @type {{scope?: string}} */ s) => !s.scope));
@@ -146,7 +150,9 @@ async function choose() {
 	// The current address may be a load balancer's.
 	const probes = [...others, ...(found ? [current, current] : [])].map((base) => probe(base));
 	const led = probes.map(async (p) => ((await p).status?.leader && !(await p).stale ? p : Promise.reject()));
-	return Promise.any(led).catch(() => found ?? Promise.any(probes)).catch(() => first);
+	return Promise.any(led)
+		.catch(() => found ?? Promise.any(probes))
+		.catch(() => first);
 }
 
 /**
@@ -183,10 +189,13 @@ export function check() {
 	if (checking) return checking;
 	const token = session.token;
 	const timer = setTimeout(() => ((session.late = true), changes.dispatchEvent(new Event("change"))), patience);
-	return (checking = choose().finally(() => (clearTimeout(timer), (session.late = false))).then(
-		(found) => token === session.token && change({ ...found, state: "connected", answered: new Date(), error: null }),
-		(error) => token === session.token && (error.status === 401 ? signOut(error) : change({ state: "lost", error })),
-	).then(() => void (checking = null)));
+	return (checking = choose()
+		.finally(() => (clearTimeout(timer), (session.late = false)))
+		.then(
+			(found) => token === session.token && change({ ...found, state: "connected", answered: new Date(), error: null }),
+			(error) => token === session.token && (error.status === 401 ? signOut(error) : change({ state: "lost", error })),
+		)
+		.then(() => void (checking = null)));
 }
 
 /** Checks the connection after a call got no response. It takes a moment, so that retries don't spin. */
@@ -243,11 +252,12 @@ const lenders = new BroadcastChannel("token");
 lenders.addEventListener("message", ({ data }) => !data && session.token && lenders.postMessage(session.token));
 
 /** @returns {Promise<string>} */
-const borrowToken = () => new Promise((resolve) => {
-	lenders.addEventListener("message", ({ data }) => data && resolve(data));
-	lenders.postMessage("");
-	setTimeout(resolve, 500, "");
-});
+const borrowToken = () =>
+	new Promise((resolve) => {
+		lenders.addEventListener("message", ({ data }) => data && resolve(data));
+		lenders.postMessage("");
+		setTimeout(resolve, 500, "");
+	});
 
 /** Starts the checks. A tab without a valid token makes none, since the chain records each refusal. */
 export async function connect() {

@@ -20,9 +20,14 @@ export function state(title, ...details) {
  * @param {string} words @param {string} notice  The node's advice about a long search.
  */
 export function loading(words = "Loading", done = 0, total = 0, notice = "") {
-	return h("div", { class: "state loading", "aria-busy": "true" },
-		h("p", null, words), h("p", { class: "stalled" }, "This loads when a node answers again."), total > 0 && h("progress", { max: total, value: done, "aria-label": words }),
-		advice(notice));
+	return h(
+		"div",
+		{ class: "state loading", "aria-busy": "true" },
+		h("p", null, words),
+		h("p", { class: "stalled" }, "This loads when a node answers again."),
+		total > 0 && h("progress", { max: total, value: done, "aria-label": words }),
+		advice(notice),
+	);
 }
 
 /**
@@ -38,7 +43,10 @@ export const advice = (notice) => Boolean(notice) && h("p", { class: "advice" },
 export function notAllowed(what, needed) {
 	const own = roles();
 	const has = own.length ? `with the ${own.length > 1 ? "roles" : "role"} ${list(own)}` : "without a role";
-	return state(`To ${what}, you need the role ${list(needed, "or")}`, visible(`You are ${session.me?.principal.name}, ${has}. An operator can grant you another role.`));
+	return state(
+		`To ${what}, you need the role ${list(needed, "or")}`,
+		visible(`You are ${session.me?.principal.name}, ${has}. An operator can grant you another role.`),
+	);
 }
 
 /**
@@ -55,20 +63,31 @@ export function failure(error, title = "That didn't work") {
 	if (aborted(error)) return null;
 	if (!(error instanceof ApiError)) console.error(error);
 	const { message, hint } = /** @type {ApiError} */ (error);
-	return h("div", { class: "state", role: "alert" },
-		h("h3", { class: "alarm" }, title), h("p", null, prose(sentence(message, false)), hint && [" ", prose(sentence(hint))]));
+	return h(
+		"div",
+		{ class: "state", role: "alert" },
+		h("h3", { class: "alarm" }, title),
+		h("p", null, prose(sentence(message, false)), hint && [" ", prose(sentence(hint))]),
+	);
 }
 
 /**
  * Returns the node's sentences as paragraphs, without the absent ones. One that starts with a kind or a filter keeps its spelling.
  * @param {(string | false | undefined)[]} texts @param {"remark" | "warning"} style
  */
-export const remarks = (texts, style = "remark") => texts.flatMap((text) => (text ? [h("p", { class: style }, prose(sentence(text, /^[a-z]+,? /.test(text))))] : []));
+export const remarks = (texts, style = "remark") =>
+	texts.flatMap((text) => (text ? [h("p", { class: style }, prose(sentence(text, /^[a-z]+,? /.test(text))))] : []));
 
 /**
  * Says why a search may not have found what the reader meant.
  * @param {{undecided?: number, hints?: Iterable<string>}} found
  */
 export function doubts({ undecided = 0, hints = [] }) {
-	return remarks([undecided > 0 && `The filters couldn't decide ${plural(undecided, "entry")}, which ${undecided > 1 ? "are" : "is"} left out.`, ...hints], "warning");
+	return remarks(
+		[
+			undecided > 0 && `The filters couldn't decide ${plural(undecided, "entry")}, which ${undecided > 1 ? "are" : "is"} left out.`,
+			...hints,
+		],
+		"warning",
+	);
 }

@@ -28,7 +28,10 @@ export function suggestions(input, of) {
 		await pause(150, signal);
 		/** @type {{names: string[]}} */
 		const { names } = await get("/v1/names", { of, prefix: input.value.trim().replace(/\*$/, "") }, signal);
-		patch(list, (of === "kind" ? withFamilies(names) : names).map((value) => h("option", { value })));
+		patch(
+			list,
+			(of === "kind" ? withFamilies(names) : names).map((value) => h("option", { value })),
+		);
 	}
 	input.setAttribute("list", list.id);
 	for (const event of ["focus", "input"]) input.addEventListener(event, () => load().catch(() => {})); // the field works without them

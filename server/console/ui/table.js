@@ -10,9 +10,33 @@ import { h } from "./dom.js";
 export function table(columns, rows) {
 	const titles = columns.map((title) => title.replace(/^#/, ""));
 	const classes = columns.map((title) => (title ? title.startsWith("#") && "num" : "actions"));
-	return rows.length > 0 && h("table", { class: "stacking" },
-		h("thead", null, h("tr", null, titles.map((title, i) => h(title ? "th" : "td", { class: classes[i] }, title)))),
-		h("tbody", null, rows.map((cells) => h("tr", null, cells.map((cell, i) => h("td", { class: classes[i], "data-label": titles[i] }, cell))))));
+	return (
+		rows.length > 0 &&
+		h(
+			"table",
+			{ class: "stacking" },
+			h(
+				"thead",
+				null,
+				h(
+					"tr",
+					null,
+					titles.map((title, i) => h(title ? "th" : "td", { class: classes[i] }, title)),
+				),
+			),
+			h(
+				"tbody",
+				null,
+				rows.map((cells) =>
+					h(
+						"tr",
+						null,
+						cells.map((cell, i) => h("td", { class: classes[i], "data-label": titles[i] }, cell)),
+					),
+				),
+			),
+		)
+	);
 }
 
 /**

@@ -29,19 +29,48 @@ export function show(root, route, signal) {
 		if (!page) return;
 		const [first] = page.sessions;
 		if (!chosen && first && pane.offsetParent) choose(first.session, first.principal);
-		if (!chosen) patch(pane, page.partial ? heading("You may see no agent's session", "Approvers see the calls that they may decide, or have decided. An auditor sees all.")
-			: heading(page.next_page_token || token ? "No call in this part of the chain" : "No agent has made a call", "Sessions appear here once an agent runs under exoguard."));
+		if (!chosen)
+			patch(
+				pane,
+				page.partial
+					? heading("You may see no agent's session", "Approvers see the calls that they may decide, or have decided. An auditor sees all.")
+					: heading(
+							page.next_page_token || token ? "No call in this part of the chain" : "No agent has made a call",
+							"Sessions appear here once an agent runs under exoguard.",
+						),
+			);
 		/** @param {string} label @param {string} to */
 		const turn = (label, to) => h("p", { class: "none" }, h("button", { type: "button", onclick: () => ((token = to), reload()) }, label));
-		patch(list, page.partial && narrowed("Calls"), h("div", null, h("h2", null, "Recent sessions"),
-			h("ul", null, page.sessions.map((s) => row(address(s.session, s.principal), address(s.session, s.principal) === chosen, s.session,
-				`${s.principal}, ${plural(s.calls, "call")}${s.waiting ? `, ${s.waiting} waiting` : ""}`, ago(s.last_time)))),
-			!first && h("p", { class: "none" }, "None.")),
-		token && turn("Show the newest", ""), page.next_page_token && turn("Show earlier sessions", page.next_page_token));
+		patch(
+			list,
+			page.partial && narrowed("Calls"),
+			h(
+				"div",
+				null,
+				h("h2", null, "Recent sessions"),
+				h(
+					"ul",
+					null,
+					page.sessions.map((s) =>
+						row(
+							address(s.session, s.principal),
+							address(s.session, s.principal) === chosen,
+							s.session,
+							`${s.principal}, ${plural(s.calls, "call")}${s.waiting ? `, ${s.waiting} waiting` : ""}`,
+							ago(s.last_time),
+						),
+					),
+				),
+				!first && h("p", { class: "none" }, "None."),
+			),
+			token && turn("Show the newest", ""),
+			page.next_page_token && turn("Show earlier sessions", page.next_page_token),
+		);
 	}
 
 	const failed = (/** @type {unknown} */ error) => patch(list, failure(error, "The sessions didn't load"));
-	const reload = () => get("/v1/sessions", { page_token: token, consistency: "stale" }, signal).then((found) => ((page = found), draw()), failed);
+	const reload = () =>
+		get("/v1/sessions", { page_token: token, consistency: "stale" }, signal).then((found) => ((page = found), draw()), failed);
 
 	/** @param {import("../app.js").Route} to */
 	function navigate({ item, query }) {
@@ -83,11 +112,17 @@ function showCalls(pane, name, principal, signal) {
 
 	/** The first call whose arguments may have been deleted since they were read. */
 	let outdated = Infinity;
-	followDeletions(signal, ({ affects }) => (outdated = Math.min(outdated, sorted().find((c) => affects(c.sequence))?.sequence ?? Infinity)));
+	followDeletions(
+		signal,
+		({ affects }) => (outdated = Math.min(outdated, sorted().find((c) => affects(c.sequence))?.sequence ?? Infinity)),
+	);
 
 	/** Reads new calls, and again those that are outdated, or are among the last 100 and can still change. */
 	async function readLater() {
-		const changing = sorted().slice(-100).find((c) => !c.outcome || unsettled.includes(c.outcome.state))?.sequence ?? size;
+		const changing =
+			sorted()
+				.slice(-100)
+				.find((c) => !c.outcome || unsettled.includes(c.outcome.state))?.sequence ?? size;
 		const from = Math.min(changing, outdated);
 		outdated = Infinity;
 		let page = await read({ from });
@@ -103,8 +138,20 @@ function showCalls(pane, name, principal, signal) {
 		const all = sorted();
 		if (!all.length) return patch(pane, state("This session has no call that you may see"));
 		const waiting = all.filter((c) => c.outcome?.state === "waiting").length;
-		patch(pane, heading(exact(name), exact(`${all[0].principal} made ${plural(all.length, earlier ? "recent call" : "call")} through ${all[0].source}.`), waiting > 0 && ` ${plural(waiting, "waits", "wait")} for approval.`),
-			h("section", null, earlier && h("button", { type: "button", onclick: () => readEarlier().catch(failed) }, "Show earlier calls"), h("ol", { class: "calls" }, all.map(call))));
+		patch(
+			pane,
+			heading(
+				exact(name),
+				exact(`${all[0].principal} made ${plural(all.length, earlier ? "recent call" : "call")} through ${all[0].source}.`),
+				waiting > 0 && ` ${plural(waiting, "waits", "wait")} for approval.`,
+			),
+			h(
+				"section",
+				null,
+				earlier && h("button", { type: "button", onclick: () => readEarlier().catch(failed) }, "Show earlier calls"),
+				h("ol", { class: "calls" }, all.map(call)),
+			),
+		);
 	}
 	patch(pane, loading());
 	poll(2000, signal, () => (size ? readLater() : readEarlier()), failed);
@@ -114,12 +161,24 @@ function showCalls(pane, name, principal, signal) {
 function call({ sequence, time: when, kind, subject, summary, verdict: v, decisions = [], outcome: o }) {
 	const held = v?.decision === "escalate";
 	const lines = [
-		...(held ? [[h("a", { href: `#inbox/${v.sequence}` }, `Request ${v.sequence}`), ": ", exact(v.reasons?.join("; "))]] : (v?.reasons ?? []).map((r) => exact(r))),
-		...decisions.map((d) => [exact(`${d.approved ? "Approved" : "Rejected"} by ${d.principal}${d.reason ? `: “${d.reason}”` : ""}`), " at ", time(d.time)]),
+		...(held
+			? [[h("a", { href: `#inbox/${v.sequence}` }, `Request ${v.sequence}`), ": ", exact(v.reasons?.join("; "))]]
+			: (v?.reasons ?? []).map((r) => exact(r))),
+		...decisions.map((d) => [
+			exact(`${d.approved ? "Approved" : "Rejected"} by ${d.principal}${d.reason ? `: “${d.reason}”` : ""}`),
+			" at ",
+			time(d.time),
+		]),
 		o && /^(failed|unknown|unreported|not-run|expired|reported)$/.test(o.state) && o.text !== o.state && `It ${o.text}.`,
 		!v && !o && "No verdict that you may see.",
 	];
-	return h("li", { "data-key": sequence }, time(when),
-		h("span", null, h("b", null, exact(subject || kind)), hasRole("reader", "auditor") && h("small", null, " entry ", entryLink(sequence))), o ? outcomeWord(o.state) : h("span"),
-		summary && h("code", { class: "whole" }, exact(summary, true)), lines.map((line) => line && h("p", null, line)));
+	return h(
+		"li",
+		{ "data-key": sequence },
+		time(when),
+		h("span", null, h("b", null, exact(subject || kind)), hasRole("reader", "auditor") && h("small", null, " entry ", entryLink(sequence))),
+		o ? outcomeWord(o.state) : h("span"),
+		summary && h("code", { class: "whole" }, exact(summary, true)),
+		lines.map((line) => line && h("p", null, line)),
+	);
 }

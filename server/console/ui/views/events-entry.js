@@ -30,7 +30,11 @@ export async function showEntry(panel, item, search, signal) {
 	const path = `/v1/entries/${encodeURIComponent(item)}`;
 	try {
 		// A new entry may not have reached this node yet.
-		text = (await getText(path, { consistency: "stale" }, signal).catch((error) => (error.code === "not_found" ? getText(path, {}, signal) : Promise.reject(error)))).trim();
+		text = (
+			await getText(path, { consistency: "stale" }, signal).catch((error) =>
+				error.code === "not_found" ? getText(path, {}, signal) : Promise.reject(error),
+			)
+		).trim();
 	} catch (error) {
 		if (!signal.aborted) panel.replaceChildren(h("header", null, failure(error, `Entry ${visible(item)} can't be shown`), close));
 		return;
@@ -43,15 +47,20 @@ export async function showEntry(panel, item, search, signal) {
 	// Drawing the entry again also drops the receipt and the downloads, which have the payload.
 	let [deletions, checked] = [0, 0];
 	followDeletions(withPayload.signal, ({ affects }) => affects(Number(item)) && deletions++);
-	poll(500, withPayload.signal, async () => {
-		const known = deletions;
-		if (checked === known) return;
-		const now = (await getText(path, { consistency: "stale" }, signal)).trim();
-		checked = known;
-		if (deletable(JSON.parse(now))) return;
-		withPayload.abort();
-		drawEntry(panel, item, now, close, search, signal);
-	}, () => {}); // the next poll tries again
+	poll(
+		500,
+		withPayload.signal,
+		async () => {
+			const known = deletions;
+			if (checked === known) return;
+			const now = (await getText(path, { consistency: "stale" }, signal)).trim();
+			checked = known;
+			if (deletable(JSON.parse(now))) return;
+			withPayload.abort();
+			drawEntry(panel, item, now, close, search, signal);
+		},
+		() => {},
+	); // the next poll tries again
 }
 
 /**
@@ -63,26 +72,55 @@ function drawEntry(panel, item, text, close, search, signal) {
 	const e = JSON.parse(text);
 	const act = e.kind === "governance.escalate" ? e.payload.data : e;
 	const erases = e.workspace === "system" && act?.workspace === "system" && act.kind === "chain.erase";
-	const body = h("div", null,
+	const body = h(
+		"div",
+		null,
 		erases && erasure(e, signal),
 		deletable(e) && retention(e.sequence, signal),
-		h("section", null, h("h3", null, "Payload ", h("small", null, [plural(e.payload.size, "byte"), e.payload.content_type].filter(Boolean).join(", "))),
-			e.payload.lost ? state("The payload is lost", `Entry ${e.payload.lost} records the loss. Its hash is still in the chain.`) :
-			e.payload.redacted ? state(e.payload.expired ? "The payload has expired" : "The payload was deleted", "Its hash is still in the chain.") : e.payload.size ? code(content(text), erases) : h("p", null, "The entry has none.")),
-		e.beside && h("section", null, h("h3", null, "Payload of the event that waits ", h("small", null, "not covered by the receipt")), code(content(text, "beside"), erases)),
+		h(
+			"section",
+			null,
+			h("h3", null, "Payload ", h("small", null, [plural(e.payload.size, "byte"), e.payload.content_type].filter(Boolean).join(", "))),
+			e.payload.lost
+				? state("The payload is lost", `Entry ${e.payload.lost} records the loss. Its hash is still in the chain.`)
+				: e.payload.redacted
+					? state(e.payload.expired ? "The payload has expired" : "The payload was deleted", "Its hash is still in the chain.")
+					: e.payload.size
+						? code(content(text), erases)
+						: h("p", null, "The entry has none."),
+		),
+		e.beside &&
+			h(
+				"section",
+				null,
+				h("h3", null, "Payload of the event that waits ", h("small", null, "not covered by the receipt")),
+				code(content(text, "beside"), erases),
+			),
 		e.verdict && h("div", { class: !notable(e) && "of-approvals" }, verdict(e.sequence, signal)),
 		history(e, signal),
 		details(e, search),
-		h("p", { class: "buttons" },
+		h(
+			"p",
+			{ class: "buttons" },
 			h("button", { type: "button", onclick: () => download(`entry-${e.sequence}.json`, `${text}\n`) }, "Download JSON"),
-			h("button", { type: "button", onclick: () => download(`entry-${e.sequence}.csv`, csvHeader, csvLine(text)) }, "Download CSV")));
+			h("button", { type: "button", onclick: () => download(`entry-${e.sequence}.csv`, csvHeader, csvLine(text)) }, "Download CSV"),
+		),
+	);
 	const shown = h("div", null, body);
 	/** @param {boolean} refuted */
 	const onresult = (refuted) => patch(shown, refuted ? h("details", null, h("summary", null, "Show the unverified content"), body) : body);
 	panel.replaceChildren(
-		h("header", null, h("h2", null, visible([concerns(e).kind !== e.kind && concerns(e).kind, about(e)].filter(Boolean).join(": ") || e.kind)), close,
-			h("p", null, h("code", null, e.kind), `, entry ${number(e.sequence)}`), origin(e, search)),
-		proof(Number(item), text, signal, onresult), shown);
+		h(
+			"header",
+			null,
+			h("h2", null, visible([concerns(e).kind !== e.kind && concerns(e).kind, about(e)].filter(Boolean).join(": ") || e.kind)),
+			close,
+			h("p", null, h("code", null, e.kind), `, entry ${number(e.sequence)}`),
+			origin(e, search),
+		),
+		proof(Number(item), text, signal, onresult),
+		shown,
+	);
 }
 
 /**
@@ -90,17 +128,28 @@ function drawEntry(panel, item, text, close, search, signal) {
  * @param {Entry} e @param {AbortSignal} signal
  */
 function erasure(e, signal) {
-	const onclick = (/** @type {Event} */ event) => /** @type {Element} */ (event.currentTarget).replaceWith(followErasure(e.sequence, signal));
-	return h("section", null, h("h3", null, "Erasure"), h("button", { type: "button", onclick }, "Show the summary"), command(`exonode list --erasure ${e.sequence} --limit 0`));
+	const onclick = (/** @type {Event} */ event) =>
+		/** @type {Element} */ (event.currentTarget).replaceWith(followErasure(e.sequence, signal));
+	return h(
+		"section",
+		null,
+		h("h3", null, "Erasure"),
+		h("button", { type: "button", onclick }, "Show the summary"),
+		command(`exonode list --erasure ${e.sequence} --limit 0`),
+	);
 }
 
 /** @param {ReturnType<typeof content>} payload @param {boolean} erases */
 function code({ text, form }, erases) {
 	if (erases) text = abridged(text);
 	const block = (/** @type {string} */ shown) => h("pre", { class: "code" }, visible(shown));
-	if (form !== "json") return [form === "base64" && h("p", null, "It isn't text, so this is base64."), block(text.replaceAll("\r\n", "\n"))];
+	if (form !== "json")
+		return [form === "base64" && h("p", null, "It isn't text, so this is base64."), block(text.replaceAll("\r\n", "\n"))];
 	// Indenting can make a text forty times as long.
-	return [h("div", { class: "code outline" }, outline(text)), h("details", null, h("summary", null, "Show as JSON"), block(text.length > 100_000 ? text : indent(text)))];
+	return [
+		h("div", { class: "code outline" }, outline(text)),
+		h("details", null, h("summary", null, "Show as JSON"), block(text.length > 100_000 ? text : indent(text))),
+	];
 }
 
 /**
@@ -114,22 +163,29 @@ function origin(e, search) {
 		["Actor", actor && [pivot(search, "actor", actor), claimed()]],
 		["Sent by", [pivot(search, "principal", e.principal), actor && h("small", null, "checked by the cluster")]],
 		["Happened", client_time && [client_time === happened(e) ? time(client_time) : visible(client_time), claimed()]],
-		["Recorded", time(e.time)]);
+		["Recorded", time(e.time)],
+	);
 }
 
 /** @param {Entry} e @param {URLSearchParams} search */
 function details(e, search) {
 	const { credential, on_behalf_of, client_key_id, traceparent, extensions } = e.extra;
-	return h("section", null, h("h3", null, "Details"), facts(
-		["Subject", e.subject && pivot(search, "subject", e.subject)],
-		["Workspace", pivot(search, "workspace", e.workspace)],
-		["Source", pivot(search, "source", e.source)],
-		["ID", e.id],
-		["Credential", credential],
-		["On behalf of", on_behalf_of],
-		["Signed by key", client_key_id],
-		["Schema", e.payload.data_schema],
-		["Trace", traceparent],
-		["Extensions", extensions && h("div", { class: "outline" }, outline(JSON.stringify(extensions)))],
-		["Hash", [h("code", { title: e.hash }, short(e.hash)), " ", copyButton(e.hash)]]));
+	return h(
+		"section",
+		null,
+		h("h3", null, "Details"),
+		facts(
+			["Subject", e.subject && pivot(search, "subject", e.subject)],
+			["Workspace", pivot(search, "workspace", e.workspace)],
+			["Source", pivot(search, "source", e.source)],
+			["ID", e.id],
+			["Credential", credential],
+			["On behalf of", on_behalf_of],
+			["Signed by key", client_key_id],
+			["Schema", e.payload.data_schema],
+			["Trace", traceparent],
+			["Extensions", extensions && h("div", { class: "outline" }, outline(JSON.stringify(extensions)))],
+			["Hash", [h("code", { title: e.hash }, short(e.hash)), " ", copyButton(e.hash)]],
+		),
+	);
 }

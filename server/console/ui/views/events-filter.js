@@ -11,7 +11,12 @@ export const personExample = "patient/17; Ann Lee";
  * Converts the text of a field Person, with semicolons, to the API's form, with line feeds.
  * @param {string} text
  */
-export const personValue = (text) => text.split(";").map((value) => value.trim()).filter(Boolean).join("\n");
+export const personValue = (text) =>
+	text
+		.split(";")
+		.map((value) => value.trim())
+		.filter(Boolean)
+		.join("\n");
 
 /**
  * Pastes lines or cells as separate values. The browser would join them into one name, which matches nothing.
@@ -19,7 +24,11 @@ export const personValue = (text) => text.split(";").map((value) => value.trim()
  */
 export function pasteLines(event) {
 	const input = /** @type {HTMLInputElement} */ (event.target);
-	const values = event.clipboardData?.getData("text").trim().split(/[\r\n\t]+/) ?? [];
+	const values =
+		event.clipboardData
+			?.getData("text")
+			.trim()
+			.split(/[\r\n\t]+/) ?? [];
 	if (values.length < 2) return;
 	event.preventDefault();
 	input.setRangeText(values.join("; "), input.selectionStart ?? 0, input.selectionEnd ?? 0, "end");
@@ -30,7 +39,7 @@ export function pasteLines(event) {
  * Returns the value of a filter in an address. person may be repeated, as in the API.
  * @param {URLSearchParams} search @param {string} name
  */
-const valueOf = (search, name) => (name === "person" ? search.getAll(name).join("\n") : search.getAll(name).at(-1) ?? "");
+const valueOf = (search, name) => (name === "person" ? search.getAll(name).join("\n") : (search.getAll(name).at(-1) ?? ""));
 
 /**
  * The fields. Those with more set are hidden until asked for.
@@ -95,16 +104,24 @@ export const selection = ({ user_events, ...chosen }) => chosen;
  * Quotes each value of the filter person, so that the reader sees where it was split.
  * @param {string} person
  */
-export const anyOf = (person) => person.split("\n").map((value) => `“${value}”`).join(" or ");
+export const anyOf = (person) =>
+	person
+		.split("\n")
+		.map((value) => `“${value}”`)
+		.join(" or ");
 
 /**
  * Returns the label and value of each parameter of a selection, including those without a field.
  * @param {Record<string, string>} chosen @returns {[string, string | HTMLElement][]}
  */
-export const described = (chosen) => Object.entries(chosen).map(([name, value]) => {
-	const field = fields.find((f) => f.name === name);
-	return [field?.label ?? name, field?.type === "time" && localTime(value) ? fullTime(new Date(value)) : visible(name === "person" ? anyOf(value) : value)];
-});
+export const described = (chosen) =>
+	Object.entries(chosen).map(([name, value]) => {
+		const field = fields.find((f) => f.name === name);
+		return [
+			field?.label ?? name,
+			field?.type === "time" && localTime(value) ? fullTime(new Date(value)) : visible(name === "person" ? anyOf(value) : value),
+		];
+	});
 
 /** The words for decisions. */
 const verdicts = { permit: "permitted", warn: "warned", escalate: "needed approval", deny: "denied", emergency: "emergency" };
@@ -124,12 +141,37 @@ function localTime(text) {
  */
 export function filterForm(search, buttons) {
 	let filter = new URLSearchParams();
-	const inputs = fields.map(({ name, type, example, more }) => (type === "choice"
-		? h("select", { name }, h("option", { value: "" }, "any"), Object.entries(verdicts).map(([value, word]) => h("option", { value }, word)))
-		: h("input", { name, type: type ? "datetime-local" : "text", step: type && 1, min: type && "1700-01-01T00:00", max: type && "2200-01-01T00:00",
-			title: example, placeholder: more && example, autocomplete: "off", autocapitalize: "off", spellcheck: "false", onpaste: name === "person" && pasteLines })));
-	const labels = fields.map(({ name, label }, i) => h("label", { class: name === "verdict" && "of-approvals" },
-		h("span", null, label), inputs[i], (name === "kind" || name === "workspace") && suggestions(inputs[i], name)));
+	const inputs = fields.map(({ name, type, example, more }) =>
+		type === "choice"
+			? h(
+					"select",
+					{ name },
+					h("option", { value: "" }, "any"),
+					Object.entries(verdicts).map(([value, word]) => h("option", { value }, word)),
+				)
+			: h("input", {
+					name,
+					type: type ? "datetime-local" : "text",
+					step: type && 1,
+					min: type && "1700-01-01T00:00",
+					max: type && "2200-01-01T00:00",
+					title: example,
+					placeholder: more && example,
+					autocomplete: "off",
+					autocapitalize: "off",
+					spellcheck: "false",
+					onpaste: name === "person" && pasteLines,
+				}),
+	);
+	const labels = fields.map(({ name, label }, i) =>
+		h(
+			"label",
+			{ class: name === "verdict" && "of-approvals" },
+			h("span", null, label),
+			inputs[i],
+			(name === "kind" || name === "workspace") && suggestions(inputs[i], name),
+		),
+	);
 	/** @type {HTMLButtonElement} */
 	const more = h("button", { type: "button", onclick: () => expand(more.ariaExpanded !== "true") }, "More");
 	/** @param {boolean} open */
@@ -153,10 +195,21 @@ export function filterForm(search, buttons) {
 	 * @param {KeyboardEvent} event
 	 */
 	const onkeydown = ({ key, target }) => key === "Enter" && target instanceof HTMLInputElement && target.reportValidity();
-	const form = h("form", { class: "filter", role: "search", onchange, onkeydown, onsubmit: (/** @type {Event} */ event) => event.preventDefault() },
-		h("div", { class: "fields" }, labels.filter((_, i) => !fields[i].more)),
+	const form = h(
+		"form",
+		{ class: "filter", role: "search", onchange, onkeydown, onsubmit: (/** @type {Event} */ event) => event.preventDefault() },
+		h(
+			"div",
+			{ class: "fields" },
+			labels.filter((_, i) => !fields[i].more),
+		),
 		h("div", { class: "buttons" }, more, buttons),
-		h("div", { class: "fields more" }, labels.filter((_, i) => fields[i].more)));
+		h(
+			"div",
+			{ class: "fields more" },
+			labels.filter((_, i) => fields[i].more),
+		),
+	);
 	expand(false);
 	return {
 		form,

@@ -26,14 +26,20 @@ const at = (seconds) => new Date(seconds * 1000);
  * Returns "3 Nov 2026" for the start of a day. Bars ignore summer time, so they may start an hour before midnight.
  * @param {number} start
  */
-const day = (start) => at(start + 43200).toDateString().replace(/^\w+ (\w+) 0?(\d+)/, "$2 $1");
+const day = (start) =>
+	at(start + 43200)
+		.toDateString()
+		.replace(/^\w+ (\w+) 0?(\d+)/, "$2 $1");
 
 /**
  * Returns "minute" or "5 minutes".
  * @param {number} seconds
  */
 function period(seconds) {
-	const [unit, size] = Object.entries({ week: 604800, day: 86400, hour: 3600, minute: 60 }).find(([, n]) => seconds % n === 0) ?? ["second", 1];
+	const [unit, size] = Object.entries({ week: 604800, day: 86400, hour: 3600, minute: 60 }).find(([, n]) => seconds % n === 0) ?? [
+		"second",
+		1,
+	];
 	return plural(seconds / size, unit).replace(/^1 /, "");
 }
 
@@ -71,8 +77,13 @@ export function histogram(root, filter, clock, signal, narrow) {
 	const caption = h("p");
 	const warnings = h("div", { class: "doubts", role: "status" });
 	const picture = svg("svg", {
-		role: "group", "aria-label": "Matches over time. The arrow keys move, and Enter narrows the search.",
-		onkeydown, onpointerdown, onpointermove, onpointerup, onpointerleave: leave,
+		role: "group",
+		"aria-label": "Matches over time. The arrow keys move, and Enter narrows the search.",
+		onkeydown,
+		onpointerdown,
+		onpointermove,
+		onpointerup,
+		onpointerleave: leave,
 	});
 	picture.addEventListener("focusout", () => dragging || leave());
 	root.replaceChildren(caption, picture, warnings);
@@ -92,7 +103,8 @@ export function histogram(root, filter, clock, signal, narrow) {
 	}
 
 	/** @param {import("../api.js").Query} range @returns {Promise<Counted>} */
-	const count = (range) => get("/v1/histogram", { ...filter, ...range, clock: clock === "event" ? clock : "", utc_offset: offset, consistency: "stale" }, signal);
+	const count = (range) =>
+		get("/v1/histogram", { ...filter, ...range, clock: clock === "event" ? clock : "", utc_offset: offset, consistency: "stale" }, signal);
 
 	/** Counts the new entries. If they are too many for one request, the chart starts again from them. */
 	async function later() {
@@ -190,7 +202,8 @@ export function histogram(root, filter, clock, signal, narrow) {
 	}
 
 	/** @param {number} start */
-	const describe = (start) => `${plural(counts.get(start), "entry")} from ${time(at(start)).textContent} to ${time(at(start + interval)).textContent}`;
+	const describe = (start) =>
+		`${plural(counts.get(start), "entry")} from ${time(at(start)).textContent} to ${time(at(start + interval)).textContent}`;
 
 	const redraw = canvas(picture, signal, (width, height) => {
 		if (!counts.size) return [];
@@ -202,18 +215,29 @@ export function histogram(root, filter, clock, signal, narrow) {
 		// A chart of several days has its labels at midnights.
 		const unit = last - first >= 3 * 86400 ? Math.max(interval, 86400) : interval;
 		const label = (/** @type {number} */ t) => (unit < 86400 ? time(at(t)).textContent?.replace(unit < 60 ? "" : /:00$/, "") : day(t));
-		const every = Math.ceil((unit >= 86400 ? 110 : at(first).toDateString() !== new Date().toDateString() ? 140 : 90) / ((step * unit) / interval)) * unit;
+		const every =
+			Math.ceil((unit >= 86400 ? 110 : at(first).toDateString() !== new Date().toDateString() ? 140 : 90) / ((step * unit) / interval)) *
+			unit;
 		const ticks = [];
 		for (let t = monday + Math.ceil((first - monday) / unit) * unit; t <= last + interval && x(t) < width - 100; t += every) ticks.push(t);
 		return [
 			starts.map((t) => {
 				const size = Math.max(2, ((base - 2) * (counts.get(t) ?? 0)) / top);
 				const chosen = t === pointed || (t - anchor) * (t - pointed) <= 0;
-				return svg("g", {
-					"data-key": t, role: "button", tabindex: t === stop ? 0 : -1, "aria-label": describe(t), class: `${chosen ? "chosen" : ""} ${!complete && t === first ? "unfinished" : ""}`,
-					onfocus: () => point(t), onclick: () => choose(t, t),
-				}, svg("rect", { class: "column", x: x(t), y: 0, width: step, height: base }),
-				svg("rect", { class: "bar", x: x(t), y: base - size, width: Math.max(1, step - (step > 8 ? 2 : 1)), height: size }));
+				return svg(
+					"g",
+					{
+						"data-key": t,
+						role: "button",
+						tabindex: t === stop ? 0 : -1,
+						"aria-label": describe(t),
+						class: `${chosen ? "chosen" : ""} ${!complete && t === first ? "unfinished" : ""}`,
+						onfocus: () => point(t),
+						onclick: () => choose(t, t),
+					},
+					svg("rect", { class: "column", x: x(t), y: 0, width: step, height: base }),
+					svg("rect", { class: "bar", x: x(t), y: base - size, width: Math.max(1, step - (step > 8 ? 2 : 1)), height: size }),
+				);
 			}),
 			svg("line", { class: "axis", x1: 0, x2: width, y1: base + 0.5, y2: base + 0.5 }),
 			ticks.map((t) => svg("text", { x: x(t), y: height - 2 }, label(t))),
@@ -223,17 +247,31 @@ export function histogram(root, filter, clock, signal, narrow) {
 	function draw() {
 		if (signal.aborted) return;
 		const total = [...counts.values()].reduce((a, b) => a + b, 0);
-		const button = (/** @type {string} */ label, /** @type {() => void} */ onclick) => h("button", { type: "button", class: "as-link", onclick }, label);
+		const button = (/** @type {string} */ label, /** @type {() => void} */ onclick) =>
+			h("button", { type: "button", class: "as-link", onclick }, label);
 		const [from, to] = [since, until].map((t) => Date.parse(t) && time(t));
 		const range = [from ? [" from ", from] : "", to ? [from ? " to " : " before ", to] : ""];
-		patch(caption,
-			loaded && h("span", null, h("b", null, `${complete ? "" : "At least "}${plural(total, "entry")}`), ...range,
-				!complete && `: only the newest ${number(high - low)} of the chain's ${number(high)} were counted`),
+		patch(
+			caption,
+			loaded &&
+				h(
+					"span",
+					null,
+					h("b", null, `${complete ? "" : "At least "}${plural(total, "entry")}`),
+					...range,
+					!complete && `: only the newest ${number(high - low)} of the chain's ${number(high)} were counted`,
+				),
 			loaded && !complete && button(busy ? "Stop counting" : "Count the rest", earlier),
 			Boolean(from || to) && button("Show all times", () => narrow("", "")),
-			total > 0 && h("small", null, counts.has(pointed) ? describe(pointed) : `Each bar is ${/^\d/.test(period(interval)) ? "" : "one "}${period(interval)}`),
+			total > 0 &&
+				h(
+					"small",
+					null,
+					counts.has(pointed) ? describe(pointed) : `Each bar is ${/^\d/.test(period(interval)) ? "" : "one "}${period(interval)}`,
+				),
 			busy && advice(slow),
-			Boolean(problem) && failure(problem, "The chart is not up to date"));
+			Boolean(problem) && failure(problem, "The chart is not up to date"),
+		);
 		patch(warnings, doubts({ undecided, hints }));
 		root.classList.toggle("empty", loaded && !total);
 		redraw();

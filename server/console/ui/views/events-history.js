@@ -16,10 +16,18 @@ const maxEffects = 20;
  * @type {Record<string, string>}
  */
 const deeds = {
-	"governance.escalate": "asked for approval", "governance.approve": "approved", "governance.reject": "rejected", "governance.veto": "vetoed",
-	"governance.withdraw": "withdrew the request", "governance.permit": "got a permit", "governance.warn": "got a permit, with a warning",
-	"governance.start": "took the permit", "governance.forgo": "gave the permit back", "chain.emergency": "declared an emergency",
-	"chain.erase": "started an erasure", "governance.retract": "took the rejection back",
+	"governance.escalate": "asked for approval",
+	"governance.approve": "approved",
+	"governance.reject": "rejected",
+	"governance.veto": "vetoed",
+	"governance.withdraw": "withdrew the request",
+	"governance.permit": "got a permit",
+	"governance.warn": "got a permit, with a warning",
+	"governance.start": "took the permit",
+	"governance.forgo": "gave the permit back",
+	"chain.emergency": "declared an emergency",
+	"chain.erase": "started an erasure",
+	"governance.retract": "took the rejection back",
 };
 
 /**
@@ -28,13 +36,36 @@ const deeds = {
  */
 export function history(e, signal) {
 	const section = h("section");
-	related(e, signal).then(({ entries, request, more }) => entries.size > 1 && patch(section,
-		h("h3", null, "Causes and effects"),
-		h("ol", { class: "steps" }, [...entries].sort(([a], [b]) => a - b).map(([sequence, other]) => h("li", { "aria-current": other === e && "true" },
-			other ? time(other.time) : h("time"), h("span", null, other ? describe(other) : "an entry that you may not read"),
-			other === e ? h("span", { class: "nums" }, entryLink(sequence).textContent) : entryLink(sequence)))),
-		h("p", { class: "buttons" }, request && h("a", { href: `#inbox/${request}` }, "Show the request"), more && h("a", { href: `#events?cause=${e.sequence}` }, "Show all effects")),
-	), (error) => patch(section, failure(error, "Related entries can't be shown")));
+	related(e, signal).then(
+		({ entries, request, more }) =>
+			entries.size > 1 &&
+			patch(
+				section,
+				h("h3", null, "Causes and effects"),
+				h(
+					"ol",
+					{ class: "steps" },
+					[...entries]
+						.sort(([a], [b]) => a - b)
+						.map(([sequence, other]) =>
+							h(
+								"li",
+								{ "aria-current": other === e && "true" },
+								other ? time(other.time) : h("time"),
+								h("span", null, other ? describe(other) : "an entry that you may not read"),
+								other === e ? h("span", { class: "nums" }, entryLink(sequence).textContent) : entryLink(sequence),
+							),
+						),
+				),
+				h(
+					"p",
+					{ class: "buttons" },
+					request && h("a", { href: `#inbox/${request}` }, "Show the request"),
+					more && h("a", { href: `#events?cause=${e.sequence}` }, "Show all effects"),
+				),
+			),
+		(error) => patch(section, failure(error, "Related entries can't be shown")),
+	);
 	return section;
 }
 
@@ -42,7 +73,9 @@ export function history(e, signal) {
 function describe(e) {
 	const deed = e.workspace === "system" && deeds[e.kind];
 	const reason = deed && e.payload.data?.reason;
-	return deed ? visible(`${e.principal} ${deed}${reason ? `: “${reason}”` : ""}`) : [h("code", null, e.kind), visible(` ${about(e)} by ${e.principal}`)];
+	return deed
+		? visible(`${e.principal} ${deed}${reason ? `: “${reason}”` : ""}`)
+		: [h("code", null, e.kind), visible(` ${about(e)} by ${e.principal}`)];
 }
 
 /** @param {Entry} e @param {AbortSignal} signal */
@@ -53,14 +86,20 @@ async function related(e, signal) {
 	 */
 	const entries = new Map([[e.sequence, e]]);
 	/** @param {(number | undefined)[]} sequences */
-	const read = (sequences) => Promise.all(sequences.map(async (sequence) => {
-		if (sequence === undefined || entries.has(sequence)) return;
-		entries.set(sequence, null);
-		entries.set(sequence, await get(`/v1/entries/${sequence}`, { consistency: "stale" }, signal).catch((error) => {
-			if (aborted(error) || !(error instanceof ApiError) || error.code !== "unauthorized") throw error;
-			return null;
-		}));
-	}));
+	const read = (sequences) =>
+		Promise.all(
+			sequences.map(async (sequence) => {
+				if (sequence === undefined || entries.has(sequence)) return;
+				entries.set(sequence, null);
+				entries.set(
+					sequence,
+					await get(`/v1/entries/${sequence}`, { consistency: "stale" }, signal).catch((error) => {
+						if (aborted(error) || !(error instanceof ApiError) || error.code !== "unauthorized") throw error;
+						return null;
+					}),
+				);
+			}),
+		);
 	/**
 	 * Adds the first entries that match a filter, and reports whether there are more.
 	 * @param {import("../api.js").Query} filter
@@ -80,9 +119,15 @@ async function related(e, signal) {
 	const decided = e.workspace === "system" ? e.payload.data?.request_seq : undefined;
 	const request = e.verdict?.request ?? permit?.verdict?.request ?? decided ?? asked?.sequence;
 	const effects = (/** @type {number} */ cause) => find({ cause, from: cause });
-	const [more] = await Promise.all([effects(e.sequence), ...(request === undefined ? [] : [
-		read([request]), request !== e.sequence && effects(request),
-		find({ workspace: "system", kind: "governance.*", subject: request, from: request }), // decisions name their request as the subject
-	])]);
+	const [more] = await Promise.all([
+		effects(e.sequence),
+		...(request === undefined
+			? []
+			: [
+					read([request]),
+					request !== e.sequence && effects(request),
+					find({ workspace: "system", kind: "governance.*", subject: request, from: request }), // decisions name their request as the subject
+				]),
+	]);
 	return { entries, request, more };
 }

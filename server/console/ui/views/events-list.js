@@ -26,16 +26,38 @@ const sequenceOf = (tr) => Number(tr?.getAttribute("data-sequence"));
 export function entryList(scroller, params, filter, signal, onpause, onpartial) {
 	const row = rows(scroller, params, signal);
 	// A row's link covers all of it but the time, which has a tooltip.
-	const onclick = (/** @type {Event} */ { target }) => target instanceof HTMLTimeElement && target.closest("tr")?.querySelector("a")?.click();
+	const onclick = (/** @type {Event} */ { target }) =>
+		target instanceof HTMLTimeElement && target.closest("tr")?.querySelector("a")?.click();
 	const [body, end, notice] = [h("tbody", { role: "rowgroup", onclick }), h("div", { class: "end" }), h("div", { class: "newer" })];
 	const titles = {
-		num: "Entry", time: clockOf(params) === "event" ? "Happened" : "Recorded", kind: "Kind", subject: "Subject", summary: "Summary",
-		workspace: "Workspace", actor: "Claimed actor", by: "Sent by", verdict: "Verdict",
+		num: "Entry",
+		time: clockOf(params) === "event" ? "Happened" : "Recorded",
+		kind: "Kind",
+		subject: "Subject",
+		summary: "Summary",
+		workspace: "Workspace",
+		actor: "Claimed actor",
+		by: "Sent by",
+		verdict: "Verdict",
 	};
-	scroller.replaceChildren(notice,
-		h("table", { class: "entries", role: "table", "aria-label": "Entries, newest first" },
-			h("thead", null, h("tr", null, Object.entries(titles).map(([name, title]) => h("th", { class: name === "verdict" ? "verdict of-approvals" : name }, title)))), body),
-		end);
+	scroller.replaceChildren(
+		notice,
+		h(
+			"table",
+			{ class: "entries", role: "table", "aria-label": "Entries, newest first" },
+			h(
+				"thead",
+				null,
+				h(
+					"tr",
+					null,
+					Object.entries(titles).map(([name, title]) => h("th", { class: name === "verdict" ? "verdict of-approvals" : name }, title)),
+				),
+			),
+			body,
+		),
+		end,
+	);
 
 	// The rows are all matches in [low, high). high is undefined until the first page has arrived.
 	let low = 0;
@@ -91,9 +113,19 @@ export function entryList(scroller, params, filter, signal, onpause, onpartial) 
 	}
 
 	function drawNotice() {
-		if (broken) return patch(notice, h("p", { role: "alert" }, prose(`New entries don't appear. ${sentence(Object(broken).message)} `), retry()));
-		patch(notice, (paused || newer > 0) && h("p", null, paused && "Paused. ", `${plural(newer, "newer entry")}.`,
-			!paused && h("button", { class: "plain", type: "button", onclick: () => onpause(false) }, "Go to the newest")));
+		if (broken)
+			return patch(notice, h("p", { role: "alert" }, prose(`New entries don't appear. ${sentence(Object(broken).message)} `), retry()));
+		patch(
+			notice,
+			(paused || newer > 0) &&
+				h(
+					"p",
+					null,
+					paused && "Paused. ",
+					`${plural(newer, "newer entry")}.`,
+					!paused && h("button", { class: "plain", type: "button", onclick: () => onpause(false) }, "Go to the newest"),
+				),
+		);
 	}
 
 	/** @returns {void} */
@@ -101,14 +133,22 @@ export function entryList(scroller, params, filter, signal, onpause, onpartial) 
 		if (low > 0 && (searching || stopped)) {
 			const searched = `${number(size - low)} of ${plural(size, "entry")}`;
 			const onclick = () => ((stopped = !stopped), drawEnd(), load());
-			return patch(end,
-				stopped ? state("The search is stopped", `It has covered ${searched}.`, advice(slow)) : loading(`Searching: ${searched}`, size - low, size, slow),
-				h("button", { type: "button", onclick }, stopped ? "Continue" : "Stop"));
+			return patch(
+				end,
+				stopped
+					? state("The search is stopped", `It has covered ${searched}.`, advice(slow))
+					: loading(`Searching: ${searched}`, size - low, size, slow),
+				h("button", { type: "button", onclick }, stopped ? "Continue" : "Stop"),
+			);
 		}
 		const clear = h("a", { href: "#events" }, "Clear the filter");
 		const first = h("p", null, prose("Events appear here as they arrive. To submit one, run `exonode submit`."));
 		const empty = [...params.keys()].some((name) => name !== "all")
-			? state(partial ? "No entry that you may see matches" : "No entry matches", "Fields must match exactly, except names and the payload's text. New matches appear here.", clear)
+			? state(
+					partial ? "No entry that you may see matches" : "No entry matches",
+					"Fields must match exactly, except names and the payload's text. New matches appear here.",
+					clear,
+				)
 			: state(partial ? "There are no events that you may see yet" : "There are no events yet", first);
 		patch(end, low === 0 && !body.firstChild && newer === 0 && empty);
 	}

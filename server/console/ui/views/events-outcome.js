@@ -21,28 +21,43 @@ import { textOf, unsettled } from "./inbox-parts.js";
  */
 
 /** @type {Record<string, Says>} */
-export const verdicts = { permit: ["check", "permitted", true], warn: ["warn", "warned"], escalate: ["wait", "needed approval"], deny: ["cross", "denied"], emergency: ["warn", "emergency"] };
+export const verdicts = {
+	permit: ["check", "permitted", true],
+	warn: ["warn", "warned"],
+	escalate: ["wait", "needed approval"],
+	deny: ["cross", "denied"],
+	emergency: ["warn", "emergency"],
+};
 
 /**
  * Reports whether an entry's verdict says more than that its event was permitted at once.
  * @param {Entry} e
  */
-export const notable = ({ kind, verdict }) => kind === "governance.call" || Boolean(verdict && (verdict.decision !== "permit" || verdict.request || verdict.permit));
+export const notable = ({ kind, verdict }) =>
+	kind === "governance.call" || Boolean(verdict && (verdict.decision !== "permit" || verdict.request || verdict.permit));
 
 /**
  * The outcomes of an operation that got its permit.
  * @type {Record<string, Says>}
  */
 const outcomes = {
-	approved: ["wait", "not run yet"], permitted: ["wait", "no outcome yet"], started: ["wait", "started"], succeeded: ["check", "succeeded"], failed: ["warn", "failed"],
-	expired: ["cross", "not run"], "not-run": ["cross", "not run"], unknown: ["warn", "may have run"], unreported: ["warn", "may have run"],
+	approved: ["wait", "not run yet"],
+	permitted: ["wait", "no outcome yet"],
+	started: ["wait", "started"],
+	succeeded: ["check", "succeeded"],
+	failed: ["warn", "failed"],
+	expired: ["cross", "not run"],
+	"not-run": ["cross", "not run"],
+	unknown: ["warn", "may have run"],
+	unreported: ["warn", "may have run"],
 };
 
 /**
  * Adds an operation's outcome to the words about its permit.
  * @param {Says} says @param {string} state @returns {Says}
  */
-const andThen = (says, state) => (outcomes[state] ? [outcomes[state][0], `${says[1]}; ${outcomes[state][1]}`, says[2] && state === "succeeded"] : says);
+const andThen = (says, state) =>
+	outcomes[state] ? [outcomes[state][0], `${says[1]}; ${outcomes[state][1]}`, says[2] && state === "succeeded"] : says;
 
 /**
  * Summarises a request's event like any other, if it is JSON. The node's summary doesn't take nested values apart.
@@ -60,19 +75,41 @@ function summaryOf(event) {
 /** @param {number} sequence @param {AbortSignal} signal @returns {Promise<Outcome>} */
 async function ofRequest(sequence, signal) {
 	/** @type {v1.Description} */
-	const { request: r, event, ending, eventSequence, decisions = [], outcome } = await rpc("GovernanceService/DescribeRequest", { sequence: String(sequence), ...local }, signal);
-	const approvers = [...new Set(ending ? decisions.filter((x) => x.approved).map((x) => x.principal) : r.approvals?.filter((a) => !a.void).map((a) => a.principal))];
+	const {
+		request: r,
+		event,
+		ending,
+		eventSequence,
+		decisions = [],
+		outcome,
+	} = await rpc("GovernanceService/DescribeRequest", { sequence: String(sequence), ...local }, signal);
+	const approvers = [
+		...new Set(
+			ending ? decisions.filter((x) => x.approved).map((x) => x.principal) : r.approvals?.filter((a) => !a.void).map((a) => a.principal),
+		),
+	];
 	const [approved, state] = [`approved${approvers.length ? ` by ${list(approvers)}` : ""}`, outcome?.state ?? ""];
 	/** @type {Says} */
-	const says = !ending ? ["wait", !approvers.length ? "waits for approval" : `${approved}; ${r.state === "open" ? "waits for more" : "not in effect yet"}`]
-		: (eventSequence ?? oldEventSequence(ending)) ? andThen(["check", approved], state) : ["cross", ending.replace(/^(was|has) /, "").split(": ")[0]];
-	return { says, event: concerns(r), summary: summaryOf(event) || r.summary, request: r.sequence, pending: !ending || unsettled.includes(state) };
+	const says = !ending
+		? ["wait", !approvers.length ? "waits for approval" : `${approved}; ${r.state === "open" ? "waits for more" : "not in effect yet"}`]
+		: (eventSequence ?? oldEventSequence(ending))
+			? andThen(["check", approved], state)
+			: ["cross", ending.replace(/^(was|has) /, "").split(": ")[0]];
+	return {
+		says,
+		event: concerns(r),
+		summary: summaryOf(event) || r.summary,
+		request: r.sequence,
+		pending: !ending || unsettled.includes(state),
+	};
 }
 
 /** @param {number} sequence @param {AbortSignal} signal @returns {Promise<Outcome>} */
 async function ofCall(sequence, signal) {
 	/** @type {{calls: v1.Call[]}} */
-	const { calls: [call] } = await get("/v1/calls", { from: sequence, to: sequence + 1, consistency: "stale" }, signal);
+	const {
+		calls: [call],
+	} = await get("/v1/calls", { from: sequence, to: sequence + 1, consistency: "stale" }, signal);
 	if (!call) return {};
 	const { verdict, outcome: { state = "" } = {}, summary } = call;
 	if (verdict?.decision === "escalate") return ofRequest(verdict.sequence, signal);
@@ -115,6 +152,7 @@ export function inquiry({ workspace, kind, sequence, verdict, payload }) {
 	// These entries decide a request or use a permit. They name its event, and keep their own verdict and summary.
 	const decided = payload.data?.request_seq ?? (kind === "governance.veto" && Number(payload.data?.target));
 	if (decided) return async (signal) => ({ event: (await ofRequest(decided, signal)).event });
-	if (/^governance\.(start|forgo)$/.test(kind)) return async (signal) => ({ event: (await ofPermit(payload.data?.permit_seq, signal)).event });
+	if (/^governance\.(start|forgo)$/.test(kind))
+		return async (signal) => ({ event: (await ofPermit(payload.data?.permit_seq, signal)).event });
 	return request ? async (signal) => ({ ...(await ofRequest(request, signal)), event: undefined }) : undefined;
 }

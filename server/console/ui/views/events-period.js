@@ -10,7 +10,12 @@ export const bounds = { event: ["event_time_from", "event_time_to"], recorded: [
 const units = { m: 60e3, h: 3600e3, d: 86400e3 };
 
 const presets = {
-	"15m": "Last 15 minutes", "1h": "Last hour", "24h": "Last 24 hours", "7d": "Last 7 days", "30d": "Last 30 days", "90d": "Last 90 days",
+	"15m": "Last 15 minutes",
+	"1h": "Last hour",
+	"24h": "Last 24 hours",
+	"7d": "Last 7 days",
+	"30d": "Last 30 days",
+	"90d": "Last 90 days",
 	"365d": "Last 365 days",
 };
 
@@ -33,7 +38,9 @@ export function preset(search) {
 	if (!unit) return last ? { last } : {};
 	const at = (/** @type {number} */ offset) => new Date(Date.now() + offset).toISOString();
 	// A sender's clock can be years ahead. The end is a day away, so that new events still appear.
-	return clockOf(search) === "event" ? { event_time_from: at(-Number(n) * units[unit]), event_time_to: at(units.d) } : { time_from: at(-Number(n) * units[unit]) };
+	return clockOf(search) === "event"
+		? { event_time_from: at(-Number(n) * units[unit]), event_time_to: at(units.d) }
+		: { time_from: at(-Number(n) * units[unit]) };
 }
 
 /**
@@ -56,11 +63,19 @@ export function periodChoices(root, search, change, edit) {
 	const chosen = from || to ? "dates" : last;
 	const periods = { "": "All times", ...(last && !(last in presets) && { [last]: `Last ${last}` }), ...presets, dates: "Between dates…" };
 	/** @param {string} label @param {Record<string, string>} options @param {(value: any) => void} choose */
-	const select = (label, options, choose) => h("select", { "aria-label": label, onchange: (event) => choose(event.target.value) },
-		Object.entries(options).map(([value, words]) => h("option", { value }, words)));
+	const select = (label, options, choose) =>
+		h(
+			"select",
+			{ "aria-label": label, onchange: (event) => choose(event.target.value) },
+			Object.entries(options).map(([value, words]) => h("option", { value }, words)),
+		);
 	const show = () => root.querySelectorAll("select").forEach((element, i) => (element.value = [chosen, clock][i]));
-	patch(root,
+	patch(
+		root,
 		select("Period", periods, (value) => (value === "dates" ? (show(), edit(bounds[clock][0])) : change(period(search, "", "", value)))),
-		select("Clock", { event: "When it happened", recorded: "When it was recorded" }, (value) => change(period(search, from, to, last, value))));
+		select("Clock", { event: "When it happened", recorded: "When it was recorded" }, (value) =>
+			change(period(search, from, to, last, value)),
+		),
+	);
 	show();
 }

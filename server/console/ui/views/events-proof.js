@@ -56,23 +56,38 @@ export function proof(sequence, shown, signal, onresult) {
 		const final = limited() || sequence < Number(session.status?.checkpoint?.finalSize ?? 0);
 		draw("open", h("h3", null, icon("wait"), final ? "Verifying" : "Waiting for the voters to sign a checkpoint"));
 		try {
-			const [tool, receipt] = await Promise.all([loadVerifier(), getText(`/v1/entries/${sequence}/receipt`, { consistency: "stale" }, signal)]);
+			const [tool, receipt] = await Promise.all([
+				loadVerifier(),
+				getText(`/v1/entries/${sequence}/receipt`, { consistency: "stale" }, signal),
+			]);
 			const own = localStorage.getItem(pinned());
 			const policy = own ?? (await rpc("LedgerService/GetTrustPolicy", {}, signal)).policy;
 			const result = tool.verifyReceipt(receipt, policy);
-			const wrong = result.ok ? difference(sequence, shown, result) : refusals[result.code] ?? result.message;
+			const wrong = result.ok ? difference(sequence, shown, result) : (refusals[result.code] ?? result.message);
 			keys.hidden = false;
 			patch(keys, trust(policy, own !== null, verify));
-			const actions = h("p", { class: "buttons" }, h("button", { type: "button", onclick: () => download(`entry-${sequence}.tlog-proof`, receipt) }, "Download receipt"),
-				wrong ? again("Verify") : result.payload && h("small", null, "It includes the payload."));
+			const actions = h(
+				"p",
+				{ class: "buttons" },
+				h("button", { type: "button", onclick: () => download(`entry-${sequence}.tlog-proof`, receipt) }, "Download receipt"),
+				wrong ? again("Verify") : result.payload && h("small", null, "It includes the payload."),
+			);
 			onresult(Boolean(wrong));
 			if (!wrong) return draw("", h("h3", null, icon("check"), "Verified in this browser"), steps(result, own !== null), actions);
 			// A missing signature proves nothing: the reader's keys may be out of date.
 			const unproven = ["policy", "quorum"].includes(result.code);
-			draw("refuted", h("h3", null, icon("cross"), unproven ? "Not verified" : "Don't trust this entry"),
-				h("p", null, sentence(wrong), unproven ? " Check that the trusted keys are current." : " Keep the receipt: it is evidence."), actions);
+			draw(
+				"refuted",
+				h("h3", null, icon("cross"), unproven ? "Not verified" : "Don't trust this entry"),
+				h("p", null, sentence(wrong), unproven ? " Check that the trusted keys are current." : " Keep the receipt: it is evidence."),
+				actions,
+			);
 		} catch (error) {
-			draw("open", failure(error instanceof TypeError ? Object.assign(error, { hint: "reload the page" }) : error, "Not verified yet"), h("p", { class: "buttons" }, again("Verify")));
+			draw(
+				"open",
+				failure(error instanceof TypeError ? Object.assign(error, { hint: "reload the page" }) : error, "Not verified yet"),
+				h("p", { class: "buttons" }, again("Verify")),
+			);
 		}
 	}
 
@@ -97,11 +112,24 @@ function difference(sequence, shown, proven) {
 /** @param {{hash: string, size: number, payload: Uint8Array | null, cosigned: {time: number}[]}} proven @param {boolean} own */
 function steps({ hash, size, payload, cosigned }, own) {
 	const signed = Math.max(...cosigned.map((c) => c.time));
-	return h("ol", null,
-		h("li", null, payload ? "The entry and its payload have the hash " : "The entry, without its payload, has the hash ", h("code", { title: hash }, short(hash))),
+	return h(
+		"ol",
+		null,
+		h(
+			"li",
+			null,
+			payload ? "The entry and its payload have the hash " : "The entry, without its payload, has the hash ",
+			h("code", { title: hash }, short(hash)),
+		),
 		h("li", null, `That entry is in the tree of ${plural(size, "entry")}`),
-		h("li", null, `The log and ${plural(cosigned.length, "cosigner")} signed that tree`, signed > 0 && [" at ", time(new Date(signed * 1000))]),
-		h("li", null, own ? "Their keys are those that you gave this browser" : "Their keys are those that this node names"));
+		h(
+			"li",
+			null,
+			`The log and ${plural(cosigned.length, "cosigner")} signed that tree`,
+			signed > 0 && [" at ", time(new Date(signed * 1000))],
+		),
+		h("li", null, own ? "Their keys are those that you gave this browser" : "Their keys are those that this node names"),
+	);
 }
 
 /**
@@ -115,9 +143,27 @@ function trust(policy, own, changed) {
 		localStorage.setItem(pinned(), String(new FormData(/** @type {HTMLFormElement} */ (event.currentTarget)).get("policy")));
 		changed();
 	};
-	return [h("summary", null, "Trusted keys"), h("form", { onsubmit, "data-key": policy },
-		h("label", null, h("span", null, prose("To verify without relying on this node's word, paste the output of `exonode trust export` from a source that you trust.")),
-			h("textarea", { name: "policy", rows: 6, wrap: "off", spellcheck: "false" }, policy)),
-		h("p", { class: "buttons" }, h("button", null, "Trust these keys"),
-			own && h("button", { type: "button", onclick: () => (localStorage.removeItem(pinned()), changed()) }, "Forget them")))];
+	return [
+		h("summary", null, "Trusted keys"),
+		h(
+			"form",
+			{ onsubmit, "data-key": policy },
+			h(
+				"label",
+				null,
+				h(
+					"span",
+					null,
+					prose("To verify without relying on this node's word, paste the output of `exonode trust export` from a source that you trust."),
+				),
+				h("textarea", { name: "policy", rows: 6, wrap: "off", spellcheck: "false" }, policy),
+			),
+			h(
+				"p",
+				{ class: "buttons" },
+				h("button", null, "Trust these keys"),
+				own && h("button", { type: "button", onclick: () => (localStorage.removeItem(pinned()), changed()) }, "Forget them"),
+			),
+		),
+	];
 }

@@ -18,8 +18,11 @@ export function retention(sequence, signal) {
 		try {
 			/** @type {v1.EntryRetention} */
 			const { summary, holds } = await get(`/v1/entries/${sequence}/retention`, { consistency: "stale" }, signal);
-			patch(section, h("h3", null, holds?.length ? "On legal hold" : "Retention"),
-				h("p", null, localProse(summary), " ", hasFullRole(...governing) && h("a", { href: "#records" }, "Show holds and periods")));
+			patch(
+				section,
+				h("h3", null, holds?.length ? "On legal hold" : "Retention"),
+				h("p", null, localProse(summary), " ", hasFullRole(...governing) && h("a", { href: "#records" }, "Show holds and periods")),
+			);
 		} catch (error) {
 			patch(section, failure(error, "The entry's holds and expiry didn't load"));
 		}

@@ -21,24 +21,39 @@ import { docket, updates } from "./inbox-docket.js";
  * @type {Record<string, string>}
  */
 const roles = {
-	"governance.escalate": "request", "governance.deny": "denial", "governance.call": "call", "governance.permit": "permit", "governance.warn": "permit",
-	"governance.approve": "approval", "governance.reject": "rejection", "governance.veto": "veto", "governance.withdraw": "withdrawal",
-	"governance.expire": "expiry", "governance.retract": "rejection taken back", "governance.start": "start", "governance.forgo": "unused permit",
+	"governance.escalate": "request",
+	"governance.deny": "denial",
+	"governance.call": "call",
+	"governance.permit": "permit",
+	"governance.warn": "permit",
+	"governance.approve": "approval",
+	"governance.reject": "rejection",
+	"governance.veto": "veto",
+	"governance.withdraw": "withdrawal",
+	"governance.expire": "expiry",
+	"governance.retract": "rejection taken back",
+	"governance.start": "start",
+	"governance.forgo": "unused permit",
 };
 
 /** @param {Entry} e @param {string} text  The summary of its payload. @param {URLSearchParams} search @param {Outcome} outcome */
 function cells(e, text, search, outcome = {}) {
 	const own = concerns(e);
-	const { kind, subject } = (own.kind === e.kind && e.workspace === "system" && e.kind in roles && outcome.event) || { kind: own.kind, subject: about(e) };
+	const { kind, subject } = (own.kind === e.kind && e.workspace === "system" && e.kind in roles && outcome.event) || {
+		kind: own.kind,
+		subject: about(e),
+	};
 	const [sign, words = "", routine] = outcome.says ?? verdicts[e.verdict?.decision ?? ""] ?? [];
 	const role = kind !== e.kind ? roles[e.kind] : e.verdict?.permit && "outcome";
-	const cell = (/** @type {string} */ name, /** @type {import("../dom.js").Child} */ content, title = "") => h("td", { class: name, role: "cell", title: title || null }, content);
+	const cell = (/** @type {string} */ name, /** @type {import("../dom.js").Child} */ content, title = "") =>
+		h("td", { class: name, role: "cell", title: title || null }, content);
 	const link = (/** @type {string} */ field, /** @type {string} */ value) => value && pivot(search, field, value, { tabindex: -1 });
 	const actor = actorOf(e);
 	return [
 		cell("kind", [h("code", null, kind), role && h("small", null, ` ${role}`)], e.kind),
 		cell("subject", subject === e.subject ? link("subject", subject) : visible(subject)),
-		cell("summary", visible(outcome.summary || text).replace(/\s+/g, " ")), cell("workspace", e.workspace),
+		cell("summary", visible(outcome.summary || text).replace(/\s+/g, " ")),
+		cell("workspace", e.workspace),
 		cell("actor", link("actor", actor), actor && `${e.principal} claims this actor. The cluster checked only ${e.principal}.`),
 		cell("by", visible(e.principal.replace(/^node:(.*)/, (_, id) => `node ${nodeName(id)}`))),
 		cell(`verdict of-approvals ${routine ? "permit" : ""}`, sign && [icon(sign), visible(words)]),
@@ -56,10 +71,13 @@ export function rows(scroller, search, signal) {
 	 * @type {Map<Element, {ask: NonNullable<ReturnType<typeof inquiry>>, show: (outcome: Outcome) => void, request?: string, seen?: boolean, busy?: boolean, asked?: string}>}
 	 */
 	const open = new Map();
-	const screen = new IntersectionObserver((changes) => {
-		for (const { target, isIntersecting } of changes) Object.assign(open.get(target) ?? {}, { seen: isIntersecting });
-		refresh();
-	}, { root: scroller });
+	const screen = new IntersectionObserver(
+		(changes) => {
+			for (const { target, isIntersecting } of changes) Object.assign(open.get(target) ?? {}, { seen: isIntersecting });
+			refresh();
+		},
+		{ root: scroller },
+	);
 
 	/** @param {Element} tr */
 	function settle(tr) {
@@ -77,19 +95,28 @@ export function rows(scroller, search, signal) {
 	 * An inquiry reads the event. So a row waits until its request changes in the inbox, or else until the chain grows.
 	 * @param {string | undefined} request
 	 */
-	const news = (request) => JSON.stringify(docket.requests.find((r) => r.sequence === request) ?? [session.status?.head?.size, docket.permits.filter((p) => p.dangling).length]);
+	const news = (request) =>
+		JSON.stringify(
+			docket.requests.find((r) => r.sequence === request) ?? [session.status?.head?.size, docket.permits.filter((p) => p.dangling).length],
+		);
 
 	function refresh() {
 		for (const [tr, row] of open) {
 			const now = news(row.request);
 			if (!row.seen || row.busy || now === row.asked) continue;
 			row.busy = true;
-			row.ask(signal).then((outcome) => {
-				if (open.get(tr) !== row) return; // the payload was deleted meanwhile
-				[row.asked, row.request] = [now, outcome.request];
-				row.show(outcome);
-				if (!outcome.pending) settle(tr);
-			}, (error) => error.status < 500 && settle(tr)).finally(() => (row.busy = false));
+			row
+				.ask(signal)
+				.then(
+					(outcome) => {
+						if (open.get(tr) !== row) return; // the payload was deleted meanwhile
+						[row.asked, row.request] = [now, outcome.request];
+						row.show(outcome);
+						if (!outcome.pending) settle(tr);
+					},
+					(error) => error.status < 500 && settle(tr),
+				)
+				.finally(() => (row.busy = false));
 		}
 	}
 
@@ -120,9 +147,16 @@ export function rows(scroller, search, signal) {
 		make(json) {
 			/** @type {Entry} */
 			const e = JSON.parse(json);
-			const tr = h("tr", { role: "row", "data-sequence": e.sequence },
-				h("td", { class: "num sequence", role: "cell" }, h("a", { href: `#events/${e.sequence}${query}`, tabindex: -1 }, number(e.sequence))),
-				h("td", { class: "time", role: "cell" }, time(clockOf(search) === "event" ? happened(e) : e.time)));
+			const tr = h(
+				"tr",
+				{ role: "row", "data-sequence": e.sequence },
+				h(
+					"td",
+					{ class: "num sequence", role: "cell" },
+					h("a", { href: `#events/${e.sequence}${query}`, tabindex: -1 }, number(e.sequence)),
+				),
+				h("td", { class: "time", role: "cell" }, time(clockOf(search) === "event" ? happened(e) : e.time)),
+			);
 			fill(tr, e, json);
 			return tr;
 		},

@@ -43,14 +43,34 @@ export function show(root, route, signal) {
 		saveEnd = new AbortController();
 		saveAll(saving, asked, format, saveEnd);
 	};
-	const buttons = [pause, h("button", { class: "save", type: "button", "aria-label": "Download all as CSV", onclick: save("csv") }, "CSV"),
+	const buttons = [
+		pause,
+		h("button", { class: "save", type: "button", "aria-label": "Download all as CSV", onclick: save("csv") }, "CSV"),
 		h("button", { class: "save", type: "button", "aria-label": "Download all as JSON", onclick: save("jsonl") }, "JSON"),
-		h("button", { class: "save", type: "button", "aria-label": "Download extract", title: "These entries with their proofs", onclick: save("extract") }, "Extract"),
-		hasFullRole("operator", "judge") && h("button", { class: "rare", type: "button", onclick: () => holdDialog(selection(asked)) }, "Hold…"),
-		hasFullRole("operator") && h("button", { class: "rare", type: "button", onclick: () => eraseDialog({ selection: selection(asked) }) }, "Erase…")];
+		h(
+			"button",
+			{
+				class: "save",
+				type: "button",
+				"aria-label": "Download extract",
+				title: "These entries with their proofs",
+				onclick: save("extract"),
+			},
+			"Extract",
+		),
+		hasFullRole("operator", "judge") &&
+			h("button", { class: "rare", type: "button", onclick: () => holdDialog(selection(asked)) }, "Hold…"),
+		hasFullRole("operator") &&
+			h("button", { class: "rare", type: "button", onclick: () => eraseDialog({ selection: selection(asked) }) }, "Erase…"),
+	];
 	const fields = filterForm((search) => (location.hash = address("", search)), buttons);
 	const [scroller, panel] = [h("div", { class: "list" }), h("article", { class: "entry", tabindex: -1, "aria-label": "Entry" })];
-	root.append(h("h1", { class: "unseen" }, "Events"), h("div", { class: "search" }, fields.form, times, chart, note, saving), scroller, panel);
+	root.append(
+		h("h1", { class: "unseen" }, "Events"),
+		h("div", { class: "search" }, fields.form, times, chart, note, saving),
+		scroller,
+		panel,
+	);
 
 	/**
 	 * Resuming starts again at the newest entry.
@@ -63,7 +83,9 @@ export function show(root, route, signal) {
 		listEnd.abort();
 		listEnd = new AbortController();
 		const search = filter ?? new URLSearchParams();
-		list = entryList(scroller, search, asked, listEnd.signal, setPaused, (partial) => patch(note, sought(asked.person), scope(search, partial)));
+		list = entryList(scroller, search, asked, listEnd.signal, setPaused, (partial) =>
+			patch(note, sought(asked.person), scope(search, partial)),
+		);
 		list.select(parseInt(item));
 	}
 
@@ -129,7 +151,13 @@ function changed(search, values) {
  * Says how the filter person was read.
  * @param {string | undefined} person
  */
-const sought = (person) => person && h("p", null, visible(`Entries with ${anyOf(person)} as their actor, as their subject or in their payload. Separate IDs and names with semicolons.`));
+const sought = (person) =>
+	person &&
+	h(
+		"p",
+		null,
+		visible(`Entries with ${anyOf(person)} as their actor, as their subject or in their payload. Separate IDs and names with semicolons.`),
+	);
 
 /**
  * Says which entries a search leaves out, and how to see them.
@@ -143,14 +171,25 @@ function scope(search, partial) {
 
 /** @param {URLSearchParams} search */
 function omitted(search) {
-	const link = (/** @type {string} */ label, /** @type {Record<string, string>} */ values) => h("a", { href: address("", changed(search, values)) }, label);
+	const link = (/** @type {string} */ label, /** @type {Record<string, string>} */ values) =>
+		h("a", { href: address("", changed(search, values)) }, label);
 	const kind = search.get("kind");
 	if (browses(search)) {
-		return search.has("all") ? h("p", null, "The cluster's own entries are included. ", link("Leave them out", { all: "" }))
+		return search.has("all")
+			? h("p", null, "The cluster's own entries are included. ", link("Leave them out", { all: "" }))
 			: h("p", null, "The cluster's own entries are left out. ", link("Show all entries", { all: "true" }));
 	}
-	return kind && !kind.startsWith("governance.") && !search.has("text") &&
-		h("p", { class: "of-approvals" }, "Requests and denials have kinds of their own. ", link("Show those for this kind", { kind: "governance.*", text: `"kind":"${kind.replace(/\*$|$/, (star) => (star ? "" : '"'))}` }));
+	return (
+		kind &&
+		!kind.startsWith("governance.") &&
+		!search.has("text") &&
+		h(
+			"p",
+			{ class: "of-approvals" },
+			"Requests and denials have kinds of their own. ",
+			link("Show those for this kind", { kind: "governance.*", text: `"kind":"${kind.replace(/\*$|$/, (star) => (star ? "" : '"'))}` }),
+		)
+	);
 }
 
 /**
@@ -164,10 +203,15 @@ async function saveAll(progress, filter, format, end) {
 	let left = 0;
 	try {
 		if (format === "extract") {
-			const report = (/** @type {number} */ size) => patch(progress, loading(`Collecting the extract: ${number(Math.round(size / 1e6))} MB so far`), close("Stop"));
+			const report = (/** @type {number} */ size) =>
+				patch(progress, loading(`Collecting the extract: ${number(Math.round(size / 1e6))} MB so far`), close("Stop"));
 			report(0);
-			download("extract.jsonl", ...await stream("/v1/extract", filter, end.signal, (response) => readExtract(response, report)));
-			return patch(progress, h("p", null, "Anyone can check the extract offline, with ", h("code", null, "exonode verify --file extract.jsonl"), "."), close("Close"));
+			download("extract.jsonl", ...(await stream("/v1/extract", filter, end.signal, (response) => readExtract(response, report))));
+			return patch(
+				progress,
+				h("p", null, "Anyone can check the extract offline, with ", h("code", null, "exonode verify --file extract.jsonl"), "."),
+				close("Close"),
+			);
 		}
 		for await (const { texts, scanned, total, notice, undecided } of pages({ ...filter, limit: 1000 }, end.signal)) {
 			const part = texts.map(format === "csv" ? csvLine : (text) => `${text}\n`).join("");
@@ -175,7 +219,14 @@ async function saveAll(progress, filter, format, end) {
 			left += undecided;
 			[entries, bytes] = [entries + texts.length, bytes + part.length];
 			if (entries > maxEntries || bytes > maxBytes) {
-				return patch(progress, state("Too many entries match", `A download has at most ${number(maxEntries)} entries and ${maxBytes / 1e6} MB. Narrow the search, or use exonode list.`), close("Close"));
+				return patch(
+					progress,
+					state(
+						"Too many entries match",
+						`A download has at most ${number(maxEntries)} entries and ${maxBytes / 1e6} MB. Narrow the search, or use exonode list.`,
+					),
+					close("Close"),
+				);
 			}
 			patch(progress, loading(`Collecting entries: ${number(entries)} so far`, scanned, total, notice), close("Stop"));
 		}
@@ -198,7 +249,11 @@ async function readExtract(response, report) {
 		if (chunk?.done) return parts;
 		if (!chunk) {
 			const last = /^{"error":(.*)}\n$/m.exec(await new Blob(parts.slice(-2)).text());
-			const { code = "interrupted", message = "The connection broke before the extract was complete", hint = "try again" } = JSON.parse(last?.[1] ?? "{}");
+			const {
+				code = "interrupted",
+				message = "The connection broke before the extract was complete",
+				hint = "try again",
+			} = JSON.parse(last?.[1] ?? "{}");
 			throw new ApiError(code, message, hint);
 		}
 		parts.push(chunk.value);

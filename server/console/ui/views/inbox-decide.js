@@ -22,17 +22,39 @@ export function decisionForm(sequence, signal) {
 		const r = d.request;
 		const mine = isMe(r.actor);
 		const signs = !d.ending && Boolean(r.awaitsCaller || (d.mayReject && !mine));
-		const withdraw = (/** @type {string} */ reason) => rpc("GovernanceService/Withdraw", { sequence, reason }).then(() => `You withdrew the ${d.ending ? "rejection" : "request"}.`);
-		draw = () => form.offer(d.ending ? [d.mayRetract && { verb: "Take back", run: withdraw }] : [
-			r.awaitsCaller && { verb: "Approve", main: true, disabled: !digest || !key.ready(), run: (reason) => decide(r, digest, "approve", reason) },
-			signs && { verb: "Reject", needsReason: true, disabled: !key.ready(), run: (reason) => decide(r, digest || r.digest, "reject", reason) },
-			hasRole("judge") && r.kind !== "governance.veto" && r.state !== "stayed" && { verb: "Veto", needsReason: true, run: (reason) => veto(sequence, reason) },
-			mine && { verb: "Withdraw", run: withdraw },
-		]);
+		const withdraw = (/** @type {string} */ reason) =>
+			rpc("GovernanceService/Withdraw", { sequence, reason }).then(() => `You withdrew the ${d.ending ? "rejection" : "request"}.`);
+		draw = () =>
+			form.offer(
+				d.ending
+					? [d.mayRetract && { verb: "Take back", run: withdraw }]
+					: [
+							r.awaitsCaller && {
+								verb: "Approve",
+								main: true,
+								disabled: !digest || !key.ready(),
+								run: (reason) => decide(r, digest, "approve", reason),
+							},
+							signs && {
+								verb: "Reject",
+								needsReason: true,
+								disabled: !key.ready(),
+								run: (reason) => decide(r, digest || r.digest, "reject", reason),
+							},
+							hasRole("judge") &&
+								r.kind !== "governance.veto" &&
+								r.state !== "stayed" && { verb: "Veto", needsReason: true, run: (reason) => veto(sequence, reason) },
+							mine && { verb: "Withdraw", run: withdraw },
+						],
+			);
 		const stranger = !d.ending && r.state === "open" && !r.awaitsCaller && tokenless();
 		patch(signIn, stranger && h("button", { type: "button", class: "main", onclick: askForToken }, "Sign in to approve"));
-		patch(note, stranger ? `You need the token of ${list(d.deciders?.slice(0, 3) ?? ["an approver"], "or")}.`
-			: r.state === "open" && d.refusal && `You can't approve: ${sentence(d.refusal, false)}`);
+		patch(
+			note,
+			stranger
+				? `You need the token of ${list(d.deciders?.slice(0, 3) ?? ["an approver"], "or")}.`
+				: r.state === "open" && d.refusal && `You can't approve: ${sentence(d.refusal, false)}`,
+		);
 		key.element.hidden = !signs;
 		draw();
 	}
@@ -48,16 +70,40 @@ async function decide({ sequence, expiresUnixNano }, digest, word, reason) {
 		throw new ApiError("unseen", "The changes to the policy are not on screen, so nothing was signed", "wait for them, or reload the page");
 	}
 	if (word === "approve" && document.querySelector(".pane :is(.deletion, .report) > .loading")) {
-		throw new ApiError("unseen", "The node is still counting what this would delete, so nothing was signed", "wait for the count, and read it");
+		throw new ApiError(
+			"unseen",
+			"The node is still counting what this would delete, so nothing was signed",
+			"wait for the count, and read it",
+		);
 	}
 	const told = await rpc("GovernanceService/GetRequest", { sequence });
 	const message = told[`${word}Message`];
-	const [, ...named] = /^exonode\/decision\/v1\nchain (\w+)\nepoch \d+\nrequest (\d+) \w+\nevent (\w+)\npolicy \w+\ndecision (\w+)\nexpires (\d+)\n(?:after \d+\n)?$/.exec(message) ?? [];
-	const other = Object.entries({ cluster: session.me?.chainId, request: sequence, event: digest, decision: word, deadline: expiresUnixNano }).find(([, shown], i) => !shown || shown !== named[i]);
-	if (other) throw new ApiError("not_verified", `The node's text names another ${other[0]} than this page, so nothing was signed`, "check the node with `exonode verify`");
+	const [, ...named] =
+		/^exonode\/decision\/v1\nchain (\w+)\nepoch \d+\nrequest (\d+) \w+\nevent (\w+)\npolicy \w+\ndecision (\w+)\nexpires (\d+)\n(?:after \d+\n)?$/.exec(
+			message,
+		) ?? [];
+	const other = Object.entries({
+		cluster: session.me?.chainId,
+		request: sequence,
+		event: digest,
+		decision: word,
+		deadline: expiresUnixNano,
+	}).find(([, shown], i) => !shown || shown !== named[i]);
+	if (other)
+		throw new ApiError(
+			"not_verified",
+			`The node's text names another ${other[0]} than this page, so nothing was signed`,
+			"check the node with `exonode verify`",
+		);
 	const key = session.me?.open ? undefined : await loadKey();
 	await rpc("GovernanceService/Decide", {
-		sequence, reason, message, approve: word === "approve", branch: told.branch, keyId: key?.id, signature: key && (await sign(key, message)),
+		sequence,
+		reason,
+		message,
+		approve: word === "approve",
+		branch: told.branch,
+		keyId: key?.id,
+		signature: key && (await sign(key, message)),
 	});
 	return word === "approve" ? "You approved the request." : "You rejected the request.";
 }
@@ -66,5 +112,9 @@ async function decide({ sequence, expiresUnixNano }, digest, word, reason) {
 async function veto(sequence, reason) {
 	const done = await rpc("GovernanceService/Veto", { sequence, reason });
 	if (done.confirmed) return "You vetoed the request.";
-	return ["Your veto blocks the request until another judge confirms it in ", h("a", { href: `#inbox/${done.sequence}` }, `request ${done.sequence}`), "."];
+	return [
+		"Your veto blocks the request until another judge confirms it in ",
+		h("a", { href: `#inbox/${done.sequence}` }, `request ${done.sequence}`),
+		".",
+	];
 }

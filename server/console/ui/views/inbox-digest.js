@@ -10,11 +10,23 @@ import { bytes, utf8 } from "../keys.js";
 export function digest(chain, epoch, e) {
 	const extensions = Object.entries(e.extensions ?? {}).sort(([a], [b]) => a.length - b.length || (a < b ? -1 : 1));
 	const fields = [
-		Uint8Array.from(chain.match(/../g) ?? [], (pair) => parseInt(pair, 16)), BigInt(epoch), e.workspace, e.source, e.id, e.kind, e.subject,
-		bytes(e.data), bytes(e.salt), e.contentType, e.dataSchema,
+		Uint8Array.from(chain.match(/../g) ?? [], (pair) => parseInt(pair, 16)),
+		BigInt(epoch),
+		e.workspace,
+		e.source,
+		e.id,
+		e.kind,
+		e.subject,
+		bytes(e.data),
+		bytes(e.salt),
+		e.contentType,
+		e.dataSchema,
 		e.effect && ["risk", "fairness", "privacy", "novelty", "security"].map((name) => e.effect?.[name] ?? 0),
-		e.causes?.map(BigInt), e.priority, e.clientTimeUnixNano && BigInt(e.clientTimeUnixNano),
-		e.extensions && new Map(extensions.map(([name, value]) => [name, Object.values(value)[0]])), e.clientKeyId,
+		e.causes?.map(BigInt),
+		e.priority,
+		e.clientTimeUnixNano && BigInt(e.clientTimeUnixNano),
+		e.extensions && new Map(extensions.map(([name, value]) => [name, Object.values(value)[0]])),
+		e.clientKeyId,
 	];
 	const input = Uint8Array.from(cbor(new Map([...fields.entries()].filter(([, value]) => value !== undefined))));
 	const key = blake3(utf8("exonode 2026 v1 event digest"), iv, contextFlag);
@@ -42,7 +54,16 @@ function head(major, n) {
 
 const iv = [0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19];
 const permutation = [2, 6, 3, 10, 7, 0, 4, 13, 1, 11, 12, 5, 9, 14, 15, 8];
-const lanes = [[0, 4, 8, 12], [1, 5, 9, 13], [2, 6, 10, 14], [3, 7, 11, 15], [0, 5, 10, 15], [1, 6, 11, 12], [2, 7, 8, 13], [3, 4, 9, 14]];
+const lanes = [
+	[0, 4, 8, 12],
+	[1, 5, 9, 13],
+	[2, 6, 10, 14],
+	[3, 7, 11, 15],
+	[0, 5, 10, 15],
+	[1, 6, 11, 12],
+	[2, 7, 8, 13],
+	[3, 4, 9, 14],
+];
 const [startFlag, endFlag, parentFlag, rootFlag, contextFlag, materialFlag] = [1, 2, 4, 8, 32, 64];
 
 /**
@@ -53,7 +74,10 @@ function blake3(input, key, mode, root = rootFlag, chunk = 0) {
 	if (input.length > 1024) {
 		let left = 1024;
 		while (left * 2 < input.length) left *= 2;
-		const children = [...blake3(input.subarray(0, left), key, mode, 0, chunk), ...blake3(input.subarray(left), key, mode, 0, chunk + left / 1024)];
+		const children = [
+			...blake3(input.subarray(0, left), key, mode, 0, chunk),
+			...blake3(input.subarray(left), key, mode, 0, chunk + left / 1024),
+		];
 		return compress(key, children, 0, 64, mode | parentFlag | root);
 	}
 	for (let at = 0; ; at += 64) {

@@ -40,7 +40,8 @@ export const isMe = (name) => name === session.me?.principal.name;
 export const mayClose = (review) => hasRole("judge") && (Boolean(session.me?.open) || !isMe(review.principal));
 
 /** Returns the pending requests that would change the policy. */
-export const amendments = () => docket.requests.filter((r) => r.workspace === "system" && /^governance\.(amend|supersede)$/.test(r.kind) && r.state !== "over");
+export const amendments = () =>
+	docket.requests.filter((r) => r.workspace === "system" && /^governance\.(amend|supersede)$/.test(r.kind) && r.state !== "over");
 
 /**
  * Returns the other pending changes of the policy, if a request is one. The first that takes effect ends the others.

@@ -17,10 +17,11 @@ import { block, commandLine, exact, facts, heading, payload, section } from "./i
 function actSection(title, sequence, signal, describe) {
 	if (!hasRole(...governing)) return section(title, notAllowed("see the details", governing));
 	const element = section(title);
-	const load = () => rpc("LedgerService/Get", { sequence, form: "ENTRY_FORM_READABLE" }, signal)
-		.then(({ entry }) => describe(JSON.parse(entry.readable.event.text)))
-		.catch((error) => failure(error, "The details didn't load"))
-		.then((content) => patch(element, element.firstChild, content));
+	const load = () =>
+		rpc("LedgerService/Get", { sequence, form: "ENTRY_FORM_READABLE" }, signal)
+			.then(({ entry }) => describe(JSON.parse(entry.readable.event.text)))
+			.catch((error) => failure(error, "The details didn't load"))
+			.then((content) => patch(element, element.firstChild, content));
 	load();
 	followDeletions(signal, load);
 	return element;
@@ -59,18 +60,52 @@ export function showReview(pane, sequence, signal) {
 		if (!docket.loaded) return;
 		const r = docket.reviews.find((r) => r.sequence === sequence);
 		form.offer([r && mayClose(r) && { verb: "Close review", main: true, needsReason: true, run: (reason) => close(r.reviewId, reason) }]);
-		patch(note, r && !mayClose(r) && (isMe(r.principal) ? "Another person, with the role judge, must close this review." : "To close this review, you need the role judge."));
-		if (!r) return patch(pane, heading("This review is not open", "It was closed, or you may not see it. See entry ", entryLink(sequence), "."), form.element);
+		patch(
+			note,
+			r &&
+				!mayClose(r) &&
+				(isMe(r.principal)
+					? "Another person, with the role judge, must close this review."
+					: "To close this review, you need the role judge."),
+		);
+		if (!r)
+			return patch(
+				pane,
+				heading("This review is not open", "It was closed, or you may not see it. See entry ", entryLink(sequence), "."),
+				form.element,
+			);
 		const recovery = r.operation === "chain.recover";
-		declared ??= actSection("What happened", sequence, signal, async (act) => (recovery ? block(JSON.stringify(act)) : [
-			facts(["Reason", act.reason], ["Kind", act.kind], ["Workspace", act.workspace], ["Source", act.source], ["ID", act.id]),
-			h("div", null, await letThrough(act, signal).catch((error) => failure(error, "The event didn't load"))),
-		]));
-		patch(pane, heading(`Review: ${r.operation}`, exact(r.principal), recovery ? " recovered the cluster after it lost its quorum." : " declared an emergency, which lets one event commit without approval."),
+		declared ??= actSection("What happened", sequence, signal, async (act) =>
+			recovery
+				? block(JSON.stringify(act))
+				: [
+						facts(["Reason", act.reason], ["Kind", act.kind], ["Workspace", act.workspace], ["Source", act.source], ["ID", act.id]),
+						h("div", null, await letThrough(act, signal).catch((error) => failure(error, "The event didn't load"))),
+					],
+		);
+		patch(
+			pane,
+			heading(
+				`Review: ${r.operation}`,
+				exact(r.principal),
+				recovery
+					? " recovered the cluster after it lost its quorum."
+					: " declared an emergency, which lets one event commit without approval.",
+			),
 			declared,
-			section("Who decides", facts(["Needs", "the verdict of another person, who was a judge at the time"], ["Declared in", ["entry ", entryLink(sequence)]],
-				["Due", [time(r.deadlineUnixNano), r.overdue && h("span", { class: "alarm" }, ". It is overdue, which blocks further emergencies.")]])),
-			form.element);
+			section(
+				"Who decides",
+				facts(
+					["Needs", "the verdict of another person, who was a judge at the time"],
+					["Declared in", ["entry ", entryLink(sequence)]],
+					[
+						"Due",
+						[time(r.deadlineUnixNano), r.overdue && h("span", { class: "alarm" }, ". It is overdue, which blocks further emergencies.")],
+					],
+				),
+			),
+			form.element,
+		);
 	};
 }
 
@@ -102,13 +137,35 @@ export function showPermit(pane, sequence, signal) {
 	return () => {
 		if (!docket.loaded) return;
 		const p = docket.permits.find((p) => p.sequence === sequence);
-		if (!p) return patch(pane, heading("This permit is not open", "Its outcome was reported, it has ended, or you may not see it. See entry ", entryLink(sequence), "."));
+		if (!p)
+			return patch(
+				pane,
+				heading(
+					"This permit is not open",
+					"Its outcome was reported, it has ended, or you may not see it. See entry ",
+					entryLink(sequence),
+					".",
+				),
+			);
 		allowed ??= actSection("What was permitted", sequence, signal, (act) => permitted(act, signal));
-		patch(pane, heading(exact(p.subject ? `${p.kind}: ${p.subject}` : p.kind), p.dangling
-			? h("span", { class: "alarm" }, `The permit has expired without a report. Ask ${p.principal} whether the operation ran.`)
-			: `${p.principal} may run this operation, and has not yet reported the outcome.`),
-		allowed,
-		section("The permit", facts(["Entry", entryLink(sequence)], ["Workspace", p.workspace], ["Basis", p.emergency && h("a", { href: `#inbox/review/${sequence}` }, "an emergency")],
-			[p.dangling ? "Expired" : "Expires", time(p.expiresUnixNano)])));
+		patch(
+			pane,
+			heading(
+				exact(p.subject ? `${p.kind}: ${p.subject}` : p.kind),
+				p.dangling
+					? h("span", { class: "alarm" }, `The permit has expired without a report. Ask ${p.principal} whether the operation ran.`)
+					: `${p.principal} may run this operation, and has not yet reported the outcome.`,
+			),
+			allowed,
+			section(
+				"The permit",
+				facts(
+					["Entry", entryLink(sequence)],
+					["Workspace", p.workspace],
+					["Basis", p.emergency && h("a", { href: `#inbox/review/${sequence}` }, "an emergency")],
+					[p.dangling ? "Expired" : "Expires", time(p.expiresUnixNano)],
+				),
+			),
+		);
 	};
 }

@@ -57,7 +57,18 @@ export function reasonForm(item, ...notes) {
 	 * @param {(Action | false | undefined)[]} actions
 	 */
 	function offer(actions) {
-		patch(buttons, actions.map((a) => a && h("button", { type: "button", "data-key": a.verb, class: a.main && "main", disabled: a.disabled, onclick: () => perform(a) }, a.verb)));
+		patch(
+			buttons,
+			actions.map(
+				(a) =>
+					a &&
+					h(
+						"button",
+						{ type: "button", "data-key": a.verb, class: a.main && "main", disabled: a.disabled, onclick: () => perform(a) },
+						a.verb,
+					),
+			),
+		);
 		controls.hidden = !actions.some(Boolean);
 	}
 	return { element, offer };

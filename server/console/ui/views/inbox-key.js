@@ -40,17 +40,36 @@ export function keyLine(signal, changed = () => {}) {
 			h("button", { type: "button", onclick: () => element.querySelector("input")?.click() }, "Import key"),
 			h("input", { type: "file", hidden: true, onchange }),
 		];
-		patch(element, h("p", null,
-			key && ready() ? h("span", null, "Decisions are signed with your key ", h("code", null, key.id), ", which never leaves this browser. ", remove)
-				: key ? h("span", { class: "alarm" }, "The key in this browser was revoked. Remove it, and import your current key. ", remove)
-					: keys?.some((k) => !k.revoked) ? [choose, h("span", null, `To sign decisions, import your key file (${name}.key) once. It stays in this browser.`)]
-						: h("span", { class: "alarm" }, prose(`Decisions are signed, but no key is registered to ${name}. Run \`exonode key new\` and \`exonode key register\`.`))),
-			Boolean(problem) && failure(problem, "The key can't be used"));
+		patch(
+			element,
+			h(
+				"p",
+				null,
+				key && ready()
+					? h("span", null, "Decisions are signed with your key ", h("code", null, key.id), ", which never leaves this browser. ", remove)
+					: key
+						? h("span", { class: "alarm" }, "The key in this browser was revoked. Remove it, and import your current key. ", remove)
+						: keys?.some((k) => !k.revoked)
+							? [choose, h("span", null, `To sign decisions, import your key file (${name}.key) once. It stays in this browser.`)]
+							: h(
+									"span",
+									{ class: "alarm" },
+									prose(`Decisions are signed, but no key is registered to ${name}. Run \`exonode key new\` and \`exonode key register\`.`),
+								),
+			),
+			Boolean(problem) && failure(problem, "The key can't be used"),
+		);
 		changed();
 	}
 
 	if (noCrypto && !session.me?.open) {
-		element.append(h("p", { class: "alarm" }, h("span", null, prose(`This page can't sign. ${noCrypto} Use HTTPS, an SSH tunnel or \`exonode request\`.`))));
+		element.append(
+			h(
+				"p",
+				{ class: "alarm" },
+				h("span", null, prose(`This page can't sign. ${noCrypto} Use HTTPS, an SSH tunnel or \`exonode request\`.`)),
+			),
+		);
 	} else if (!session.me?.open) {
 		apply(async () => {}).then(() => changes.addEventListener("change", draw, { signal }));
 	}

@@ -13,7 +13,8 @@ const hidden = /([^\p{L}\p{M}\p{N}\p{P}\p{S} ]+|\p{Default_Ignorable_Code_Point}
  * @param {string} text @param {boolean} lines  Line feeds break lines.
  */
 export function exact(text = "", lines = false) {
-	const spell = (/** @type {string} */ c) => (c === "\n" ? (lines ? c : "\\n") : c === "\t" ? "\\t" : `\\u{${c.codePointAt(0)?.toString(16)}}`);
+	const spell = (/** @type {string} */ c) =>
+		c === "\n" ? (lines ? c : "\\n") : c === "\t" ? "\\t" : `\\u{${c.codePointAt(0)?.toString(16)}}`;
 	const element = h("bdi");
 	let plain = "";
 	text.split(hidden).forEach((part, i) => {
@@ -78,9 +79,13 @@ export function commandLine(args) {
  * @param {Child[][]} rows
  */
 export function facts(...rows) {
-	return h("dl", { class: "facts" }, rows.filter(([, value]) => value).map(([name, value]) => [
-		h("dt", null, name), h("dd", null, typeof value === "string" ? exact(value) : value),
-	]));
+	return h(
+		"dl",
+		{ class: "facts" },
+		rows
+			.filter(([, value]) => value)
+			.map(([name, value]) => [h("dt", null, name), h("dd", null, typeof value === "string" ? exact(value) : value)]),
+	);
 }
 
 /** @param {string} title @param {Child[]} children */
@@ -94,7 +99,18 @@ export const heading = (title, ...lead) => h("header", null, h("h2", null, title
  * @param {string} href @param {boolean} current @param {string} title @param {Child} left @param {Child} right @param {string} [summary]
  */
 export function row(href, current, title, left, right, summary) {
-	return h("li", { "data-key": href }, h("a", { href, "aria-current": current && "true" }, h("b", null, exact(title)), summary && h("code", null, exact(summary)), h("span", null, left), h("small", null, right)));
+	return h(
+		"li",
+		{ "data-key": href },
+		h(
+			"a",
+			{ href, "aria-current": current && "true" },
+			h("b", null, exact(title)),
+			summary && h("code", null, exact(summary)),
+			h("span", null, left),
+			h("small", null, right),
+		),
+	);
 }
 
 /** The outcomes that can still change. */
@@ -106,7 +122,13 @@ export const unsettled = ["waiting", "approved", "started", "permitted"];
  */
 export function outcomeWord(state) {
 	const word = { waiting: "waits for approval", approved: "waits for the caller", "not-run": "not run" }[state] ?? state;
-	const sign = unsettled.includes(state) ? "wait" : /^(succeeded|recorded|reported)$/.test(state) ? "check" : /^(failed|un)/.test(state) ? "warn" : "cross";
+	const sign = unsettled.includes(state)
+		? "wait"
+		: /^(succeeded|recorded|reported)$/.test(state)
+			? "check"
+			: /^(failed|un)/.test(state)
+				? "warn"
+				: "cross";
 	return h("span", { class: `outcome ${state}` }, icon(sign), word);
 }
 

@@ -48,8 +48,14 @@ export function showRequest(pane, sequence, signal) {
 
 	// The buttons stay on screen, so they say if the end of what they decide has not been there yet.
 	const end = h("div", { "data-key": "end" });
-	const more = h("button", { type: "button", class: "as-link more", hidden: true, onclick: () => end.scrollIntoView({ block: "center" }) }, "There is more below. Show the end");
-	const watcher = new IntersectionObserver((seen) => (more.hidden = seen[seen.length - 1].isIntersecting), { rootMargin: "100000px 0px -140px" });
+	const more = h(
+		"button",
+		{ type: "button", class: "as-link more", hidden: true, onclick: () => end.scrollIntoView({ block: "center" }) },
+		"There is more below. Show the end",
+	);
+	const watcher = new IntersectionObserver((seen) => (more.hidden = seen[seen.length - 1].isIntersecting), {
+		rootMargin: "100000px 0px -140px",
+	});
 	watcher.observe(end);
 	signal.addEventListener("abort", () => watcher.disconnect());
 	form.element.prepend(more);
@@ -63,10 +69,24 @@ export function showRequest(pane, sequence, signal) {
 		if (genuine && (!sections || ending || payloadsOf(d) !== builtFrom)) sections = eventSections(d, event, signal, end);
 		builtFrom = payloadsOf(d);
 		form.element.classList.toggle("pinned", !ending);
-		patch(pane, heading(exact(r.title), lead({ ...d, event: genuine ? event : undefined }), genuine && claim(event, r.actor)), d.outcome && requestHistory(d, d.outcome),
-			genuine ? sections : section("The event is not shown", h("p", { class: event && "alarm" },
-				prose(sentence(d.unseen ?? "the event that this node sent does not match the request. Check the node with `exonode verify`")))),
-			!ending && standing(d), genuine && signedFields(d, event), form.element);
+		patch(
+			pane,
+			heading(exact(r.title), lead({ ...d, event: genuine ? event : undefined }), genuine && claim(event, r.actor)),
+			d.outcome && requestHistory(d, d.outcome),
+			genuine
+				? sections
+				: section(
+						"The event is not shown",
+						h(
+							"p",
+							{ class: event && "alarm" },
+							prose(sentence(d.unseen ?? "the event that this node sent does not match the request. Check the node with `exonode verify`")),
+						),
+					),
+			!ending && standing(d),
+			genuine && signedFields(d, event),
+			form.element,
+		);
 		form.update(d, (genuine && !d.call?.redacted && computed) || "");
 	}
 
@@ -87,9 +107,16 @@ export function showRequest(pane, sequence, signal) {
 			if (signal.aborted) return;
 			const missing = Object(error).code === "not_found";
 			if (!missing) described = drawn = undefined;
-			patch(pane, missing ? state(`There is no request ${sequence} that you may see`,
-				"If a notification sent you here, someone else may have decided it already, or it may have expired. Nothing is left for you to do then.",
-				"After its end, only its requester, those who decided it, and readers of its workspace see a request.") : failure(error, "The request didn't load"));
+			patch(
+				pane,
+				missing
+					? state(
+							`There is no request ${sequence} that you may see`,
+							"If a notification sent you here, someone else may have decided it already, or it may have expired. Nothing is left for you to do then.",
+							"After its end, only its requester, those who decided it, and readers of its workspace see a request.",
+						)
+					: failure(error, "The request didn't load"),
+			);
 		}
 	};
 }
@@ -117,11 +144,25 @@ function lead({ request: r, event, ending, outcome, eventSequence }) {
 	const who = isMe(r.actor) ? "You" : r.actor;
 	if (ending) {
 		const entry = eventSequence ?? oldEventSequence(ending);
-		return [`${who} asked. `, h("strong", null, `Request ${r.sequence} `, entry ? (outcome && r.kind === "governance.permit" ? `was approved. The operation ${outcome.text}.` : ["was approved: its event is entry ", entryLink(entry), "."]) : exact(sentence(ending, false)))];
+		return [
+			`${who} asked. `,
+			h(
+				"strong",
+				null,
+				`Request ${r.sequence} `,
+				entry
+					? outcome && r.kind === "governance.permit"
+						? `was approved. The operation ${outcome.text}.`
+						: ["was approved: its event is entry ", entryLink(entry), "."]
+					: exact(sentence(ending, false)),
+			),
+		];
 	}
 	const reason = event && actOf(event).reason;
 	if (reason) return [`${who} asked: “`, exact(reason), "”"];
-	return r.kind === "governance.permit" ? `${who} asked for a permit to run this operation.` : `${who} asked. Nothing takes effect without approval.`;
+	return r.kind === "governance.permit"
+		? `${who} asked for a permit to run this operation.`
+		: `${who} asked. Nothing takes effect without approval.`;
 }
 
 /** @param {v1.Event} event @param {string} sender */
@@ -137,9 +178,21 @@ function claim({ extensions }, sender) {
 function requestHistory({ decisions = [], rejection }, o) {
 	/** @param {{timeUnixNano: string}} at @param {Child} what */
 	const step = (at, what) => h("li", null, time(at.timeUnixNano), h("span", null, what));
-	return section("What came of it", h("ol", { class: "steps" },
-		decisions.map((x) => step(x, exact(`${isMe(x.principal) ? "You" : x.principal} ${x.approved ? "approved" : "rejected"}${x.reason ? `: “${x.reason}”` : ""}`))),
-		o.state !== "rejected" && step(o, outcomeWord(o.state))), rejection && h("p", null, prose(sentence(rejection))));
+	return section(
+		"What came of it",
+		h(
+			"ol",
+			{ class: "steps" },
+			decisions.map((x) =>
+				step(
+					x,
+					exact(`${isMe(x.principal) ? "You" : x.principal} ${x.approved ? "approved" : "rejected"}${x.reason ? `: “${x.reason}”` : ""}`),
+				),
+			),
+			o.state !== "rejected" && step(o, outcomeWord(o.state)),
+		),
+		rejection && h("p", null, prose(sentence(rejection))),
+	);
 }
 
 /**
@@ -157,12 +210,17 @@ function callArguments(call, end) {
 	const others = pairs.filter((pair) => pair !== command);
 	// The guard derives these from the command.
 	const parsed = others.filter(([name]) => command && /^(commands|paths|unresolved)$/.test(name) && pairs.some(([n]) => n === "tool"));
-	return [command && h("pre", { class: "code whole runs" }, exact(JSON.parse(command[1]), true)),
-		json(others.filter((pair) => !parsed.includes(pair))), end, parsed.length > 0 && h("details", null, h("summary", null, "How the guard read the command"), json(parsed))];
+	return [
+		command && h("pre", { class: "code whole runs" }, exact(JSON.parse(command[1]), true)),
+		json(others.filter((pair) => !parsed.includes(pair))),
+		end,
+		parsed.length > 0 && h("details", null, h("summary", null, "How the guard read the command"), json(parsed)),
+	];
 }
 
 /** @param {v1.Detail[]} details */
-const detailList = (details) => facts(...details.map(({ name, value }) => [name === "id" ? "ID" : sentence(name).slice(0, -1), name === "data" ? block(value) : value]));
+const detailList = (details) =>
+	facts(...details.map(({ name, value }) => [name === "id" ? "ID" : sentence(name).slice(0, -1), name === "data" ? block(value) : value]));
 
 /** @param {v1.Description} d @param {v1.Event} event @param {AbortSignal} signal @param {HTMLElement} end  It follows what is decided. */
 function eventSections(d, event, signal, end) {
@@ -171,25 +229,75 @@ function eventSections(d, event, signal, end) {
 	const request = Number(d.request.sequence);
 	if (d.policy) {
 		// After the request has ended, a comparison with the policy in force would mislead.
-		return [d.ending ? section("The proposed policy", block(textOf(d.policy) ?? "")) : h("section", { "data-key": "amendment" }, amendment(d.policy, signal, request), end)];
+		return [
+			d.ending
+				? section("The proposed policy", block(textOf(d.policy) ?? ""))
+				: h("section", { "data-key": "amendment" }, amendment(d.policy, signal, request), end),
+		];
 	}
 	if (event.kind === "governance.permit") {
-		return [section(d.ending ? "The operation" : "What would run",
-			d.call ? callArguments(d.call, end) : [act.command ? commandLine(act.command) : detailList(details.filter((x) => x.name === "runs")), act.data && block(act.data), end],
-			facts(["Kind", act.kind], ["Subject", act.subject], ["Workspace", act.workspace], ["Source", act.source], ["Start", details.find((x) => x.name === "start")?.value],
-				["Session", d.call?.session && h("a", { href: `#agents/${encodeURIComponent(d.call.session)}?principal=${encodeURIComponent(d.request.actor)}` }, exact(d.call.session))], ...attributes(event)))];
+		return [
+			section(
+				d.ending ? "The operation" : "What would run",
+				d.call
+					? callArguments(d.call, end)
+					: [
+							act.command ? commandLine(act.command) : detailList(details.filter((x) => x.name === "runs")),
+							act.data && block(act.data),
+							end,
+						],
+				facts(
+					["Kind", act.kind],
+					["Subject", act.subject],
+					["Workspace", act.workspace],
+					["Source", act.source],
+					["Start", details.find((x) => x.name === "start")?.value],
+					[
+						"Session",
+						d.call?.session &&
+							h(
+								"a",
+								{ href: `#agents/${encodeURIComponent(d.call.session)}?principal=${encodeURIComponent(d.request.actor)}` },
+								exact(d.call.session),
+							),
+					],
+					...attributes(event),
+				),
+			),
+		];
 	}
 	if (erases(event)) return erasureSections(d, act, signal, end);
 	if (event.workspace === "system") {
 		const lines = [...details, ...(d.target ?? [])];
 		const deletion = !d.ending && deleting.includes(event.kind) ? [deletionSection(previewDeletion({ request }, signal))] : [];
 		const released = event.kind === "chain.release" && d.eventSequence && hasFullRole(...governing);
-		return [...deletion, section(d.ending ? "The change" : "What would change", lines.length > 0 && [detailList(lines), h("p", null, h("small", null, "The chain records it as"))], payload(event.data), end,
-			released && restOffers(signal),
-			event.kind === "governance.veto" && h("p", null, h("a", { href: `#inbox/${act.target}` }, `Show request ${act.target}`)))];
+		return [
+			...deletion,
+			section(
+				d.ending ? "The change" : "What would change",
+				lines.length > 0 && [detailList(lines), h("p", null, h("small", null, "The chain records it as"))],
+				payload(event.data),
+				end,
+				released && restOffers(signal),
+				event.kind === "governance.veto" && h("p", null, h("a", { href: `#inbox/${act.target}` }, `Show request ${act.target}`)),
+			),
+		];
 	}
-	return [section(d.ending ? "The event" : "What would be recorded", event.data && payload(event.data), end,
-		facts(["Kind", event.kind], ["Subject", event.subject], ["Workspace", event.workspace], ["Source", event.source], ["Payload", event.data ? event.contentType : "none"], ...attributes(event)))];
+	return [
+		section(
+			d.ending ? "The event" : "What would be recorded",
+			event.data && payload(event.data),
+			end,
+			facts(
+				["Kind", event.kind],
+				["Subject", event.subject],
+				["Workspace", event.workspace],
+				["Source", event.source],
+				["Payload", event.data ? event.contentType : "none"],
+				...attributes(event),
+			),
+		),
+	];
 }
 
 /** @param {v1.Event} event */
@@ -198,16 +306,31 @@ const erases = (event) => event.workspace === "system" && event.kind === "chain.
 /** @param {v1.Description} d @param {{count: number, reason: string, entries: string}} act @param {AbortSignal} signal @param {HTMLElement} end */
 function erasureSections({ request, ending, eventSequence, target = [] }, { count, reason, entries }, signal, end) {
 	const onclick = () => entriesDialog(`Entries of request ${request.sequence}`, () => sequencesIn(entries));
-	const browse = hasRole(...readers) ? [h("button", { type: "button", class: "as-link", onclick }, "Show all entries"), ", or run:"] : "To see all entries, run:";
+	const browse = hasRole(...readers)
+		? [h("button", { type: "button", class: "as-link", onclick }, "Show all entries"), ", or run:"]
+		: "To see all entries, run:";
 	const all = [h("p", null, browse), command(`exonode list --erasure ${request.sequence} --limit 0`)];
 	if (ending) {
-		const result = !eventSequence ? h("p", null, "This request erased nothing.") : hasRole(...governing) ? followErasure(eventSequence, signal) : notAllowed("see the result", governing);
+		const result = !eventSequence
+			? h("p", null, "This request erased nothing.")
+			: hasRole(...governing)
+				? followErasure(eventSequence, signal)
+				: notAllowed("see the result", governing);
 		return [section("The erasure", h("p", null, "Reason: “", exact(reason), "”"), result, all)];
 	}
 	const starts = target.flatMap(({ name }, i) => (/^(deletes|target)$/.test(name) ? [i] : []));
 	return [
-		section("What would be erased", h("p", null, h("strong", null, `The payloads of ${plural(count, "entry")}, on every node. This can't be undone.`)), followErasure(request.sequence, signal)),
-		section("The first entries", starts.map((start, i) => h("div", { class: "sample" }, detailList(target.slice(start, starts[i + 1])))), all, end),
+		section(
+			"What would be erased",
+			h("p", null, h("strong", null, `The payloads of ${plural(count, "entry")}, on every node. This can't be undone.`)),
+			followErasure(request.sequence, signal),
+		),
+		section(
+			"The first entries",
+			starts.map((start, i) => h("div", { class: "sample" }, detailList(target.slice(start, starts[i + 1])))),
+			all,
+			end,
+		),
 	];
 }
 
@@ -216,10 +339,15 @@ function erasureSections({ request, ending, eventSequence, target = [] }, { coun
  * @param {v1.Event} e @returns {[string, Child][]}
  */
 function attributes(e) {
-	const extensions = Object.entries(e.extensions ?? {}).map(([name, value]) => h("div", null, exact(`${name} = ${JSON.stringify(Object.values(value)[0])}`)));
+	const extensions = Object.entries(e.extensions ?? {}).map(([name, value]) =>
+		h("div", null, exact(`${name} = ${JSON.stringify(Object.values(value)[0])}`)),
+	);
 	return [
-		["Schema", e.dataSchema], ["Time", e.clientTimeUnixNano && time(e.clientTimeUnixNano)], ["Priority", e.priority && "elevated"],
-		["Extensions", e.extensions && extensions], ["Causes", e.causes?.map((c) => [entryLink(c), " "])],
+		["Schema", e.dataSchema],
+		["Time", e.clientTimeUnixNano && time(e.clientTimeUnixNano)],
+		["Priority", e.priority && "elevated"],
+		["Extensions", e.extensions && extensions],
+		["Causes", e.causes?.map((c) => [entryLink(c), " "])],
 	];
 }
 
@@ -232,21 +360,55 @@ function standing({ request: r, held, findings = [], conditions = [], deciders =
 	const can = [...(r.awaitsCaller ? ["you"] : []), ...others.slice(0, 10), ...(others.length > 10 ? [`${others.length - 10} others`] : [])];
 	const blocker = docket.requests.find((o) => o.workspace === "system" && o.subject === r.sequence);
 	const states = {
-		open: blocker && [h("a", { href: `#inbox/${blocker.sequence}` }, `Request ${blocker.sequence}`), " would veto this one or delete its event."],
-		ready: "Approved. It commits now.", over: "It can no longer take effect: it expired, or circumstances changed.",
+		open: blocker && [
+			h("a", { href: `#inbox/${blocker.sequence}` }, `Request ${blocker.sequence}`),
+			" would veto this one or delete its event.",
+		],
+		ready: "Approved. It commits now.",
+		over: "It can no longer take effect: it expired, or circumstances changed.",
 		waiting: ["Approved. It commits after ", time(r.commitsUnixNano ?? "0"), ", unless it is rejected or vetoed."],
-		stayed: ["Blocked until ", h("a", { href: `#inbox/${blocker?.sequence ?? ""}` }, "another request"), " is decided, which would veto it or delete its event."],
+		stayed: [
+			"Blocked until ",
+			h("a", { href: `#inbox/${blocker?.sequence ?? ""}` }, "another request"),
+			" is decided, which would veto it or delete its event.",
+		],
 	};
 	const open = r.state === "open";
-	const read = Object.entries(r.facts ?? {}).map(([name, value]) => h("div", null, h("code", null, exact(value ? `${name} = ${value}` : `${name} is unknown`))));
-	const approvals = r.approvals?.map((a) => h("div", null, a.principal, a.reason && [": “", exact(a.reason), "”"], a.void && " (no longer counts)", h("small", null, "entry ", entryLink(a.sequence))));
-	const rivals = rivalsOf(r).map((o) => h("p", { class: "alarm" }, h("a", { href: `#inbox/${o.sequence}` }, `Request ${o.sequence}`), " also changes the policy, and only one of the two can take effect."));
-	return section("Who decides", rivals, facts(
-		["Waits because", held && [exact(held), findings.map((f) => h("div", null, exact(f))), conditions.map(folded)]],
-		["Fields read", r.facts && read], ["State", states[r.state ?? "open"]], ["Approved by", approvals], ["Still needs", r.lacks],
-		["Can approve", open && deciders.length > 0 && list(can, "or")],
-		["Then", open && waitSeconds && `it waits ${duration(Number(waitSeconds) * 1000)}, during which a judge can veto it`],
-		["Expires", (open || r.state === "stayed") && time(r.expiresUnixNano)]));
+	const read = Object.entries(r.facts ?? {}).map(([name, value]) =>
+		h("div", null, h("code", null, exact(value ? `${name} = ${value}` : `${name} is unknown`))),
+	);
+	const approvals = r.approvals?.map((a) =>
+		h(
+			"div",
+			null,
+			a.principal,
+			a.reason && [": “", exact(a.reason), "”"],
+			a.void && " (no longer counts)",
+			h("small", null, "entry ", entryLink(a.sequence)),
+		),
+	);
+	const rivals = rivalsOf(r).map((o) =>
+		h(
+			"p",
+			{ class: "alarm" },
+			h("a", { href: `#inbox/${o.sequence}` }, `Request ${o.sequence}`),
+			" also changes the policy, and only one of the two can take effect.",
+		),
+	);
+	return section(
+		"Who decides",
+		rivals,
+		facts(
+			["Waits because", held && [exact(held), findings.map((f) => h("div", null, exact(f))), conditions.map(folded)]],
+			["Fields read", r.facts && read],
+			["State", states[r.state ?? "open"]],
+			["Approved by", approvals],
+			["Still needs", r.lacks],
+			["Can approve", open && deciders.length > 0 && list(can, "or")],
+			["Then", open && waitSeconds && `it waits ${duration(Number(waitSeconds) * 1000)}, during which a judge can veto it`],
+			["Expires", (open || r.state === "stayed") && time(r.expiresUnixNano)],
+		),
+	);
 }
 
 /**
@@ -254,9 +416,24 @@ function standing({ request: r, held, findings = [], conditions = [], deciders =
  * @param {v1.Description} d @param {v1.Event} e
  */
 function signedFields(d, e) {
-	const effect = Object.entries(e.effect ?? {}).map(([name, n]) => `${name} ${n / 10000}`).join(", ");
-	return h("details", { "data-key": "signed" }, h("summary", null, "Technical details"),
-		facts(["Request", entryLink(d.request.sequence)], ["Kind", e.kind], ["Subject", e.subject], ["Source", e.source], ["ID", e.id], ["Declared effect", effect],
-			["Signed by key", e.clientKeyId], ["Digest", d.request.digest && h("code", null, d.request.digest)]),
-		(d.policy || e.kind === "governance.permit") && payload(e.data), erases(e) && block(abridged(textOf(e.data) ?? "")));
+	const effect = Object.entries(e.effect ?? {})
+		.map(([name, n]) => `${name} ${n / 10000}`)
+		.join(", ");
+	return h(
+		"details",
+		{ "data-key": "signed" },
+		h("summary", null, "Technical details"),
+		facts(
+			["Request", entryLink(d.request.sequence)],
+			["Kind", e.kind],
+			["Subject", e.subject],
+			["Source", e.source],
+			["ID", e.id],
+			["Declared effect", effect],
+			["Signed by key", e.clientKeyId],
+			["Digest", d.request.digest && h("code", null, d.request.digest)],
+		),
+		(d.policy || e.kind === "governance.permit") && payload(e.data),
+		erases(e) && block(abridged(textOf(e.data) ?? "")),
+	);
 }

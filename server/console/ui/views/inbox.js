@@ -17,7 +17,9 @@ const most = 200;
 /** @type {import("../app.js").Show} */
 export function show(root, route, signal) {
 	if (!session.status) {
-		return root.append(state("Your inbox is closed", "You have no role, or you are suspended. An operator grants roles, and a judge lifts suspensions."));
+		return root.append(
+			state("Your inbox is closed", "You have no role, or you are suspended. An operator grants roles, and a judge lifts suspensions."),
+		);
 	}
 	const { list, pane } = panes(root, "Inbox");
 	const stay = stayBox(true);
@@ -31,8 +33,15 @@ export function show(root, route, signal) {
 
 	function summarise() {
 		const { length } = docket.requests;
-		const others = length ? `${plural(length, "request waits", "requests wait")} for others${docket.partial ? ", as far as you may see" : ""}.` : "Requests appear here when the policy requires approval of an event.";
-		if (length && tokenless()) patch(pane, heading("Sign in to approve", others), h("p", null, h("button", { type: "button", class: "main", onclick: askForToken }, "Sign in")));
+		const others = length
+			? `${plural(length, "request waits", "requests wait")} for others${docket.partial ? ", as far as you may see" : ""}.`
+			: "Requests appear here when the policy requires approval of an event.";
+		if (length && tokenless())
+			patch(
+				pane,
+				heading("Sign in to approve", others),
+				h("p", null, h("button", { type: "button", class: "main", onclick: askForToken }, "Sign in")),
+			);
 		else patch(pane, docket.loaded ? heading("Nothing waits for you", others) : loading());
 	}
 
@@ -46,7 +55,10 @@ export function show(root, route, signal) {
 		pane.scrollTop = root.scrollTop = 0;
 		const [, type, sequence] = /^(?:(review|permit)\/)?(\d{1,18})$/.exec(item) ?? [];
 		if (sequence) update = (type === "review" ? showReview : type ? showPermit : showRequest)(pane, String(BigInt(sequence)), end.signal);
-		else update = item ? () => patch(pane, state("There is no such request", "A request's address ends with its number, such as #inbox/42.")) : summarise;
+		else
+			update = item
+				? () => patch(pane, state("There is no such request", "A request's address ends with its number, such as #inbox/42."))
+				: summarise;
 	}
 
 	function draw() {
@@ -54,16 +66,45 @@ export function show(root, route, signal) {
 		// The choice stays when the item ends, so that no other request moves under the buttons.
 		if (!chosen && pane.offsetParent) choose(rows.find((r) => r.mine)?.item ?? "");
 		/** @param {string} title @param {Row[]} items @param {string} none */
-		const group = (title, items, none) => h("div", null, h("h2", null, title),
-			h("ul", null, items.slice(0, most).map((r) => row(`#inbox/${r.item}`, r.item === chosen, r.title, r.by, r.due, r.summary))),
-			h("p", { class: "none" }, items.length > most ? `${number(items.length - most)} more will follow.` : !items.length && none));
-		patch(list, docket.loaded && [
-			docket.partial && narrowed("Items"),
-			group("For you", rows.filter((r) => r.mine), tokenless() ? "Sign in to see your requests." : "Nothing waits for you."),
-			group("For others", rows.filter((r) => !r.mine), docket.partial ? "Nothing that you may see." : "Nothing waits for others."),
-			h("div", { class: docket.permits.length === 0 && "of-approvals" },
-				group("Permits without an outcome", docket.permits.map(permitRow), docket.partial ? "None that you may see." : "Every permitted operation has reported.")),
-		], Boolean(docket.error) && failure(docket.error, "The inbox didn't load"), docket.loaded && stay);
+		const group = (title, items, none) =>
+			h(
+				"div",
+				null,
+				h("h2", null, title),
+				h(
+					"ul",
+					null,
+					items.slice(0, most).map((r) => row(`#inbox/${r.item}`, r.item === chosen, r.title, r.by, r.due, r.summary)),
+				),
+				h("p", { class: "none" }, items.length > most ? `${number(items.length - most)} more will follow.` : !items.length && none),
+			);
+		patch(
+			list,
+			docket.loaded && [
+				docket.partial && narrowed("Items"),
+				group(
+					"For you",
+					rows.filter((r) => r.mine),
+					tokenless() ? "Sign in to see your requests." : "Nothing waits for you.",
+				),
+				group(
+					"For others",
+					rows.filter((r) => !r.mine),
+					docket.partial ? "Nothing that you may see." : "Nothing waits for others.",
+				),
+				h(
+					"div",
+					{ class: docket.permits.length === 0 && "of-approvals" },
+					group(
+						"Permits without an outcome",
+						docket.permits.map(permitRow),
+						docket.partial ? "None that you may see." : "Every permitted operation has reported.",
+					),
+				),
+			],
+			Boolean(docket.error) && failure(docket.error, "The inbox didn't load"),
+			docket.loaded && stay,
+		);
 		update();
 	}
 
@@ -100,11 +141,18 @@ const states = { waiting: "approved", ready: "approved", stayed: "blocked", over
 function entries() {
 	return [
 		...docket.requests.map((r) => ({
-			item: r.sequence, title: r.title, summary: r.summary, mine: r.awaitsCaller, by: `${who(r.actor)} asked ${ago(r.openedUnixNano)}`,
+			item: r.sequence,
+			title: r.title,
+			summary: r.summary,
+			mine: r.awaitsCaller,
+			by: `${who(r.actor)} asked ${ago(r.openedUnixNano)}`,
 			due: r.state && r.state !== "open" ? states[r.state] : left(r.expiresUnixNano),
 		})),
 		...docket.reviews.map((r) => ({
-			item: `review/${r.sequence}`, title: `Review: ${r.operation}`, mine: mayClose(r), by: `${who(r.principal)} skipped approval`,
+			item: `review/${r.sequence}`,
+			title: `Review: ${r.operation}`,
+			mine: mayClose(r),
+			by: `${who(r.principal)} skipped approval`,
 			due: r.overdue ? overdue() : left(r.deadlineUnixNano),
 		})),
 	];
@@ -113,7 +161,9 @@ function entries() {
 /** @param {v1.Permit} p @returns {Row} */
 function permitRow(p) {
 	return {
-		item: `permit/${p.sequence}`, title: p.subject ? `${p.kind}: ${p.subject}` : p.kind, by: `Given to ${p.principal}`,
+		item: `permit/${p.sequence}`,
+		title: p.subject ? `${p.kind}: ${p.subject}` : p.kind,
+		by: `Given to ${p.principal}`,
 		due: p.dangling ? overdue() : left(p.expiresUnixNano),
 	};
 }

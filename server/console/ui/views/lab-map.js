@@ -22,7 +22,14 @@ import { brief, cut, withApp } from "./lab-story.js";
  */
 
 export const words = { leads: "leads", follows: "follows", leaderless: "no leader", paused: "paused", down: "down", silent: "no answer" };
-const kinds = /** @type {const} */ ({ leads: "leads", follows: "follows", leaderless: "alone", paused: "down", down: "down", silent: "alone" });
+const kinds = /** @type {const} */ ({
+	leads: "leads",
+	follows: "follows",
+	leaderless: "alone",
+	paused: "down",
+	down: "down",
+	silent: "alone",
+});
 
 /** @param {Point} a @param {Point} b @param {string} [kind] */
 const segment = (a, b, kind) => svg("line", { class: kind, x1: a.x, y1: a.y, x2: b.x, y2: b.y });
@@ -31,14 +38,19 @@ const segment = (a, b, kind) => svg("line", { class: kind, x1: a.x, y1: a.y, x2:
  * Returns the attributes that make a shape a button.
  * @param {Offer | undefined} offer
  */
-const button = (offer) => offer && {
-	role: "button", tabindex: offer.tabbable === false ? -1 : 0, "aria-label": offer.label, "aria-pressed": offer.pressed?.toString(), onclick: offer.run,
-	onkeydown: (/** @type {KeyboardEvent} */ event) => {
-		if (event.key !== "Enter" && event.key !== " ") return;
-		event.preventDefault();
-		offer.run();
-	},
-};
+const button = (offer) =>
+	offer && {
+		role: "button",
+		tabindex: offer.tabbable === false ? -1 : 0,
+		"aria-label": offer.label,
+		"aria-pressed": offer.pressed?.toString(),
+		onclick: offer.run,
+		onkeydown: (/** @type {KeyboardEvent} */ event) => {
+			if (event.key !== "Enter" && event.key !== " ") return;
+			event.preventDefault();
+			offer.run();
+		},
+	};
 
 /**
  * Returns a shape, placed on a link and turned along it.
@@ -62,23 +74,42 @@ function link({ live, story, onLink, oneWay }, a, b, p, q, divided) {
 	/** @param {LabNode} from @param {LabNode} to @param {Point} start @param {Point} end */
 	const target = (from, to, start, end) => {
 		const offer = onLink(from, to);
-		return offer && svg("g", { class: "target", ...button(offer) }, svg("title", null, offer.label),
-			segment(start, end, "reach"), segment(start, end, "lit"), oneWay && mark(start, end, 0.97, "lit", arrow));
+		return (
+			offer &&
+			svg(
+				"g",
+				{ class: "target", ...button(offer) },
+				svg("title", null, offer.label),
+				segment(start, end, "reach"),
+				segment(start, end, "lit"),
+				oneWay && mark(start, end, 0.97, "lit", arrow),
+			)
+		);
 	};
-	return svg("g", null,
+	return svg(
+		"g",
+		null,
 		svg("g", { class: `link ${off ? "off" : feeds ? "feeds" : ""} ${slow ? "slow" : ""}` }, segment(p, q)),
-		svg("g", null,
+		svg(
+			"g",
+			null,
 			flows && (a === story.leader ? segment(p, q, "flow") : segment(q, p, "flow")),
 			forth && back && !divided && mark(p, q, 0.5, "sign", cross),
-			forth !== back && (forth ? [[p, q]] : [[q, p]]).flatMap(([from, to]) => [
-				mark(from, to, 0.5 - 16 / length(p, q), "sign", `M-28 0H2${arrow}`), mark(from, to, 0.5, "sign", cross)])),
-		oneWay ? [target(a, b, p, middle), target(b, a, q, middle)] : target(a, b, p, q));
+			forth !== back &&
+				(forth ? [[p, q]] : [[q, p]]).flatMap(([from, to]) => [
+					mark(from, to, 0.5 - 16 / length(p, q), "sign", `M-28 0H2${arrow}`),
+					mark(from, to, 0.5, "sign", cross),
+				]),
+		),
+		oneWay ? [target(a, b, p, middle), target(b, a, q, middle)] : target(a, b, p, q),
+	);
 }
 
 /** @param {Scene} scene @param {LabNode} node @param {Point} at @param {number} height */
 function nodeOf({ live, story, onNode }, node, at, height) {
 	const behind = (story.leader?.size ?? 0) - (node.size ?? Infinity);
-	const notes = live.faults.filter((f) => ["disk", "clock"].includes(f.verb) && f.groups.flat().includes(node.name))
+	const notes = live.faults
+		.filter((f) => ["disk", "clock"].includes(f.verb) && f.groups.flat().includes(node.name))
 		.map((f) => `${f.verb} ${brief(f.action).split(" ").slice(2).join(" ").replace(/^\d/, "+$&")}`);
 	if (withApp(live.cut, node) || withApp(live.bad, node)) notes.push(withApp(live.cut, node) ? "app cut off" : "app link slow");
 	if (node.damaged) notes.push("damaged");
@@ -86,10 +117,17 @@ function nodeOf({ live, story, onNode }, node, at, height) {
 	const word = node.state === "leads" ? `leads, term ${node.term}` : words[node.state];
 	const offer = onNode(node);
 	const above = at.y < height / 2 - 1;
-	return svg("g", { class: story.possible && story.sides[0].includes(node) ? "place" : "place shaded" },
+	return svg(
+		"g",
+		{ class: story.possible && story.sides[0].includes(node) ? "place" : "place shaded" },
 		nodeShape({ name: node.name, kind: kinds[node.state], word }, at, height),
-		svg("g", { class: "node" }, notes.map((note, i) => svg("text", { class: "word", x: at.x, y: at.y + (above ? -46 - 16 * i : 54 + 16 * i) }, note))),
-		offer && svg("circle", { class: "ring", cx: at.x, cy: at.y, r: 25, ...button(offer) }, svg("title", null, offer.label)));
+		svg(
+			"g",
+			{ class: "node" },
+			notes.map((note, i) => svg("text", { class: "word", x: at.x, y: at.y + (above ? -46 - 16 * i : 54 + 16 * i) }, note)),
+		),
+		offer && svg("circle", { class: "ring", cx: at.x, cy: at.y, r: 25, ...button(offer) }, svg("title", null, offer.label)),
+	);
 }
 
 /**
@@ -111,16 +149,21 @@ function sides({ live, story }, at, corners) {
 		const { x, y } = [between(a, b, inset), between(b, a, inset)].reduce((p, q) => (room(q) > room(p) + 1 ? q : p));
 		const flip = line.y < 0.01; // keeps the text upright
 		const degrees = (Math.atan2(line.y, line.x) * 180) / Math.PI + (flip ? 90 : -90);
-		return svg("g", { transform: `translate(${x} ${y}) rotate(${degrees})` },
+		return svg(
+			"g",
+			{ transform: `translate(${x} ${y}) rotate(${degrees})` },
 			svg("text", { class: "caption tick mid", y: flip ? -10 : 19 }, "accepts no writes"),
-			parts.length === 1 && svg("text", { class: "caption tick mid", y: flip ? 19 : -10 }, main));
+			parts.length === 1 && svg("text", { class: "caption tick mid", y: flip ? 19 : -10 }, main),
+		);
 	};
 	return {
 		divided: lines.length > 0 && lines.every(Boolean),
 		below: [
 			!story.possible && svg("rect", { class: "stopped", width: "100%", height: "100%" }),
 			...parts.map(({ area }) => svg("polygon", { class: "stopped", points: area.map((p) => `${p.x},${p.y}`).join(" ") })),
-			...story.sides.slice(1).flatMap((side, i) => (lines[i] ? [] : side.map((n) => svg("circle", { class: "stopped", cx: at(n).x, cy: at(n).y, r: 64 })))),
+			...story.sides
+				.slice(1)
+				.flatMap((side, i) => (lines[i] ? [] : side.map((n) => svg("circle", { class: "stopped", cx: at(n).x, cy: at(n).y, r: 64 })))),
 		],
 		above: parts.flatMap((part) => [segment(part.ends[0], part.ends[1], "split-line"), captions(part)]),
 	};
@@ -147,7 +190,9 @@ export function labMap(current, signal) {
 	const report = (done) => {
 		const { live, onLine } = current();
 		const line = drag?.to && through(drag.from, drag.to);
-		const [one, other] = [true, false].map((side) => live.nodes.filter((_, i) => line && distance(line, points[i]) > 0 === side).map((n) => n.name));
+		const [one, other] = [true, false].map((side) =>
+			live.nodes.filter((_, i) => line && distance(line, points[i]) > 0 === side).map((n) => n.name),
+		);
 		if (done) drag = undefined;
 		onLine?.(one.length <= other.length ? one : other, done);
 	};
@@ -157,7 +202,9 @@ export function labMap(current, signal) {
 		report(true);
 	};
 	const element = svg("svg", {
-		class: "map", role: "group", "aria-label": "Map of the nodes",
+		class: "map",
+		role: "group",
+		"aria-label": "Map of the nodes",
 		onpointerdown: (event) => void (drag = event.button === 0 && current().onLine ? { from: pointer(event) } : undefined),
 		onpointermove: (event) => {
 			if (!drag || !event.buttons || length(drag.from, pointer(event)) < 16) return;
@@ -174,15 +221,33 @@ export function labMap(current, signal) {
 		const scene = current();
 		const { nodes } = scene.live;
 		points = places(nodes.length, width, height, Math.max(56, (width - 2.3 * (height - 160)) / 2), 80);
-		const corners = [{ x: 0, y: 0 }, { x: width, y: 0 }, { x: width, y: height }, { x: 0, y: height }];
+		const corners = [
+			{ x: 0, y: 0 },
+			{ x: width, y: 0 },
+			{ x: width, y: height },
+			{ x: 0, y: height },
+		];
 		const { divided, below, above } = sides(scene, (node) => points[nodes.indexOf(node)], corners);
 		const apart = (/** @type {LabNode[]} */ ...pair) => !scene.story.sides.some((side) => pair.every((n) => side.includes(n)));
 		const ends = drag?.to ? clip(through(drag.from, drag.to), corners).ends : [];
 		return [
 			svg("g", null, below),
-			svg("g", null, nodes.flatMap((a, i) => nodes.slice(i + 1).map((b, k) => link(scene, a, b, points[i], points[i + 1 + k], divided && apart(a, b))))),
-			svg("g", { class: "overlay" }, above, drag?.to && ends.length > 1 && [segment(ends[0], ends[1], "sketch"), segment(drag.from, drag.to, "split-line")]),
-			svg("g", null, nodes.map((node, i) => nodeOf(scene, node, points[i], height))),
+			svg(
+				"g",
+				null,
+				nodes.flatMap((a, i) => nodes.slice(i + 1).map((b, k) => link(scene, a, b, points[i], points[i + 1 + k], divided && apart(a, b)))),
+			),
+			svg(
+				"g",
+				{ class: "overlay" },
+				above,
+				drag?.to && ends.length > 1 && [segment(ends[0], ends[1], "sketch"), segment(drag.from, drag.to, "split-line")],
+			),
+			svg(
+				"g",
+				null,
+				nodes.map((node, i) => nodeOf(scene, node, points[i], height)),
+			),
 		];
 	});
 	return { element, redraw };

@@ -63,30 +63,53 @@ export function story(live) {
 	const possible = nodes.some((n) => runs(n) && peers(n).filter(runs).length >= quorum);
 	const stopped = nodes.filter((n) => !runs(n));
 	const how = new Set(stopped.map((n) => n.state));
-	const cause = sides.length > 1 ? `Cut in ${["two", "three", "four", "five"][sides.length - 2] ?? sides.length}. `
-		: stopped.length ? `${say(stopped, "is", "are")} ${how.size > 1 ? "stopped" : stopped[0].state}. ` : "";
+	const cause =
+		sides.length > 1
+			? `Cut in ${["two", "three", "four", "five"][sides.length - 2] ?? sides.length}. `
+			: stopped.length
+				? `${say(stopped, "is", "are")} ${how.size > 1 ? "stopped" : stopped[0].state}. `
+				: "";
 	const needed = `A quorum is ${quorum} of ${plural(nodes.length, "node")}`;
 	/** @param {string} title @param {string} detail */
 	const told = (title, detail) => ({ sides, leader, serving, possible, title, detail });
 
 	if (!possible) return told(`${cause}Writes have stopped.`, `${needed}, and no group has that many. Heal a fault to continue.`);
-	if (!leader) return told(`${cause}${say(sides[0].filter(runs), "is", "are")} electing a leader.`, `${needed}. Writes wait until the election is over.`);
+	if (!leader)
+		return told(
+			`${cause}${say(sides[0].filter(runs), "is", "are")} electing a leader.`,
+			`${needed}. Writes wait until the election is over.`,
+		);
 	const recent = (/** @type {string} */ at) => Date.parse(live.now) - Date.parse(at) < 3000;
 	if (probes.on && !recent(probes.since ?? live.now) && !probes.seconds.some((s) => s.acknowledged && recent(s.at))) {
-		return told(`${cause}${leader.name} leads, but writes are stalling.`, "No probe write was acknowledged in time during the last few seconds.");
+		return told(
+			`${cause}${leader.name} leads, but writes are stalling.`,
+			"No probe write was acknowledged in time during the last few seconds.",
+		);
 	}
 	const spare = serving.length - quorum;
-	const margin = spare ? `The cluster can lose ${plural(spare, faults.length ? "more node" : "node")} and still accept writes.` : `${needed}, so ${faults.length ? "one more" : "any"} failure stops all writes.`;
+	const margin = spare
+		? `The cluster can lose ${plural(spare, faults.length ? "more node" : "node")} and still accept writes.`
+		: `${needed}, so ${faults.length ? "one more" : "any"} failure stops all writes.`;
 	if (serving.length === nodes.length) {
 		const hidden = nodes.filter((n) => withApp(live.cut, n));
-		if (hidden.length) return told(`Your application can't reach ${list(names(hidden), "or")}.`, `The cluster itself accepts writes, and ${leader.name} leads.`);
+		if (hidden.length)
+			return told(
+				`Your application can't reach ${list(names(hidden), "or")}.`,
+				`The cluster itself accepts writes, and ${leader.name} leads.`,
+			);
 		const damaged = nodes.filter((n) => n.damaged);
-		if (damaged.length) return told(`${say(damaged, "is", "are")} checking and repairing damaged files.`, `${leader.name} leads, and writes continue.`);
+		if (damaged.length)
+			return told(`${say(damaged, "is", "are")} checking and repairing damaged files.`, `${leader.name} leads, and writes continue.`);
 		return told(faults.length ? `${leader.name} leads, and writes continue.` : `${leader.name} leads, and nothing is broken.`, margin);
 	}
 	const apart = nodes.filter((n) => runs(n) && !sides[0].includes(n));
 	const behind = sides[0].filter((n) => runs(n) && !serving.includes(n));
-	return told(`${cause}${say(serving, "continues", "continue")}.`,
-		apart.length ? `${say(apart, "can't reach a quorum, so it accepts", "can't reach a quorum, so they accept")} no writes. ${margin}`
-			: behind.length ? `${say(behind, "isn't", "aren't")} in contact with the leader${faults.length ? "" : " yet"}. ${margin}` : margin);
+	return told(
+		`${cause}${say(serving, "continues", "continue")}.`,
+		apart.length
+			? `${say(apart, "can't reach a quorum, so it accepts", "can't reach a quorum, so they accept")} no writes. ${margin}`
+			: behind.length
+				? `${say(behind, "isn't", "aren't")} in contact with the leader${faults.length ? "" : " yet"}. ${margin}`
+				: margin,
+	);
 }

@@ -25,17 +25,27 @@ export function show(root, _route, signal) {
 	const trouble = h("div", { class: "notice" });
 	const polling = new AbortController();
 	signal.addEventListener("abort", () => polling.abort());
-	poll(200, polling.signal, async () => {
-		live = await watch(signal);
-		if (writing && live.probes.unwatched && hasRole("operator")) await probe(true, signal);
-		patch(trouble);
-		if (live.nodes.length) (redraw ??= bench(root, trouble, () => live, signal))();
-	}, (error) => {
-		const absent = error instanceof ApiError && error.code === "unimplemented";
-		if (redraw || !absent) return patch(redraw ? trouble : root, failure(error, "The lab doesn't answer"));
-		polling.abort();
-		root.replaceChildren(state("This cluster has no lab", h("p", null, prose("Start a cluster that you can break with `exonode dev` or `exonode chaos up`."))));
-	});
+	poll(
+		200,
+		polling.signal,
+		async () => {
+			live = await watch(signal);
+			if (writing && live.probes.unwatched && hasRole("operator")) await probe(true, signal);
+			patch(trouble);
+			if (live.nodes.length) (redraw ??= bench(root, trouble, () => live, signal))();
+		},
+		(error) => {
+			const absent = error instanceof ApiError && error.code === "unimplemented";
+			if (redraw || !absent) return patch(redraw ? trouble : root, failure(error, "The lab doesn't answer"));
+			polling.abort();
+			root.replaceChildren(
+				state(
+					"This cluster has no lab",
+					h("p", null, prose("Start a cluster that you can break with `exonode dev` or `exonode chaos up`.")),
+				),
+			);
+		},
+	);
 }
 
 /**
@@ -69,7 +79,10 @@ function bench(root, trouble, current, signal) {
 	const chart = svg("svg", { class: "lanes", role: "img" });
 	const redrawLanes = canvas(chart, signal, (width) => lanes(current(), width));
 	root.classList.add("lab");
-	root.replaceChildren(h("div", { class: "bench" }, lead, controls, trouble, notice, map.element, chart), h("aside", { class: "beside" }, inEffect, probes, shell, timeline));
+	root.replaceChildren(
+		h("div", { class: "bench" }, lead, controls, trouble, notice, map.element, chart),
+		h("aside", { class: "beside" }, inEffect, probes, shell, timeline),
+	);
 	changes.addEventListener("change", redraw, { signal });
 
 	let shown = "";
@@ -79,17 +92,30 @@ function bench(root, trouble, current, signal) {
 		patch(lead, h("h1", null, now.title), h("p", null, now.detail));
 		patch(controls, hasRole("operator") ? tools.controls(live, allowed()) : notAllowed("break the cluster", ["operator"]));
 		patch(inEffect, effects(live, allowed(), send));
-		patch(probes, writes(live, now, allowed(), (on) => report(probe((writing = on), signal))));
+		patch(
+			probes,
+			writes(live, now, allowed(), (on) => report(probe((writing = on), signal))),
+		);
 		patch(timeline, happened(live));
 
 		// A fault from a shell or another tab replaces the reader's own action.
 		const newest = live.timeline.filter((m) => m.action).at(-1);
 		const foreign = newest && Date.parse(newest.at) > sent.after + 2000;
 		const command = shellCommand(live, (foreign ? newest.action : sent.action) || "status");
-		if (command !== shown) { // patching would reset "Copied"
+		if (command !== shown) {
+			// patching would reset "Copied"
 			shown = command;
-			patch(shell, h("h2", null, "The same in a shell"), h("pre", { class: "code" }, command),
-				h("p", { class: "buttons" }, copyButton(command), h("button", { type: "button", disabled: !newest && !sent.action, onclick: save }, "Save as scenario")));
+			patch(
+				shell,
+				h("h2", null, "The same in a shell"),
+				h("pre", { class: "code" }, command),
+				h(
+					"p",
+					{ class: "buttons" },
+					copyButton(command),
+					h("button", { type: "button", disabled: !newest && !sent.action, onclick: save }, "Save as scenario"),
+				),
+			);
 		}
 		chart.setAttribute("height", String(lanesHeight(live)));
 		chart.setAttribute("aria-label", `The last minute. Now: ${live.nodes.map((n) => `${n.name} ${words[n.state]}`).join(", ")}.`);

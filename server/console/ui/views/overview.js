@@ -21,21 +21,54 @@ import { disks } from "./overview-disks.js";
 const stale = { consistency: { level: "CONSISTENCY_LEVEL_STALE" } };
 
 /** @type {Record<string, import("../map.js").MapNode["kind"]>} */
-const kinds = { leads: "leads", follows: "follows", "no leader": "alone", forked: "down", barred: "down", incompatible: "down", "does not answer": "down" };
+const kinds = {
+	leads: "leads",
+	follows: "follows",
+	"no leader": "alone",
+	forked: "down",
+	barred: "down",
+	incompatible: "down",
+	"does not answer": "down",
+};
 
 /** @type {import("../app.js").Show} */
 export function show(root, _, signal) {
-	if (!session.status) return void root.append(state("To see the cluster, you need a role", "You have none, or you are suspended. An operator can grant you one, and a judge can lift a suspension."));
+	if (!session.status)
+		return void root.append(
+			state(
+				"To see the cluster, you need a role",
+				"You have none, or you are suspended. An operator can grant you one, and a judge can lift a suspension.",
+			),
+		);
 	root.classList.add("page");
 	/** @type {Node[]} */
 	let nodes = [];
-	const [top, table, facts, waiting, space, error] = [h("div", null, loading()), h("div"), h("div"), h("dl", { class: "facts" }), h("div"), h("div")];
+	const [top, table, facts, waiting, space, error] = [
+		h("div", null, loading()),
+		h("div"),
+		h("div"),
+		h("dl", { class: "facts" }),
+		h("div"),
+		h("div"),
+	];
 	const picture = svg("svg", { class: "map", role: "img", "aria-label": "Map of the nodes. The table beside it has the same facts." });
 	const redraw = canvas(picture, signal, (width, height) =>
-		map(nodes.map((n) => ({ name: visible(n.name), kind: kinds[n.state], word: n.state })), (a, b) => reaches(nodes[a], nodes[b]), width, height));
+		map(
+			nodes.map((n) => ({ name: visible(n.name), kind: kinds[n.state], word: n.state })),
+			(a, b) => reaches(nodes[a], nodes[b]),
+			width,
+			height,
+		),
+	);
 	const rate = figure("Events per second", "", signal);
 	const latency = figure("Commit time, 99th percentile", " ms", signal);
-	root.append(error, top, h("div", { class: "split" }, picture, h("section", { class: "nodes" }, table, facts, waiting)), h("div", { class: "charts" }, rate.element, latency.element), space);
+	root.append(
+		error,
+		top,
+		h("div", { class: "split" }, picture, h("section", { class: "nodes" }, table, facts, waiting)),
+		h("div", { class: "charts" }, rate.element, latency.element),
+		space,
+	);
 	const failed = (/** @type {unknown} */ e) => patch(error, failure(e, "The overview is not up to date"));
 
 	/** @param {{health: Health, status: Status}} answer */
@@ -50,8 +83,16 @@ export function show(root, _, signal) {
 	}
 
 	// The headline must not go on saying that the cluster is healthy.
-	const unknown = () => patch(top, h("header", { class: "lead" },
-		h("h1", null, "The cluster's state is unknown."), h("p", null, "Check the nodes and this device's network. The rest of this page is from the last answer.")));
+	const unknown = () =>
+		patch(
+			top,
+			h(
+				"header",
+				{ class: "lead" },
+				h("h1", null, "The cluster's state is unknown."),
+				h("p", null, "Check the nodes and this device's network. The rest of this page is from the last answer."),
+			),
+		);
 	changes.addEventListener("change", () => session.state === "lost" && unknown(), { signal });
 
 	async function drawCharts() {
@@ -63,11 +104,19 @@ export function show(root, _, signal) {
 
 	// One node's view takes a single call, so it comes first.
 	const status = session.status;
-	get("/v1/health", {}, signal).then((health) => draw({ health, status })).catch(failed).then(() => {
-		poll(1500, signal, async () => draw(await survey(signal)), (e) => (failed(e), unknown()));
-		poll(2500, signal, drawCharts, failed);
-		poll(5000, signal, async () => patch(waiting, await docket(signal)), failed);
-	});
+	get("/v1/health", {}, signal)
+		.then((health) => draw({ health, status }))
+		.catch(failed)
+		.then(() => {
+			poll(
+				1500,
+				signal,
+				async () => draw(await survey(signal)),
+				(e) => (failed(e), unknown()),
+			);
+			poll(2500, signal, drawCharts, failed);
+			poll(5000, signal, async () => patch(waiting, await docket(signal)), failed);
+		});
 }
 
 /**
@@ -79,11 +128,19 @@ async function survey(signal) {
 	const address = (/** @type {string} */ origin) => new URL(origin).host;
 	const [own, ...others] = await Promise.all([
 		rpc("ClusterService/Status", question, signal).then((status) => ({ address: address(session.base), status })),
-		...origins().slice(1).map((origin) => ask(origin, "ClusterService/Status", question, signal).then((status) => ({ address: address(origin), status }), () => null)),
+		...origins()
+			.slice(1)
+			.map((origin) =>
+				ask(origin, "ClusterService/Status", question, signal).then(
+					(status) => ({ address: address(origin), status }),
+					() => null,
+				),
+			),
 	]);
 	const answers = [own];
 	for (const other of others) {
-		if (other && other.status.head?.chainId === own.status.head?.chainId && answers.every((a) => a.status.nodeId !== other.status.nodeId)) answers.push(other);
+		if (other && other.status.head?.chainId === own.status.head?.chainId && answers.every((a) => a.status.nodeId !== other.status.nodeId))
+			answers.push(other);
 	}
 	const health = await post("/v1/health", answers, signal, true);
 	return { health, status: (answers.find((a) => a.status.nodeId === health.view) ?? own).status };
@@ -102,51 +159,123 @@ function reaches(a, b) {
 function headline({ summary, nodes, voters, voters_working }) {
 	const leader = nodes.find((n) => n.state === "leads");
 	const quorum = Math.floor(voters / 2) + 1;
-	return h("header", { class: "lead" },
+	return h(
+		"header",
+		{ class: "lead" },
 		h("h1", { "aria-live": "polite" }, visible(summary)),
-		voters > 0 && h("p", null, leader
-			? `${visible(leader.name)} leads, with ${voters_working} of ${plural(voters, "voter")}. Writes need ${quorum}.`
-			: `Writes are refused until ${quorum} of ${plural(voters, "voter")} elect a leader.`));
+		voters > 0 &&
+			h(
+				"p",
+				null,
+				leader
+					? `${visible(leader.name)} leads, with ${voters_working} of ${plural(voters, "voter")}. Writes need ${quorum}.`
+					: `Writes are refused until ${quorum} of ${plural(voters, "voter")} elect a leader.`,
+			),
+	);
 }
 
 /** @param {Health} health */
 function problems({ problems }) {
-	return problems && h("ul", { class: "problems", "aria-label": "Problems" }, problems.map(({ code, severity, problem, remedy = "" }) => {
-		// Sentences that start with a node's name keep its spelling.
-		const title = problem.replace(/^(the|no|nothing|another|an?) /, (word) => word[0].toUpperCase() + word.slice(1));
-		// A final sentence that ends with a command stands apart, with the command ready to copy.
-		const [, advice = remedy, lead, last] = /^(.*\.) ([^.`]+) \(`(exonode [^`]+)`\)\.$/s.exec(remedy) ?? [];
-		return h("li", { class: severity },
-			h("div", null, h("h2", null, icon("warn"), h("span", null, h("span", { class: "unseen" }, `${severity}: `), prose(title))), h("p", null, prose(advice)),
-				code && h("p", null, "Code: ", h("code", null, visible(code)))),
-			last && h("div", null, h("p", null, prose(`${lead}:`)), command(visible(last))));
-	}));
+	return (
+		problems &&
+		h(
+			"ul",
+			{ class: "problems", "aria-label": "Problems" },
+			problems.map(({ code, severity, problem, remedy = "" }) => {
+				// Sentences that start with a node's name keep its spelling.
+				const title = problem.replace(/^(the|no|nothing|another|an?) /, (word) => word[0].toUpperCase() + word.slice(1));
+				// A final sentence that ends with a command stands apart, with the command ready to copy.
+				const [, advice = remedy, lead, last] = /^(.*\.) ([^.`]+) \(`(exonode [^`]+)`\)\.$/s.exec(remedy) ?? [];
+				return h(
+					"li",
+					{ class: severity },
+					h(
+						"div",
+						null,
+						h("h2", null, icon("warn"), h("span", null, h("span", { class: "unseen" }, `${severity}: `), prose(title))),
+						h("p", null, prose(advice)),
+						code && h("p", null, "Code: ", h("code", null, visible(code))),
+					),
+					last && h("div", null, h("p", null, prose(`${lead}:`)), command(visible(last))),
+				);
+			}),
+		)
+	);
 }
 
 /** @param {Node[]} nodes @param {Status} status */
 function nodeTable(nodes, status) {
 	const most = Math.max(...nodes.map((n) => n.entries));
-	return h("table", { "aria-label": "Nodes" },
-		h("thead", null, h("tr", null, h("th", null, "Node"), h("th", null, "State"), h("th", { class: "num" }, "Entries"), h("th", { class: "num" }, "Behind"))),
-		h("tbody", null, nodes.map((n) => {
-			const unreached = n.state === "follows" ? nodes.filter((m) => m !== n && m.state === "follows" && !reaches(n, m)) : [];
-			return h("tr", null,
-				h("th", { scope: "row", title: n.id }, visible(n.name)),
-				h("td", { class: { leads: "leads", follows: "" }[n.state] ?? "alarm" },
-					n.state, n.state === "leads" && `, term ${number(status.term)}`, !n.votes && ", doesn't vote",
-					unreached.length > 0 && `, cut from ${visible(list(unreached.map((m) => m.name)))}`),
-				h("td", { class: "num" }, n.entries ? number(n.entries) : "–"),
-				h("td", { class: "num" }, n.entries ? number(most - n.entries) : "–"));
-		})));
+	return h(
+		"table",
+		{ "aria-label": "Nodes" },
+		h(
+			"thead",
+			null,
+			h(
+				"tr",
+				null,
+				h("th", null, "Node"),
+				h("th", null, "State"),
+				h("th", { class: "num" }, "Entries"),
+				h("th", { class: "num" }, "Behind"),
+			),
+		),
+		h(
+			"tbody",
+			null,
+			nodes.map((n) => {
+				const unreached = n.state === "follows" ? nodes.filter((m) => m !== n && m.state === "follows" && !reaches(n, m)) : [];
+				return h(
+					"tr",
+					null,
+					h("th", { scope: "row", title: n.id }, visible(n.name)),
+					h(
+						"td",
+						{ class: { leads: "leads", follows: "" }[n.state] ?? "alarm" },
+						n.state,
+						n.state === "leads" && `, term ${number(status.term)}`,
+						!n.votes && ", doesn't vote",
+						unreached.length > 0 && `, cut from ${visible(list(unreached.map((m) => m.name)))}`,
+					),
+					h("td", { class: "num" }, n.entries ? number(n.entries) : "–"),
+					h("td", { class: "num" }, n.entries ? number(most - n.entries) : "–"),
+				);
+			}),
+		),
+	);
 }
 
 /** @param {Status} status @param {Node[]} nodes */
 function finality({ checkpoint: c }, nodes) {
-	return h("dl", { class: "facts" }, h("dt", null, "Final"), h("dd", null, c?.finalAt
-		? ["up to entry ", entryLink(Number(c.finalSize) - 1), `, ${ago(c.finalAt)}`,
-			h("small", null, `cosigned by ${plural(c.cosigned, "voter")}`, c.witnessedSize && `; by witnesses up to ${number(Number(c.witnessedSize) - 1)}`)]
-		: "nothing yet"),
-		h("dt", null, "Scrubbed"), h("dd", null, nodes.map((n) => n.storage && h("div", null, `${visible(n.name)}: ${scrubbed(n.storage)}`))));
+	return h(
+		"dl",
+		{ class: "facts" },
+		h("dt", null, "Final"),
+		h(
+			"dd",
+			null,
+			c?.finalAt
+				? [
+						"up to entry ",
+						entryLink(Number(c.finalSize) - 1),
+						`, ${ago(c.finalAt)}`,
+						h(
+							"small",
+							null,
+							`cosigned by ${plural(c.cosigned, "voter")}`,
+							c.witnessedSize && `; by witnesses up to ${number(Number(c.witnessedSize) - 1)}`,
+						),
+					]
+				: "nothing yet",
+		),
+		h("dt", null, "Scrubbed"),
+		h(
+			"dd",
+			null,
+			nodes.map((n) => n.storage && h("div", null, `${visible(n.name)}: ${scrubbed(n.storage)}`)),
+		),
+	);
 }
 
 /** @param {Storage} storage */
@@ -161,16 +290,33 @@ function scrubbed({ scrubbing, scrub_done = 0, scrub_total = 1, scrub_ended }) {
  */
 async function docket(signal) {
 	const [policy, ...lists] = await Promise.all(
-		["PolicyService/GetPolicy", "GovernanceService/ListRequests", "GovernanceService/ListReviews", "GovernanceService/ListPermits"].map((name) => rpc(name, stale, signal)));
-	const { requests = [], reviews = [], permits = [] } = /** @type {Record<string, Record<string, unknown>[]>} */ (Object.assign({}, ...lists));
+		["PolicyService/GetPolicy", "GovernanceService/ListRequests", "GovernanceService/ListReviews", "GovernanceService/ListPermits"].map(
+			(name) => rpc(name, stale, signal),
+		),
+	);
+	const {
+		requests = [],
+		reviews = [],
+		permits = [],
+	} = /** @type {Record<string, Record<string, unknown>[]>} */ (Object.assign({}, ...lists));
 	const count = (/** @type {Record<string, unknown>[]} */ items, /** @type {string} */ flag) => items.filter((item) => item[flag]).length;
 	const [dangling, overdue] = [count(permits, "dangling"), count(reviews, "overdue")];
-	const parts = [plural(requests.length, "request"), plural(reviews.length, "review"), `${plural(dangling, "permit")} without an outcome`]
-		.filter((_, i) => [requests.length, reviews.length, dangling][i] > 0);
+	const parts = [
+		plural(requests.length, "request"),
+		plural(reviews.length, "review"),
+		`${plural(dangling, "permit")} without an outcome`,
+	].filter((_, i) => [requests.length, reviews.length, dangling][i] > 0);
 	return [
-		h("dt", null, "Policy"), h("dd", null, h("a", { href: "#policy" }, `revision ${number(policy.revision)}`)),
-		h("dt", null, "Waiting"), h("dd", null, parts.length ? h("a", { href: "#inbox" }, list(parts)) : "nothing",
-			lists.some((l) => l.partial) && h("small", null, "as far as you may see"), overdue > 0 && h("small", { class: "alarm" }, `${overdue} overdue`)),
+		h("dt", null, "Policy"),
+		h("dd", null, h("a", { href: "#policy" }, `revision ${number(policy.revision)}`)),
+		h("dt", null, "Waiting"),
+		h(
+			"dd",
+			null,
+			parts.length ? h("a", { href: "#inbox" }, list(parts)) : "nothing",
+			lists.some((l) => l.partial) && h("small", null, "as far as you may see"),
+			overdue > 0 && h("small", { class: "alarm" }, `${overdue} overdue`),
+		),
 	];
 }
 

@@ -11,12 +11,22 @@ import { isMe } from "./inbox-docket.js";
 const roles = ["submitter", "reader", "auditor", "approver", "operator", "legislator", "judge", "emergency"];
 
 /** @param {string} label @param {string} name @param {import("../dom.js").Attributes} more */
-const field = (label, name, more = {}) => h("label", null, label, h("input", { name, autocomplete: "off", autocapitalize: "none", ...more }));
+const field = (label, name, more = {}) =>
+	h("label", null, label, h("input", { name, autocomplete: "off", autocapitalize: "none", ...more }));
 
 /** @param {string} label @param {number} hours  The default. @param {string} forever */
 function period(label, hours, forever) {
 	const choices = { "1 hour": 1, "8 hours": 8, "1 day": 24, "7 days": 168, "30 days": 720, "90 days": 2160, "1 year": 8760, [forever]: 0 };
-	return h("label", null, label, h("select", { name: "seconds" }, Object.entries(choices).map(([text, n]) => h("option", { value: n * 3600, selected: n === hours }, text))));
+	return h(
+		"label",
+		null,
+		label,
+		h(
+			"select",
+			{ name: "seconds" },
+			Object.entries(choices).map(([text, n]) => h("option", { value: n * 3600, selected: n === hours }, text)),
+		),
+	);
 }
 
 /** @param {string} name @param {object} body */
@@ -27,23 +37,40 @@ const named = (role) => (role.startsWith("team:") ? `membership of team ${role.s
 
 /** @param {string} principal @param {string[]} teams @returns {Act} */
 export const grant = (principal, teams) => ({
-	verb: "Grant a role", title: `Grant a role to ${principal}`, effect: "A scope restricts the role, such as workspace=prod kind=agent source=ci.",
+	verb: "Grant a role",
+	title: `Grant a role to ${principal}`,
+	effect: "A scope restricts the role, such as workspace=prod kind=agent source=ci.",
 	fields: () => [
-		h("label", null, "Role", h("select", { name: "role" }, [...roles, ...new Set(teams.map((t) => `team:${t}`))].map((role) => h("option", { value: role }, role.replace(":", " "))))),
-		field("Scope", "scope", { placeholder: "everything" }), period("Lasts", 0, "until revoked"),
+		h(
+			"label",
+			null,
+			"Role",
+			h(
+				"select",
+				{ name: "role" },
+				[...roles, ...new Set(teams.map((t) => `team:${t}`))].map((role) => h("option", { value: role }, role.replace(":", " "))),
+			),
+		),
+		field("Scope", "scope", { placeholder: "everything" }),
+		period("Lasts", 0, "until revoked"),
 	],
-	run: ({ role, scope, seconds }) => call("Grant", { principal, role, scope, ttlSeconds: seconds }), done: "The role is granted",
+	run: ({ role, scope, seconds }) => call("Grant", { principal, role, scope, ttlSeconds: seconds }),
+	done: "The role is granted",
 });
 
 /** @param {string} principal @param {{role: string, scope?: string}} grant @returns {Act} */
 export const revoke = (principal, { role, scope }) => ({
-	verb: "Revoke", title: `Revoke ${named(role)} from ${principal}`, effect: "Approvals of pending requests that rest on it stop counting.",
-	run: () => call("Revoke", { principal, role, scope }), done: "The role is revoked",
+	verb: "Revoke",
+	title: `Revoke ${named(role)} from ${principal}`,
+	effect: "Approvals of pending requests that rest on it stop counting.",
+	run: () => call("Revoke", { principal, role, scope }),
+	done: "The role is revoked",
 });
 
 /** @param {string} principal @returns {Act} */
 export const issue = (principal) => ({
-	verb: "Issue a token", title: `Issue a token to ${principal}`,
+	verb: "Issue a token",
+	title: `Issue a token to ${principal}`,
 	effect: `Its holder acts as ${principal}. ${hasRole("operator") ? "The cluster stores only its hash." : "A token from a judge ends all earlier tokens of that person."}`,
 	unavailable: noCrypto && `This page can't hash a token. ${noCrypto} Use HTTPS, an SSH tunnel or \`exonode token issue\`.`,
 	fields: () => [field("Purpose", "name", { placeholder: "such as build farm" }), period("Lasts", 720, "until revoked")],
@@ -60,37 +87,53 @@ export const issue = (principal) => ({
  * Returns random characters, with five bits each.
  * @param {number} length
  */
-const random = (length) => [...crypto.getRandomValues(new Uint8Array(length))].map((b) => "abcdefghijklmnopqrstuvwxyz234567"[b % 32]).join("");
+const random = (length) =>
+	[...crypto.getRandomValues(new Uint8Array(length))].map((b) => "abcdefghijklmnopqrstuvwxyz234567"[b % 32]).join("");
 
 /** @param {string} principal @param {string} tokenId @returns {Act} */
 export const revokeToken = (principal, tokenId) => ({
-	verb: "Revoke", title: `Revoke token ${tokenId}`, effect: `Programs that use it are refused.${isMe(principal) ? " If you signed in with it, you are signed out." : ""} This can't be undone.`,
-	run: () => call("RevokeToken", { tokenId }), done: "The token is revoked",
+	verb: "Revoke",
+	title: `Revoke token ${tokenId}`,
+	effect: `Programs that use it are refused.${isMe(principal) ? " If you signed in with it, you are signed out." : ""} This can't be undone.`,
+	run: () => call("RevokeToken", { tokenId }),
+	done: "The token is revoked",
 });
 
 /** @param {string} principal @param {string} keyId @returns {Act} */
 export const revokeKey = (principal, keyId) => ({
-	verb: "Revoke", title: `Revoke key ${keyId}`, effect: "Its approvals of pending requests stop counting, and a new key needs a voucher. This can't be undone.",
+	verb: "Revoke",
+	title: `Revoke key ${keyId}`,
+	effect: "Its approvals of pending requests stop counting, and a new key needs a voucher. This can't be undone.",
 	fields: () => [field("Reason, for the record", "reason", { required: true })],
-	run: ({ reason }) => call("RevokeKey", { principal, keyId, reason }), done: "The key is revoked",
+	run: ({ reason }) => call("RevokeKey", { principal, keyId, reason }),
+	done: "The key is revoked",
 });
 
 /** @param {string} principal @returns {Act} */
 export const suspend = (principal) => ({
-	verb: "Suspend", title: `Suspend ${principal}`, effect: "A suspended principal reads nothing, and its permits and approvals end. A scope restricts this, such as workspace=prod.",
+	verb: "Suspend",
+	title: `Suspend ${principal}`,
+	effect: "A suspended principal reads nothing, and its permits and approvals end. A scope restricts this, such as workspace=prod.",
 	fields: () => [field("Scope", "scope", { placeholder: "everything" }), period("Lasts", 0, "until restored")],
-	run: ({ scope, seconds }) => call("Suspend", { principal, scope, untilUnixNano: Number(seconds) && `${Date.now() + Number(seconds) * 1000}000000` }), done: `${principal} is suspended`,
+	run: ({ scope, seconds }) =>
+		call("Suspend", { principal, scope, untilUnixNano: Number(seconds) && `${Date.now() + Number(seconds) * 1000}000000` }),
+	done: `${principal} is suspended`,
 });
 
 /** @param {string} principal @param {string | undefined} scope @returns {Act} */
 export const restore = (principal, scope) => ({
-	verb: "Restore", title: `Restore ${principal}`, effect: "This lifts the suspension. Permits and approvals that it ended don't return.",
-	run: () => call("Restore", { principal, scope }), done: "The suspension is lifted",
+	verb: "Restore",
+	title: `Restore ${principal}`,
+	effect: "This lifts the suspension. Permits and approvals that it ended don't return.",
+	run: () => call("Restore", { principal, scope }),
+	done: "The suspension is lifted",
 });
 
 /** @param {string} principal @returns {Act} */
 export const lockOut = (principal) => ({
-	verb: "Lock out", button: "Lock out", title: `Lock out ${principal}`,
+	verb: "Lock out",
+	button: "Lock out",
+	title: `Lock out ${principal}`,
 	effect: `This suspends ${principal} until a judge restores them, and revokes all their tokens for good. Their approvals of pending requests stop counting. What they did stays on record.`,
 	run: async () => {
 		// The list is read again, so that a second attempt continues where the first failed.

@@ -22,10 +22,20 @@ import { refresh } from "./inbox-docket.js";
 /** @param {Act} act @param {() => Promise<void>} reload @param {() => void} close */
 export function actForm(act, reload, close) {
 	const result = h("div");
-	const controls = h("fieldset", { class: "act-fields" }, !act.unavailable && [act.fields?.(), h("button", { class: "main", "data-writes": true }, act.button ?? act.verb.split(" ")[0])],
-		h("button", { type: "button", onclick: close }, "Cancel"));
-	const form = h("form", { class: "act", tabindex: -1, "aria-label": act.title, "data-key": Math.random(), onsubmit, onkeydown },
-		h("h3", null, act.title), h("p", { class: act.unavailable && "alarm" }, prose(act.unavailable || act.effect)), controls, result);
+	const controls = h(
+		"fieldset",
+		{ class: "act-fields" },
+		!act.unavailable && [act.fields?.(), h("button", { class: "main", "data-writes": true }, act.button ?? act.verb.split(" ")[0])],
+		h("button", { type: "button", onclick: close }, "Cancel"),
+	);
+	const form = h(
+		"form",
+		{ class: "act", tabindex: -1, "aria-label": act.title, "data-key": Math.random(), onsubmit, onkeydown },
+		h("h3", null, act.title),
+		h("p", { class: act.unavailable && "alarm" }, prose(act.unavailable || act.effect)),
+		controls,
+		result,
+	);
 
 	/** @param {KeyboardEvent} event */
 	function onkeydown(event) {
@@ -42,10 +52,20 @@ export function actForm(act, reload, close) {
 		/** @param {string} title @param {Child} text */
 		const finish = (title, text) => {
 			form.replaceChildren();
-			patch(form, h("div", { role: "status" }, h("h3", null, title), h("p", null, text)),
-				token && [h("p", null, h("strong", null, "Save the token now. It is shown only once.")), h("pre", { class: "code whole secret" }, token)],
-				h("div", { class: "buttons" }, token && [copyButton(token), h("button", { type: "button", onclick: () => download(file, `${token}\n`) }, "Download")],
-					h("button", { type: "button", onclick: close }, "Close")));
+			patch(
+				form,
+				h("div", { role: "status" }, h("h3", null, title), h("p", null, text)),
+				token && [
+					h("p", null, h("strong", null, "Save the token now. It is shown only once.")),
+					h("pre", { class: "code whole secret" }, token),
+				],
+				h(
+					"div",
+					{ class: "buttons" },
+					token && [copyButton(token), h("button", { type: "button", onclick: () => download(file, `${token}\n`) }, "Download")],
+					h("button", { type: "button", onclick: close }, "Close"),
+				),
+			);
 			Promise.all([reload(), refresh()]).catch(() => {}); // the next poll reports errors
 		};
 		controls.disabled = true;
@@ -54,8 +74,14 @@ export function actForm(act, reload, close) {
 			finish(act.done, sequence && ["Entry ", entryLink(sequence), " records it."]);
 		} catch (error) {
 			const { code = "", sequence = 0 } = error instanceof ApiError ? error : {};
-			if (code === "escalated") finish("This needs approval", ["It takes effect once ", h("a", { href: `#inbox/${sequence}` }, `request ${sequence}`), " is approved."]);
-			else if (token && ["unknown_outcome", "deadline_exceeded"].includes(code)) finish("The token may have been issued", "The node stopped answering. Check whether the token appears in the list.");
+			if (code === "escalated")
+				finish("This needs approval", [
+					"It takes effect once ",
+					h("a", { href: `#inbox/${sequence}` }, `request ${sequence}`),
+					" is approved.",
+				]);
+			else if (token && ["unknown_outcome", "deadline_exceeded"].includes(code))
+				finish("The token may have been issued", "The node stopped answering. Check whether the token appears in the list.");
 			else patch(result, failure(error));
 		}
 		controls.disabled = false;

@@ -15,9 +15,31 @@ import { actForm } from "./people-form.js";
 /** @param {string[]} head @param {Child[][] | undefined} rows @param {string} none */
 function table(head, rows, none) {
 	if (!rows?.length) return h("p", { class: "aside" }, none);
-	return h("table", { class: "holdings" },
-		h("thead", null, h("tr", null, head.map((name) => h("th", { scope: "col" }, name)), h("td"))),
-		h("tbody", null, rows.map(([key, ...cells]) => h("tr", { "data-key": String(key) }, cells.map((cell, i) => h("td", { "data-label": head[i] }, cell))))));
+	return h(
+		"table",
+		{ class: "holdings" },
+		h(
+			"thead",
+			null,
+			h(
+				"tr",
+				null,
+				head.map((name) => h("th", { scope: "col" }, name)),
+				h("td"),
+			),
+		),
+		h(
+			"tbody",
+			null,
+			rows.map(([key, ...cells]) =>
+				h(
+					"tr",
+					{ "data-key": String(key) },
+					cells.map((cell, i) => h("td", { "data-label": head[i] }, cell)),
+				),
+			),
+		),
+	);
 }
 
 /** @param {string | undefined} when @returns {Child} */
@@ -35,7 +57,14 @@ function lastUse(t) {
  */
 export function showPerson(pane, name, people, signal) {
 	if (!/^[a-z0-9][a-z0-9._@-]{0,63}$/.test(name)) {
-		return () => patch(pane, state("That is not a principal's name", h("p", null, "“", exact(name), "” must have 1 to 64 lower-case letters, digits or . _ - @, and start with a letter or digit.")));
+		return () =>
+			patch(
+				pane,
+				state(
+					"That is not a principal's name",
+					h("p", null, "“", exact(name), "” must have 1 to 64 lower-case letters, digits or . _ - @, and start with a letter or digit."),
+				),
+			);
 	}
 	const me = isMe(name);
 	const key = me && keyLine(signal).element;
@@ -65,7 +94,10 @@ export function showPerson(pane, name, people, signal) {
 	 * Returns a section with the button that adds to it, or with the roles that the caller lacks for that.
 	 * @param {string} title @param {Child} content @param {Child} footer
 	 */
-	const part = (title, content, footer) => [section(title, content, h("p", { class: "aside", hidden: form?.after === title }, footer)), form?.after === title ? form.element : h("div", { "data-key": title, hidden: true })];
+	const part = (title, content, footer) => [
+		section(title, content, h("p", { class: "aside", hidden: form?.after === title }, footer)),
+		form?.after === title ? form.element : h("div", { "data-key": title, hidden: true }),
+	];
 	/** @param {string} what @param {string[]} roles */
 	const needs = (what, ...roles) => `To ${what}, you need the role ${list(roles, "or")}.`;
 
@@ -74,32 +106,112 @@ export function showPerson(pane, name, people, signal) {
 		const { grants, teams, tokens, keys, suspensions } = found ?? {};
 		const [operator, judge] = [hasRole("operator"), hasRole("judge")];
 		const about = new Set([name, ...(tokens ?? []).map((t) => t.id)]);
-		const pending = docket.requests.filter((r) => r.workspace === "system" && r.kind.startsWith("auth.") && about.has(r.subject?.split(" ")[1] ?? ""));
+		const pending = docket.requests.filter(
+			(r) => r.workspace === "system" && r.kind.startsWith("auth.") && about.has(r.subject?.split(" ")[1] ?? ""),
+		);
 		const lockedOut = acts.suspendedForGood(found) && !tokens;
 		const allTeams = people.all.flatMap((p) => p.teams ?? []);
-		patch(pane,
-			heading(name, !found ? "This name is not in use. A role or a token adds it."
-				: suspensions ? h("span", { class: "alarm" }, `${me ? "You are" : `${name} is`} suspended. `) : me && "This is you. ",
-			found && hasRole("reader", ...governing) && h("a", { href: `#events?principal=${name}` }, `Show what ${me ? "you" : name} did`)),
-			h("section", { "data-key": "pending", hidden: !pending.length }, h("h3", null, "Waiting for approval"),
-				h("ul", null, pending.map((r) => h("li", null, h("a", { href: `#inbox/${r.sequence}` }, exact(r.title)), h("small", null, r.lacks && ` needs ${r.lacks}`))))),
-			part("Roles and teams", table(["Role", "Scope", "Granted by", "Expires"], [
-				...(grants ?? []).map((g) => [`${g.role} ${g.scope}`, g.role.replace(":", " "), g.scope ? h("code", null, exact(g.scope)) : "everything",
-					g.grantedBy ?? "initial setup", expiry(g.expiresUnixNano), (operator || me) && button("Roles and teams", acts.revoke(name, g))]),
-				...(teams ?? []).map((team) => [team, `team ${team}`, "everything", h("a", { href: "#policy" }, "the policy"), "never", null]),
-			], "No role, and no team."), operator ? button("Roles and teams", acts.grant(name, allTeams)) : needs("grant roles", "operator")),
-			part("Tokens", table(["Token", "Issued by", "Last used", "Expires"], tokens?.map((t) => [t.id, [h("code", null, t.id), " ", exact(t.name)],
-				t.issuedBy ?? "initial setup", lastUse(people.use.get(t.id)), expiry(t.expiresUnixNano), (operator || judge || me) && button("Tokens", acts.revokeToken(name, t.id))]), "No token."),
-			operator || (judge && !me) ? button("Tokens", acts.issue(name)) : needs("issue tokens", "operator")),
-			part("Signing keys", table(["Key", "State", "Recorded in"], keys?.map((k) => [k.id, h("code", null, k.id), k.revoked ? "revoked" : "valid",
-				k.sequence ? ["entry ", entryLink(k.sequence)] : "initial setup", !k.revoked && (judge || me) && button("Signing keys", acts.revokeKey(name, k.id))]), "No key. Only approvers need one."),
-			keys && !judge && !me && needs("revoke another person's key", "judge")),
+		patch(
+			pane,
+			heading(
+				name,
+				!found
+					? "This name is not in use. A role or a token adds it."
+					: suspensions
+						? h("span", { class: "alarm" }, `${me ? "You are" : `${name} is`} suspended. `)
+						: me && "This is you. ",
+				found && hasRole("reader", ...governing) && h("a", { href: `#events?principal=${name}` }, `Show what ${me ? "you" : name} did`),
+			),
+			h(
+				"section",
+				{ "data-key": "pending", hidden: !pending.length },
+				h("h3", null, "Waiting for approval"),
+				h(
+					"ul",
+					null,
+					pending.map((r) =>
+						h("li", null, h("a", { href: `#inbox/${r.sequence}` }, exact(r.title)), h("small", null, r.lacks && ` needs ${r.lacks}`)),
+					),
+				),
+			),
+			part(
+				"Roles and teams",
+				table(
+					["Role", "Scope", "Granted by", "Expires"],
+					[
+						...(grants ?? []).map((g) => [
+							`${g.role} ${g.scope}`,
+							g.role.replace(":", " "),
+							g.scope ? h("code", null, exact(g.scope)) : "everything",
+							g.grantedBy ?? "initial setup",
+							expiry(g.expiresUnixNano),
+							(operator || me) && button("Roles and teams", acts.revoke(name, g)),
+						]),
+						...(teams ?? []).map((team) => [team, `team ${team}`, "everything", h("a", { href: "#policy" }, "the policy"), "never", null]),
+					],
+					"No role, and no team.",
+				),
+				operator ? button("Roles and teams", acts.grant(name, allTeams)) : needs("grant roles", "operator"),
+			),
+			part(
+				"Tokens",
+				table(
+					["Token", "Issued by", "Last used", "Expires"],
+					tokens?.map((t) => [
+						t.id,
+						[h("code", null, t.id), " ", exact(t.name)],
+						t.issuedBy ?? "initial setup",
+						lastUse(people.use.get(t.id)),
+						expiry(t.expiresUnixNano),
+						(operator || judge || me) && button("Tokens", acts.revokeToken(name, t.id)),
+					]),
+					"No token.",
+				),
+				operator || (judge && !me) ? button("Tokens", acts.issue(name)) : needs("issue tokens", "operator"),
+			),
+			part(
+				"Signing keys",
+				table(
+					["Key", "State", "Recorded in"],
+					keys?.map((k) => [
+						k.id,
+						h("code", null, k.id),
+						k.revoked ? "revoked" : "valid",
+						k.sequence ? ["entry ", entryLink(k.sequence)] : "initial setup",
+						!k.revoked && (judge || me) && button("Signing keys", acts.revokeKey(name, k.id)),
+					]),
+					"No key. Only approvers need one.",
+				),
+				keys && !judge && !me && needs("revoke another person's key", "judge"),
+			),
 			key,
-			part("Suspensions", table(["Scope", "Cause", "Until"], suspensions?.map((s) => [s.scope ?? "", s.scope ? h("code", null, exact(s.scope)) : "everything",
-				s.rule ? `rule ${s.rule}` : "a judge", s.untilUnixNano ? time(s.untilUnixNano) : "a judge lifts it", judge && button("Suspensions", acts.restore(name, s.scope))]), "Not suspended."),
-			judge ? found && !me && button("Suspensions", acts.suspend(name)) : needs("suspend or restore", "judge")),
-			found && !me && part("Leaving", h("p", { class: "aside" }, lockedOut ? `${name} is suspended, and has no token.` : `If ${name} has left, end all their access in one step.`),
-				!lockedOut && (judge ? button("Leaving", acts.lockOut(name)) : needs("lock someone out", "judge"))));
+			part(
+				"Suspensions",
+				table(
+					["Scope", "Cause", "Until"],
+					suspensions?.map((s) => [
+						s.scope ?? "",
+						s.scope ? h("code", null, exact(s.scope)) : "everything",
+						s.rule ? `rule ${s.rule}` : "a judge",
+						s.untilUnixNano ? time(s.untilUnixNano) : "a judge lifts it",
+						judge && button("Suspensions", acts.restore(name, s.scope)),
+					]),
+					"Not suspended.",
+				),
+				judge ? found && !me && button("Suspensions", acts.suspend(name)) : needs("suspend or restore", "judge"),
+			),
+			found &&
+				!me &&
+				part(
+					"Leaving",
+					h(
+						"p",
+						{ class: "aside" },
+						lockedOut ? `${name} is suspended, and has no token.` : `If ${name} has left, end all their access in one step.`,
+					),
+					!lockedOut && (judge ? button("Leaving", acts.lockOut(name)) : needs("lock someone out", "judge")),
+				),
+		);
 	}
 	return draw;
 }

@@ -14,8 +14,13 @@ import { showPerson } from "./people-person.js";
 /** @type {import("../app.js").Show} */
 export function show(root, route, signal) {
 	if (session.me?.open) {
-		return root.append(state("This cluster has no principals", "It is open: every caller may do everything, without a token or key. To try roles and approvals, start a new cluster with a policy.",
-			h("pre", { class: "code" }, "exonode dev --policy policy.yaml")));
+		return root.append(
+			state(
+				"This cluster has no principals",
+				"It is open: every caller may do everything, without a token or key. To try roles and approvals, start a new cluster with a policy.",
+				h("pre", { class: "code" }, "exonode dev --policy policy.yaml"),
+			),
+		);
 	}
 	const { list, pane } = panes(root, "People");
 	const seesAll = Boolean(session.status) && hasRole(...governing);
@@ -28,7 +33,9 @@ export function show(root, route, signal) {
 	let update = () => {};
 
 	async function reload() {
-		people.all = seesAll ? (await rpc("AccessService/ListPrincipals", {}, signal)).principals : [(await rpc("AccessService/WhoAmI", {}, signal)).principal];
+		people.all = seesAll
+			? (await rpc("AccessService/ListPrincipals", {}, signal)).principals
+			: [(await rpc("AccessService/WhoAmI", {}, signal)).principal];
 		problem = null;
 		draw();
 	}
@@ -42,11 +49,30 @@ export function show(root, route, signal) {
 	}
 
 	function draw() {
-		patch(list, h("h2", null, "Principals"),
-			h("ul", null, people.all.map((p) => row(`#people/${p.name}`, p.name === chosen, isMe(p.name) ? `${p.name} (you)` : p.name,
-				rolesOf(p).map((role) => role.replace(":", " ")).join(", ") || "no role", p.suspensions && h("span", { class: "alarm" }, "suspended")))),
-			!seesAll && (session.status || !hasRole(...governing) ? notAllowed("see other people", governing) : state("You are suspended", "A judge can restore your rights.")),
-			Boolean(problem) && failure(problem, "The list didn't load"));
+		patch(
+			list,
+			h("h2", null, "Principals"),
+			h(
+				"ul",
+				null,
+				people.all.map((p) =>
+					row(
+						`#people/${p.name}`,
+						p.name === chosen,
+						isMe(p.name) ? `${p.name} (you)` : p.name,
+						rolesOf(p)
+							.map((role) => role.replace(":", " "))
+							.join(", ") || "no role",
+						p.suspensions && h("span", { class: "alarm" }, "suspended"),
+					),
+				),
+			),
+			!seesAll &&
+				(session.status || !hasRole(...governing)
+					? notAllowed("see other people", governing)
+					: state("You are suspended", "A judge can restore your rights.")),
+			Boolean(problem) && failure(problem, "The list didn't load"),
+		);
 		people.all.length ? update() : patch(pane, loading());
 	}
 
@@ -54,7 +80,7 @@ export function show(root, route, signal) {
 	function navigate(to) {
 		root.classList.toggle("has-item", Boolean(to.item));
 		root.classList.toggle("with-summary", seesAll && !to.item);
-		chosen = seesAll ? to.item : session.me?.principal.name ?? "";
+		chosen = seesAll ? to.item : (session.me?.principal.name ?? "");
 		end.abort();
 		end = new AbortController();
 		pane.replaceChildren();
@@ -89,8 +115,17 @@ function summary(all) {
 	const tokens = all.flatMap((p) => p.tokens ?? []);
 	const roles = [...new Set(all.flatMap(rolesOf))].sort();
 	/** @param {string[]} names */
-	const holders = (names) => facts(...names.map((role) => [role.replace("team:", ""),
-		h("span", null, all.filter((p) => rolesOf(p).includes(role)).map((p, i) => [i > 0 && ", ", h("a", { href: `#people/${p.name}` }, p.name)]))]));
+	const holders = (names) =>
+		facts(
+			...names.map((role) => [
+				role.replace("team:", ""),
+				h(
+					"span",
+					null,
+					all.filter((p) => rolesOf(p).includes(role)).map((p, i) => [i > 0 && ", ", h("a", { href: `#people/${p.name}` }, p.name)]),
+				),
+			]),
+		);
 	const teams = roles.filter((role) => role.startsWith("team:"));
 	/** @param {SubmitEvent} event */
 	const onsubmit = (event) => {
@@ -98,13 +133,22 @@ function summary(all) {
 		location.hash = `#people/${String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get("name")).trim()}`;
 	};
 	return [
-		heading(`${plural(all.length, "principal")}. ${suspended.length ? `${suspended.length > 3 ? suspended.length : inWords(suspended)} ${suspended.length > 1 ? "are" : "is"}` : "None is"} suspended.`,
-			`They hold ${plural(tokens.length, "token")} and ${plural(all.flatMap((p) => p.keys ?? []).filter((k) => !k.revoked).length, "signing key")}.`),
+		heading(
+			`${plural(all.length, "principal")}. ${suspended.length ? `${suspended.length > 3 ? suspended.length : inWords(suspended)} ${suspended.length > 1 ? "are" : "is"}` : "None is"} suspended.`,
+			`They hold ${plural(tokens.length, "token")} and ${plural(all.flatMap((p) => p.keys ?? []).filter((k) => !k.revoked).length, "signing key")}.`,
+		),
 		section("Roles", holders(roles.filter((role) => !teams.includes(role)))),
 		teams.length > 0 && section("Teams", holders(teams)),
-		section("Add a principal", hasRole("operator")
-			? h("form", { class: "act-fields", onsubmit },
-				h("label", null, "Name", h("input", { name: "name", required: true, autocomplete: "off", autocapitalize: "none" })), h("button", null, "Continue"))
-			: h("p", { class: "aside" }, "To add a principal, you need the role operator.")),
+		section(
+			"Add a principal",
+			hasRole("operator")
+				? h(
+						"form",
+						{ class: "act-fields", onsubmit },
+						h("label", null, "Name", h("input", { name: "name", required: true, autocomplete: "off", autocapitalize: "none" })),
+						h("button", null, "Continue"),
+					)
+				: h("p", { class: "aside" }, "To add a principal, you need the role operator."),
+		),
 	];
 }

@@ -43,12 +43,25 @@ function mistakes(title, problems, area, alarm) {
 		area.setSelectionRange(start, start + (lines[line - 1]?.trimEnd().length ?? 0));
 		area.scrollTop = (line - 4) * parseFloat(getComputedStyle(area).lineHeight);
 	};
-	return h("section", { role: alarm && "alert" }, h("h3", { class: alarm && "alarm" }, title), h("ul", { class: "mistakes" }, problems.map((p) => {
-		const [, inText, text] = /^(?:line (\d+):? )?(.*)$/s.exec(p.text) ?? []; // syntax errors name their line themselves
-		const line = p.line ?? Number(inText ?? 0);
-		return h("li", null, line > 0 && h("button", { type: "button", onclick: () => select(line) }, `Line ${line}`),
-			h("p", null, p.path && [h("code", null, visible(p.path)), ": "], prose(text)));
-	})));
+	return h(
+		"section",
+		{ role: alarm && "alert" },
+		h("h3", { class: alarm && "alarm" }, title),
+		h(
+			"ul",
+			{ class: "mistakes" },
+			problems.map((p) => {
+				const [, inText, text] = /^(?:line (\d+):? )?(.*)$/s.exec(p.text) ?? []; // syntax errors name their line themselves
+				const line = p.line ?? Number(inText ?? 0);
+				return h(
+					"li",
+					null,
+					line > 0 && h("button", { type: "button", onclick: () => select(line) }, `Line ${line}`),
+					h("p", null, p.path && [h("code", null, visible(p.path)), ": "], prose(text)),
+				);
+			}),
+		),
+	);
 }
 
 /**
@@ -70,7 +83,12 @@ export function editor(policy, signal) {
 	const result = h("div", { class: "amendment" });
 	const answer = h("div", { role: "status" });
 	const questions = h("div");
-	const controls = h("fieldset", { disabled: true }, h("label", null, h("span", null, "Reason, for the record"), reason), h("button", { class: "main", "data-writes": true }, "Propose"));
+	const controls = h(
+		"fieldset",
+		{ disabled: true },
+		h("label", null, h("span", null, "Reason, for the record"), reason),
+		h("button", { class: "main", "data-writes": true }, "Propose"),
+	);
 
 	/** Withdraws the result on screen, which no longer belongs to the text. */
 	function reset() {
@@ -96,11 +114,13 @@ export function editor(policy, signal) {
 			result.replaceChildren(
 				...(c.problems ? [mistakes(`This policy has ${plural(c.problems.length, "problem")}`, c.problems, area, true)] : []),
 				...(c.doubts ? [mistakes(plural(c.doubts.length, "possible mistake"), c.doubts, area, false)] : []),
-				...(c.ok ? consequences(c, deletion, current) : []));
+				...(c.ok ? consequences(c, deletion, current) : []),
+			);
 			const preview = await deletion;
 			current.throwIfAborted();
 			patch(questions, preview && [question(preview), preview.deletes && tick("I understand that deleted payloads can't be brought back")]);
-			if (c.differences) candidate = { policy: c.canonical, fromRevision: c.from_revision, id: crypto.getRandomValues(new Uint32Array(4)).join("-") };
+			if (c.differences)
+				candidate = { policy: c.canonical, fromRevision: c.from_revision, id: crypto.getRandomValues(new Uint32Array(4)).join("-") };
 			controls.disabled = !candidate;
 		} catch (error) {
 			if (current.aborted) return;
@@ -137,7 +157,11 @@ export function editor(policy, signal) {
 			done(h("a", { href: "#policy" }, `Policy ${(sent?.fromRevision ?? 0) + 1}`), " is in force from entry ", entryLink(sequence), " on.");
 		} catch (error) {
 			if (error instanceof ApiError && error.code === "escalated") {
-				return done("It waits for approval as ", h("a", { href: `#inbox/${error.sequence}` }, `request ${number(error.sequence)}`), `: “${visible(reason.value.trim())}”`);
+				return done(
+					"It waits for approval as ",
+					h("a", { href: `#inbox/${error.sequence}` }, `request ${number(error.sequence)}`),
+					`: “${visible(reason.value.trim())}”`,
+				);
 			}
 			if (error instanceof ApiError && error.code !== "unknown_outcome") await check(0); // the policy in force may have changed
 			patch(answer, failure(error, "The policy wasn't proposed"));
@@ -149,10 +173,31 @@ export function editor(policy, signal) {
 	reason.oninput = () => (draft.reason = reason.value);
 	area.value = draft.text || policy.document;
 	check(0);
-	return h("div", { class: "editor" },
-		h("div", null,
-			h("div", { class: "buttons" }, h("label", { for: "candidate" }, "Policy, in YAML"), picker,
-				h("button", { type: "button", onclick: () => picker.click() }, "Open a file")),
-			area),
-		h("div", null, result, h("form", { onsubmit: propose }, hasRole("legislator") ? [questions, controls] : notAllowed("propose a policy", ["legislator"]), answer)));
+	return h(
+		"div",
+		{ class: "editor" },
+		h(
+			"div",
+			null,
+			h(
+				"div",
+				{ class: "buttons" },
+				h("label", { for: "candidate" }, "Policy, in YAML"),
+				picker,
+				h("button", { type: "button", onclick: () => picker.click() }, "Open a file"),
+			),
+			area,
+		),
+		h(
+			"div",
+			null,
+			result,
+			h(
+				"form",
+				{ onsubmit: propose },
+				hasRole("legislator") ? [questions, controls] : notAllowed("propose a policy", ["legislator"]),
+				answer,
+			),
+		),
+	);
 }

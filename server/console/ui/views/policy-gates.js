@@ -17,8 +17,12 @@ const dimensions = ["risk", "fairness", "privacy", "novelty", "security", "norm"
 
 /** @type {Record<string, [string, "check" | "warn" | "wait" | "cross"]>} The decisions, the strictest first. */
 const decisions = {
-	refuse: ["refused", "cross"], deny: ["denied", "cross"], escalate: ["waits", "wait"],
-	emergency: ["reviewed", "warn"], warn: ["warned", "warn"], permit: ["permitted", "check"],
+	refuse: ["refused", "cross"],
+	deny: ["denied", "cross"],
+	escalate: ["waits", "wait"],
+	emergency: ["reviewed", "warn"],
+	warn: ["warned", "warn"],
+	permit: ["permitted", "check"],
 };
 
 /**
@@ -48,17 +52,50 @@ function move(event) {
 export function gateTable(gates, chosen, query) {
 	const cell = (/** @type {Gate} */ gate, /** @type {string} */ name) => {
 		const s = gate.scores.find((score) => score.name === name);
-		return h("td", { class: s ? exceeded(s) === undefined ? "score" : "score over" : "zero", "data-name": name },
-			s && h("div", null, value(s), h("span", { class: "unseen" }, `, ${position(s)}`), scale(s)));
+		return h(
+			"td",
+			{ class: s ? (exceeded(s) === undefined ? "score" : "score over") : "zero", "data-name": name },
+			s && h("div", null, value(s), h("span", { class: "unseen" }, `, ${position(s)}`), scale(s)),
+		);
 	};
-	return h("section", null, h("h2", null, "Gates"),
-		h("p", null, "Each bar is the minimum effect of an event. Past the first mark, the event needs approval. Past the second, it is denied."),
-		h("table", { class: "gates" },
-			h("thead", null, h("tr", null, h("th", null, "Gate"), dimensions.map((name) => h("th", null, name)), h("th", null, "Verdict"))),
-			h("tbody", { onkeydown: move }, gates.map((g) => h("tr", { "aria-current": g.name === chosen && "true" },
-				h("th", { scope: "row" }, h("a", { href: `#policy/${g.name}${query}` }, h("code", null, g.name))),
-				dimensions.map((name) => cell(g, name)),
-				h("td", null, outcome(g.kinds.flatMap((k) => k.cases))))))));
+	return h(
+		"section",
+		null,
+		h("h2", null, "Gates"),
+		h(
+			"p",
+			null,
+			"Each bar is the minimum effect of an event. Past the first mark, the event needs approval. Past the second, it is denied.",
+		),
+		h(
+			"table",
+			{ class: "gates" },
+			h(
+				"thead",
+				null,
+				h(
+					"tr",
+					null,
+					h("th", null, "Gate"),
+					dimensions.map((name) => h("th", null, name)),
+					h("th", null, "Verdict"),
+				),
+			),
+			h(
+				"tbody",
+				{ onkeydown: move },
+				gates.map((g) =>
+					h(
+						"tr",
+						{ "aria-current": g.name === chosen && "true" },
+						h("th", { scope: "row" }, h("a", { href: `#policy/${g.name}${query}` }, h("code", null, g.name))),
+						dimensions.map((name) => cell(g, name)),
+						h("td", null, outcome(g.kinds.flatMap((k) => k.cases))),
+					),
+				),
+			),
+		),
+	);
 }
 
 /** @param {Gate[]} gates @param {string} name @param {string} query */
@@ -68,11 +105,30 @@ export function gatePanel(gates, name, query) {
 	if (!gate) return h("header", null, state(`No kind passes a gate named ${visible(name)}`), close);
 	return [
 		h("header", null, h("h2", null, gate.name), close, h("p", null, gate.purpose)),
-		h("section", null, h("h3", null, "Effect"),
-			h("p", null, gate.scores.length ? "Submitters can raise these scores, but not lower them." : "This gate has no effect of its own. Submitters can declare one.",
-				gate.overridden && " An override sets the thresholds."),
-			scales(gate.scores)),
-		h("section", null, h("h3", null, "Kinds that pass this gate"), h("ul", { class: "kinds" }, gate.kinds.map((k) => kind(k, gate)))),
+		h(
+			"section",
+			null,
+			h("h3", null, "Effect"),
+			h(
+				"p",
+				null,
+				gate.scores.length
+					? "Submitters can raise these scores, but not lower them."
+					: "This gate has no effect of its own. Submitters can declare one.",
+				gate.overridden && " An override sets the thresholds.",
+			),
+			scales(gate.scores),
+		),
+		h(
+			"section",
+			null,
+			h("h3", null, "Kinds that pass this gate"),
+			h(
+				"ul",
+				{ class: "kinds" },
+				gate.kinds.map((k) => kind(k, gate)),
+			),
+		),
 	];
 }
 

@@ -37,14 +37,31 @@ export function show(root, route, signal) {
 
 	const draw = () => {
 		if (!shown) return;
-		const waiting = proposals.map((r) => h("p", { class: "proposed" }, `${visible(r.actor)} has proposed a change, which waits as `,
-			h("a", { href: `#inbox/${r.sequence}` }, `request ${number(r.sequence)}`), route.item === "change" ? ". Only one change of this policy can take effect." : "."));
+		const waiting = proposals.map((r) =>
+			h(
+				"p",
+				{ class: "proposed" },
+				`${visible(r.actor)} has proposed a change, which waits as `,
+				h("a", { href: `#inbox/${r.sequence}` }, `request ${number(r.sequence)}`),
+				route.item === "change" ? ". Only one change of this policy can take effect." : ".",
+			),
+		);
 		if (route.item === "change") {
 			const end = editing?.end ?? new AbortController();
 			editing ??= { element: editor(shown, end.signal), end };
 			body.className = "policy editing";
-			return patch(body, h("header", { class: "lead" }, h("a", { href: "#policy" }, "Back to the policy"), h("h1", null, "Try a change"),
-				h("p", null, "Edit the policy in force, or paste another. The cluster stays as it is until you propose it."), waiting), editing.element);
+			return patch(
+				body,
+				h(
+					"header",
+					{ class: "lead" },
+					h("a", { href: "#policy" }, "Back to the policy"),
+					h("h1", null, "Try a change"),
+					h("p", null, "Edit the policy in force, or paste another. The cluster stays as it is until you propose it."),
+					waiting,
+				),
+				editing.element,
+			);
 		}
 		editing?.end.abort();
 		editing = undefined;
@@ -54,12 +71,35 @@ export function show(root, route, signal) {
 		// The reader may fold the gates away again while one is chosen.
 		const open = route.item !== unfolded && Boolean(route.item);
 		unfolded = route.item;
-		patch(body,
-			h("div", { class: "sections" }, lead(shown, own, revision, waiting), protection(shown.policy), retention(shown.policy, shown.periods), approvals(own), rules(own), overrides(own), settings(shown.policy, shown.built_in),
-				h("details", { class: "built-in", "data-key": "built-in", open }, h("summary", null, "Built-in gates and rules"),
-					h("p", null, `Every ${shown.policy.environment} policy starts with these. The gates show what results together with your own rules.`),
-					gateTable(shown.gates, route.item, query), approvals(builtIn), rules(builtIn), overrides(builtIn))),
-			h("aside", { "data-key": route.item }, route.item ? gatePanel(shown.gates, route.item, query) : file(shown)));
+		patch(
+			body,
+			h(
+				"div",
+				{ class: "sections" },
+				lead(shown, own, revision, waiting),
+				protection(shown.policy),
+				retention(shown.policy, shown.periods),
+				approvals(own),
+				rules(own),
+				overrides(own),
+				settings(shown.policy, shown.built_in),
+				h(
+					"details",
+					{ class: "built-in", "data-key": "built-in", open },
+					h("summary", null, "Built-in gates and rules"),
+					h(
+						"p",
+						null,
+						`Every ${shown.policy.environment} policy starts with these. The gates show what results together with your own rules.`,
+					),
+					gateTable(shown.gates, route.item, query),
+					approvals(builtIn),
+					rules(builtIn),
+					overrides(builtIn),
+				),
+			),
+			h("aside", { "data-key": route.item }, route.item ? gatePanel(shown.gates, route.item, query) : file(shown)),
+		);
 	};
 
 	const load = async () => {
@@ -75,12 +115,22 @@ export function show(root, route, signal) {
 	// An error must not discard what the reader has typed.
 	const failed = (/** @type {unknown} */ error) => editing || patch(body, failure(error, "The policy didn't load"));
 
-	poll(3000, signal, async () => {
-		const [policy, docket] = await Promise.all([rpc("PolicyService/GetPolicy", local, signal), rpc("GovernanceService/ListRequests", local, signal)]);
-		revision = Number(policy.revision);
-		proposals = (docket.requests ?? []).filter((/** @type {Request} */ r) => r.workspace === "system" && r.gate === "governance.amend" && r.state !== "over");
-		await load();
-	}, failed);
+	poll(
+		3000,
+		signal,
+		async () => {
+			const [policy, docket] = await Promise.all([
+				rpc("PolicyService/GetPolicy", local, signal),
+				rpc("GovernanceService/ListRequests", local, signal),
+			]);
+			revision = Number(policy.revision);
+			proposals = (docket.requests ?? []).filter(
+				(/** @type {Request} */ r) => r.workspace === "system" && r.gate === "governance.amend" && r.state !== "over",
+			);
+			await load();
+		},
+		failed,
+	);
 
 	return (next) => {
 		route = next;
@@ -98,20 +148,46 @@ function lead(p, own, revision, waiting) {
 		const names = protectedKinds.map((what) => (what === "*" ? "all events" : what));
 		title = `${past ? "protected" : "protects"} ${list(names.length > 3 ? [...names.slice(0, 2), `${names.length - 2} more`] : names)}`;
 	}
-	return h("header", { class: "lead" },
+	return h(
+		"header",
+		{ class: "lead" },
 		h("h1", null, `Policy ${p.revision} ${title}.`),
-		past ? h("a", { href: "#policy" }, `Show policy ${revision}`) : h("button", { type: "button", class: "main", onclick: () => (location.hash = "#policy/change") }, "Try a change"),
-		h("p", null, `This ${p.policy.environment} policy took effect at `, p.time ? time(p.time) : "an unknown time", ", in entry ", entryLink(p.sequence),
-			p.revision > 1 && [", and replaced ", h("a", { href: `#policy?at=${p.sequence - 1}` }, `policy ${p.revision - 1}`)], ". ",
-			past ? h("b", null, "It is no longer in force.") : `It ${p.policy.unknown_kinds}s events of unknown kinds.`),
-		!past && waiting);
+		past
+			? h("a", { href: "#policy" }, `Show policy ${revision}`)
+			: h("button", { type: "button", class: "main", onclick: () => (location.hash = "#policy/change") }, "Try a change"),
+		h(
+			"p",
+			null,
+			`This ${p.policy.environment} policy took effect at `,
+			p.time ? time(p.time) : "an unknown time",
+			", in entry ",
+			entryLink(p.sequence),
+			p.revision > 1 && [", and replaced ", h("a", { href: `#policy?at=${p.sequence - 1}` }, `policy ${p.revision - 1}`)],
+			". ",
+			past ? h("b", null, "It is no longer in force.") : `It ${p.policy.unknown_kinds}s events of unknown kinds.`,
+		),
+		!past && waiting,
+	);
 }
 
 /** @param {Described} p */
 function file(p) {
 	return [
-		h("header", null, h("h2", null, "As a file"), h("div", { class: "buttons" }, copyButton(p.document),
-			h("button", { type: "button", onclick: () => download("policy.yaml", p.document) }, "Download"))),
-		h("pre", { class: "code" }, p.document.split(/^/m).map((line) => line[0] !== "#" && h("span", null, visible(line)))),
+		h(
+			"header",
+			null,
+			h("h2", null, "As a file"),
+			h(
+				"div",
+				{ class: "buttons" },
+				copyButton(p.document),
+				h("button", { type: "button", onclick: () => download("policy.yaml", p.document) }, "Download"),
+			),
+		),
+		h(
+			"pre",
+			{ class: "code" },
+			p.document.split(/^/m).map((line) => line[0] !== "#" && h("span", null, visible(line))),
+		),
 	];
 }

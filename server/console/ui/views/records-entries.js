@@ -40,10 +40,17 @@ export function entriesDialog(title, read) {
 			listed ??= await read(signal);
 			const rows = await Promise.all(listed.slice(start, start + pageRows).map((sequence) => entryRow(sequence, signal)));
 			const end = start + rows.length;
-			patch(body, h("p", { class: "buttons" }, `${number(Math.min(start + 1, end))} to ${number(end)} of ${plural(listed.length, "entry")}`,
-				start > 0 && h("button", { type: "button", onclick: () => show(start - pageRows) }, "Previous"),
-				end < listed.length && h("button", { type: "button", onclick: () => show(end) }, "Next")),
-			table(["Entry", "Happened", "Kind", "Subject", "Actor"], rows));
+			patch(
+				body,
+				h(
+					"p",
+					{ class: "buttons" },
+					`${number(Math.min(start + 1, end))} to ${number(end)} of ${plural(listed.length, "entry")}`,
+					start > 0 && h("button", { type: "button", onclick: () => show(start - pageRows) }, "Previous"),
+					end < listed.length && h("button", { type: "button", onclick: () => show(end) }, "Next"),
+				),
+				table(["Entry", "Happened", "Kind", "Subject", "Actor"], rows),
+			);
 		} catch (error) {
 			patch(body, failure(error, "The entries didn't load"));
 		}

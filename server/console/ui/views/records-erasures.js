@@ -56,9 +56,17 @@ export function restOffers(signal) {
 }
 
 /** @param {v1.ErasureSummary[]} erasures */
-export const erasureTable = (erasures) => table(["Erasure", "Reason", "Started", "Result", ""], erasures.map((e) => [
-	entryLink(e.sequence), visible(e.reason), time(e.time), result(e), rowButton("Show result", `Show the result of erasure ${e.sequence}`, () => resultDialog(e)),
-]));
+export const erasureTable = (erasures) =>
+	table(
+		["Erasure", "Reason", "Started", "Result", ""],
+		erasures.map((e) => [
+			entryLink(e.sequence),
+			visible(e.reason),
+			time(e.time),
+			result(e),
+			rowButton("Show result", `Show the result of erasure ${e.sequence}`, () => resultDialog(e)),
+		]),
+	);
 
 /** @param {v1.ErasureSummary} e */
 function result({ state, entries, remaining }) {

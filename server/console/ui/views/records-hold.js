@@ -46,7 +46,12 @@ async function preview(dialog, selection, extended) {
 		return fill(dialog, chosen, failure(error, "These entries can't be held"));
 	}
 	if (found.listed && !Number(found.coverage?.entries ?? 0)) {
-		return fill(dialog, chosen, remarks(found.hints ?? [], "warning"), state("There is nothing to hold", "Check the spelling. A hold with these filters covers only the entries that match now."));
+		return fill(
+			dialog,
+			chosen,
+			remarks(found.hints ?? [], "warning"),
+			state("There is nothing to hold", "Check the spelling. A hold with these filters covers only the entries that match now."),
+		);
 	}
 	const name = textInput({ placeholder: "Such as case-7, without personal data" });
 	const fallback = extended?.id ?? `hold-${randomId()}`; // a retry uses the same
@@ -56,20 +61,38 @@ async function preview(dialog, selection, extended) {
 		const id = name.value.trim() || fallback;
 		/** @type {v1.PlacedHold} */
 		const placed = await slowRpc("RedactionService/PlaceHold", { id, reason, selection }, dialog.signal);
-		return [outcome(`Hold ${visible(id)} covers ${covered(placed.coverage)}`, "Their payloads can't be erased, and don't expire, until the hold is released in ",
-			h("a", { href: "#records", onclick: dialog.close }, "Records"), "."), caveats(placed)];
+		return [
+			outcome(
+				`Hold ${visible(id)} covers ${covered(placed.coverage)}`,
+				"Their payloads can't be erased, and don't expire, until the hold is released in ",
+				h("a", { href: "#records", onclick: dialog.close }, "Records"),
+				".",
+			),
+			caveats(placed),
+		];
 	}
 	const changes = !found.listed || Number(found.added ?? 0) > 0;
-	fill(dialog, chosen,
-		h("p", null, h("b", null, `The hold would cover ${covered(found.coverage)}`, extended && `, ${number(found.added)} of them new`, ".")), caveats(found),
-		changes && confirmation(dialog, {
-			verb: extended ? `Add ${plural(found.added, "entry")}` : "Place the hold", fields: !extended && field("Name of the hold (optional)", name),
-			reason: extended?.reason, run, later: "Nothing is held yet. The hold begins",
-		}));
+	fill(
+		dialog,
+		chosen,
+		h("p", null, h("b", null, `The hold would cover ${covered(found.coverage)}`, extended && `, ${number(found.added)} of them new`, ".")),
+		caveats(found),
+		changes &&
+			confirmation(dialog, {
+				verb: extended ? `Add ${plural(found.added, "entry")}` : "Place the hold",
+				fields: !extended && field("Name of the hold (optional)", name),
+				reason: extended?.reason,
+				run,
+				later: "Nothing is held yet. The hold begins",
+			}),
+	);
 }
 
 /** @param {v1.PlacedHold} placed */
-const caveats = ({ coverage, hints = [], notes = [] }) => [...remarks([coverage?.warning, ...hints], "warning"), ...remarks([coverage?.limit, ...notes])];
+const caveats = ({ coverage, hints = [], notes = [] }) => [
+	...remarks([coverage?.warning, ...hints], "warning"),
+	...remarks([coverage?.limit, ...notes]),
+];
 
 /** @param {v1.Hold} hold */
 export async function releaseDialog({ id, reason: placedFor }) {
@@ -82,12 +105,18 @@ export async function releaseDialog({ id, reason: placedFor }) {
 		const { sequence } = await rpc("RedactionService/ReleaseHold", { id, reason }, dialog.signal);
 		return [outcome("The hold is released", "Entry ", entryLink(sequence), " records it."), restOffers(dialog.signal)];
 	}
-	fill(dialog, h("p", { class: "selection" }, visible(`Placed for: ${placedFor}`)), content, confirmation(dialog, { verb: "Release the hold", deletes, run, later: "The hold ends" }));
+	fill(
+		dialog,
+		h("p", { class: "selection" }, visible(`Placed for: ${placedFor}`)),
+		content,
+		confirmation(dialog, { verb: "Release the hold", deletes, run, later: "The hold ends" }),
+	);
 }
 
 /** @param {v1.Hold} hold */
-export const heldEntriesDialog = ({ id }) => entriesDialog(`Entries of hold ${visible(id)}`, async (signal) => {
-	/** @type {v1.Holds} */
-	const { entries = [] } = await rpc("RedactionService/ListHolds", { entriesOf: id, skipCoverage: true }, signal);
-	return entries.map(Number);
-});
+export const heldEntriesDialog = ({ id }) =>
+	entriesDialog(`Entries of hold ${visible(id)}`, async (signal) => {
+		/** @type {v1.Holds} */
+		const { entries = [] } = await rpc("RedactionService/ListHolds", { entriesOf: id, skipCoverage: true }, signal);
+		return entries.map(Number);
+	});

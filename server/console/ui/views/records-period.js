@@ -29,8 +29,13 @@ export function periodDialog(current, draft) {
 	const kind = textInput({ placeholder: "all", value: parts.kind, readonly });
 	const workspace = textInput({ placeholder: "all", value: parts.workspace, readonly });
 	const period = textInput({ placeholder: "such as 3 months", value: current?.for, required: true });
-	const fields = [field("Kind", kind, suggestions(kind, "kind")), field("Workspace", workspace, suggestions(workspace, "workspace")), field("Keep for", period)];
-	const help = "Write 90 days, 3 months, 7 years or forever. A period counts from when an event was recorded, and also applies to existing events.";
+	const fields = [
+		field("Kind", kind, suggestions(kind, "kind")),
+		field("Workspace", workspace, suggestions(workspace, "workspace")),
+		field("Keep for", period),
+	];
+	const help =
+		"Write 90 days, 3 months, 7 years or forever. A period counts from when an event was recorded, and also applies to existing events.";
 	const title = draft ? "Add a period to the proposal" : current ? "Change a period" : "Set a period";
 	askFirst(openDialog(title), fields, help, (part) => {
 		const what = [workspace.value.trim(), kind.value.trim() || "*"].filter(Boolean).join("/");
@@ -46,13 +51,25 @@ async function withChange(draft, change, signal) {
 	/** @type {{canonical: string, from_revision: number, for?: string, warning?: string}} */
 	const next = await post("/v1/policy/retain", { ...change, policy: draft?.policy }, signal, true);
 	const others = draft?.changes.filter((c) => c.what !== change.what) ?? [];
-	return { policy: next.canonical, fromRevision: draft?.fromRevision ?? next.from_revision, changes: [...others, { ...change, for: next.for, warning: next.warning }] };
+	return {
+		policy: next.canonical,
+		fromRevision: draft?.fromRevision ?? next.from_revision,
+		changes: [...others, { ...change, for: next.for, warning: next.warning }],
+	};
 }
 
 /** @param {Change} change */
 function inWords(change) {
 	if (change.remove) return h("p", null, "Remove the period of ", selected(change.what), ". A wider period then applies, if there is one.");
-	return h("p", null, "Keep the payloads of ", selected(change.what), " for ", h("b", null, change.for === "forever" ? "ever" : change.for), ".");
+	return h(
+		"p",
+		null,
+		"Keep the payloads of ",
+		selected(change.what),
+		" for ",
+		h("b", null, change.for === "forever" ? "ever" : change.for),
+		".",
+	);
 }
 
 /** @param {Dialog} dialog @param {Change} change @param {Draft} [earlier] */
@@ -66,7 +83,11 @@ async function preview(dialog, change, earlier) {
 		return fill(dialog, failure(error, "This period can't be proposed"));
 	}
 	const { policy, fromRevision, changes } = draft;
-	const deletion = await previewDeletion({ policy }, dialog.signal, changes.flatMap((c) => c.warning ?? []));
+	const deletion = await previewDeletion(
+		{ policy },
+		dialog.signal,
+		changes.flatMap((c) => c.warning ?? []),
+	);
 	const id = `period-${randomId()}`; // a retry uses the same
 
 	/** @param {string} reason */
@@ -78,10 +99,26 @@ async function preview(dialog, change, earlier) {
 		dialog.close();
 		periodDialog(undefined, draft);
 	}
-	const rivals = amendments().map((r) => h("p", { class: "warning" }, h("a", { href: `#inbox/${r.sequence}` }, `Request ${r.sequence}`),
-		" also changes the policy, and only one of the two can take effect. Wait until that request is in force, or withdraw or reject it there, and propose all periods together."));
-	fill(dialog, h("div", { class: "selection" }, changes.map(inWords), h("button", { type: "button", class: "as-link", onclick: addAnother }, "Add another period")),
-		rivals, deletion.content, confirmation(dialog, { verb: "Propose", deletes: deletion.deletes, fields: question(deletion), run, later: "The policy changes" }));
+	const rivals = amendments().map((r) =>
+		h(
+			"p",
+			{ class: "warning" },
+			h("a", { href: `#inbox/${r.sequence}` }, `Request ${r.sequence}`),
+			" also changes the policy, and only one of the two can take effect. Wait until that request is in force, or withdraw or reject it there, and propose all periods together.",
+		),
+	);
+	fill(
+		dialog,
+		h(
+			"div",
+			{ class: "selection" },
+			changes.map(inWords),
+			h("button", { type: "button", class: "as-link", onclick: addAnother }, "Add another period"),
+		),
+		rivals,
+		deletion.content,
+		confirmation(dialog, { verb: "Propose", deletes: deletion.deletes, fields: question(deletion), run, later: "The policy changes" }),
+	);
 }
 
 export async function resumeDialog() {
@@ -94,6 +131,10 @@ export async function resumeDialog() {
 		const { sequence } = await rpc("RedactionService/ResumeExpiry", { reason }, dialog.signal);
 		return outcome("Expiry has resumed", "Entry ", entryLink(sequence), " records it.");
 	}
-	fill(dialog, h("p", null, "Check the nodes' clocks first. After a restore or a recovery, repeat the holds and periods that were lost."), content,
-		confirmation(dialog, { verb: "Resume expiry", deletes, run, later: "Expiry resumes" }));
+	fill(
+		dialog,
+		h("p", null, "Check the nodes' clocks first. After a restore or a recovery, repeat the holds and periods that were lost."),
+		content,
+		confirmation(dialog, { verb: "Resume expiry", deletes, run, later: "Expiry resumes" }),
+	);
 }

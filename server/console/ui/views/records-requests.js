@@ -14,7 +14,8 @@ const kinds = [...retentionActs, "chain.erase", "chain.redact", "chain.expire.re
 /** How many of the newest requests, of any kind, are looked at. */
 const lookBack = 50;
 
-export const waitingRequests = () => docket.requests.filter((r) => r.workspace === "system" && r.state !== "over" && kinds.includes(r.kind));
+export const waitingRequests = () =>
+	docket.requests.filter((r) => r.workspace === "system" && r.state !== "over" && kinds.includes(r.kind));
 
 /** @param {v1.Request} r */
 const link = (r) => h("a", { href: `#inbox/${r.sequence}` }, visible(r.title));
@@ -44,14 +45,20 @@ export function failedRequests(signal) {
 		const { request: r, ending, eventSequence } = await rpc("GovernanceService/DescribeRequest", { sequence, ...local }, signal);
 		if (!ending && r.state !== "over") return null;
 		const approved = eventSequence ?? oldEventSequence(ending ?? "");
-		const row = approved ? null : [link(r), r.actor, time(r.openedUnixNano), visible(sentence(`it ${ending ?? "expired, or circumstances changed"}`))];
+		const row = approved
+			? null
+			: [link(r), r.actor, time(r.openedUnixNano), visible(sentence(`it ${ending ?? "expired, or circumstances changed"}`))];
 		rows.set(sequence, row);
 		return row;
 	}
 
 	return async () => {
 		/** @type {{entries?: import("../entries.js").Entry[], next_page_token?: string}} */
-		const page = await get("/v1/entries", { workspace: "system", kind: "governance.escalate", reverse: true, limit: lookBack, consistency: "stale" }, signal);
+		const page = await get(
+			"/v1/entries",
+			{ workspace: "system", kind: "governance.escalate", reverse: true, limit: lookBack, consistency: "stale" },
+			signal,
+		);
 		const waiting = new Set(waitingRequests().map((r) => Number(r.sequence)));
 		const found = [];
 		for (const { sequence, payload } of page.entries ?? []) {
@@ -59,6 +66,11 @@ export function failedRequests(signal) {
 			const row = rows.has(sequence) ? rows.get(sequence) : await rowOf(sequence);
 			if (row) found.push(row);
 		}
-		return found.length > 0 && [table(["Request", "By", "Asked", "Reason"], found), remarks([page.next_page_token && `This covers the cluster's last ${lookBack} requests.`])];
+		return (
+			found.length > 0 && [
+				table(["Request", "By", "Asked", "Reason"], found),
+				remarks([page.next_page_token && `This covers the cluster's last ${lookBack} requests.`]),
+			]
+		);
 	};
 }

@@ -22,8 +22,17 @@ export function askForSelection(dialog, button, preview) {
 	const person = textInput({ placeholder: personExample, onpaste: pasteLines });
 	const workspace = textInput({ placeholder: "all" });
 	const kind = textInput({ placeholder: "all" });
-	const fields = [field("Person", person), field("Workspace", workspace, suggestions(workspace, "workspace")), field("Kind", kind, suggestions(kind, "kind"))];
-	const help = ["Separate a person's IDs and names with semicolons. For other filters, search in ", h("a", { href: "#events" }, "Events"), ", and click ", h("i", null, button)];
+	const fields = [
+		field("Person", person),
+		field("Workspace", workspace, suggestions(workspace, "workspace")),
+		field("Kind", kind, suggestions(kind, "kind")),
+	];
+	const help = [
+		"Separate a person's IDs and names with semicolons. For other filters, search in ",
+		h("a", { href: "#events" }, "Events"),
+		", and click ",
+		h("i", null, button),
+	];
 	askFirst(dialog, fields, help, (part) => {
 		const values = { person: personValue(person.value), workspace: workspace.value.trim(), kind: kind.value.trim() };
 		preview(part, Object.fromEntries(Object.entries(values).filter(([, value]) => value)));

@@ -30,30 +30,47 @@ export function show(root, _route, signal) {
 
 	function drawHeadline() {
 		if (counts.holds === undefined || counts.periods === undefined) return;
-		patch(headline, `${counts.holds ? plural(counts.holds, "hold") : "No holds"} and ${counts.periods ? plural(counts.periods, "retention period") : "no retention periods"} are in force.`);
+		patch(
+			headline,
+			`${counts.holds ? plural(counts.holds, "hold") : "No holds"} and ${counts.periods ? plural(counts.periods, "retention period") : "no retention periods"} are in force.`,
+		);
 	}
 
-	const holds = part("Legal holds", action("Place a hold…", () => holdDialog(), "operator", "judge"), async (draw) => {
-		/** @type {v1.Holds} */
-		const found = await rpc("RedactionService/ListHolds", {}, signal);
-		counts.holds = found.holds?.length ?? 0;
-		drawHeadline();
-		draw(holdList(found));
-	});
-	const periods = part("Retention periods", action("Set a period…", () => periodDialog(), "legislator"), async (draw) => {
-		/** @type {v1.Retention} */
-		const found = await get("/v1/retention", { consistency: "stale" }, signal);
-		counts.periods = found.periods.length;
-		drawHeadline();
-		draw(periodList(found));
-	});
-	const erasures = part("Erasures", action("Erase payloads…", () => eraseDialog(), "operator"), async (draw) => {
-		const found = await readErasures(erasurePages, signal);
-		const rows = [erasureTable(found.erasures) || remarks(["None. An erasure deletes chosen payloads now, such as those of one person."]),
-			found.more && h("p", null, h("button", { type: "button", onclick: showOlder }, "Show older erasures"))];
-		draw(rows);
-		draw([await rests(found.erasures, signal), ...rows]);
-	});
+	const holds = part(
+		"Legal holds",
+		action("Place a hold…", () => holdDialog(), "operator", "judge"),
+		async (draw) => {
+			/** @type {v1.Holds} */
+			const found = await rpc("RedactionService/ListHolds", {}, signal);
+			counts.holds = found.holds?.length ?? 0;
+			drawHeadline();
+			draw(holdList(found));
+		},
+	);
+	const periods = part(
+		"Retention periods",
+		action("Set a period…", () => periodDialog(), "legislator"),
+		async (draw) => {
+			/** @type {v1.Retention} */
+			const found = await get("/v1/retention", { consistency: "stale" }, signal);
+			counts.periods = found.periods.length;
+			drawHeadline();
+			draw(periodList(found));
+		},
+	);
+	const erasures = part(
+		"Erasures",
+		action("Erase payloads…", () => eraseDialog(), "operator"),
+		async (draw) => {
+			const found = await readErasures(erasurePages, signal);
+			const rows = [
+				erasureTable(found.erasures) || remarks(["None. An erasure deletes chosen payloads now, such as those of one person."]),
+				found.more && h("p", null, h("button", { type: "button", onclick: showOlder }, "Show older erasures")),
+			];
+			draw(rows);
+			draw([await rests(found.erasures, signal), ...rows]);
+		},
+	);
 
 	function showOlder() {
 		erasurePages++;
@@ -77,8 +94,17 @@ export function show(root, _route, signal) {
 	const parts = [holds, periods, erasures];
 	const load = () => Promise.all(parts.map((p) => p.load()));
 	root.classList.add("page", "records");
-	root.append(h("header", { class: "lead" }, headline, h("p", null, "Expiry and erasure delete an event's payload, unless a hold covers it. The entry's header stays for ever.")),
-		waiting, ...parts.map((p) => p.element), failed.element);
+	root.append(
+		h(
+			"header",
+			{ class: "lead" },
+			headline,
+			h("p", null, "Expiry and erasure delete an event's payload, unless a hold covers it. The entry's header stays for ever."),
+		),
+		waiting,
+		...parts.map((p) => p.element),
+		failed.element,
+	);
 	updates.addEventListener("change", drawWaiting, { signal });
 	drawWaiting();
 	load();
@@ -102,7 +128,9 @@ function part(title, button, read) {
 			body.replaceChildren();
 			patch(body, content);
 		}
-		await read(draw).catch((error) => draw([failure(error, `${title} didn't load`), h("p", null, h("button", { type: "button", onclick: load }, "Try again"))]));
+		await read(draw).catch((error) =>
+			draw([failure(error, `${title} didn't load`), h("p", null, h("button", { type: "button", onclick: load }, "Try again"))]),
+		);
 	}
 	return { element, load };
 }
@@ -118,37 +146,65 @@ function action(label, onclick, ...roles) {
 
 /** @param {v1.Holds} found */
 function holdList({ holds = [], coverage = [], partial }) {
-	const rows = holds.map((hold, i) => [h("b", null, visible(hold.id)), visible(hold.reason), holdScope(hold, coverage[i]), [
-		hold.listed && hasFullRole("operator", "judge") && rowButton("Add entries…", `Add entries to hold ${hold.id}`, () => extendDialog(hold)),
-		hasFullRole("judge") && rowButton("Release…", `Release hold ${hold.id}`, () => releaseDialog(hold)),
-	]]);
+	const rows = holds.map((hold, i) => [
+		h("b", null, visible(hold.id)),
+		visible(hold.reason),
+		holdScope(hold, coverage[i]),
+		[
+			hold.listed &&
+				hasFullRole("operator", "judge") &&
+				rowButton("Add entries…", `Add entries to hold ${hold.id}`, () => extendDialog(hold)),
+			hasFullRole("judge") && rowButton("Release…", `Release hold ${hold.id}`, () => releaseDialog(hold)),
+		],
+	]);
 	return [
-		table(["Hold", "Reason", "Covers", ""], rows) || remarks(["None. A hold keeps payloads from expiring and from being erased, such as during a lawsuit."]),
-		rows.length > 0 && !hasFullRole("judge") && h("small", null, "To release a hold, you need the role judge."), partial && narrowed("Holds"),
+		table(["Hold", "Reason", "Covers", ""], rows) ||
+			remarks(["None. A hold keeps payloads from expiring and from being erased, such as during a lawsuit."]),
+		rows.length > 0 && !hasFullRole("judge") && h("small", null, "To release a hold, you need the role judge."),
+		partial && narrowed("Holds"),
 	];
 }
 
 /** @param {v1.Hold} hold @param {v1.HoldCoverage | undefined} coverage */
 function holdScope(hold, coverage) {
 	if (hold.listed) {
-		return [rowButton(plural(hold.listed, "listed entry"), `Show the entries of hold ${hold.id}`, () => heldEntriesDialog(hold)), h("small", null, "Later entries aren't covered until you add them.")];
+		return [
+			rowButton(plural(hold.listed, "listed entry"), `Show the entries of hold ${hold.id}`, () => heldEntriesDialog(hold)),
+			h("small", null, "Later entries aren't covered until you add them."),
+		];
 	}
 	const { workspace = "", source = "", kind = "", from = "", to = "" } = hold;
 	const filter = Object.fromEntries(Object.entries({ workspace, source, kind, time_from: from, time_to: to }).filter(([, value]) => value));
 	const terms = described(filter).map(([label, value]) => h("span", null, `${label} `, value, ". "));
-	return [h("a", { href: `#events?${new URLSearchParams(filter)}` }, covered(coverage)),
-		h("small", null, terms.length > 0 ? terms : "All events. ", !to && "Later entries are covered too."), remarks([coverage?.warning, coverage?.limit])];
+	return [
+		h("a", { href: `#events?${new URLSearchParams(filter)}` }, covered(coverage)),
+		h("small", null, terms.length > 0 ? terms : "All events. ", !to && "Later entries are covered too."),
+		remarks([coverage?.warning, coverage?.limit]),
+	];
 }
 
 /** @param {v1.Retention} found */
 function periodList({ periods, paused, notes, offers }) {
-	const rows = periods.map((p) => [selected(p.what), h("b", null, p.for), ...periodCounts(p), hasFullRole("legislator") && [
-		rowButton("Change…", `Change the period of ${p.what}`, () => periodDialog(p)), rowButton("Remove…", `Remove the period of ${p.what}`, () => removalDialog(p)),
-	]]);
+	const rows = periods.map((p) => [
+		selected(p.what),
+		h("b", null, p.for),
+		...periodCounts(p),
+		hasFullRole("legislator") && [
+			rowButton("Change…", `Change the period of ${p.what}`, () => periodDialog(p)),
+			rowButton("Remove…", `Remove the period of ${p.what}`, () => removalDialog(p)),
+		],
+	]);
 	if (rows.length === 0) return remarks(["None, so payloads are kept for ever."]);
 	return [
-		paused && h("div", { class: "offer warning" }, h("p", null, "Expiry is paused, so payloads outlive their periods."), action("Resume expiry…", resumeDialog, "operator")),
+		paused &&
+			h(
+				"div",
+				{ class: "offer warning" },
+				h("p", null, "Expiry is paused, so payloads outlive their periods."),
+				action("Resume expiry…", resumeDialog, "operator"),
+			),
 		table(["Events", "Kept for", "#Due now", "#Expire later", "#Held", "Next expiry", ""], rows),
-		remarks([!periods.some((p) => p.what === "*") && "Other payloads are kept for ever.", ...notes]), offers.map(offer),
+		remarks([!periods.some((p) => p.what === "*") && "Other payloads are kept for ever.", ...notes]),
+		offers.map(offer),
 	];
 }
