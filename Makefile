@@ -156,7 +156,7 @@ console-types: ## check the types of the web console's JavaScript (needs tsc)
 	@scripts/require.sh tsc
 	tsc -p server/console
 
-js-check: test/js/node_modules ## lint the JavaScript package, and check its types and those of examples/documents (installs the tools with npm)
+js-check: test/js/node_modules ## check the format of the console, lint the JavaScript package, and check its types and those of examples/documents (installs the tools with npm)
 	node js/prepare.js
 	test/js/node_modules/.bin/biome ci --error-on-warnings
 	test/js/node_modules/.bin/tsc -p test/js
@@ -206,9 +206,9 @@ race-long: ## run the race detector on the full tests of all packages that start
 	$(INMEM) $(RACE) -short ./audit/source
 
 frozen: RUNS = 20
-frozen: ## run the tests of node RUNS=20 times, while their process is frozen half of the time (ARGS=-test.short)
-	$(GOTEST) -c -o bin/node.test ./node
-	cd node && $(INMEM) $(LAZYGC) ../scripts/freeze.sh ../bin/node.test -test.count=$(RUNS) -test.timeout=3h $(ARGS)
+frozen: ## run the tests of node and its parts RUNS=20 times, while their process is frozen half of the time (ARGS=-test.short)
+	$(INMEM) $(LAZYGC) $(GOTEST) -exec "$(CURDIR)/scripts/freeze.sh" -count=$(RUNS) -timeout 3h \
+		./node ./node/internal/... ./internal/cluster/... -args $(ARGS)
 
 smoke: build ## run a few of the tests with processes, and of those in the browser (needs Chromium)
 	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E/^($(SCRIPTS_SMOKE))$$' ./cmd/exonode

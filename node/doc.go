@@ -2,7 +2,8 @@
 //
 // # Parts
 //
-// Node boots, connects, runs and closes its parts, which own all state. docs/ARCHITECTURE.md lists them.
+// Node boots, connects, runs and closes its parts, which own all state. docs/ARCHITECTURE.md lists them. A part with a
+// narrow border is a package. The others are here, in files that begin with their name, such as network_gossip.go.
 //
 // # Boot
 //

@@ -48,7 +48,7 @@ race-long)
 	# Packages that start goroutines, except other modules, the commands, and tests of separate processes.
 	# The Makefile adds audit/source.
 	processes='bridges|console|crash|damage|e2e|gaps|integrations|interop|kills|netns|nightly|planted|python|sqlbox|web'
-	containing 'go func|[.]Go\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' |
+	containing 'go func|[.]Go\(|wait[.]Spawn\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' |
 		grep -vE "^./(audit/source|bench/peers|cmd/exonode\$|cmd/exonode/internal/cli|cmd/exoguard\$|scripts|examples|test/($processes))(/|\$)"
 	;;
 properties)

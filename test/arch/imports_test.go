@@ -20,7 +20,7 @@ const exonode, exoguard = "cmd/exonode/internal/", "cmd/exoguard/internal/"
 // named internal needs its own. docs/ARCHITECTURE.md says what each package is for.
 var may = map[string][]string{
 	// Programs and tests
-	"test":     {"cmd", "cmd/exoguard", "scripts", "client/clienttest", "internal/network/outbound/outboundtest", "internal/testkit/property", "internal/testkit/strictproxy"},
+	"test":     {"cmd", "cmd/exoguard", "scripts", "client/clienttest", "internal/network/outbound/outboundtest", "internal/testkit/leaderlog", "internal/testkit/property", "internal/testkit/strictproxy"},
 	"cmd":      {exonode + "cli/nodes", exonode + "cli/events", exonode + "cli/govern", exonode + "cli/audit", exonode + "cli/cluster", "internal/helpers/provenance"},
 	"scripts":  {"chaos"},
 	"examples": {"client"},
@@ -75,8 +75,19 @@ var may = map[string][]string{
 	"node/single": {"node"},
 	"node": {
 		"node/acts", "node/clocks", "node/forward", "node/rotation", "node/tallies", "node/tokenuse",
-		"internal/storage/datadir", "internal/cluster/runs", "discovery", "membership", "internal/cluster/handover", "internal/helpers/logtail", "api/health",
+		"node/internal/access", "node/internal/journal", "node/internal/purge", "internal/cluster/copies",
+		"discovery", "internal/helpers/logtail", "api/health",
 	},
+	"node/internal/access":     {"node/pipeline", "server"},
+	"node/internal/journal":    {"node/pipeline", "outbox", "internal/storage/damage", "internal/helpers/wait"},
+	"node/internal/purge":      {"node/internal/reads", "internal/storage/datadir"},
+	"node/internal/reads":      {"node/pipeline", "ledger"},
+	"internal/cluster/copies":  {"internal/cluster/members", "internal/cluster/rafthost", "internal/cluster/rejoin"},
+	"internal/cluster/members": {"fsm", "membership", "transport"},
+	"internal/cluster/rafthost": {
+		"node/pipeline", "node/raftstore", "transport", "faults", "internal/cluster/handover", "internal/helpers/raftlog", "internal/helpers/wait",
+	},
+	"internal/cluster/rejoin":   {"internal/cluster/runs", "internal/storage/datadir"},
 	"internal/storage/datadir":  {"node/checkpoints", "node/raftstore", "ledger", "outbox", "internal/files/secretdir"}, // see also TestDataDirIsOffline
 	"internal/cluster/runs":     {"gates", "transport", "internal/helpers/wait"},
 	"node/acts":                 {"node/pipeline", "internal/records/calls", "internal/storage/losses", "transport", "internal/network/idtoken", "internal/helpers/wait"},
@@ -165,6 +176,7 @@ var may = map[string][]string{
 
 	"internal/network/httpanswer":  nil,
 	"internal/helpers/provenance":  nil,
+	"internal/testkit/leaderlog":   {"internal/storage/datadir"},
 	"internal/testkit/strictproxy": nil,
 
 	"internal/network/outbound/outboundtest": {"internal/network/outbound"},
@@ -180,11 +192,11 @@ var foreign = map[string][]string{
 	"github.com/coreos/go-oidc":           {"internal/network/idtoken"},
 	"github.com/google/pprof":             {"bench"},
 	"github.com/hashicorp/memberlist":     {"membership"},
-	"github.com/hashicorp/raft":           {"fsm", "node/...", "internal/storage/datadir", "transport", "membership", "bench", "internal/helpers/raftlog", "internal/cluster/runs"},
+	"github.com/hashicorp/raft":           usesRaft,
 	"github.com/hashicorp/raft-boltdb":    {"node/...", "internal/storage/datadir"},
 	"github.com/hashicorp/raft-wal":       {"node/...", "internal/storage/datadir", "bench"},
 	"github.com/minio/minio-go":           {"internal/storage/bucket"},
-	"github.com/prometheus/client_golang": {"server", "node/..."},
+	"github.com/prometheus/client_golang": {"server", "node/...", "internal/cluster/rafthost"},
 	"github.com/robfig/cron":              {exonode + "cli/..."},
 	"github.com/spf13/cobra":              {exonode + "cli/..."},
 	"go.opentelemetry.io":                 {"server", "node/...", exonode + "cli/..."},
@@ -192,6 +204,11 @@ var foreign = map[string][]string{
 	"golang.org/x/tools":                  {"audit", "scripts"},
 	"google.golang.org/protobuf":          {"api", "server", "client", "internal/network/framed", "internal/nodeapi"},
 	"mvdan.cc/sh":                         {exoguard + "shell"},
+}
+
+var usesRaft = []string{
+	"fsm", "node/...", "transport", "membership", "bench", "internal/storage/datadir", "internal/helpers/raftlog", "internal/testkit/leaderlog",
+	"internal/cluster/copies", "internal/cluster/members", "internal/cluster/rafthost", "internal/cluster/runs",
 }
 
 // pure packages are functions of their arguments: no clock, no randomness and no I/O. They compile

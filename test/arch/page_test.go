@@ -50,7 +50,7 @@ func TestFloors(t *testing.T) {
 }
 
 // TestPartsOfANode compares the fields of a node's parts with the order of the page's table. It follows the fields of
-// the other structs in package node.
+// the other structs in package node. TestImports covers the parts that have packages of their own.
 func TestPartsOfANode(t *testing.T) {
 	var parts []string
 	for _, row := range regexp.MustCompile("(?m)^\\| `([\\w.]+)` \\|").FindAllStringSubmatch(section(t, "Parts of a node"), -1) {
@@ -72,7 +72,7 @@ func TestPartsOfANode(t *testing.T) {
 		t.Fatalf("found only the parts %v", parts)
 	}
 	for row, part := range parts {
-		if fields[part] == nil && !slices.Contains(fields["Node"], part) {
+		if fields[part] == nil && !slices.Contains(slices.Concat(fields["Node"], fields["network"], fields["process"]), part) {
 			t.Errorf("a node has no part %s", part)
 		}
 		seen := map[string]bool{}

@@ -47,12 +47,13 @@ func TestNodeReadsWithContext(t *testing.T) {
 			stored = append(stored, name)
 		}
 	})
-	if !slices.Equal(stored, []string{"node/notary.go", "node/network_calls.go"}) {
+	if !slices.Equal(stored, []string{"node/network_calls.go", "node/notary.go"}) {
 		t.Errorf("these files read expired payloads: %v", stored)
 	}
 	checked, imports := 0, readImports(t)
 	for _, pkg := range slices.Sorted(maps.Keys(imports)) {
-		if (within(pkg, "node") || pkg == "internal/storage/datadir") && slices.Contains(imports[pkg], module+"ledger") {
+		ofNode := within(pkg, "node") || within(pkg, "internal/cluster") || pkg == "internal/storage/datadir"
+		if ofNode && slices.Contains(imports[pkg], module+"ledger") {
 			checked++
 			for _, found := range check(pkg, "") {
 				t.Errorf("%s: use ledger.Store.Reader", found)

@@ -20,7 +20,10 @@ func TestNodeFollowsFilesThroughItsSet(t *testing.T) {
 		"internal/network/idtoken/kubernetes.go smallfile.Text":      "recorded by watchKubernetesAccount",
 		"node/clusterfile.go smallfile.Text":                         "read once",
 	}
-	folders := []string{"node", "server", "internal/storage/bucket", "internal/network/certfile", "internal/network/idtoken", "cmd/exonode/internal/cli/hookfile", nodes}
+	folders := []string{
+		"node", "server", "internal/cluster", "internal/storage/bucket", "internal/network/certfile", "internal/network/idtoken",
+		"cmd/exonode/internal/cli/hookfile", nodes,
+	}
 	seen := make(map[string]bool)
 	eachFile(t, folders, func(path string, _ []byte, file *ast.File) {
 		ast.PreorderStack(file, nil, func(node ast.Node, stack []ast.Node) bool {

@@ -35,6 +35,6 @@
 //	accusation.go  the rule that ends a bar
 //	twin.go        the rule for a sole voter, which meets no peer
 //
-// The three rules are pure functions, with tables of cases in decide_test.go. internal/cluster/copies/detector.go connects a Book to its node.
+// The three rules are pure functions, with tables of cases in decide_test.go. Package copies connects a Book to its node.
 // docs/decisions/0020-runs.md has the reasons.
 package runs
