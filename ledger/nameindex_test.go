@@ -167,7 +167,7 @@ func (n named) findsAll() {
 		}
 		slices.Sort(got)
 		var count total
-		q.Tally = &count
+		q.Counter = &count
 		for _, err := range r.Search(n.t.Context(), q) {
 			ok(n.t, err)
 			count++

@@ -122,7 +122,7 @@ type search struct {
 // candidate is an entry that may be wanted.
 type candidate struct {
 	seq uint64
-	// time is set for a tally.
+	// time is set for a counter.
 	time int64
 	// matches is set if the entry is known to match the filter, and admitted if it is known to be admitted.
 	matches, admitted bool
@@ -170,7 +170,7 @@ func (s *search) step() ([]chain.Record, error) {
 
 // findCandidates examines up to a number of sections, until enough candidates wait.
 func (s *search) findCandidates(enough, sections int) error {
-	if s.query.Tally != nil { // it must not count beyond an entry that waits
+	if s.query.Counter != nil { // it must not count beyond an entry that waits
 		enough = 1
 	}
 	examined := 0

@@ -9,11 +9,11 @@ import (
 	"github.com/exonode/exonode/internal/search/seek"
 )
 
-// countAll gives a section's candidates to the query's tally, if it has one and all are certain. If only some are, it returns
-// the times of the section's entries instead, since the tally must wait until the others have been read.
+// countAll gives a section's candidates to the query's counter, if it has one and all are certain. If only some are, it returns
+// the times of the section's entries instead, since the counter must wait until the others have been read.
 func (in *sectionSearch) countAll() (times []int64, counted bool, err error) {
-	tally := in.query.Tally
-	if tally == nil {
+	counter := in.query.Counter
+	if counter == nil {
 		return nil, false, nil
 	}
 	certain := in.left
@@ -28,7 +28,7 @@ func (in *sectionSearch) countAll() (times []int64, counted bool, err error) {
 		clock = columnEventTime
 	}
 	if sum := in.section.summary; allCertain && sum != nil {
-		if countByPeriods(tally, sum.clock(clock), certain.size()) {
+		if countByPeriods(counter, sum.clock(clock), certain.size()) {
 			return nil, true, nil
 		}
 	}
@@ -37,44 +37,44 @@ func (in *sectionSearch) countAll() (times []int64, counted bool, err error) {
 		return times, false, err
 	}
 	for place := range certain.all() {
-		tally.Add(times[place], 1)
+		counter.Add(times[place], 1)
 	}
 	return nil, true, nil
 }
 
-// countByPeriods counts n entries of a section, if the periods of its summary say in which of the tally's intervals they are.
-func countByPeriods(tally seek.Tally, periods []period, n int) (counted bool) {
+// countByPeriods counts n entries of a section, if the periods of its summary say in which of the counter's intervals they are.
+func countByPeriods(counter seek.Counter, periods []period, n int) (counted bool) {
 	for len(periods) > 1 && periods[len(periods)-1].Count == 0 {
 		periods = periods[:len(periods)-1]
 	}
 	first := periods[0].First
 	last := periods[len(periods)-1].Last
-	if tally.Together(first, last) {
-		tally.Add(first, uint64(n))
+	if counter.Together(first, last) {
+		counter.Add(first, uint64(n))
 		return true
 	}
-	spansIntervals := func(p period) bool { return !tally.Together(p.First, p.Last) }
+	spansIntervals := func(p period) bool { return !counter.Together(p.First, p.Last) }
 	if n < sectionSize || slices.ContainsFunc(periods, spansIntervals) {
 		return false
 	}
 	for _, p := range periods {
-		tally.Add(p.First, uint64(p.Count))
+		counter.Add(p.First, uint64(p.Count))
 	}
 	return true
 }
 
-// countWaiting gives the next candidates to the tally, up to the first one that must be read.
+// countWaiting gives the next candidates to the counter, up to the first one that must be read.
 func (s *search) countWaiting() {
 	for len(s.waiting) > 0 && s.isCounted(s.waiting[0]) {
-		s.query.Tally.Add(s.waiting[0].time, 1)
+		s.query.Counter.Add(s.waiting[0].time, 1)
 		s.waiting = s.waiting[1:]
 	}
 }
 
-// isCounted reports whether a candidate is for the tally.
-func (s *search) isCounted(c candidate) bool { return s.query.Tally != nil && c.certain() }
+// isCounted reports whether a candidate is for the counter.
+func (s *search) isCounted(c candidate) bool { return s.query.Counter != nil && c.certain() }
 
-// total is a tally with one interval.
+// total is a counter with one interval.
 type total uint64
 
 func (*total) Together(_, _ int64) bool { return true }
@@ -85,7 +85,7 @@ func (t *total) Add(_ int64, n uint64)  { *t += total(n) }
 func (r Reader) CountEvents(f chain.Filter, to uint64) (n, rest uint64, err error) {
 	var sum total
 	isEvent := func(t *seek.Topic) bool { return t.Entry.Workspace != catalog.SystemWorkspace }
-	q := seek.Query{Filter: f, To: to, Reverse: true, Admits: seek.Only(isEvent), AdmitsEvents: true, Tally: &sum}
+	q := seek.Query{Filter: f, To: to, Reverse: true, Admits: seek.Only(isEvent), AdmitsEvents: true, Counter: &sum}
 	rest = to
 	for rec, err := range r.Search(r.ctx, q) { // it yields only the entries that the index can't count
 		if interrupted, ok := errors.AsType[*Interrupted](err); ok {

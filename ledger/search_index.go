@@ -24,7 +24,7 @@ type sectionSearch struct {
 	left, matching, admitted places
 }
 
-// examine returns the candidates in a part of a section, in the search's order. If the tally can count them all, it does so
+// examine returns the candidates in a part of a section, in the search's order. If the counter can count them all, it does so
 // instead. tookTime is false if the summary or the cursors have ruled out the whole part.
 func (s *search) examine(part span) (found []candidate, tookTime bool, err error) {
 	sum := s.stored.of(part.from / sectionSize)
@@ -296,7 +296,7 @@ func (in *sectionSearch) askOncePerScope(place int, answers map[[3]int]seek.Answ
 	return answer, err
 }
 
-// candidates lists the entries that are left, unless the tally can count them all.
+// candidates lists the entries that are left, unless the counter can count them all.
 func (in *sectionSearch) candidates() ([]candidate, error) {
 	times, counted, err := in.countAll()
 	if counted || err != nil {

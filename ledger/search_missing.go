@@ -33,7 +33,7 @@ func (in *sectionSearch) narrowMissing() error {
 
 // needsFields reports whether the search must know more of its candidates than the posting lists have said.
 func (in *sectionSearch) needsFields() bool {
-	return in.untested != chain.Filter{} || in.hashes != nil || in.query.Tally != nil
+	return in.untested != chain.Filter{} || in.hashes != nil || in.query.Counter != nil
 }
 
 // narrowWithoutColumns rules out entries by their times, and by the index of an earlier release. The search must read the

@@ -115,7 +115,7 @@ func (c *searched) filter() (f chain.Filter) {
 	return f
 }
 
-// intervals is a tally with intervals of one length.
+// intervals is a counter with intervals of one length.
 type intervals struct {
 	length int64
 	counts map[int64]uint64
@@ -177,7 +177,7 @@ func (c *searched) check(t *testing.T, s *Store, scans int) {
 
 		length := []int64{1e5, 1e7, 1 << 39, 1 << 50}[c.rng.IntN(4)]
 		counted, expected := intervals{length, map[int64]uint64{}}, intervals{length, map[int64]uint64{}}
-		q.Tally, q.EventClock = counted, c.rng.IntN(2) == 0
+		q.Counter, q.EventClock = counted, c.rng.IntN(2) == 0
 		timeOf := func(seq uint64) int64 {
 			if q.EventClock {
 				return c.headers[seq].EventTime()
@@ -187,7 +187,7 @@ func (c *searched) check(t *testing.T, s *Store, scans int) {
 		for _, seq := range want {
 			expected.Add(timeOf(seq), 1)
 		}
-		// Each search ends at its first entry, so the tally must not run ahead.
+		// Each search ends at its first entry, so the counter must not run ahead.
 		for rest, more := q, true; more; {
 			more = false
 			for rec, err := range r.Search(t.Context(), rest) {
@@ -317,7 +317,7 @@ func TestQuestionsSpareTheArchive(t *testing.T) {
 		for range fullOr(60, 15) {
 			f := c.filter()
 			if len(f.IDPrefix) <= 5 || strings.HasPrefix(f.IDPrefix, "order-") { // the index has only a part of long IDs
-				spares(seek.Query{Filter: f, To: size, Tally: new(total), EventClock: true, Admits: func(*seek.Topic) seek.Answer { return seek.Yes }})
+				spares(seek.Query{Filter: f, To: size, Counter: new(total), EventClock: true, Admits: func(*seek.Topic) seek.Answer { return seek.Yes }})
 			}
 			if !slices.ContainsFunc(c.headers[:local], func(h chain.Header) bool { return f.Match(&h) }) {
 				spares(seek.Query{Filter: f, To: size})

@@ -146,10 +146,10 @@ func (h *histogram) add(r *chain.Record) error {
 	return nil
 }
 
-// Together implements seek.Tally. Intervals only grow, and each divides the next.
+// Together implements seek.Counter. Intervals only grow, and each divides the next.
 func (h *histogram) Together(first, last int64) bool { return h.start(first/1e9) == h.start(last/1e9) }
 
-// Add implements seek.Tally.
+// Add implements seek.Counter.
 func (h *histogram) Add(t int64, n uint64) {
 	t /= 1e9
 	if t < h.recent || t >= h.recent+intervals[h.level] || len(h.counts) == 0 {

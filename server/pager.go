@@ -159,7 +159,7 @@ func (p *pager) query(ctx context.Context, entries sequences) seek.Query {
 		q.AdmitsEvents = true
 	}
 	if p.count != nil && !p.search.readsPayloads() {
-		q.Tally = p.count
+		q.Counter = p.count
 		q.EventClock = p.count.events
 	}
 	return q

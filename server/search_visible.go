@@ -110,12 +110,12 @@ type searchLog interface {
 func (g *guarded) withAdmission(ctx context.Context, q seek.Query, v visibility, seesAll bool) seek.Query {
 	a := &admission{node: g, visibility: v, seesAll: seesAll, wants: q.Admits}
 	// A count, or a test of a payload, tells the caller about entries that it never gets.
-	readsWithoutYielding := q.Tally != nil || q.Payload != nil
+	readsWithoutYielding := q.Counter != nil || q.Payload != nil
 	if readsWithoutYielding && g.logsReads() {
 		a.log, _ = g.access.(searchLog)
 		a.logged = make(map[string]bool)
 		if a.log == nil { // then each entry must be yielded, which logs it
-			q.Tally = nil
+			q.Counter = nil
 			q.Payload = nil
 		}
 	}

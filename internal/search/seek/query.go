@@ -15,7 +15,7 @@ import (
 // Its other fields are optional, and only save work. With them, the ledger calls back at four points, in this order:
 //
 //	Admits    after the index has matched an entry    don't read it, since the caller would drop it
-//	Tally     once an entry is admitted               don't read it, since the caller only counts
+//	Counter   once an entry is admitted               don't read it, since the caller only counts
 //	Enough    before a read from the archive          don't wait for it, since the caller's page is full
 //	Payload   after a read, on all cores              don't decode and yield it, since its payload doesn't match
 //
@@ -27,7 +27,7 @@ type Query struct {
 	Filter   chain.Filter
 	From, To uint64
 	Reverse  bool
-	// Call selects guarded calls by those of its fields that are set. It can't be used with Tally.
+	// Call selects guarded calls by those of its fields that are set. It can't be used with Counter.
 	Call Call
 
 	// Admits says whether the caller wants an entry that matches the filter. Nil admits all. Entries with the same workspace,
@@ -38,10 +38,10 @@ type Query struct {
 	// Workspaces, unless it is nil, promises that Admits would admit no entry of another workspace.
 	Workspaces []string
 
-	// Tally, if set, gets the admitted entries, which are then neither read nor yielded. An entry is counted only
+	// Counter, if set, gets the admitted entries, which are then neither read nor yielded. An entry is counted only
 	// after those before it have been yielded.
-	Tally Tally
-	// EventClock makes Tally get the times of events, instead of those of entries.
+	Counter Counter
+	// EventClock makes Counter get the times of events, instead of those of entries.
 	EventClock bool
 
 	// Enough reports whether the caller only wants to know if another entry follows. The search is then interrupted
@@ -86,8 +86,8 @@ func Only(test func(*Topic) bool) func(*Topic) Answer {
 	}
 }
 
-// Tally counts times in intervals. Times are in Unix nanoseconds.
-type Tally interface {
+// Counter counts times in intervals. Times are in Unix nanoseconds.
+type Counter interface {
 	// Together reports whether two times are in the same interval, and will stay so.
 	Together(first, last int64) bool
 	Add(time int64, n uint64)
