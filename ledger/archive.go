@@ -8,6 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/search/index"
 	"github.com/exonode/exonode/internal/storage/archive"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -47,7 +48,7 @@ type Window struct {
 }
 
 // The search index reads its newest section from the disk.
-const _ = uint(archive.KeepEntries - sectionSize)
+const _ = uint(archive.KeepEntries - index.SectionSize)
 
 // Archive keeps the archive up to date, and evicts segments, until ctx ends or the store fails. It returns at
 // once if there is no archive. Compress must run too. Call it at most once at a time.

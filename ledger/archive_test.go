@@ -54,7 +54,7 @@ func newMember(t *testing.T, b *memoryBucket, inject errorfs.InjectorFunc, ends 
 	var err error
 	p.Store, err = Open("ledger", b.options(disk))
 	ok(t, err)
-	p.background.Wait() // or the indexer might read from the archive, beside a test that counts requests
+	p.awaitBackground() // or the indexer might read from the archive, beside a test that counts requests
 	return p.join(b)
 }
 
@@ -65,7 +65,7 @@ func newEvictable(t *testing.T, ends ...int) *victim {
 		p.closeSegment()
 		p.commit(p.b.NextN(end-len(p.want), 40))
 	}
-	p.background.Wait()
+	p.awaitBackground()
 	ok(t, p.compress(), p.Close())
 	return p
 }

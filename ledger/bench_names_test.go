@@ -62,8 +62,8 @@ func newMonth(b *testing.B, size uint64, erasableNames bool) *month {
 		m.must(s.write("close", s.files.CloseSegment))
 		m.dayEnds = append(m.dayEnds, builder.Head.Time)
 	}
-	s.background.Wait()
-	s.stopNamePurge()
+	s.awaitBackground()
+	s.index.Close()
 	m.must(s.flush())
 	m.must(s.db.Compact(b.Context(), []byte{0}, []byte{0xff}, false))
 	return m
@@ -72,7 +72,7 @@ func newMonth(b *testing.B, size uint64, erasableNames bool) *month {
 // settle does all the work that is due.
 func (m *month) settle() {
 	m.must(newCompressor(m.Store, Compression{}).pass(m.b.Context()))
-	m.must(m.Reader(m.b.Context(), ReachDisk).purgeNames())
+	m.must(m.indexHooks().Purge(m.b.Context()))
 }
 
 // written returns the kilobytes in the files that match a pattern, and were written after a time.

@@ -47,7 +47,7 @@ func (s *Store) load(version int, m mode) error {
 	if s.unwritten.newer, err = s.loadUnwritten(v, m); err != nil {
 		return err
 	}
-	err = s.loadNamedSections()
+	err = s.index.LoadNames(nameSeed(s.keys))
 	if m == reading { // the verifier finds the damage, and the entries that it concerns
 		return nil
 	}
@@ -60,13 +60,13 @@ func (s *Store) load(version int, m mode) error {
 	if err := s.loadStaging(v); err != nil {
 		return err
 	}
-	if err := s.loadSummaries(v); err != nil {
+	if err := s.index.LoadSummaries(); err != nil {
 		return err
 	}
 	if m == inspecting || v.inRows { // in format 1, the rest follows the migration
 		return nil
 	}
-	if err := s.loadVolumes(); err != nil {
+	if err := s.index.LoadVolumes(); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -105,7 +105,7 @@ func (s *Store) startBackground() {
 		s.startMove()
 	}
 	s.growFilter(newFilter(filterCapacity(v.meta.Head.Size, minFilterKeys)))
-	s.startIndexer()
+	s.index.StartWork()
 }
 
 func (s *Store) loadView(version int) (*view, error) {

@@ -32,7 +32,7 @@ func (s *Store) commit(v *view, u *chain.Update) error {
 	if err := s.appendEntries(u.Entries, s.tree); err != nil {
 		return err
 	}
-	s.gather(u.Entries)
+	s.index.Gather(u.Entries)
 	s.roomInFilter()
 	next := *v
 	next.meta = advance(v.meta, u)
@@ -50,7 +50,7 @@ func (s *Store) commit(v *view, u *chain.Update) error {
 		return err
 	}
 	w.postings(u.Entries)
-	s.markNames(&w, u.Entries)
+	s.index.MarkNames(w.set, u.Entries)
 	s.scratch = w.buf
 	var redacted erasure.Set
 	for _, r := range u.Redact {
@@ -74,7 +74,7 @@ func (s *Store) publish(w *writer, state []byte, redacted erasure.Set, opts *peb
 		w.set(appendRedactedKey(nil, mainSpace, p), nil)
 		opts = pebble.Sync
 	}
-	redactedNames := s.markRedactedNames(w, redacted)
+	redactedNames := s.index.MarkRedactions(w.set, redacted)
 	if opts.Sync {
 		s.rewrites.Add(1)
 		defer s.rewrites.Add(1)
@@ -83,7 +83,7 @@ func (s *Store) publish(w *writer, state []byte, redacted erasure.Set, opts *peb
 		return err
 	}
 	if len(redacted) > 0 {
-		s.redactNames(redactedNames)
+		s.index.ApplyRedactions(redactedNames)
 		if err := s.erase(redacted); err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func (s *Store) publish(w *writer, state []byte, redacted erasure.Set, opts *peb
 	}
 	s.hasState = row.hasState
 	s.view.Store(next)
-	s.startIndexer()
+	s.index.StartWork()
 	s.startSync()
 	return nil
 }

@@ -27,12 +27,7 @@
 //	o source 0 1 seq:8        ... of a source
 //	p principal 0 1 seq:8     ... of a principal
 //	r (b e) seq:8             envelope that is redacted, but may not be erased yet
-//	t 250 seq:8               name index: a redaction in a section with erasable names
-//	t 251 section:8           ... such a section
-//	t 252 section:8           search index: a section's summary
-//	t 253 column:1 hash:1 section:8   ... its subjects, actors and causes
-//	t 254 section:8 column:1  ... its other columns
-//	t 255 section:8 column:1  the search index of earlier releases (see oldindex.go)
+//	t (250 to 255)...         search index and name index (see package internal/search/index)
 //	w workspace 0 1 seq:8     posting list of a workspace
 //	s M, s S                  staging's own meta and folded state
 //	s r (b e) seq:8           staged redaction
@@ -49,9 +44,8 @@
 // A zero byte in a value is escaped as 0 255, so that rows of one value are
 // adjacent and values sort by their bytes.
 //
-// The search index has the header fields that filters test. section.go has its format, indexer.go
-// says when it is written, and search.go how it is used. The hashes of erasable names are in files of
-// their own, db/names-*.hashes (nameindex.go).
+// Package internal/search/index searches, and keeps the search index and the name index. The store tells it about each
+// commit, and index.go gives it entries and posting lists. The hashes of erasable names are in its files db/names-*.hashes.
 //
 // # Reads
 //

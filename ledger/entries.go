@@ -62,6 +62,8 @@ func errBeyond(seq, size uint64) error {
 	return fmt.Errorf("%w: sequence %d, the chain has %d entries", chain.ErrNotFound, seq, size)
 }
 
+func recordSize(r *chain.Record) int { return len(r.Header) + len(r.Envelope) + len(r.Beside) }
+
 // decodeHeader decodes a stored header.
 func decodeHeader(seq uint64, b []byte) (chain.Header, error) {
 	h, err := chain.DecodeHeader(b)

@@ -1,13 +1,15 @@
 package ledger
 
-import "github.com/exonode/exonode/chain"
+import (
+	"github.com/exonode/exonode/chain"
+)
 
 // TinyFilter replaces the filter by one that a few dozen keys fill.
 func (s *Store) TinyFilter() {
 	s.mu.Lock()
 	s.growFilter(newFilter(tinyFilter))
 	s.mu.Unlock()
-	s.background.Wait()
+	s.awaitBackground()
 }
 
 const tinyFilter = 64
@@ -15,7 +17,7 @@ const tinyFilter = 64
 // FilterFull waits for the filter to be complete and returns how many keys it is
 // made for.
 func (s *Store) FilterFull() uint64 {
-	s.background.Wait()
+	s.awaitBackground()
 	f := s.filter.Load()
 	if !f.complete.Load() {
 		return 0

@@ -92,11 +92,7 @@ func (s *Store) SetHealer(with Healer) {
 	default:
 	}
 	s.background.Go(func() { s.runRepairs(h) })
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.index.retry != nil { // a peer may have what it lacks
-		s.startBackfill()
-	}
+	s.index.RetryBackfill() // a peer may have what it lacks
 }
 
 // Unrepaired returns how many entries are known to be damaged, and the sequence of the first one.

@@ -511,7 +511,7 @@ func BenchmarkScrub(b *testing.B) {
 	for builder := ledgertest.NewBuilder(1); builder.Head.Size < 100_000 && err == nil; {
 		err = s.Commit(builder.NextN(100, 250))
 	}
-	s.background.Wait()
+	s.awaitBackground()
 	for b.Loop() {
 		if err := errors.Join(err, s.Scrub(b.Context(), func(uint64, uint64, int) error { return nil })); err != nil {
 			b.Fatal(err)

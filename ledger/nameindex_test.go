@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -98,17 +100,16 @@ func (n named) growTo(size uint64) *chain.Update {
 
 // pause ends the purge's goroutine, and waits for the backfill.
 func (n named) pause() {
-	n.names.cancel()
-	n.names.purge.Wait()
-	n.background.Wait()
+	n.indexHooks().PausePurge()
+	n.awaitBackground()
 }
 
 // purge does all the work on the name index.
 func (n named) purge() {
 	n.t.Helper()
 	for range 2 {
-		ok(n.t, n.Reader(n.t.Context(), ReachPeers).purgeNames())
-		n.background.Wait()
+		ok(n.t, n.indexHooks().Purge(n.t.Context()))
+		n.awaitBackground()
 	}
 	n.files.AwaitPlans() // tests go on to change the bucket
 }
@@ -171,7 +172,7 @@ func (n named) findsAll() {
 		for _, err := range r.Search(n.t.Context(), q) {
 			ok(n.t, err)
 			count++
-			if n.Unindexed() == 0 && !n.names.volume(0).damaged {
+			if n.Unindexed() == 0 && !n.indexHooks().VolumeDamaged(0) {
 				n.t.Fatalf("the count of %+v reads an entry", f)
 			}
 		}
@@ -183,19 +184,20 @@ func (n named) findsAll() {
 
 // hasHash reports whether a file of the database has the hash of an entry's subject.
 func (n named) hasHash(seq uint64) bool {
-	_, rest := hashBytes(textHash([]byte(chartOf(seq))))
+	hash := binary.BigEndian.AppendUint64(nil, xxhash.Sum64String(chartOf(seq)))
+	rest := hash[1:6] // the bytes that a row has
 	files, err := n.disk.List("ledger/db")
 	ok(n.t, err)
 	return slices.ContainsFunc(files, func(name string) bool {
 		content, _ := readWhole(n.disk, "ledger/db/"+name) // Pebble may have removed it
-		return strings.Contains(string(content), string(rest[:]))
+		return strings.Contains(string(content), string(rest))
 	})
 }
 
 func (n named) hasRightHashes() {
 	n.t.Helper()
 	for _, seq := range samples[1:] {
-		want := n.want[seq].HasNames() && seq < n.b.Head.Size&^placeMask
+		want := n.want[seq].HasNames() && seq/sectionSize < n.b.Head.Size/sectionSize
 		if n.hasHash(seq) != want {
 			n.t.Fatalf("a file has the hash of entry %d: %t", seq, !want)
 		}
@@ -231,7 +233,7 @@ func TestNamesAreErased(t *testing.T) {
 				n.findsAll()
 				ok(t, n.scrub())
 				n.sync()
-				if pending, _ := n.Erasing(); !pending || n.names.volume(0).damaged {
+				if pending, _ := n.Erasing(); !pending || n.indexHooks().VolumeDamaged(0) {
 					t.Fatalf("before the purge, the erasure is pending: %t; or the scrub has found damage", pending)
 				}
 				n.purge()
@@ -254,7 +256,7 @@ func TestNamePurgeIsInterrupted(t *testing.T) {
 	var left atomic.Int64
 	n := newNamed(t, func(op errorfs.Op) error {
 		writes := op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose
-		if writes && strings.Contains(op.Path, volumePrefix) && left.Add(-1) == 0 {
+		if writes && strings.Contains(op.Path, "names-") && left.Add(-1) == 0 {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -268,7 +270,7 @@ func TestNamePurgeIsInterrupted(t *testing.T) {
 		n.redact(seq)
 		n.sync()
 		left.Store(int64(i) + 1)
-		err := n.Reader(t.Context(), ReachPeers).purgeNames()
+		err := n.indexHooks().Purge(t.Context())
 		if pending, _ := n.Erasing(); !pending || !errors.Is(err, syscall.ENOSPC) {
 			t.Fatalf("write %d: the purge returns %v, and the erasure is pending: %t", i, err, pending)
 		}
@@ -285,7 +287,7 @@ func TestNamePurgeRunsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newEmptyNamed(t, nil)
 		n.commit(n.growTo(namedSize))
-		time.Sleep(2 * saveEvery)
+		time.Sleep(10 * time.Second) // the purge saves every five seconds
 		n.hasRightHashes()
 		n.redact(5000)
 		time.Sleep(time.Second)
@@ -306,7 +308,7 @@ func TestCountsDuringNamePurge(t *testing.T) {
 	want := count()
 	for seq := uint64(firstNamed + 1); seq < namedSize; seq += 5 * namedPeople {
 		var err error
-		purges.Go(func() { err = r.purgeNames() })
+		purges.Go(func() { err = n.indexHooks().Purge(t.Context()) })
 		n.redact(seq)
 		want--
 		during := count()
@@ -326,23 +328,21 @@ func TestNamesAreDerivedAgain(t *testing.T) {
 	ok(t, n.disk.Remove(firstVolume))
 	n.findsAll()
 
-	n.background.Wait()
+	n.awaitBackground()
 	n.files.AwaitPlans()
 	object := n.bucket.names(".payloads")[1]
 	versions := n.bucket.objects[object]
 	delete(n.bucket.objects, object)
 	ok(t, n.files.Reopen())
 	n.purge()
-	n.mu.Lock()
-	n.stopBackfill() // its next attempt could read the bucket while the object is put back
-	n.mu.Unlock()
+	n.indexHooks().PauseBackfill() // its next attempt could read the bucket while the object is put back
 	_, _, err := n.Reader(t.Context(), ReachPeers).CountEvents(chain.Filter{Actor: userOf(1)}, namedSize)
 	if !IsArchiveFailure(err) || n.Unindexed() != sectionSize {
 		t.Fatalf("without an object, the count returns %v, and %d entries aren't indexed", err, n.Unindexed())
 	}
 	n.files.AwaitPlans()
 	n.bucket.objects[object] = versions
-	n.requestBackfill()
+	n.index.RetryBackfill()
 	n.purge()
 	n.findsAll()
 	n.hasRightHashes()
@@ -361,7 +361,7 @@ func TestNamesAfterCatchUp(t *testing.T) {
 	n.purge()
 	n.findsAll()
 	n.hasRightHashes()
-	n.index.stored.Store(new([]*summary)) // as before the backfill
+	n.forget(t, 0, 1) // as before the backfill
 	n.findsAll()
 }
 
@@ -434,17 +434,16 @@ func TestNameIndexIsChecked(t *testing.T) {
 	}
 	ok(t, verify(original))
 
-	content, err := original.readVolume(0)
+	forged, err := original.indexHooks().VolumeWithout(5003)
 	ok(t, err)
-	flipped := original.encodeVolume(0, &content)
+	flipped := []byte(readAll(t, original.disk, firstVolume))
 	flipped[len(flipped)/2] ^= 1
-	content[1] = content[1].without(new(placesOf(span{5003, 5004})))
-	for fault, file := range map[string][]byte{"flipped": flipped, "cut": flipped[:3000], "forged": original.encodeVolume(0, &content)} {
+	for fault, file := range map[string][]byte{"flipped": flipped, "cut": flipped[:3000], "forged": forged} {
 		if testing.Short() && fault != "forged" {
 			continue
 		}
 		n := original.restarted(copyDisk(original.disk))
-		ok(t, replaceFile(n.disk, "ledger/db", volumeName(0), file))
+		ok(t, replaceFile(n.disk, "ledger/db", n.disk.PathBase(firstVolume), file))
 		if verify(n) == nil {
 			t.Errorf("the verifier accepts a %s volume", fault)
 		}
@@ -455,7 +454,7 @@ func TestNameIndexIsChecked(t *testing.T) {
 	}
 
 	n := original.restarted(copyDisk(original.disk))
-	ok(t, n.db.Delete(namedSectionKey(1), pebble.Sync), n.Close())
+	ok(t, n.db.Delete(sectionKey(namedSectionPrefix, 1), pebble.Sync), n.Close())
 	if verify(n) == nil || n.restarted(n.disk).scrub() == nil {
 		t.Error("a check accepts a section that isn't marked")
 	}
@@ -467,10 +466,9 @@ func TestNoNamesNoDownloads(t *testing.T) {
 	m.expect("", 1500, false)
 	delete(m.bucket.objects, m.bucket.names(".payloads")[2])
 	ok(t, m.files.Reopen())
-	m.background.Wait()
-	m.index.stored.Store(new([]*summary))
-	ok(t, m.backfill(t.Context(), 1))
-	if m.Unindexed() > 0 || m.names.all() != nil {
-		t.Errorf("%d entries aren't indexed, and the name index has %d volumes", m.Unindexed(), len(m.names.all()))
+	m.forget(t, 0)
+	ok(t, m.indexHooks().Backfill(t.Context(), 1))
+	if m.Unindexed() > 0 || m.indexHooks().Volumes() > 0 {
+		t.Errorf("%d entries aren't indexed, and the name index has %d volumes", m.Unindexed(), m.indexHooks().Volumes())
 	}
 }

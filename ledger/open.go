@@ -122,7 +122,9 @@ func (s *Store) initialise() error {
 		return err
 	}
 	s.keys = newKeyHasher(key)
-	s.names.setSeed(s.keys)
+	if err := s.index.LoadNames(nameSeed(s.keys)); err != nil {
+		return err
+	}
 	s.tree = &chain.Tree{}
 	v := &view{edge: s.tree.Reader(nil)}
 	v.meta.Root = s.tree.Root()
@@ -281,6 +283,7 @@ func openDB(root, name string, o Options, readOnly bool, check func() error) (_ 
 	if s.db, err = s.openPebble(dir, opts); err != nil {
 		return nil, fmt.Errorf("open database: %w", err)
 	}
+	s.index = newIndex(s)
 	return s, nil
 }
 

@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -38,13 +37,6 @@ func TestOutlinesAgreeWithEntries(t *testing.T) {
 	}
 }
 
-func TestOutlinesSkipLostHeaders(t *testing.T) {
-	got := withHeaders(span{0, 20}, chain.Losses{{First: 2, Last: 4}, {First: 8, Last: 9, Headers: true}})
-	if want := []span{{0, 8}, {10, 20}}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
 func BenchmarkOutlines(b *testing.B) {
 	s, err := Create("ledger", Options{FS: vfs.NewMem()})
 	if err != nil {
@@ -55,7 +47,7 @@ func BenchmarkOutlines(b *testing.B) {
 	if err := s.Commit(newSearched().next(size)); err != nil {
 		b.Fatal(err)
 	}
-	s.background.Wait()
+	s.awaitBackground()
 	for b.Loop() {
 		if err := s.Reader(b.Context(), ReachDisk).Outlines(0, size, func(*seek.Outline) {}); err != nil {
 			b.Fatal(err)

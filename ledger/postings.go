@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/exonode/exonode/internal/search/index"
 )
 
 // cursorFill is roughly how many sequences a cursor reads at a time.
@@ -16,11 +18,6 @@ type cursor struct {
 	table   table
 	value   string
 	reverse bool
-	// column and hash replace value if the table is that of the search index. The cursor then skips missing sections.
-	column column
-	hash   uint64
-	// erasable finds the same hash in the name index. It is nil if that has nothing for the column.
-	erasable *nameLookup
 	// pos is where the next fill starts. The cursor is exhausted when pos reaches end.
 	pos, end uint64
 	// seqs contains the sequences that were read but not taken yet.
@@ -34,67 +31,6 @@ func (c *cursor) exhausted() bool {
 	return c.pos >= c.end
 }
 
-func (c *cursor) hasMore() bool { return len(c.seqs) > 0 || !c.exhausted() }
-
-// mayHave reports whether any of the cursor's remaining sequences may lie in part. It doesn't read the database.
-func (c *cursor) mayHave(part span) bool {
-	switch {
-	case len(c.seqs) > 0 && c.reverse:
-		return c.seqs[0] >= part.from
-	case len(c.seqs) > 0:
-		return c.seqs[0] < part.to
-	case c.reverse:
-		return c.pos > part.from
-	}
-	return c.pos < part.to
-}
-
-// skipTo drops the sequences that a scan at pos has passed.
-func (c *cursor) skipTo(pos uint64) {
-	if c.reverse {
-		for len(c.seqs) > 0 && c.seqs[0] >= pos {
-			c.seqs = c.seqs[1:]
-		}
-		c.pos = min(c.pos, pos)
-		return
-	}
-	for len(c.seqs) > 0 && c.seqs[0] < pos {
-		c.seqs = c.seqs[1:]
-	}
-	c.pos = max(c.pos, pos)
-}
-
-// intersect removes the places that none of some cursors has in a part of a section. It gives up, and changes no place,
-// if they have more than most.
-func (r Reader) intersect(left *places, cursors []*cursor, part span, most int) (done bool, _ error) {
-	var listed places
-	for _, c := range cursors {
-		start := part.from
-		if c.reverse {
-			start = part.to
-		}
-		for {
-			c.skipTo(start)
-			for len(c.seqs) > 0 && part.contains(c.seqs[0]) {
-				listed.add(int(c.seqs[0] & placeMask))
-				c.seqs = c.seqs[1:]
-				most--
-			}
-			if most < 0 {
-				return false, nil
-			}
-			if c.exhausted() || !c.mayHave(part) {
-				break
-			}
-			if err := r.fill(c); err != nil {
-				return false, err
-			}
-		}
-	}
-	left.intersect(&listed)
-	return true, nil
-}
-
 // lists reports whether the posting lists of a value have an entry.
 func (r Reader) lists(t table, value string, seq uint64) (bool, error) {
 	c := &cursor{table: t, value: value, pos: seq, end: seq + 1}
@@ -105,9 +41,6 @@ func (r Reader) lists(t table, value string, seq uint64) (bool, error) {
 // fill moves an empty cursor on.
 func (r Reader) fill(c *cursor) error {
 	return r.reading(func() error {
-		if c.table == tableTile {
-			return r.store.fillHashed(c)
-		}
 		start := *c
 		return r.consistent(func(v viewReader) error {
 			*c = start
@@ -115,51 +48,6 @@ func (r Reader) fill(c *cursor) error {
 			return err
 		})
 	})
-}
-
-// fillHashed reads the sequences of a hash in the next sections.
-func (s *Store) fillHashed(c *cursor) (err error) {
-	const sections = 1024
-	from := c.pos / sectionSize
-	to := min((c.end-1)/sectionSize+1, c.pos/sectionSize+sections)
-	if c.reverse {
-		to = (c.pos-1)/sectionSize + 1
-		from = max(c.end/sectionSize, to-min(to, sections))
-	}
-	first, rest := hashBytes(c.hash)
-	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: hashKey(c.column, first, from), UpperBound: hashKey(c.column, first, to)})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, iter.Close()) }()
-	start := iter.First
-	step := iter.Next
-	c.pos = to * sectionSize
-	if c.reverse {
-		start = iter.Last
-		step = iter.Prev
-		c.pos = from * sectionSize
-	}
-	for ok := start(); ok; ok = step() {
-		row, err := iter.ValueAndErr()
-		if err != nil {
-			return err
-		}
-		entries := sectionSpan(seqOf(iter.Key()))
-		n := len(c.seqs)
-		if c.seqs, ok = appendHashed(c.seqs, row, rest, entries.from); !ok {
-			return corruptAt("index", entries.from, nil, "a row of column %d of the search index is malformed", c.column)
-		}
-		if c.reverse {
-			slices.Reverse(c.seqs[n:])
-			entries.to = entries.from
-		}
-		if len(c.seqs) >= cursorFill {
-			c.pos = entries.to
-			break
-		}
-	}
-	return nil
 }
 
 // fill reads the next sequences of c if it has none left, and reports whether it has any. Callers
@@ -270,7 +158,7 @@ func decodePostings(first uint64, deltas []byte) ([]uint64, bool) {
 }
 
 // values returns the distinct values of an index that start with prefix, from both keyspaces. If
-// there are more than maxIndexed, it may return only some of them.
+// there are more than index.MaxPostingLists, it may return only some of them.
 func (s *Store) values(t table, prefix string, v *view) ([]string, error) {
 	values, err := s.valuesIn(nil, mainSpace, t, prefix)
 	if err == nil && v.moving {
@@ -289,7 +177,7 @@ func (s *Store) valuesIn(values []string, sp space, t table, prefix string) (_ [
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, iter.Close()) }()
-	for ok := iter.First(); ok && len(values) <= 2*maxIndexed; {
+	for ok := iter.First(); ok && len(values) <= 2*index.MaxPostingLists; {
 		value, first, valid := splitPostingKey(iter.Key(), sp)
 		if !valid {
 			return nil, corruptAt("index", first, nil, "a posting list of %q has malformed key %q", t, iter.Key())

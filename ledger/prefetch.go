@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
-// This file is for callers that know which entries they will read. A search does the same for itself, in search_ahead.go.
+// This file is for callers that know which entries they will read. A search does the same for itself, in package index.
 
 const (
 	// planEvery is the number of reads after which Prefetch plans again, since a plan takes only as many entries as fit.

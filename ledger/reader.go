@@ -109,6 +109,14 @@ func (r Reader) records(entries span, reverse bool, last segments.Part) (records
 	return records, err
 }
 
+func (r Reader) headerAt(seq uint64) (chain.Header, error) {
+	b, err := r.part(seq, segments.Header)
+	if err != nil {
+		return chain.Header{}, err
+	}
+	return decodeHeader(seq, b)
+}
+
 // header and record are like Header and Record, for callers that have entered the store.
 func (r Reader) header(seq uint64) (header []byte, err error) {
 	err = r.consistent(func(v viewReader) (err error) {

@@ -109,7 +109,7 @@ func TestReaderWithHangingPeer(t *testing.T) {
 				yield(chain.Record{}, ctx.Err())
 			}
 		})
-		p.index.open = nil // it would answer some
+		p.indexHooks().DropOpenSection() // it would answer some
 		for name, read := range p.readsOf() {
 			if name == "Prefetch" { // it skips local entries, so it needs no peer
 				ok(t, read(p.Reader(t.Context(), ReachPeers)))

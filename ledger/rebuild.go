@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/search/index"
 	"github.com/exonode/exonode/internal/storage/damage"
 	"github.com/exonode/exonode/internal/storage/erasure"
 	"github.com/exonode/exonode/ledger/segments"
@@ -144,7 +146,7 @@ func (s *Store) derive(o Options, f Folder, progress func(uint64)) error {
 		w := writer{batch: s.db.NewBatchWithSize(batchSize(u)), keys: s.keys, known: func(keyDigest) {}}
 		w.slots(u)
 		w.postings(u.Entries)
-		s.markNames(&w, u.Entries)
+		s.index.MarkNames(w.set, u.Entries)
 		addUnread(unread, files, u.Entries)
 		for _, r := range u.Redact {
 			// Open erases an envelope that is still there, or half erased.
@@ -163,11 +165,7 @@ func (s *Store) derive(o Options, f Folder, progress func(uint64)) error {
 	}
 	return s.guard("rebuild", func() error {
 		w := writer{batch: s.db.NewBatch()}
-		if s.names.all() != nil { // a repair may bring more names
-			for section := range unread {
-				w.set(namedSectionKey(section), nil)
-			}
-		}
+		s.index.MarkUnread(w.set, maps.Keys(unread))
 		row := metaRow{f.Target(), state != nil}
 		if state != nil {
 			w.set([]byte{byte(tableState)}, state)
@@ -184,7 +182,7 @@ func addUnread(sections map[uint64]bool, files *segments.Files, entries []chain.
 		isRequest := e.Key.Workspace == systemWorkspace && e.Kind == escalateKind
 		lacks := e.Envelope == nil || isRequest && e.Beside == nil
 		if lacks && !files.Erased(erasure.PlaceOf(chain.Redaction{Sequence: e.Sequence, Beside: isRequest})) {
-			sections[e.Sequence/sectionSize] = true
+			sections[e.Sequence/index.SectionSize] = true
 		}
 	}
 }

@@ -128,6 +128,7 @@ func (p *past) check(t *testing.T, disk vfs.FS, what string) chain.Meta {
 			t.Fatalf("%s: the key of entry %d of %d has slot %v (%t, %v)", what, seq, meta.Head.Size, slot, found, err)
 		}
 	}
+	s.index.Wait() // the check expects an index that has stopped growing
 	if err := s.checkRows(context.Background(), s.view.Load()); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/exonode/exonode/internal/search/index"
 )
 
 // This file contains the checks that verification of a stopped store makes besides those of the
@@ -28,8 +30,8 @@ type rowCheck struct {
 	// sums is set before summed is done. It stays nil if keys must be looked up one by one.
 	sums   *slotSums
 	summed sync.WaitGroup
-	seen   seenSections
-	// unmarked is the first error of checkMarked for an entry that the verifier has seen.
+	seen   *index.Seen
+	// unmarked is the first error of CheckMarked for an entry that the verifier has seen.
 	unmarked atomic.Pointer[error]
 }
 
@@ -42,7 +44,7 @@ func (s *Store) checkRows(ctx context.Context, v *view) error {
 // startRowCheck starts the passes of checkRows. It calls progress, unless nil, from one goroutine at a time.
 func (s *Store) startRowCheck(ctx context.Context, v *view, progress func(percent int)) *rowCheck {
 	c := new(rowCheck)
-	c.seen = seenSections{open: make(map[uint64]*seenSection), full: make(chan *seenSection), ended: make(chan struct{})}
+	c.seen = index.NewSeen()
 	spaces := []space{mainSpace}
 	if v.moving {
 		spaces = append(spaces, stagingSpace)
@@ -68,10 +70,13 @@ func (s *Store) startRowCheck(ctx context.Context, v *view, progress func(percen
 			return nil
 		},
 	}
-	for _, index := range indexes {
-		passes = append(passes, func(ctx context.Context) error { return s.checkPostings(ctx, spaces, index.table, v) })
+	for _, postings := range indexes {
+		passes = append(passes, func(ctx context.Context) error { return s.checkPostings(ctx, spaces, postings.table, v) })
 	}
-	passes = append(passes, func(ctx context.Context) error { return s.checkSearchIndex(ctx, v, c.seen.all) })
+	passes = append(passes, func(ctx context.Context) error {
+		r := s.Reader(ctx, ReachPeers).entered()
+		return r.index().Verify(c.seen, func(n uint64) { countChecked(ctx, n) })
+	})
 	passes = append(passes, func(context.Context) error { return checkFiles() })
 
 	c.errors = make([]error, len(passes))
@@ -89,7 +94,7 @@ func (s *Store) startRowCheck(ctx context.Context, v *view, progress func(percen
 
 // wait returns the error of the first pass that failed, whichever failed earliest. Call it once.
 func (c *rowCheck) wait() error {
-	close(c.seen.ended)
+	c.seen.End()
 	c.passes.Wait()
 	if err := c.unmarked.Load(); err != nil {
 		c.errors = append(c.errors, *err)

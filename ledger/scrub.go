@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/search/index"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -28,8 +29,8 @@ func (s *Store) Scrub(ctx context.Context, step func(done, total uint64, bytes i
 	}
 	c := scrub{store: s, ctx: ctx, step: step, view: s.view.Load()}
 	phases := []func() error{c.files, c.entries, c.slots, c.sections}
-	for _, index := range indexes {
-		phases = append(phases, func() error { return c.postings(index.table) })
+	for _, postings := range indexes {
+		phases = append(phases, func() error { return c.postings(postings.table) })
 	}
 	if c.view.inRows {
 		phases = phases[:1] // the tables have everything
@@ -121,7 +122,7 @@ func (c *scrub) entries() error {
 			if previous, err = checkEntry(seq, e, previous); err != nil {
 				return s.fail(err)
 			}
-			if err := s.checkMarked(&chain.Record{Sequence: seq, Envelope: e[segments.Envelope], Beside: e[segments.Beside]}); err != nil {
+			if err := s.index.CheckMarked(&chain.Record{Sequence: seq, Envelope: e[segments.Envelope], Beside: e[segments.Beside]}); err != nil {
 				return s.fail(err)
 			}
 			size += len(e[segments.Header]) + len(e[segments.Envelope]) + len(e[segments.Beside]) + len(e[segments.Tiles])
@@ -282,28 +283,12 @@ func (c *scrub) rows(t table, done *uint64, check func(key, value []byte, size u
 	return nil
 }
 
-// sections compares the search index with the headers, except where these are damaged or archived.
+// sections compares the search index and the name index with the entries.
 func (c *scrub) sections() error {
-	s := c.store
-	check := indexCheck{reader: s.Reader(c.ctx, ReachPeers), stored: s.summaries()}
-	if err := check.sumHashes(func(bytes int) error { return c.advance(0, bytes) }); err != nil {
-		return err
+	isDamaged := func(entries segments.Range) bool {
+		_, found := c.store.damage.overlap(span{entries.From, entries.To})
+		return found
 	}
-	for section, sum := range check.stored {
-		entries := sectionSpan(uint64(section))
-		segment, _ := s.files.At(entries.from) // the layout is loaded
-		_, damaged := s.damage.overlap(entries)
-		indexed := sum != nil && entries.to <= c.size
-		if !indexed || damaged || segment.Tier == segments.Archived {
-			continue
-		}
-		if err := check.section(uint64(section), check.reader.eachHeader); err != nil && !IsEntryDamage(err) {
-			return err
-		}
-		// A section's headers take about a MiB.
-		if err := c.advance(entries.to, scrubBytes); err != nil {
-			return err
-		}
-	}
-	return c.names()
+	pass := index.ScrubPass{Size: c.size, Damaged: isDamaged, Advance: c.advance}
+	return c.store.Reader(c.ctx, ReachPeers).index().Scrub(pass)
 }

@@ -21,35 +21,6 @@ import (
 	"github.com/exonode/exonode/ledger/ledgertest"
 )
 
-func TestLookahead(t *testing.T) {
-	for _, test := range []struct{ want, read, ahead int }{
-		{0, 0, minAhead},
-		{0, 3, 4 * minAhead},
-		{0, 1 << 20, maxAhead},
-		{1, 0, 1},
-		{100, 0, 100},
-		{100, 99, 1},
-		{100, 100, minAhead},
-		{seek.All, 0, maxAhead},
-		{seek.All, 1 << 20, maxAhead},
-	} {
-		s := search{query: seek.Query{Want: test.want}, read: test.read}
-		if got := s.lookahead(); got != test.ahead {
-			t.Errorf("%+v: got %d", test, got)
-		}
-	}
-}
-
-func TestExtraReadersAreShared(t *testing.T) {
-	var readers extraReaders
-	first := readers.take(maxReaders + 1)
-	second := readers.take(1)
-	readers.release(first)
-	if third := readers.take(1); first != mostReaders() || second != 0 || third != 1 {
-		t.Errorf("three searches got %d, %d and %d readers", first, second, third)
-	}
-}
-
 // TestHintsKeepResults compares searches of the archive with and without hints, and counts what the hints download.
 func TestHintsKeepResults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -137,6 +108,7 @@ func TestSearchOfLargePayloads(t *testing.T) {
 		t.Skip("make test-full runs it; TestHintsKeepResults covers the requests of searches")
 	}
 	const count = 8
+	const maxReaders = 8 // the most that a search uses
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(maxReaders))
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewCrashableMem()
@@ -159,7 +131,7 @@ func TestSearchOfLargePayloads(t *testing.T) {
 		}
 		m.closeSegment()
 		ok(t, s.Commit(c.next(sectionSize+100)))
-		s.background.Wait() // or the indexer might read from the archive
+		s.awaitBackground() // or the indexer might read from the archive
 		if problems := m.sync(); problems != "" {
 			t.Fatal(problems)
 		}

@@ -3,13 +3,11 @@ package ledger
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"iter"
 	"maps"
-	"math"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -22,9 +20,33 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/search/index"
 	"github.com/exonode/exonode/internal/search/seek"
 	"github.com/exonode/exonode/ledger/ledgertest"
 )
+
+// These describe the stored form of the search index.
+const (
+	sectionSize        = index.SectionSize
+	namedSectionPrefix = "t\xfb"
+	summaryPrefix      = "t\xfc"
+	hashPrefix         = "t\xfd"
+	oldPrefix          = "t\xff"
+	columnActor        = 10
+	columns            = 14
+)
+
+func sectionKey(prefix string, section uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte(prefix), section)
+}
+
+func (s *Store) indexHooks() index.TestHooks { return index.TestHooks{Index: s.index} }
+
+// awaitBackground waits for the goroutines of the store and its index, except for the purge of names.
+func (s *Store) awaitBackground() {
+	s.background.Wait()
+	s.index.Wait()
+}
 
 // searched makes a chain whose entries differ in all columns, and remembers their headers.
 type searched struct {
@@ -167,7 +189,7 @@ func (c *searched) check(t *testing.T, s *Store, scans int) {
 			ok(t, err)
 			if admitted(rec.Sequence) {
 				got = append(got, rec.Sequence)
-			} else if s.summaries().of(rec.Sequence/sectionSize) != nil && s.Unindexed() == 0 && i > 0 {
+			} else if rec.Sequence/sectionSize < size/sectionSize && s.Unindexed() == 0 && i > 0 {
 				t.Fatalf("%+v yields entry %d, which isn't admitted", q, rec.Sequence)
 			}
 		}
@@ -212,28 +234,34 @@ func (c *searched) check(t *testing.T, s *Store, scans int) {
 
 // withoutIndexer makes a store write as earlier releases do, until it is closed.
 func (s *Store) withoutIndexer() {
-	s.background.Wait()
-	s.index.begun = math.MaxUint64 / sectionSize
+	s.awaitBackground()
+	s.indexHooks().SkipSections()
 }
 
 // forget removes sections from the search index.
 func (s *Store) forget(t *testing.T, sections ...uint64) {
-	s.background.Wait()
-	list := []*summary(slices.Clone(s.summaries()))
+	s.awaitBackground()
 	for _, section := range sections {
-		list[section] = nil
-		ok(t, s.db.Delete(summaryKey(section), pebble.NoSync))
+		ok(t, s.db.Delete(sectionKey(summaryPrefix, section), pebble.NoSync))
 	}
-	s.index.stored.Store(&list)
+	ok(t, s.index.LoadSummaries())
+}
+
+// addOldSection adds a section to the index of earlier releases.
+func (s *Store) addOldSection(t *testing.T, section uint64) {
+	rows, err := s.indexHooks().OldRows(t.Context(), section)
+	ok(t, err)
+	for key, row := range rows {
+		ok(t, s.db.Set(key, row, pebble.NoSync))
+	}
 }
 
 func wantSections(t *testing.T, s *Store, want uint64) {
 	t.Helper()
-	s.background.Wait()
-	s.mu.Lock() // a timer may start the backfill again, which must follow the wait
-	defer s.mu.Unlock()
-	if s.Meta().Head.Size/sectionSize-s.Unindexed()/sectionSize != want {
-		t.Fatalf("the search index lacks %d of %d entries, want %d sections", s.Unindexed(), s.Meta().Head.Size, want)
+	s.awaitBackground()
+	unindexed := s.indexHooks().Unindexed() // a timer may start the backfill again, which must follow the wait
+	if s.Meta().Head.Size/sectionSize-unindexed/sectionSize != want {
+		t.Fatalf("the search index lacks %d of %d entries, want %d sections", unindexed, s.Meta().Head.Size, want)
 	}
 }
 
@@ -286,7 +314,7 @@ func evicted(t *testing.T) (m *member, c *searched, requests *atomic.Int32) {
 	ok(t, s.Commit(c.next(3*sectionSize+100)))
 	m.closeSegment()
 	ok(t, s.Commit(c.next(sectionSize+100)))
-	s.background.Wait() // or the indexer might read from the archive
+	s.awaitBackground() // or the indexer might read from the archive
 	if problems := m.sync(); problems != "" || m.Usage().Archive == nil {
 		t.Fatal(problems)
 	}
@@ -344,11 +372,7 @@ func TestQuestionsSpareTheArchive(t *testing.T) {
 
 		// After an upgrade, the old index narrows searches.
 		for section := range uint64(3) {
-			var old oldSection
-			ok(t, m.unbounded().eachHeader(sectionSpan(section), old.add))
-			for key, row := range old.rows(section) {
-				ok(t, m.db.Set(key, row, pebble.NoSync))
-			}
+			m.addOldSection(t, section)
 		}
 		m.forget(t, 0, 1, 2)
 		c.check(t, m.Store, 25)
@@ -386,23 +410,21 @@ func TestSearchIndexIsChecked(t *testing.T) {
 	ok(t, err)
 	ok(t, s.Commit(c.next(sectionSize)))
 	wantSections(t, s, 1)
-	var old oldSection
-	ok(t, s.unbounded().eachHeader(sectionSpan(0), old.add))
-	for key, row := range old.rows(0) {
-		ok(t, s.db.Set(key, row, pebble.NoSync))
-	}
-	rows, sorts := map[string][]byte{string(hashKey(columnActor, 7, 1)): nil}, make(map[string]bool)
-	ok(t, s.eachWithPrefix("t", func(key, row []byte) error {
+	s.addOldSection(t, 0)
+	rows, sorts := map[string][]byte{string(sectionKey(hashPrefix+string([]byte{columnActor, 7}), 1)): nil}, make(map[string]bool)
+	ok(t, s.each(mainSpace, tableTile, func(key, row []byte) error {
 		if sort := string(key[:3]); !strings.HasPrefix(sort, hashPrefix) || !sorts[sort] {
 			rows[string(key)], sorts[sort] = bytes.Clone(row), true
 		}
 		return nil
 	}))
-	if len(rows) != 2+int(columns)+5 {
+	if len(rows) != 2+columns+5 {
 		t.Fatalf("there are %d sorts of rows", len(rows))
 	}
 	s.readOnly = true
-	check := func() error { return s.checkSearchIndex(t.Context(), s.view.Load(), func(func(*seenSection) bool) {}) }
+	seen := index.NewSeen()
+	seen.End()
+	check := func() error { return s.Reader(t.Context(), ReachPeers).index().Verify(seen, func(uint64) {}) }
 	for i, key := range slices.Sorted(maps.Keys(rows)) {
 		if !inSample(i, 4) {
 			continue
@@ -429,8 +451,8 @@ func TestSearchIndexIsChecked(t *testing.T) {
 	s, err = Open("ledger", Options{FS: disk})
 	ok(t, err)
 	wantSections(t, s, 1)
-	if n, err := s.oldSections(); n != 0 || err != nil {
-		t.Errorf("the old index still has %d sections: %v", n, err)
+	if key, err := s.lastKey([]byte(oldPrefix), tableEnd(mainSpace, tableTile)); key != nil || err != nil {
+		t.Errorf("the old index still has row %q: %v", key, err)
 	}
 	ok(t, s.Close())
 }
@@ -448,50 +470,6 @@ func TestIndexerSurvivesDamage(t *testing.T) {
 	ok(t, s.Commit(b.NextN(sectionSize, 0)))
 	wantSections(t, s, 0)
 	ok(t, s.Commit(b.NextN(1, 0)), s.Close())
-}
-
-// TestSearchRows pins the stored format.
-func TestSearchRows(t *testing.T) {
-	builder, verdict := ledgertest.NewBuilder(1), &chain.Verdict{Gate: "g", Decision: chain.Warn, PolicyHash: chain.Hash{1}, Profile: "thresholds/1"}
-	b, old := newSectionBuilder(0, nil), oldSection{}
-	for seq, id := range []string{"order-2-longer", "order-10", "x"} {
-		e := ledgertest.Event(0, 0)
-		e.ID, e.ClientTime = id, int64(3-seq)<<24
-		if seq == 2 {
-			e.Causes, builder.Verdict = []uint64{0, 1}, verdict
-			e.Workspace, e.Kind, e.Payload = "system", "governance.deny", []byte(`{"workspace":"w","kind":"k","source":"s","reason":"r"}`)
-		}
-		sealed := builder.Seal(&e)
-		ok(t, b.add(sealed.Header, &chain.Layout{}, func() ([]byte, error) { return sealed.Envelope, nil }))
-		ok(t, old.add(&sealed.Record))
-	}
-	got := fmt.Sprintf("%+v\n", *b.summary())
-	for _, rows := range []iter.Seq2[[]byte, []byte]{b.rows(), old.rows(0)} {
-		for key, row := range rows {
-			got += fmt.Sprintf("%x %q\n", key, row)
-		}
-	}
-	if want, err := os.ReadFile("testdata/search-rows.txt"); got != string(want) {
-		t.Errorf("the rows are\n%s\nwant\n%s%v", got, want, err)
-	}
-}
-
-// FuzzSearchRow checks that no row makes a search panic, or name an entry outside its section.
-func FuzzSearchRow(f *testing.F) {
-	f.Add([]byte("\x00\x08order-10\x00\x01\x06\x022-\xff\xff"), "order-2")
-	f.Add([]byte("\x02\x01a\x01b\x00\x07"), "")
-	f.Add([]byte("\x00\x00\x00\x00\x00\x80\x02\xff\xff\x00\x01"), "")
-	f.Fuzz(func(t *testing.T, row []byte, prefix string) {
-		idPlaces(row, []byte(prefix))
-		decodeTimes(row, make([]int64, 2))
-		seek.DecodeTopic(0, row)
-		if n, ok := decodeNames(row, 2); ok {
-			n.value(1)
-		}
-		if seqs, _ := appendHashed(nil, row, [restBytes]byte{}, 0); len(seqs) > 0 && slices.Max(seqs) >= sectionSize {
-			t.Fatalf("the entries are %d", seqs)
-		}
-	})
 }
 
 // million returns a store of a million entries with random IDs. Each subject has four entries, far apart.
@@ -516,7 +494,7 @@ func million(b *testing.B) (*Store, chain.Header) {
 			b.Fatal(err)
 		}
 	}
-	s.background.Wait()
+	s.awaitBackground()
 	h, err := s.unbounded().headerAt(504_711)
 	if err != nil || s.db.Flush() != nil {
 		b.Fatal(err, s.Err())
@@ -555,41 +533,19 @@ func BenchmarkSearch(b *testing.B) {
 		})
 	}
 	b.Run("indexing", func(b *testing.B) {
-		index, err := s.db.EstimateDiskUsage([]byte(summaryPrefix), tableEnd(mainSpace, tableTile))
+		indexed, err := s.db.EstimateDiskUsage([]byte(summaryPrefix), tableEnd(mainSpace, tableTile))
 		all, allErr := s.db.EstimateDiskUsage([]byte{0}, []byte{0xff})
-		sections := uint64(len(s.summaries()))
+		sections := s.Meta().Head.Size / sectionSize
 		for i := uint64(0); b.Loop() && err == nil; i++ {
-			builder := newSectionBuilder(i%sections, nil)
-			if err = s.unbounded().readSection(builder, sectionSpan(i%sections).to); err == nil {
-				err = s.storeSection(builder)
-			}
+			err = s.indexHooks().StoreSection(b.Context(), i%sections)
 		}
 		if err != nil || allErr != nil {
 			b.Fatal(err, allErr)
 		}
 		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*sectionSize), "ns/entry")
-		b.ReportMetric(float64(index)/1e6, "index-B/entry")
+		b.ReportMetric(float64(indexed)/1e6, "index-B/entry")
 		b.ReportMetric(float64(all)/1e6, "database-B/entry")
 	})
-}
-
-func TestIDsAreSorted(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 1))
-	for _, prefix := range []string{"", "order-", strings.Repeat("x", 250)} {
-		var b idsBuilder
-		for range sectionSize {
-			id := []byte(prefix)
-			for range rng.IntN(12) {
-				id = append(id, "\x00\x01\xff"[rng.IntN(3)])
-			}
-			b.add(id)
-		}
-		want := slices.Clone(b.ids)
-		slices.SortStableFunc(want, func(x, y placedID) int { return bytes.Compare(b.of(x), b.of(y)) })
-		if !slices.Equal(b.sorted(), want) {
-			t.Errorf("IDs that begin with %q are out of order", prefix)
-		}
-	}
 }
 
 // TestSeenHeadersAreChecked checks that the index is compared with the headers that a verifier passes, in any order.

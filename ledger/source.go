@@ -156,9 +156,9 @@ func (src Source) StartIndexCheck(ctx context.Context, slots bool, progress func
 	}
 	c := s.startRowCheck(ctx, s.view.Load(), progress)
 	see = func(entries []chain.Entry) bool {
-		c.seen.add(entries)
+		c.seen.Add(entries)
 		for i := range entries {
-			if err := s.checkMarked(&entries[i].Record); err != nil {
+			if err := s.index.CheckMarked(&entries[i].Record); err != nil {
 				c.unmarked.CompareAndSwap(nil, new(err))
 			}
 		}

@@ -159,7 +159,7 @@ func (s *Store) stage(u *chain.Update) error {
 	w := writer{batch: s.db.NewBatchWithSize(batchSize(u)), space: stagingSpace, keys: s.keys, known: s.filterKey, buf: s.scratch}
 	w.sortedSlots(u)
 	w.postings(u.Entries)
-	s.markNames(&w, u.Entries)
+	s.index.MarkNames(w.set, u.Entries)
 	s.scratch = w.buf
 	for _, r := range u.Redact {
 		w.set(appendRedactedKey(nil, stagingSpace, erasure.PlaceOf(r)), nil)

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/search/index"
 	"github.com/exonode/exonode/internal/storage/archive"
 	"github.com/exonode/exonode/internal/storage/erasure"
 	"github.com/exonode/exonode/ledger/segments"
@@ -79,15 +80,13 @@ type Store struct {
 	nextFilter *filter
 	filtered   uint64
 
-	index searchIndex
-	names nameIndex
-	// archiveReaders is shared by all searches.
-	archiveReaders extraReaders
+	// index answers searches. It has its own goroutines, and its locks come after mu.
+	index *index.Index
 
 	// moved is closed while no promoted range waits to be moved; guarded by mu.
 	moved chan struct{}
 	stop  chan struct{} // closed by Close to end background work
-	// background counts the goroutines that move rows, fill filters, sync and extend the search index.
+	// background counts the goroutines that move rows, fill filters and sync.
 	background sync.WaitGroup
 
 	failure  atomic.Pointer[error]
@@ -183,13 +182,14 @@ func (s *Store) Close() error {
 		s.damage.replace(nil)
 		s.archive.close()
 		s.mu.Lock()
-		s.stopBackfill()
+		s.index.Stop()
 		s.mu.Unlock()
 		s.background.Wait()
-		s.stopNamePurge()
+		s.index.Close()
 		// A write may have started more background work in the meantime. It ends when it sees
 		// closed.
 		defer s.background.Wait()
+		defer s.index.Wait()
 		s.open.Lock()
 		defer s.open.Unlock()
 		s.closed = true

@@ -8,6 +8,15 @@ import (
 	"github.com/exonode/exonode/ledger/segments"
 )
 
+const (
+	// A scan reads about this many entries, or this many bytes, at a time. Between reads it holds
+	// no resources of the database.
+	scanEntries = 128
+	scanBytes   = 1 << 20
+	// headerScanBytes is smaller, so that a read of headers skips large payloads.
+	headerScanBytes = 32 << 10
+)
+
 // viewReader reads the entries of one view. It waits as a Reader with its context and reach does.
 type viewReader struct {
 	*view

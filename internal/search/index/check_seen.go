@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"sync"
@@ -6,8 +6,8 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// seenSections gathers the headers that a verifier reads, so that the check needn't read and decode them again.
-type seenSections struct {
+// Seen gathers the headers that a verifier reads, so that the check needn't read and decode them again.
+type Seen struct {
 	mu   sync.Mutex
 	open map[uint64]*seenSection
 	// full passes each complete section on, until ended is closed.
@@ -15,16 +15,25 @@ type seenSections struct {
 	ended chan struct{}
 }
 
+// NewSeen returns a Seen for one call of Reader.Verify.
+func NewSeen() *Seen {
+	return &Seen{open: make(map[uint64]*seenSection), full: make(chan *seenSection), ended: make(chan struct{})}
+}
+
+// End says that no more entries follow. Call it once.
+func (s *Seen) End() { close(s.ended) }
+
 type seenSection struct {
 	number  uint64
 	count   int
-	headers [sectionSize][]byte
+	headers [SectionSize][]byte
 }
 
-// add copies the headers of some entries of one section. Each entry comes at most once, in any order.
-func (s *seenSections) add(entries []chain.Entry) {
+// Add copies the headers of some entries of one section. Each entry comes at most once, in any order. It is safe
+// for concurrent use, and may wait for Reader.Verify.
+func (s *Seen) Add(entries []chain.Entry) {
 	size := 0
-	number := entries[0].Record.Sequence / sectionSize
+	number := entries[0].Record.Sequence / SectionSize
 	for i := range entries {
 		size += len(entries[i].Record.Header)
 	}
@@ -41,7 +50,7 @@ func (s *seenSections) add(entries []chain.Entry) {
 		section.headers[r.Sequence&placeMask] = own[start:]
 	}
 	section.count += len(entries)
-	if section.count < sectionSize {
+	if section.count < SectionSize {
 		s.mu.Unlock()
 		return
 	}
@@ -67,7 +76,7 @@ func (s *seenSection) each(entries span, use func(*chain.Record) error) error {
 }
 
 // all yields the complete sections until ended is closed.
-func (s *seenSections) all(yield func(*seenSection) bool) {
+func (s *Seen) all(yield func(*seenSection) bool) {
 	for {
 		select {
 		case section := <-s.full:

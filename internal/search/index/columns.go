@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"bytes"
@@ -13,7 +13,7 @@ import (
 // entries of one section, and an entry's place is its distance from the first of them.
 
 // places is a set of places.
-type places [sectionSize / 64]uint64
+type places [SectionSize / 64]uint64
 
 // placesOf returns the places of some entries of one section.
 func placesOf(entries span) (p places) {
@@ -137,7 +137,7 @@ type names struct {
 // decodeNames decodes a row for a number of entries.
 func decodeNames(row []byte, entries int) (n names, ok bool) {
 	count, row, ok := takeUvarint(row)
-	if !ok || count == 0 || count > sectionSize {
+	if !ok || count == 0 || count > SectionSize {
 		return n, false
 	}
 	n.values = make([][]byte, count)

@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"iter"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -24,31 +23,30 @@ import (
 // Headers and acts never change, so rows never change either. A section's rows are one batch, which follows those of its
 // entries in Pebble's log. A crash therefore leaves only whole sections, and none beyond the head.
 //
-// The same commits and the same backfill supply the name index (nameindex.go).
+// The same commits and the same backfill supply the name index (names.go).
 
-// searchIndex is the state of the search index.
-type searchIndex struct {
-	// stored has the summaries by section, and nil for a section that is missing. Its slices don't change.
-	stored atomic.Pointer[[]*summary]
-	// mu guards open, and serialises changes of stored.
+// background is the state of the goroutines that extend the index and purge names.
+type background struct {
+	// jobs counts the backfill and the goroutines that store a section. purge counts the purge.
+	jobs, purge sync.WaitGroup
+
+	// mu guards the following fields.
 	mu sync.Mutex
-	// open has the first entries of a recent section, or is nil.
-	open  *sectionBuilder
-	codec rowCodec
-
-	// Store.mu guards the following fields. full has the sections that a commit has completed, and begun is the number of
-	// sections that were left to a goroutine.
-	full  []*sectionBuilder
+	// stopped is set once neither the backfill nor the purge may start.
+	stopped bool
+	// begun is the number of sections that were left to a goroutine.
 	begun uint64
-	// cancel ends the backfill, and is nil unless that runs. again makes it start another pass.
-	cancel context.CancelFunc
-	again  bool
+	// cancelBackfill is nil unless the backfill runs. again makes it start another pass.
+	cancelBackfill context.CancelFunc
+	again          bool
 	// retry starts the backfill after a pass that has failed. It may be nil.
 	retry  *time.Timer
 	delays backoff.Delays
+	// cancelPurge is nil until the purge runs.
+	cancelPurge context.CancelFunc
 }
 
-// summaries is a value of searchIndex.stored.
+// summaries is a value of Index.stored.
 type summaries []*summary
 
 func (list summaries) of(section uint64) *summary {
@@ -58,69 +56,56 @@ func (list summaries) of(section uint64) *summary {
 	return list[section]
 }
 
-func (s *Store) summaries() summaries {
-	if list := s.index.stored.Load(); list != nil {
+func (x *Index) summaries() summaries {
+	if list := x.stored.Load(); list != nil {
 		return *list
 	}
 	return nil
 }
 
 // Unindexed returns the number of entries in the complete sections that the search index lacks. Searches read those entries.
-func (s *Store) Unindexed() (entries uint64) {
-	list := s.summaries()
-	for section := range s.Meta().Head.Size / sectionSize {
-		if list.of(section) == nil || s.lacksNames(section) {
-			entries += sectionSize
+func (x *Index) Unindexed() (entries uint64) {
+	list := x.summaries()
+	for section := range x.store.Size() / SectionSize {
+		if list.of(section) == nil || x.lacksNames(section) {
+			entries += SectionSize
 		}
 	}
 	return entries
 }
 
-// loadSummaries reads the summaries of the search index.
-func (s *Store) loadSummaries(v *view) error {
+// LoadSummaries reads which sections the index has. Until then, all count as missing.
+func (x *Index) LoadSummaries() error { return wrap("load the search index", x.loadSummaries()) }
+
+func (x *Index) loadSummaries() error {
+	size := x.store.Size()
 	var list []*summary
-	err := s.eachWithPrefix(summaryPrefix, func(key, value []byte) error {
+	err := x.eachWithPrefix(summaryPrefix, func(key, value []byte) error {
 		sum := new(summary)
 		if n, _ := binary.Decode(value, binary.BigEndian, sum); n == 0 || n != len(value) || len(key) != len(summaryKey(0)) {
-			return corrupt("database", nil, "row %q is malformed", key)
+			return x.corrupt("database", nil, "row %q is malformed", key)
 		}
 		section := seqOf(key)
-		if section >= v.meta.Head.Size/sectionSize {
-			return corrupt("index", nil, "the search index has section %d, the chain has %d entries", section, v.meta.Head.Size)
+		if section >= size/SectionSize {
+			return x.corrupt("index", nil, "the search index has section %d, the chain has %d entries", section, size)
 		}
 		missing := make([]*summary, section-uint64(len(list)))
 		list = append(list, missing...)
 		list = append(list, sum)
 		return nil
 	})
-	s.index.stored.Store(&list)
+	x.stored.Store(&list)
 	return err
 }
 
-// eachWithPrefix passes some rows to a function, in order, until that fails.
-func (s *Store) eachWithPrefix(prefix string, use func(key, value []byte) error) error {
-	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte(prefix), UpperBound: keyAfter([]byte(prefix))})
-	if err != nil {
-		return err
-	}
-	for ok := iter.First(); ok && err == nil; ok = iter.Next() {
-		var value []byte
-		if value, err = iter.ValueAndErr(); err == nil {
-			err = use(iter.Key(), value)
-		}
-	}
-	return errors.Join(err, iter.Close())
-}
-
-// gather adds committed entries to the open section, if that has all earlier ones. Callers hold mu.
-func (s *Store) gather(entries []chain.Sealing) {
-	x := &s.index
+// Gather adds committed entries to the open section, if that has all earlier ones. Only the writer calls it.
+func (x *Index) Gather(entries []chain.Sealing) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for i := range entries {
 		e := &entries[i]
-		if e.Sequence%sectionSize == 0 {
-			x.open = newSectionBuilder(e.Sequence/sectionSize, x.open)
+		if e.Sequence%SectionSize == 0 {
+			x.open = x.newSectionBuilder(e.Sequence/SectionSize, x.open)
 		}
 		if x.open == nil || x.open.entries.to != e.Sequence {
 			continue
@@ -131,7 +116,7 @@ func (s *Store) gather(entries []chain.Sealing) {
 			continue
 		}
 		x.open.erasable.add(&e.Record)
-		if x.open.entries.to%sectionSize == 0 {
+		if x.open.entries.to%SectionSize == 0 {
 			x.full = append(x.full, x.open)
 		}
 	}
@@ -140,17 +125,17 @@ func (s *Store) gather(entries []chain.Sealing) {
 // openSection returns the newest section, up to an entry of it or further. After a start or a catch-up, it reads the
 // section from the disk, and lets commits continue it. It returns nil if that fails.
 func (r Reader) openSection(to uint64) *sectionBuilder {
-	x := &r.store.index
-	entries := sectionSpan((to - 1) / sectionSize)
+	x := r.index
+	entries := sectionSpan((to - 1) / SectionSize)
 	if b := x.copyOfOpen(span{entries.from, to}); b != nil {
 		return b
 	}
-	b := newSectionBuilder(entries.from/sectionSize, nil)
-	r.reach = ReachDisk
-	if err := r.readSection(b, min(entries.to, r.store.Meta().Head.Size)); err != nil {
+	b := x.newSectionBuilder(entries.from/SectionSize, nil)
+	r = r.local()
+	if err := r.readSection(b, min(entries.to, x.store.Size())); err != nil {
 		return nil
 	}
-	if r.store.names.named(entries.from / sectionSize) {
+	if x.names.named(entries.from / SectionSize) {
 		var err error
 		if b.erasable, err = r.readNames(b.entries); err != nil {
 			return nil
@@ -165,7 +150,7 @@ func (r Reader) openSection(to uint64) *sectionBuilder {
 }
 
 // copyOfOpen returns a copy of the open section if that has the given first entries of a section, and otherwise nil.
-func (x *searchIndex) copyOfOpen(entries span) *sectionBuilder {
+func (x *Index) copyOfOpen(entries span) *sectionBuilder {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.open == nil || x.open.entries.from != entries.from || x.open.entries.to < entries.to {
@@ -174,56 +159,64 @@ func (x *searchIndex) copyOfOpen(entries span) *sectionBuilder {
 	return new(*x.open)
 }
 
-// startIndexer starts the work on the sections that are complete. Callers hold mu.
-func (s *Store) startIndexer() {
-	x := &s.index
-	s.startNamePurge()
+// StartWork starts the work on the sections that are complete. The writer calls it after loading the index, and
+// whenever Store.Size reflects another batch.
+func (x *Index) StartWork() {
+	x.work.mu.Lock()
+	defer x.work.mu.Unlock()
+	x.startNamePurge()
 	for _, b := range x.full {
-		if b.entries.from == x.begun*sectionSize {
-			x.begun++
-			s.background.Go(func() {
-				s.addNames(b.entries.from/sectionSize, &b.erasable, "")
-				_ = s.storeSection(b) // after an error, the store is closed or has failed
+		if b.entries.from == x.work.begun*SectionSize {
+			x.work.begun++
+			x.work.jobs.Go(func() {
+				x.addNames(b.entries.from/SectionSize, &b.erasable, "")
+				_ = x.storeSection(b) // after an error, the store is closed or has failed
 			})
 		}
 	}
 	x.full = nil
-	if x.begun < s.Meta().Head.Size/sectionSize {
-		x.begun = s.Meta().Head.Size / sectionSize
-		s.startBackfill()
+	if x.work.begun < x.store.Size()/SectionSize {
+		x.work.begun = x.store.Size() / SectionSize
+		x.startBackfill()
 	}
 }
 
 // storeSection adds a complete section to the index.
-func (s *Store) storeSection(b *sectionBuilder) error {
-	if err := s.enter(); err != nil {
-		return err
-	}
-	defer s.leave()
-	section := b.entries.from / sectionSize
+func (x *Index) storeSection(b *sectionBuilder) error {
+	section := b.entries.from / SectionSize
 	sum := b.summary()
-	err := s.guard("extend the search index", func() error {
-		w := writer{batch: s.db.NewBatchWithSize(48 * sectionSize)}
-		for key, row := range b.rows() {
-			w.set(key, s.index.codec.encode(key, row))
-		}
-		w.set(summaryKey(section), sum.row())
-		return w.apply(s.db, pebble.NoSync)
-	})
+	err := x.store.Write("extend the search index", func() error { return x.writeSection(b, sum) })
 	if err != nil {
 		return err
 	}
-	s.index.mu.Lock()
-	defer s.index.mu.Unlock()
-	list := []*summary(s.summaries())
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	list := []*summary(x.summaries())
 	if n := uint64(len(list)); section < n {
 		list = slices.Clone(list)
 	} else {
 		list = append(list, make([]*summary, section+1-n)...)
 	}
 	list[section] = sum
-	s.index.stored.Store(&list)
+	x.stored.Store(&list)
 	return nil
+}
+
+// writeSection applies a section's rows as one batch.
+func (x *Index) writeSection(b *sectionBuilder, sum *summary) error {
+	batch := x.db.NewBatchWithSize(48 * SectionSize)
+	for key, row := range b.rows() {
+		if err := batch.Set(key, x.codec.encode(key, row), nil); err != nil {
+			return err
+		}
+	}
+	if err := batch.Set(summaryKey(b.entries.from/SectionSize), sum.row(), nil); err != nil {
+		return err
+	}
+	if err := x.db.Apply(batch, pebble.NoSync); err != nil {
+		return err
+	}
+	return batch.Close()
 }
 
 func (s *summary) row() []byte {
@@ -231,70 +224,75 @@ func (s *summary) row() []byte {
 	return row
 }
 
-// startBackfill makes the backfill pass over the sections once more. Callers hold mu.
-func (s *Store) startBackfill() {
-	x := &s.index
-	select {
-	case <-s.stop:
+// startBackfill makes the backfill pass over the sections once more. Callers hold work.mu.
+func (x *Index) startBackfill() {
+	if x.work.stopped {
 		return
-	default:
 	}
-	x.again = true
-	if x.cancel != nil {
+	x.work.again = true
+	if x.work.cancelBackfill != nil {
 		return
 	}
 	var ctx context.Context
-	ctx, x.cancel = context.WithCancel(context.Background())
-	s.background.Go(func() { s.runBackfill(ctx) })
+	ctx, x.work.cancelBackfill = context.WithCancel(context.Background())
+	x.work.jobs.Go(func() { x.runBackfill(ctx) })
 }
 
 // runBackfill makes passes while they are asked for. If the last one fails, it schedules another attempt.
-func (s *Store) runBackfill(ctx context.Context) {
-	x := &s.index
+func (x *Index) runBackfill(ctx context.Context) {
 	var err error
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for x.again && ctx.Err() == nil {
-		x.again = false
-		sections := x.begun
-		s.mu.Unlock()
-		err = s.backfill(ctx, sections)
-		s.mu.Lock()
+	x.work.mu.Lock()
+	defer x.work.mu.Unlock()
+	for x.work.again && ctx.Err() == nil {
+		x.work.again = false
+		sections := x.work.begun
+		x.work.mu.Unlock()
+		err = x.backfill(ctx, sections)
+		x.work.mu.Lock()
 	}
-	done := err == nil || ctx.Err() != nil || s.Err() != nil
-	s.stopBackfill()
-	x.cancel = nil
+	done := err == nil || ctx.Err() != nil || x.storeFailed()
+	x.stopBackfill()
+	x.work.cancelBackfill = nil
 	if done {
-		x.delays = backoff.Delays{}
+		x.work.delays = backoff.Delays{}
 		return
 	}
-	if x.delays.First == 0 {
-		x.delays = backoff.Delays{First: 2 * time.Second, Max: 5 * time.Minute}
-		s.log.Warn("the search index lacks entries that can't be read now; searches among them are slower", "error", err)
+	if x.work.delays.First == 0 {
+		x.work.delays = backoff.Delays{First: 2 * time.Second, Max: 5 * time.Minute}
+		x.log.Warn("the search index lacks entries that can't be read now; searches among them are slower", "error", err)
 	}
-	x.retry = time.AfterFunc(x.delays.Next(), s.requestBackfill)
+	x.work.retry = time.AfterFunc(x.work.delays.Next(), x.requestBackfill)
 }
 
-// requestBackfill is like startBackfill, for callers that don't hold mu.
-func (s *Store) requestBackfill() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.startBackfill()
+// RetryBackfill starts the backfill at once if a pass has ever failed. Call it when more entries may have become readable.
+func (x *Index) RetryBackfill() {
+	x.work.mu.Lock()
+	defer x.work.mu.Unlock()
+	if x.work.retry != nil {
+		x.startBackfill()
+	}
 }
 
-// stopBackfill ends the current pass, and prevents the next attempt. Callers hold mu.
-func (s *Store) stopBackfill() {
-	if s.index.cancel != nil {
-		s.index.cancel()
+// requestBackfill is like startBackfill, for callers that don't hold work.mu.
+func (x *Index) requestBackfill() {
+	x.work.mu.Lock()
+	defer x.work.mu.Unlock()
+	x.startBackfill()
+}
+
+// stopBackfill ends the current pass, and prevents the next attempt. Callers hold work.mu.
+func (x *Index) stopBackfill() {
+	if x.work.cancelBackfill != nil {
+		x.work.cancelBackfill()
 	}
-	if s.index.retry != nil {
-		s.index.retry.Stop()
+	if x.work.retry != nil {
+		x.work.retry.Stop()
 	}
 }
 
 // backfillOrder yields the first sections. It begins with the newest segment, but goes through each segment forwards.
 func backfillOrder(sections uint64) iter.Seq[uint64] {
-	const perSegment = segments.Length / sectionSize
+	const perSegment = segments.Length / SectionSize
 	return func(yield func(uint64) bool) {
 		for end := sections; end > 0; {
 			first := (end - 1) / perSegment * perSegment
@@ -310,51 +308,53 @@ func backfillOrder(sections uint64) iter.Seq[uint64] {
 
 // backfillSection fills an empty builder, and stores its section.
 func (r Reader) backfillSection(b *sectionBuilder) error {
-	if err := r.readSection(b, b.entries.from+sectionSize); err != nil {
+	if err := r.readSection(b, b.entries.from+SectionSize); err != nil {
 		return err
 	}
-	return r.store.storeSection(b)
+	return r.index.storeSection(b)
 }
 
 // backfill adds those of the first sections that are missing. It passes over entries that can't be read now, and returns the
 // last such error.
-func (s *Store) backfill(ctx context.Context, sections uint64) (unread error) {
-	r := s.Reader(ctx, ReachPeers)
-	p := pacer{store: s, copies: s.erasures.Segments}
+func (x *Index) backfill(ctx context.Context, sections uint64) (unread error) {
+	r := x.ownReader(ctx)
+	pace := x.store.NewPacer()
+	localOnly := false
 	someLost := false
 	var b *sectionBuilder
 	for section := range backfillOrder(sections) {
-		stored := s.summaries().of(section) != nil
-		if stored && !s.lacksNames(section) {
+		stored := x.summaries().of(section) != nil
+		if stored && !x.lacksNames(section) {
 			continue
 		}
 		var err error
 		if !stored {
-			b = newSectionBuilder(section, b)
+			b = x.newSectionBuilder(section, b)
 			err = r.backfillSection(b)
 		}
-		if err == nil && s.lacksNames(section) {
+		if err == nil && x.lacksNames(section) {
 			err = r.backfillNames(section)
 		}
-		if err == nil && s.Unindexed() > segments.Length { // a few sections are done at once
-			err = p.Pace(ctx)
+		if err == nil && x.Unindexed() > segments.Length { // a few sections are done at once
+			err = pace(ctx)
 		}
 		switch fault, archived := errors.AsType[*segments.ArchiveError](err); {
 		case err == nil:
 		case errors.As(err, new(*chain.LostError)):
 			someLost = true
-		case !IsEntryDamage(err):
+		case !x.store.IsEntryDamage(err):
 			return err
-		case r.reach == ReachDisk && archived: // the first error says why
+		case localOnly && archived: // the first error says why
 		default:
 			unread = err
 			if archived && !fault.Wrong() {
-				r.reach = ReachDisk
+				r = r.local()
+				localOnly = true
 			}
 		}
 	}
 	if unread != nil || someLost {
 		return unread
 	}
-	return s.dropOldIndex()
+	return x.dropOldIndex()
 }

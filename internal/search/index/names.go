@@ -1,10 +1,10 @@
-package ledger
+package index
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"iter"
 	"math/bits"
 	"slices"
 	"strings"
@@ -18,19 +18,19 @@ import (
 // The name index has the hashes of the subjects and actors that are in envelopes. A hash confirms a guess, so it must be erased
 // with its envelope. Pebble keeps deleted rows in its files for an unknown time. So these hashes never enter the database:
 //
-//	namerows.go       derives a section's hashes
-//	namefile.go       stores 64 sections in one file, a volume
-//	namegone.go       says which of those names are gone
-//	namepurge.go      writes volumes without them
-//	namecheck.go      compares volumes with the entries
+//	names_rows.go     derives a section's hashes
+//	names_file.go     stores 64 sections in one file, a volume
+//	names_gone.go     says which of those names are gone
+//	names_purge.go    writes volumes without them
+//	names_check.go    compares volumes with the entries
 //	search_names.go   searches them
 //
 // The database only says which sections have erasable names, and which of their entries are redacted. Other sections cost
 // nothing. Any section may be missing from its volume. Searches then read its envelopes, until the backfill has added it.
 
 const (
-	redactedNamePrefix = string(rune(tableTile)) + "\xfa"
-	namedSectionPrefix = string(rune(tableTile)) + "\xfb"
+	redactedNamePrefix = table + "\xfa"
+	namedSectionPrefix = table + "\xfb"
 )
 
 func redactedNameKey(seq uint64) []byte {
@@ -49,12 +49,9 @@ type nameIndex struct {
 	mu sync.Mutex
 	// seed is for the checksums of volumes. It is set before volumes is.
 	seed uint32
-	// cancel ends the purge, and is nil until that runs. Store.mu guards it.
-	cancel context.CancelFunc
-	purge  sync.WaitGroup
 }
 
-// nameVolume is what the store knows of a volume.
+// nameVolume is what the index knows of a volume.
 type nameVolume struct {
 	// named has the sections that may have erasable names, and saved those that are in the file.
 	named, saved sectionSet
@@ -65,11 +62,11 @@ type nameVolume struct {
 	sections   [volumeSections]nameSection
 }
 
-// nameSection is what the store knows of a section's erasable names.
+// nameSection is what the index knows of a section's erasable names.
 type nameSection struct {
 	// unsaved has its hashes while they are only in memory. It takes precedence over the file.
 	unsaved *nameRows
-	// loss is what Store.lossMark returned before the hashes were read.
+	// loss is what lossMark returned before the hashes were read.
 	loss string
 	// redactions rises with each of its redactions. purged says which erasures its hashes reflect.
 	redactions uint64
@@ -119,45 +116,57 @@ func (x *nameIndex) update(number uint64, change func(*nameVolume)) {
 	x.volumes.Store(&list)
 }
 
-func (x *nameIndex) setSeed(keys keyHasher) {
-	digest := keys.digest(chain.Key{})
-	x.seed = binary.BigEndian.Uint32(digest[:])
-}
-
 // lacksNames reports whether a complete section is missing from the name index.
-func (s *Store) lacksNames(section uint64) bool {
-	v := s.names.volume(section / volumeSections)
+func (x *Index) lacksNames(section uint64) bool {
+	v := x.names.volume(section / volumeSections)
 	if !v.named.has(section) {
 		return false
 	}
 	state := v.section(section)
 	present := state.unsaved != nil || v.saved.has(section)
-	return !present || state.loss != s.lossMark(section)
+	return !present || state.loss != x.lossMark(section)
 }
 
-// markNames adds a row to a batch for each section that gets its first erasable name. The row stays if staged entries
+// SetRow adds a row to the writer's batch.
+type SetRow func(key, value []byte)
+
+// MarkNames adds a row to a batch for each section that gets its first erasable name. The row stays if staged entries
 // are dropped, which does no harm.
-func (s *Store) markNames(w *writer, entries []chain.Sealing) {
+func (x *Index) MarkNames(set SetRow, entries []chain.Sealing) {
 	for i := range entries {
-		section := entries[i].Sequence / sectionSize
-		if !s.names.named(section) && entries[i].HasNames() {
-			w.set(namedSectionKey(section), nil)
-			s.names.update(section/volumeSections, func(v *nameVolume) { v.named.add(section) })
+		section := entries[i].Sequence / SectionSize
+		if !x.names.named(section) && entries[i].HasNames() {
+			set(namedSectionKey(section), nil)
+			x.names.update(section/volumeSections, func(v *nameVolume) { v.named.add(section) })
 		}
 	}
 }
 
-// markRedactedNames adds a row to a batch for each redaction that concerns the name index, and returns their sections by
+// MarkUnread is like MarkNames, for sections with envelopes that a rebuild couldn't read. A repair may bring their names
+// back. It adds no rows if the chain has no erasable names.
+func (x *Index) MarkUnread(set SetRow, sections iter.Seq[uint64]) {
+	if x.names.all() == nil {
+		return
+	}
+	for section := range sections {
+		set(namedSectionKey(section), nil)
+	}
+}
+
+// Redactions has the sections that a batch's redactions concern, by volume.
+type Redactions map[uint64]sectionSet
+
+// MarkRedactions adds a row to a batch for each redaction that concerns the name index, and returns their sections by
 // volume. The rows stay for good. So hashes that were read before a redaction can't bring its names back.
-func (s *Store) markRedactedNames(w *writer, redacted erasure.Set) (volumes map[uint64]sectionSet) {
+func (x *Index) MarkRedactions(set SetRow, redacted erasure.Set) (volumes Redactions) {
 	for p := range redacted {
-		section := p.Sequence / sectionSize
-		if !s.names.named(section) {
+		section := p.Sequence / SectionSize
+		if !x.names.named(section) {
 			continue
 		}
-		w.set(redactedNameKey(p.Sequence), nil)
+		set(redactedNameKey(p.Sequence), nil)
 		if volumes == nil {
-			volumes = make(map[uint64]sectionSet)
+			volumes = make(Redactions)
 		}
 		sections := volumes[section/volumeSections]
 		sections.add(section)
@@ -166,11 +175,11 @@ func (s *Store) markRedactedNames(w *writer, redacted erasure.Set) (volumes map[
 	return volumes
 }
 
-// redactNames tells searches and the purge about those rows, once their batch is applied.
-func (s *Store) redactNames(volumes map[uint64]sectionSet) {
+// ApplyRedactions tells searches and the purge about the rows of MarkRedactions, once their batch is applied.
+func (x *Index) ApplyRedactions(volumes Redactions) {
 	for volume, sections := range volumes {
-		s.names.update(volume, func(v *nameVolume) { v.noteRedactions(sections) })
-		s.erasures.RecheckNames()
+		x.names.update(volume, func(v *nameVolume) { v.noteRedactions(sections) })
+		x.erasures.RecheckNames()
 	}
 }
 
@@ -183,12 +192,12 @@ func (v *nameVolume) noteRedactions(sections sectionSet) {
 }
 
 // addNames adds a complete section to the name index. The purge saves it later. loss is as in nameSection.
-func (s *Store) addNames(section uint64, cells *nameCells, loss string) {
-	if !s.names.named(section) {
+func (x *Index) addNames(section uint64, cells *nameCells, loss string) {
+	if !x.names.named(section) {
 		return
 	}
 	rows := cells.rows()
-	s.names.update(section/volumeSections, func(v *nameVolume) {
+	x.names.update(section/volumeSections, func(v *nameVolume) {
 		state := v.section(section)
 		state.unsaved = rows
 		state.loss = loss
@@ -198,23 +207,24 @@ func (s *Store) addNames(section uint64, cells *nameCells, loss string) {
 
 // backfillNames reads a complete section, and adds it to the name index.
 func (r Reader) backfillNames(section uint64) error {
-	loss := r.store.lossMark(section)
+	loss := r.index.lossMark(section)
 	cells, err := r.readNames(sectionSpan(section))
 	if err == nil {
-		r.store.addNames(section, &cells, loss)
+		r.index.addNames(section, &cells, loss)
 	}
 	return err
 }
 
-// loadNamedSections reads which sections have erasable names.
-func (s *Store) loadNamedSections() error {
-	s.names.setSeed(s.keys)
+// LoadNames reads which sections have erasable names. Call it first, also for a new database. seed is for the checksums
+// of volumes. It must be constant for a database, and differ between databases.
+func (x *Index) LoadNames(seed uint32) error {
+	x.names.seed = seed
 	// Staged entries can be far beyond the head, but not this far.
 	const maxSections = 1 << 28
 	volumes := make(map[uint64]sectionSet)
-	err := s.eachWithPrefix(namedSectionPrefix, func(key, _ []byte) error {
+	err := x.eachWithPrefix(namedSectionPrefix, func(key, _ []byte) error {
 		if len(key) != len(namedSectionKey(0)) || seqOf(key) > maxSections {
-			return corrupt("database", nil, "row %q is malformed", key)
+			return x.corrupt("database", nil, "row %q is malformed", key)
 		}
 		sections := volumes[seqOf(key)/volumeSections]
 		sections.add(seqOf(key))
@@ -222,18 +232,20 @@ func (s *Store) loadNamedSections() error {
 		return nil
 	})
 	for volume, sections := range volumes {
-		s.names.update(volume, func(v *nameVolume) {
+		x.names.update(volume, func(v *nameVolume) {
 			v.named = sections
 			v.noteRedactions(sections) // the previous run may have left some unfinished
 		})
 	}
-	return err
+	return wrap("load the name index", err)
 }
 
-// loadVolumes reads which sections the volumes have. It removes the files that are unfinished or damaged, since no erasure
+// LoadVolumes reads which sections the volumes have. It removes the files that are unfinished or damaged, since no erasure
 // would reach them.
-func (s *Store) loadVolumes() error {
-	files, err := s.fs.List(s.path(dbDir))
+func (x *Index) LoadVolumes() error { return wrap("load the files of the name index", x.loadVolumes()) }
+
+func (x *Index) loadVolumes() error {
+	files, err := x.fs.List(x.dir)
 	if err != nil {
 		return err
 	}
@@ -241,10 +253,10 @@ func (s *Store) loadVolumes() error {
 		if !strings.HasPrefix(name, volumePrefix) {
 			continue
 		}
-		err := s.loadVolume(name)
+		err := x.loadVolume(name)
 		if errors.Is(err, errVolumeDamaged) {
-			s.log.Warn("removing an unfinished or damaged file of the search index", "file", name)
-			err = s.fs.Remove(s.fs.PathJoin(s.dir, dbDir, name))
+			x.log.Warn("removing an unfinished or damaged file of the search index", "file", name)
+			err = x.fs.Remove(x.fs.PathJoin(x.dir, name))
 		}
 		if err != nil {
 			return err
@@ -253,24 +265,24 @@ func (s *Store) loadVolumes() error {
 	return nil
 }
 
-func (s *Store) loadVolume(name string) error {
+func (x *Index) loadVolume(name string) error {
 	var volume uint64
 	if _, err := fmt.Sscanf(name, volumePrefix+"%d", &volume); err != nil || name != volumeName(volume) {
 		return errVolumeDamaged
 	}
-	return s.withVolume(volume, func(file *volumeFile) error {
+	return x.withVolume(volume, func(file *volumeFile) error {
 		saved := file.sections()
 		end := volume*volumeSections + uint64(bits.Len64(uint64(saved)))
-		if end > s.Meta().Head.Size/sectionSize { // the database has lost its end
+		if end > x.store.Size()/SectionSize { // the database has lost its end
 			return errVolumeDamaged
 		}
-		s.names.update(volume, func(v *nameVolume) { v.saved = saved })
+		x.names.update(volume, func(v *nameVolume) { v.saved = saved })
 		return nil
 	})
 }
 
 // noteDamagedVolume makes the purge remove a volume's file.
-func (s *Store) noteDamagedVolume(volume uint64) {
-	s.names.update(volume, func(v *nameVolume) { v.damaged = true })
-	s.erasures.RecheckNames()
+func (x *Index) noteDamagedVolume(volume uint64) {
+	x.names.update(volume, func(v *nameVolume) { v.damaged = true })
+	x.erasures.RecheckNames()
 }

@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"bytes"
@@ -7,7 +7,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/search/seek"
 )
 
 // A changed volume could hide entries from searches, and so from an erasure.
@@ -19,7 +21,7 @@ type expirySource func() (*chain.Expiry, error)
 // called after the read. A section that can't be read passes, since other checks report that.
 func (r Reader) checkNames(section uint64, stored *nameRows, expiry expirySource) (same bool, err error) {
 	cells, err := r.readNames(sectionSpan(section))
-	if IsEntryDamage(err) || r.store.lossMark(section) != "" {
+	if r.index.store.IsEntryDamage(err) || r.index.lossMark(section) != "" {
 		return true, nil
 	}
 	if err != nil {
@@ -32,11 +34,11 @@ func (r Reader) checkNames(section uint64, stored *nameRows, expiry expirySource
 	either := want.named
 	either.unite(&stored.named)
 	var gone places
-	x, err := expiry()
+	expired, err := expiry()
 	if err == nil {
-		gone, err = r.goneNames(section, &either, erasureMark{}, erasureMark{redactions: 1, expiry: x})
+		gone, err = r.goneNames(section, &either, erasureMark{}, erasureMark{redactions: 1, expiry: expired})
 	}
-	if IsEntryDamage(err) {
+	if r.index.store.IsEntryDamage(err) {
 		return true, nil
 	}
 	return want.without(&gone).equal(stored.without(&gone)), err
@@ -46,20 +48,20 @@ func (rows *nameRows) equal(other *nameRows) bool {
 	return rows.named == other.named && slices.EqualFunc(rows.buckets[:], other.buckets[:], bytes.Equal)
 }
 
-// checkMarked returns an error if an entry has erasable names that no search would look for.
-func (s *Store) checkMarked(r *chain.Record) error {
-	if s.names.named(r.Sequence/sectionSize) || !r.HasNames() {
+// CheckMarked returns an error if an entry has erasable names that no search would look for.
+func (x *Index) CheckMarked(r *chain.Record) error {
+	if x.names.named(r.Sequence/SectionSize) || !r.HasNames() {
 		return nil
 	}
-	return corruptAt("index", r.Sequence, nil, "the search index does not know that this entry has erasable names")
+	return x.corruptAt("index", r.Sequence, nil, "the search index does not know that this entry has erasable names")
 }
 
-// names checks the files of the name index, and compares them with the envelopes that are on the disk.
-func (c *scrub) names() error {
-	for volume := range uint64(len(c.store.names.all())) {
-		err := c.nameVolume(volume)
+// scrubNames checks the files of the name index, and compares them with the envelopes that are on the disk.
+func (r Reader) scrubNames(pass ScrubPass) error {
+	for volume := range uint64(len(r.index.names.all())) {
+		err := r.scrubVolume(volume, pass)
 		if errors.Is(err, errVolumeDamaged) {
-			c.store.noteDamagedVolume(volume)
+			r.index.noteDamagedVolume(volume)
 		} else if err != nil {
 			return err
 		}
@@ -67,39 +69,38 @@ func (c *scrub) names() error {
 	return nil
 }
 
-func (c *scrub) nameVolume(volume uint64) error {
-	s := c.store
-	if s.names.volume(volume).saved == 0 {
+func (r Reader) scrubVolume(volume uint64, pass ScrubPass) error {
+	x := r.index
+	if x.names.volume(volume).saved == 0 {
 		return nil
 	}
-	content, err := s.readVolume(volume)
+	content, err := x.readVolume(volume)
 	if err != nil {
 		return err
 	}
-	r := s.Reader(c.ctx, ReachDisk)
 	for i, rows := range content {
 		section := volume*volumeSections + uint64(i)
-		if rows == nil || r.isArchived(section*sectionSize) {
+		if rows == nil || r.isArchived(section*SectionSize) {
 			continue
 		}
-		same, err := r.checkNames(section, rows, func() (*chain.Expiry, error) { return s.erasures.Expiry(), nil })
+		same, err := r.checkNames(section, rows, func() (*chain.Expiry, error) { return x.erasures.Expiry(), nil })
 		if err != nil {
 			return err
 		}
 		if !same {
 			return errVolumeDamaged
 		}
-		if err := c.advance(c.size, scrubBytes); err != nil {
+		if err := pass.Advance(pass.Size, sectionBytes); err != nil {
 			return err
 		}
 	}
-	return c.advance(c.size, scrubBytes)
+	return pass.Advance(pass.Size, sectionBytes)
 }
 
 // checkNameIndex compares all volumes of a stopped store with its envelopes.
 func (r Reader) checkNameIndex() error {
 	expiry := sync.OnceValues(r.readExpiry)
-	for volume := range uint64(len(r.store.names.all())) {
+	for volume := range uint64(len(r.index.names.all())) {
 		if err := r.checkVolume(volume, expiry); err != nil {
 			return err
 		}
@@ -108,20 +109,20 @@ func (r Reader) checkNameIndex() error {
 }
 
 func (r Reader) checkVolume(volume uint64, expiry expirySource) error {
-	s := r.store
-	if _, err := s.fs.Stat(s.volumePath(volume)); errors.Is(err, os.ErrNotExist) {
+	x := r.index
+	if _, err := x.fs.Stat(x.volumePath(volume)); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	content, err := s.readVolume(volume)
+	content, err := x.readVolume(volume)
 	if errors.Is(err, errVolumeDamaged) {
-		return corrupt("index", err, "a file of the search index is damaged; delete it, and the node derives it again")
+		return x.corrupt("index", err, "a file of the search index is damaged; delete it, and the node derives it again")
 	}
 	if err != nil {
 		return err
 	}
 	for i, rows := range content {
 		section := volume*volumeSections + uint64(i)
-		if rows == nil || section >= s.Meta().Head.Size/sectionSize || r.ctx.Err() != nil {
+		if rows == nil || section >= x.store.Size()/SectionSize || r.ctx.Err() != nil {
 			continue
 		}
 		same, err := r.checkNames(section, rows, expiry)
@@ -129,29 +130,44 @@ func (r Reader) checkVolume(volume uint64, expiry expirySource) error {
 			return err
 		}
 		if !same {
-			return errMismatch(section)
+			return x.errMismatch(section)
 		}
 	}
 	return r.ctx.Err()
 }
 
 // readExpiry derives what has expired from the chain's sweeps, since no state machine tells a stopped store.
-func (r Reader) readExpiry() (x *chain.Expiry, _ error) {
-	for rec, err := range r.Scan(chain.Filter{Workspace: systemWorkspace}, 0, r.store.Meta().Head.Size, false) {
-		if err != nil {
+func (r Reader) readExpiry() (expiry *chain.Expiry, _ error) {
+	acts, err := r.newSearch(seek.Query{Filter: chain.Filter{Workspace: catalog.SystemWorkspace}, To: r.index.store.Size()})
+	if err != nil {
+		return nil, err
+	}
+	for !acts.Done() {
+		if err := r.ctx.Err(); err != nil {
 			return nil, err
 		}
-		entry, err := rec.Decode()
-		if err != nil {
-			return nil, corruptAt("envelope", rec.Sequence, err, "cannot be decoded")
+		found, stepErr := acts.step()
+		for i := range found {
+			sweep, err := sweepOf(&found[i])
+			if err != nil {
+				return nil, r.index.corruptAt("envelope", found[i].Sequence, err, "cannot be decoded")
+			}
+			if sweep != nil {
+				expiry = expiry.With(sweep)
+			}
 		}
-		sweep, err := entry.Sweep()
-		if err != nil {
-			return nil, corruptAt("envelope", rec.Sequence, err, "cannot be decoded")
-		}
-		if sweep != nil {
-			x = x.With(sweep)
+		if stepErr != nil {
+			return nil, stepErr
 		}
 	}
-	return x, nil
+	return expiry, nil
+}
+
+// sweepOf returns nil if an entry is no sweep.
+func sweepOf(rec *chain.Record) (*chain.Sweep, error) {
+	entry, err := rec.Decode()
+	if err != nil {
+		return nil, err
+	}
+	return entry.Sweep()
 }

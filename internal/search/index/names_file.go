@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"encoding/binary"
@@ -32,6 +32,8 @@ const (
 	maxVolumeBlock = volumeSections*(3+1<<16) + crc32.Size
 )
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 var errVolumeDamaged = errors.New("bytes are missing or do not match their checksum")
 
 // sectionSet is a set of one volume's sections. Its methods take a section's number in the chain, or in the volume.
@@ -54,17 +56,17 @@ func (v *volumeRows) sections() (set sectionSet) {
 
 func volumeName(volume uint64) string { return fmt.Sprintf(volumeFormat, volume) }
 
-func (s *Store) volumePath(volume uint64) string {
-	return s.fs.PathJoin(s.dir, dbDir, volumeName(volume))
+func (x *Index) volumePath(volume uint64) string {
+	return x.fs.PathJoin(x.dir, volumeName(volume))
 }
 
 // volumeSum returns the checksum of a block. The head counts as block volumeBlocks.
-func (s *Store) volumeSum(volume uint64, block int, content []byte) uint32 {
+func (x *Index) volumeSum(volume uint64, block int, content []byte) uint32 {
 	position := uint32(volume)*(volumeBlocks+1) + uint32(block)
-	return crc32.Update(s.names.seed+position, castagnoli, content)
+	return crc32.Update(x.names.seed+position, castagnoli, content)
 }
 
-func (s *Store) encodeVolume(volume uint64, content *volumeRows) []byte {
+func (x *Index) encodeVolume(volume uint64, content *volumeRows) []byte {
 	head := binary.BigEndian.AppendUint64(nil, uint64(content.sections()))
 	file := make([]byte, volumeHeadSize)
 	for block := range volumeBlocks {
@@ -76,10 +78,10 @@ func (s *Store) encodeVolume(volume uint64, content *volumeRows) []byte {
 				file = append(file, part...)
 			}
 		}
-		file = binary.BigEndian.AppendUint32(file, s.volumeSum(volume, block, file[start:]))
+		file = binary.BigEndian.AppendUint32(file, x.volumeSum(volume, block, file[start:]))
 		head = binary.BigEndian.AppendUint32(head, uint32(len(file)))
 	}
-	head = binary.BigEndian.AppendUint32(head, s.volumeSum(volume, volumeBlocks, head))
+	head = binary.BigEndian.AppendUint32(head, x.volumeSum(volume, volumeBlocks, head))
 	copy(file, head)
 	return file
 }
@@ -104,16 +106,16 @@ func decodeNamed(part []byte) (named places) {
 
 // volumeFile is a volume that is open for reading. It stays the same if the file is replaced meanwhile.
 type volumeFile struct {
-	store  *Store
+	index  *Index
 	number uint64
 	file   vfs.File
 	head   []byte
 }
 
 // withVolume opens a volume for a function. If the file is missing or damaged, the error wraps errVolumeDamaged.
-func (s *Store) withVolume(volume uint64, use func(*volumeFile) error) (err error) {
-	v := volumeFile{store: s, number: volume}
-	if v.file, err = s.fs.Open(s.volumePath(volume)); err == nil {
+func (x *Index) withVolume(volume uint64, use func(*volumeFile) error) (err error) {
+	v := volumeFile{index: x, number: volume}
+	if v.file, err = x.fs.Open(x.volumePath(volume)); err == nil {
 		defer v.file.Close() // nothing is written
 		v.head, err = v.read(volumeBlocks, 0, volumeHeadSize)
 	}
@@ -149,7 +151,7 @@ func (v *volumeFile) read(block int, from, to int64) ([]byte, error) {
 		return nil, err
 	}
 	content := b[:len(b)-crc32.Size]
-	if v.store.volumeSum(v.number, block, content) != binary.BigEndian.Uint32(b[len(content):]) {
+	if v.index.volumeSum(v.number, block, content) != binary.BigEndian.Uint32(b[len(content):]) {
 		return nil, errVolumeDamaged
 	}
 	return content, nil
@@ -175,8 +177,8 @@ func (v *volumeFile) block(block int) (parts volumeBlock, _ error) {
 }
 
 // readBlock returns one block of a volume, and the sections that the volume has.
-func (s *Store) readBlock(volume uint64, block int) (parts volumeBlock, sections sectionSet, err error) {
-	err = s.withVolume(volume, func(v *volumeFile) (err error) {
+func (x *Index) readBlock(volume uint64, block int) (parts volumeBlock, sections sectionSet, err error) {
+	err = x.withVolume(volume, func(v *volumeFile) (err error) {
 		sections = v.sections()
 		parts, err = v.block(block)
 		return err
@@ -185,8 +187,8 @@ func (s *Store) readBlock(volume uint64, block int) (parts volumeBlock, sections
 }
 
 // readVolume returns all of a volume.
-func (s *Store) readVolume(volume uint64) (content volumeRows, err error) {
-	err = s.withVolume(volume, func(v *volumeFile) error {
+func (x *Index) readVolume(volume uint64) (content volumeRows, err error) {
+	err = x.withVolume(volume, func(v *volumeFile) error {
 		named, err := v.block(namedBlock)
 		if err != nil {
 			return err

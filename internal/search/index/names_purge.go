@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/internal/files/durable"
 	"github.com/exonode/exonode/internal/helpers/wait"
@@ -26,35 +28,30 @@ const (
 	maxPurgeRest = time.Minute
 )
 
-// startNamePurge starts that goroutine once the ledger has erasable names. Callers hold mu.
-func (s *Store) startNamePurge() {
-	if s.names.cancel != nil || s.names.all() == nil {
+// startNamePurge starts that goroutine once the ledger has erasable names. Callers hold work.mu.
+func (x *Index) startNamePurge() {
+	if x.work.stopped || x.work.cancelPurge != nil || x.names.all() == nil {
 		return
-	}
-	select {
-	case <-s.stop:
-		return
-	default:
 	}
 	var ctx context.Context
-	ctx, s.names.cancel = context.WithCancel(context.Background())
-	s.erasures.RecheckNames()
-	s.names.purge.Go(func() { s.runNamePurge(ctx) })
+	ctx, x.work.cancelPurge = context.WithCancel(context.Background())
+	x.erasures.RecheckNames()
+	x.work.purge.Go(func() { x.runNamePurge(ctx) })
 }
 
 // stopNamePurge ends it, and saves the sections that wait.
-func (s *Store) stopNamePurge() {
-	s.mu.Lock()
-	cancel := s.names.cancel
-	s.mu.Unlock()
+func (x *Index) stopNamePurge() {
+	x.work.mu.Lock()
+	cancel := x.work.cancelPurge
+	x.work.mu.Unlock()
 	if cancel == nil {
 		return
 	}
 	cancel()
-	s.names.purge.Wait()
-	r := s.Reader(context.Background(), ReachDisk)
-	for number, v := range s.names.all() {
-		if v.waits() && s.Err() == nil {
+	x.work.purge.Wait()
+	r := x.ownReader(context.Background()).local()
+	for number, v := range x.names.all() {
+		if v.waits() && !x.storeFailed() {
 			_ = r.purgeVolume(uint64(number)) // the backfill reads what isn't saved
 		}
 	}
@@ -70,16 +67,16 @@ func (v *nameVolume) waits() bool {
 	return false
 }
 
-func (s *Store) runNamePurge(ctx context.Context) {
-	copies := s.erasures.Names
-	for s.Err() == nil {
+func (x *Index) runNamePurge(ctx context.Context) {
+	copies := x.erasures.Names
+	for !x.storeFailed() {
 		began := time.Now()
-		err := s.Reader(ctx, ReachPeers).purgeNames()
+		err := x.ownReader(ctx).purgeNames()
 		if ctx.Err() != nil {
 			return
 		}
 		if err != nil && copies.Obstacle() == nil {
-			s.log.Warn("failed to update the search index of erasable names; will retry", "error", err)
+			x.log.Warn("failed to update the search index of erasable names; will retry", "error", err)
 		}
 		copies.SetObstacle(err)
 		wait.For(ctx, min(max(purgeRest*time.Since(began), minPurgeRest), maxPurgeRest))
@@ -94,9 +91,9 @@ func (s *Store) runNamePurge(ctx context.Context) {
 
 // purgeNames passes over all volumes. It continues past one that it can't update, and returns the first error.
 func (r Reader) purgeNames() (failure error) {
-	s := r.store
-	check := s.erasures.Names.Begin()
-	for volume := range uint64(len(s.names.all())) {
+	x := r.index
+	check := x.erasures.Names.Begin()
+	for volume := range uint64(len(x.names.all())) {
 		if err := r.ctx.Err(); err != nil {
 			return err
 		}
@@ -108,7 +105,7 @@ func (r Reader) purgeNames() (failure error) {
 		return failure
 	}
 	// An earlier attempt or run may have replaced or removed a file without getting this far.
-	if err := durable.SyncDirWith(s.fs.OpenDir, s.path(dbDir)); err != nil {
+	if err := durable.SyncDirWith(x.fs.OpenDir, x.dir); err != nil {
 		return err
 	}
 	check.Verified()
@@ -117,21 +114,21 @@ func (r Reader) purgeNames() (failure error) {
 
 // purgeVolume brings a volume's file up to date. It removes a damaged one, whose sections the backfill then reads again.
 func (r Reader) purgeVolume(volume uint64) error {
-	s := r.store
-	if !s.names.volume(volume).damaged {
+	x := r.index
+	if !x.names.volume(volume).damaged {
 		if err := r.updateVolume(volume); !errors.Is(err, errVolumeDamaged) {
 			return err
 		}
 	}
-	s.log.Warn("a file of the search index is damaged; deriving it from the entries again", "path", s.volumePath(volume))
-	if err := s.fs.Remove(s.volumePath(volume)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	x.log.Warn("a file of the search index is damaged; deriving it from the entries again", "path", x.volumePath(volume))
+	if err := x.fs.Remove(x.volumePath(volume)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	s.names.update(volume, func(v *nameVolume) {
+	x.names.update(volume, func(v *nameVolume) {
 		v.saved = 0
 		v.damaged = false
 	})
-	s.requestBackfill()
+	x.requestBackfill()
 	return r.updateVolume(volume)
 }
 
@@ -147,18 +144,18 @@ type volumePlan struct {
 	reread sectionSet
 }
 
-func (s *Store) planVolume(volume uint64) volumePlan {
-	p := volumePlan{number: volume, before: s.names.volume(volume)}
+func (x *Index) planVolume(volume uint64) volumePlan {
+	p := volumePlan{number: volume, before: x.names.volume(volume)}
 	for i := range uint64(volumeSections) {
 		section := volume*volumeSections + i
 		state := p.before.section(i)
 		switch {
 		case state.unsaved == nil && !p.before.saved.has(i):
-		case state.loss != s.lossMark(section):
+		case state.loss != x.lossMark(section):
 			p.reread.add(i)
 		case state.loss == "":
 			p.keep.add(i)
-			p.marks[i] = s.erasureMark(section)
+			p.marks[i] = x.erasureMark(section)
 			if p.marks[i] != state.purged {
 				p.stale.add(i)
 			}
@@ -168,8 +165,8 @@ func (s *Store) planVolume(volume uint64) volumePlan {
 }
 
 func (r Reader) updateVolume(volume uint64) error {
-	s := r.store
-	p := s.planVolume(volume)
+	x := r.index
+	p := x.planVolume(volume)
 	outdated := p.keep != p.before.saved || p.before.waits() || p.before.unfinished
 	if !outdated && p.stale == 0 && p.reread == 0 {
 		return nil
@@ -179,13 +176,13 @@ func (r Reader) updateVolume(volume uint64) error {
 		return err
 	}
 	if outdated || len(gone) > 0 {
-		if err := s.rewriteVolume(&p, gone); err != nil {
+		if err := x.rewriteVolume(&p, gone); err != nil {
 			return err
 		}
 	}
-	s.names.update(volume, p.finish)
+	x.names.update(volume, p.finish)
 	if p.reread != 0 {
-		s.requestBackfill()
+		x.requestBackfill()
 	}
 	return nil
 }
@@ -194,7 +191,7 @@ func (r Reader) updateVolume(volume uint64) error {
 func (r Reader) goneInVolume(p *volumePlan) (_ map[uint64]*places, err error) {
 	var saved volumeBlock
 	if p.stale&p.before.saved != 0 {
-		if saved, _, err = r.store.readBlock(p.number, namedBlock); err != nil {
+		if saved, _, err = r.index.readBlock(p.number, namedBlock); err != nil {
 			return nil, err
 		}
 	}
@@ -219,10 +216,10 @@ func (r Reader) goneInVolume(p *volumePlan) (_ map[uint64]*places, err error) {
 	return all, nil
 }
 
-func (s *Store) rewriteVolume(p *volumePlan, gone map[uint64]*places) (err error) {
+func (x *Index) rewriteVolume(p *volumePlan, gone map[uint64]*places) (err error) {
 	var content volumeRows
 	if p.before.saved != 0 {
-		if content, err = s.readVolume(p.number); err != nil {
+		if content, err = x.readVolume(p.number); err != nil {
 			return err
 		}
 	}
@@ -239,11 +236,12 @@ func (s *Store) rewriteVolume(p *volumePlan, gone map[uint64]*places) (err error
 		content[i] = rows
 	}
 	// After a crash, the file must not reflect entries or sweeps that the database lacks.
-	if err := s.Flush(); err != nil {
+	syncLog := func() error { return x.db.LogData(nil, pebble.Sync) }
+	if err := x.store.Write("sync log", syncLog); err != nil {
 		return err
 	}
-	s.names.update(p.number, func(v *nameVolume) { v.unfinished = true })
-	return replaceFile(s.fs, s.path(dbDir), volumeName(p.number), s.encodeVolume(p.number, &content))
+	x.names.update(p.number, func(v *nameVolume) { v.unfinished = true })
+	return x.store.ReplaceFile(volumeName(p.number), x.encodeVolume(p.number, &content))
 }
 
 // finish notes that the plan is carried out.

@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"encoding/binary"
@@ -128,12 +128,12 @@ func (r Reader) readNames(entries span) (cells nameCells, _ error) {
 // afterLost returns the next entry to try after one that is lost. Headers are lost in whole blocks, and each attempt
 // takes a request.
 func (r Reader) afterLost(seq uint64) uint64 {
-	_, err := r.part(seq, segments.Header)
+	_, err := r.source.Part(seq, segments.Header)
 	lost, ok := errors.AsType[*chain.LostError](err)
 	if !ok {
 		return seq + 1
 	}
-	segment, _ := r.store.files.At(seq) // the layout is loaded
+	segment := r.index.store.Segment(seq)
 	blockEnd := (seq/chain.TileWidth + 1) * chain.TileWidth
 	return min(blockEnd, segment.To, lost.Loss.Last+1)
 }

@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"cmp"
@@ -19,7 +19,7 @@ import (
 // A section has five rows. The last one has IDs. The others have the sorted values number<<12|place, each as a uvarint
 // with its distance from the previous one.
 
-const oldPrefix = string(rune(tableTile)) + "\xff"
+const oldPrefix = table + "\xff"
 
 func oldKey(section uint64, c int) []byte {
 	return append(binary.BigEndian.AppendUint64([]byte(oldPrefix), section), byte(c))
@@ -77,8 +77,8 @@ func (r Reader) narrowByOldIndex(left *places, section uint64, f *chain.Filter) 
 }
 
 func (r Reader) oldRow(section uint64, c int) (row []byte, found bool, err error) {
-	err = r.reading(func() (err error) {
-		row, found, err = r.store.get(oldKey(section, c))
+	err = r.source.Read(func() (err error) {
+		row, found, err = r.index.get(oldKey(section, c))
 		return err
 	})
 	return row, found, err
@@ -102,6 +102,7 @@ func oldPlaces(row []byte, low, high uint64) (p places, ok bool) {
 
 // oldSection makes the rows of a section.
 type oldSection struct {
+	index *Index
 	// numbers has subjects, verdicts, event times and causes.
 	numbers [oldIDs][]uint64
 	ids     idsBuilder
@@ -109,10 +110,10 @@ type oldSection struct {
 }
 
 // newOldSection returns an empty section with room for typical entries.
-func newOldSection() *oldSection {
-	o := &oldSection{ids: idsBuilder{make([]placedID, 0, sectionSize), make([]byte, 0, 40*sectionSize)}}
+func (x *Index) newOldSection() *oldSection {
+	o := &oldSection{index: x, ids: idsBuilder{make([]placedID, 0, SectionSize), make([]byte, 0, 40*SectionSize)}}
 	for c := range o.numbers[:oldCauses] {
-		o.numbers[c] = make([]uint64, 0, sectionSize)
+		o.numbers[c] = make([]uint64, 0, SectionSize)
 	}
 	return o
 }
@@ -121,7 +122,7 @@ func newOldSection() *oldSection {
 func (o *oldSection) add(e *chain.Record) error {
 	m := &o.marks
 	if err := m.Read(e.Header); err != nil {
-		return corruptAt("header", e.Sequence, err, "cannot be decoded")
+		return o.index.corruptAt("header", e.Sequence, err, "cannot be decoded")
 	}
 	add := func(c int, number uint64) {
 		o.numbers[c] = append(o.numbers[c], number<<placeBits|e.Sequence&placeMask)
@@ -162,24 +163,24 @@ func (o *oldSection) rows(section uint64) iter.Seq2[[]byte, []byte] {
 }
 
 // oldSections returns the number of sections in the old index.
-func (s *Store) oldSections() (uint64, error) {
-	key, err := s.lastKey([]byte(oldPrefix), tableEnd(mainSpace, tableTile))
+func (x *Index) oldSections() (uint64, error) {
+	key, err := x.lastKey([]byte(oldPrefix), keyAfter([]byte(oldPrefix)))
 	if err != nil || key == nil {
 		return 0, err
 	}
-	if len(key) != len(oldPrefix)+8+1 || seqOf(key[:len(key)-1]) >= s.Meta().Head.Size/sectionSize {
-		return 0, corrupt("index", nil, "row %q of the search index is malformed, or beyond the head", key)
+	if len(key) != len(oldPrefix)+8+1 || seqOf(key[:len(key)-1]) >= x.store.Size()/SectionSize {
+		return 0, x.corrupt("index", nil, "row %q of the search index is malformed, or beyond the head", key)
 	}
 	return seqOf(key[:len(key)-1]) + 1, nil
 }
 
-func (s *Store) dropOldIndex() error {
-	return s.locked("delete the old search index", func() error {
+func (x *Index) dropOldIndex() error {
+	return x.store.Write("delete the old search index", func() error {
 		from := []byte(oldPrefix)
-		to := tableEnd(mainSpace, tableTile)
-		if key, err := s.lastKey(from, to); err != nil || key == nil {
+		to := keyAfter([]byte(oldPrefix))
+		if key, err := x.lastKey(from, to); err != nil || key == nil {
 			return err
 		}
-		return s.db.DeleteRange(from, to, pebble.NoSync)
+		return x.db.DeleteRange(from, to, pebble.NoSync)
 	})
 }

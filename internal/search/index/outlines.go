@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"slices"
@@ -11,10 +11,14 @@ import (
 
 // Outlines passes the outlines of the entries [from, to) to visit, newest first. visit must not keep its argument.
 // Outlines reads entries only if the search index lacks their section, and then leaves out those whose headers are
-// recorded as lost. It is for use within this module.
+// recorded as lost.
 func (r Reader) Outlines(from, to uint64, visit func(*seek.Outline)) error {
-	size := r.store.Meta().Head.Size
-	stored := r.store.summaries()
+	return wrap("read outlines", r.outlines(from, to, visit))
+}
+
+func (r Reader) outlines(from, to uint64, visit func(*seek.Outline)) error {
+	size := r.index.store.Size()
+	stored := r.index.summaries()
 	var buffers [2][]int64
 	for to = min(to, size); from < to; {
 		if err := r.ctx.Err(); err != nil {
@@ -22,8 +26,8 @@ func (r Reader) Outlines(from, to uint64, visit func(*seek.Outline)) error {
 		}
 		first := (to - 1) &^ placeMask
 		part := span{max(from, first), to}
-		s := section{reader: r, first: first, summary: stored.of(first / sectionSize)}
-		if s.summary == nil && first+sectionSize > size {
+		s := section{reader: r, first: first, summary: stored.of(first / SectionSize)}
+		if s.summary == nil && first+SectionSize > size {
 			s.open = r.openSection(to)
 		}
 		var err error
@@ -93,7 +97,7 @@ func (s *section) scopeNames() (func(c column, place int) string, error) {
 // readOutlines visits a part of a section that the index lacks, newest first.
 func (r Reader) readOutlines(part span, visit func(*seek.Outline)) error {
 	var list []seek.Outline
-	for _, run := range withHeaders(part, r.store.erasures.Losses()) {
+	for _, run := range withHeaders(part, r.index.erasures.Losses()) {
 		err := r.eachHeader(run, func(record *chain.Record) error {
 			o, err := r.outlineOf(record)
 			list = append(list, o)
@@ -111,11 +115,11 @@ func (r Reader) readOutlines(part span, visit func(*seek.Outline)) error {
 
 // outlineOf returns the outline of a record that may have only its header.
 func (r Reader) outlineOf(record *chain.Record) (seek.Outline, error) {
-	h, err := decodeHeader(record.Sequence, record.Header)
+	h, err := r.index.decodeHeader(record.Sequence, record.Header)
 	if err != nil {
 		return seek.Outline{}, err
 	}
-	encoded, err := encodeTopic(&h, func() ([]byte, error) { return r.part(h.Sequence, segments.Envelope) })
+	encoded, err := encodeTopic(&h, func() ([]byte, error) { return r.source.Part(h.Sequence, segments.Envelope) })
 	if err != nil {
 		return seek.Outline{}, err
 	}

@@ -1,10 +1,7 @@
-package ledger
+package index
 
 import (
-	"cmp"
-	"context"
 	"fmt"
-	"iter"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/search/seek"
@@ -13,7 +10,7 @@ import (
 // A search takes steps. Each step finds some candidates in the index, and then counts or reads them:
 //
 //	search_plan.go      chooses the posting lists and hashes to follow, once
-//	search_index.go     narrows each section of the chain down to its candidates, without reading an entry
+//	search_section.go   narrows each section of the chain down to its candidates, without reading an entry
 //	search_missing.go   does that less exactly, for a section that the index lacks
 //	search_names.go     adds the entries whose subject or actor is in their envelope
 //	search_count.go     counts the candidates of which the index knows enough
@@ -21,79 +18,24 @@ import (
 //	search_read.go      reads them, and tests what the index left open
 
 const (
-	// A scan reads about this many entries, or this many bytes, at a time. Between reads it holds
-	// no resources of the database.
-	scanEntries = 128
-	scanBytes   = 1 << 20
-	// headerScanBytes is smaller, so that a read of headers skips large payloads.
-	headerScanBytes = 32 << 10
+	// A step reads about this many entries, or this many bytes. Between steps, a search holds no resources of the database.
+	stepEntries = 128
+	stepBytes   = 1 << 20
 	// stepSections is the number of sections that a search examines between checks of its context.
 	stepSections = 128
 )
 
-// Interrupted is the error of a scan whose context has ended.
-type Interrupted struct {
-	// Next is where to resume. The scan has yielded all matching entries below Next or, if reverse,
-	// from Next on.
-	Next uint64
-	// Err is the context's error.
-	Err error
-}
-
-// Error implements error.
-func (e *Interrupted) Error() string {
-	return fmt.Sprintf("scan interrupted at entry %d: %v", e.Next, e.Err)
-}
-
-// Unwrap returns Err.
-func (e *Interrupted) Unwrap() error { return e.Err }
-
-// Scan yields the matching entries of [from, to) in order or, if reverse, from to-1 down to from.
-// It ignores entries that commit after its first step. Redactions during the scan affect entries
-// that it hasn't read yet. It uses the indexes that fit the filter, and ignores its conditions on
-// payloads. An error ends the scan, and so does the end of the reader's context.
-func (r Reader) Scan(f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
-	return r.ScanUntil(r.ctx, f, from, to, reverse)
-}
-
-// ScanUntil is like Scan, but ends with an *Interrupted at the first step after limit has ended. limit doesn't end a
-// wait for the archive or a peer. So a caller that repeats the scan from Next reaches the end, however short its limit.
-func (r Reader) ScanUntil(limit context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
-	return r.Search(limit, seek.Query{Filter: f, From: from, To: to, Reverse: reverse})
-}
-
-// Search is like ScanUntil, for a query. It is for use within this module.
-func (r Reader) Search(limit context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
-	return func(yield func(chain.Record, error) bool) {
-		s, err := r.newSearch(q)
-		if err != nil {
-			yield(chain.Record{}, err)
-			return
-		}
-		for {
-			found, err := s.step()
-			for _, rec := range found {
-				if !yield(r.visible(rec), nil) {
-					return
-				}
-			}
-			if err != nil {
-				yield(chain.Record{}, err)
-				return
-			}
-			if s.done() {
-				return
-			}
-			if ended := cmp.Or(limit.Err(), r.ctx.Err()); ended != nil {
-				yield(chain.Record{}, &Interrupted{Next: s.position(), Err: ended})
-				return
-			}
-		}
+// Search prepares a search of the entries that the chain has now. It ignores the filter's conditions on payloads.
+func (r Reader) Search(q seek.Query) (*Search, error) {
+	s, err := r.newSearch(q)
+	if err != nil {
+		return nil, fmt.Errorf("start a search: %w", err)
 	}
+	return s, nil
 }
 
-// search is the state of a search between its steps.
-type search struct {
+// Search is the state of a search between its steps. One goroutine uses it, and may abandon it at any step.
+type Search struct {
 	reader Reader
 	query  seek.Query
 
@@ -133,10 +75,11 @@ type candidate struct {
 // certain reports whether the index knows that the caller wants the entry, whatever its payload says.
 func (c candidate) certain() bool { return c.matches && c.admitted }
 
-func (s *search) done() bool { return len(s.waiting) == 0 && s.unexamined.empty() }
+// Done reports whether the search has returned or counted all its entries.
+func (s *Search) Done() bool { return len(s.waiting) == 0 && s.unexamined.empty() }
 
-// position returns Interrupted.Next.
-func (s *search) position() uint64 {
+// Position says where another search can resume. This one has returned all its entries below that or, if reverse, from there on.
+func (s *Search) Position() uint64 {
 	switch {
 	case len(s.waiting) > 0 && s.query.Reverse:
 		return s.waiting[0].seq + 1
@@ -148,8 +91,14 @@ func (s *search) position() uint64 {
 	return s.unexamined.from
 }
 
-// step returns the next entries, also with an error. There may be none although more follow.
-func (s *search) step() ([]chain.Record, error) {
+// Step returns the next entries, also with an error. There may be none although more follow. They may have
+// expired payloads: see Source.Visible. An error ends the search, and wraps seek.ErrEnough if the query's Enough has ended it.
+func (s *Search) Step() ([]chain.Record, error) {
+	found, err := s.step()
+	return found, wrap("search", err)
+}
+
+func (s *Search) step() ([]chain.Record, error) {
 	if err := s.findCandidates(s.runLimit, stepSections); err != nil {
 		return nil, err
 	}
@@ -158,7 +107,7 @@ func (s *search) step() ([]chain.Record, error) {
 		return nil, nil
 	}
 	if s.stopsBefore(s.waiting[0]) {
-		return nil, &Interrupted{Next: s.position(), Err: seek.ErrEnough}
+		return nil, seek.ErrEnough
 	}
 	if s.reader.isArchived(s.waiting[0].seq) {
 		if err := s.downloadAhead(); err != nil {
@@ -169,7 +118,7 @@ func (s *search) step() ([]chain.Record, error) {
 }
 
 // findCandidates examines up to a number of sections, until enough candidates wait.
-func (s *search) findCandidates(enough, sections int) error {
+func (s *Search) findCandidates(enough, sections int) error {
 	if s.query.Counter != nil { // it must not count beyond an entry that waits
 		enough = 1
 	}
@@ -177,7 +126,7 @@ func (s *search) findCandidates(enough, sections int) error {
 	for len(s.waiting) < enough && !s.unexamined.empty() && examined < sections {
 		part := s.nextPart()
 		// For a missing section, the search may read headers. That must not delay or fail the entries before it.
-		if len(s.waiting) > 0 && s.stored.of(part.from/sectionSize) == nil {
+		if len(s.waiting) > 0 && s.stored.of(part.from/SectionSize) == nil {
 			return nil
 		}
 		found, tookTime, err := s.examine(part)
@@ -198,18 +147,18 @@ func (s *search) findCandidates(enough, sections int) error {
 }
 
 // nextPart returns the unexamined entries of the next section.
-func (s *search) nextPart() span {
+func (s *Search) nextPart() span {
 	rest := s.unexamined
 	if s.query.Reverse {
 		sectionStart := (rest.to - 1) &^ placeMask
 		return span{max(rest.from, sectionStart), rest.to}
 	}
-	sectionEnd := rest.from&^placeMask + sectionSize
+	sectionEnd := rest.from&^placeMask + SectionSize
 	return span{rest.from, min(rest.to, sectionEnd)}
 }
 
 // pass moves beyond a part. If the posting lists end there, it moves to the end.
-func (s *search) pass(part span) {
+func (s *Search) pass(part span) {
 	if s.postings != nil && !s.postings.hasMore() {
 		part = s.unexamined
 	}
@@ -221,7 +170,7 @@ func (s *search) pass(part span) {
 }
 
 // stopsBefore reports whether the caller would rather learn that a candidate follows than wait for the archive.
-func (s *search) stopsBefore(c candidate) bool {
+func (s *Search) stopsBefore(c candidate) bool {
 	if s.query.Enough == nil || !s.query.Enough() {
 		return false
 	}

@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"iter"
@@ -21,7 +21,7 @@ const (
 )
 
 // lookahead returns how many of the next candidates the caller will probably need.
-func (s *search) lookahead() int {
+func (s *Search) lookahead() int {
 	if left := s.query.Want - s.read; left > 0 {
 		return min(left, maxAhead)
 	}
@@ -31,18 +31,18 @@ func (s *search) lookahead() int {
 }
 
 // downloadAhead finds the next candidates, and starts their downloads. It doesn't wait for them.
-func (s *search) downloadAhead() error {
+func (s *Search) downloadAhead() error {
 	if err := s.findCandidates(s.lookahead(), aheadSections); err != nil {
 		return err
 	}
 	for _, last := range [...]segments.Part{segments.Header, segments.Beside} {
-		s.reader.plan(s.runsNeeding(last), s.query.Reverse, last)
+		s.reader.source.Plan(s.runsNeeding(last), s.query.Reverse, last)
 	}
 	return nil
 }
 
 // runsNeeding yields those runs within the lookahead whose reads will probably end with a part.
-func (s *search) runsNeeding(last segments.Part) iter.Seq[segments.Range] {
+func (s *Search) runsNeeding(last segments.Part) iter.Seq[segments.Range] {
 	return func(yield func(segments.Range) bool) {
 		rest := s.waiting[:min(len(s.waiting), s.lookahead())]
 		for len(rest) > 0 {
@@ -51,8 +51,7 @@ func (s *search) runsNeeding(last segments.Part) iter.Seq[segments.Range] {
 			if s.isCounted(adjacent[0]) || s.likelyPart(adjacent) != last {
 				continue
 			}
-			entries := spanOf(adjacent)
-			if !yield(segments.Range{From: entries.from, To: entries.to}) {
+			if !yield(spanOf(adjacent).asRange()) {
 				return
 			}
 		}
@@ -60,7 +59,7 @@ func (s *search) runsNeeding(last segments.Part) iter.Seq[segments.Range] {
 }
 
 // likelyPart returns the last part that the read of a run will probably need.
-func (s *search) likelyPart(adjacent []candidate) segments.Part {
+func (s *Search) likelyPart(adjacent []candidate) segments.Part {
 	first := adjacent[0]
 	fewMatch := !first.matches && len(adjacent) >= longRun && !s.testsEnvelope(first.seq)
 	if first.brief || fewMatch {

@@ -1,11 +1,8 @@
-package ledger
+package index
 
 import (
-	"errors"
 	"slices"
 
-	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/search/seek"
 )
 
@@ -54,7 +51,7 @@ func countByPeriods(counter seek.Counter, periods []period, n int) (counted bool
 		return true
 	}
 	spansIntervals := func(p period) bool { return !counter.Together(p.First, p.Last) }
-	if n < sectionSize || slices.ContainsFunc(periods, spansIntervals) {
+	if n < SectionSize || slices.ContainsFunc(periods, spansIntervals) {
 		return false
 	}
 	for _, p := range periods {
@@ -64,7 +61,7 @@ func countByPeriods(counter seek.Counter, periods []period, n int) (counted bool
 }
 
 // countWaiting gives the next candidates to the counter, up to the first one that must be read.
-func (s *search) countWaiting() {
+func (s *Search) countWaiting() {
 	for len(s.waiting) > 0 && s.isCounted(s.waiting[0]) {
 		s.query.Counter.Add(s.waiting[0].time, 1)
 		s.waiting = s.waiting[1:]
@@ -72,37 +69,4 @@ func (s *search) countWaiting() {
 }
 
 // isCounted reports whether a candidate is for the counter.
-func (s *search) isCounted(c candidate) bool { return s.query.Counter != nil && c.certain() }
-
-// total is a counter with one interval.
-type total uint64
-
-func (*total) Together(_, _ int64) bool { return true }
-func (t *total) Add(_ int64, n uint64)  { *t += total(n) }
-
-// CountEvents counts the entries below to that match a filter, and aren't in workspace system. It counts from the newest
-// entry back: after an error, n covers the entries from rest on. The end of the reader's context is such an error.
-func (r Reader) CountEvents(f chain.Filter, to uint64) (n, rest uint64, err error) {
-	var sum total
-	isEvent := func(t *seek.Topic) bool { return t.Entry.Workspace != catalog.SystemWorkspace }
-	q := seek.Query{Filter: f, To: to, Reverse: true, Admits: seek.Only(isEvent), AdmitsEvents: true, Counter: &sum}
-	rest = to
-	for rec, err := range r.Search(r.ctx, q) { // it yields only the entries that the index can't count
-		if interrupted, ok := errors.AsType[*Interrupted](err); ok {
-			return uint64(sum), interrupted.Next, err
-		}
-		if err != nil {
-			return n, rest, err
-		}
-		h, err := decodeHeader(rec.Sequence, rec.Header)
-		if err != nil {
-			return n, rest, err
-		}
-		if h.Workspace != catalog.SystemWorkspace {
-			sum++
-		}
-		n = uint64(sum)
-		rest = rec.Sequence
-	}
-	return uint64(sum), 0, nil
-}
+func (s *Search) isCounted(c candidate) bool { return s.query.Counter != nil && c.certain() }

@@ -1,11 +1,10 @@
-package ledger
+package index
 
 import (
 	"sort"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/ledger/segments"
 )
 
 // The search index lacks the newest section, and may lack others: see indexer.go. A search still has the posting lists there.
@@ -15,7 +14,7 @@ func (in *sectionSearch) narrowMissing() error {
 	if !in.needsFields() && in.query.Admits == nil {
 		return nil
 	}
-	isNewest := in.section.first+sectionSize > in.chainSize
+	isNewest := in.section.first+SectionSize > in.chainSize
 	worthIndexing := in.left.size() > fewEntries || in.query.Admits != nil
 	if isNewest && worthIndexing {
 		in.section.open = in.reader.openSection(in.part.to)
@@ -57,16 +56,16 @@ func (in *sectionSearch) narrowWithoutColumns() error {
 	if in.left.empty() || in.testsEnvelope(first) { // the old index knows only headers
 		return nil
 	}
-	return in.reader.narrowByOldIndex(&in.left, first/sectionSize, &in.query.Filter)
+	return in.reader.narrowByOldIndex(&in.left, first/SectionSize, &in.query.Filter)
 }
 
 // gapAround extends a part of a missing section over the missing sections beside it, up to some limits.
 func (list summaries) gapAround(part, limits span) span {
-	for part.from > limits.from && list.of((part.from-1)/sectionSize) == nil {
+	for part.from > limits.from && list.of((part.from-1)/SectionSize) == nil {
 		part.from = max(limits.from, (part.from-1)&^placeMask)
 	}
-	for part.to < limits.to && list.of(part.to/sectionSize) == nil {
-		part.to = min(limits.to, part.to&^placeMask+sectionSize)
+	for part.to < limits.to && list.of(part.to/SectionSize) == nil {
+		part.to = min(limits.to, part.to&^placeMask+SectionSize)
 	}
 	return part
 }
@@ -76,7 +75,7 @@ func (r Reader) narrowToPeriod(gap span, limits timeLimits, stored summaries) (s
 	if limits.unlimited() {
 		return gap, nil
 	}
-	around := span{gap.from - min(gap.from, sectionSize), gap.to + sectionSize}
+	around := span{gap.from - min(gap.from, SectionSize), gap.to + SectionSize}
 	ascents, err := r.ascents(around)
 	if err != nil {
 		return span{}, err
@@ -88,10 +87,10 @@ func (r Reader) narrowToPeriod(gap span, limits timeLimits, stored summaries) (s
 		}
 	}
 	// The stored sections on both sides may rule out the first and the last ascent without a read.
-	before := stored.of(gap.from/sectionSize - 1)
-	after := stored.of(gap.to / sectionSize)
-	startsTooLate := before != nil && gap.from%sectionSize == 0 && !limits.endsAfter(before.Entries[0].Last)
-	endsTooEarly := after != nil && gap.to%sectionSize == 0 && after.Entries[0].First <= limits.from
+	before := stored.of(gap.from/SectionSize - 1)
+	after := stored.of(gap.to / SectionSize)
+	startsTooLate := before != nil && gap.from%SectionSize == 0 && !limits.endsAfter(before.Entries[0].Last)
+	endsTooEarly := after != nil && gap.to%SectionSize == 0 && after.Entries[0].First <= limits.from
 
 	found := span{gap.to, gap.from}
 	for i, ascent := range ascents {
@@ -114,7 +113,7 @@ func (r Reader) narrowToPeriod(gap span, limits timeLimits, stored summaries) (s
 // ascents divides some entries into the spans in which their times ascend. Only a recovery can move the time back, if a clock
 // had been ahead.
 func (r Reader) ascents(entries span) (list []span, _ error) {
-	recoveries := &cursor{table: tableKind, value: catalog.KindChainRecover, pos: entries.from, end: min(entries.to, r.store.Meta().Head.Size)}
+	recoveries := &cursor{list: PostingList{ByKind, catalog.KindChainRecover}, pos: entries.from, end: min(entries.to, r.index.store.Size())}
 	from := entries.from
 	for recoveries.hasMore() {
 		if err := r.fill(recoveries); err != nil {
@@ -144,7 +143,7 @@ func (r Reader) seekPeriod(entries span, limits timeLimits) (_ span, err error) 
 
 // afterLostHeaders returns the entry after the last loss of headers that ends before entry end-1, or 0.
 func (r Reader) afterLostHeaders(end uint64) (kept uint64) {
-	for _, l := range r.store.erasures.Losses() {
+	for _, l := range r.index.erasures.Losses() {
 		if l.Headers && l.Last+1 < end {
 			kept = max(kept, l.Last+1)
 		}
@@ -157,10 +156,7 @@ func (r Reader) afterLostHeaders(end uint64) (kept uint64) {
 func (r Reader) seekTime(t int64, from, to uint64) (uint64, error) {
 	there := func(h *chain.Header) bool { return h.Time >= t }
 	// Most searches are for recent entries, and shouldn't need the archive. So try the oldest local entry first.
-	local := from + uint64(sort.Search(int(to-from), func(i int) bool {
-		segment, _ := r.store.files.At(from + uint64(i)) // the read reports the error
-		return segment.Tier != segments.Archived
-	}))
+	local := from + uint64(sort.Search(int(to-from), func(i int) bool { return !r.isArchived(from + uint64(i)) }))
 	if from < local && local < to {
 		h, err := r.headerAt(local)
 		if err != nil {
@@ -182,12 +178,4 @@ func (r Reader) seekTime(t int64, from, to uint64) (uint64, error) {
 		return err != nil || there(&h)
 	})
 	return from + uint64(n), failed
-}
-
-func (r Reader) headerAt(seq uint64) (chain.Header, error) {
-	b, err := r.part(seq, segments.Header)
-	if err != nil {
-		return chain.Header{}, err
-	}
-	return decodeHeader(seq, b)
 }

@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"errors"
@@ -26,12 +26,12 @@ type nameLookup struct {
 func (l *nameLookup) mayHave() bool { return l != nil && (l.missing || len(l.seqs) > 0) }
 
 // mayHaveNames moves the search's lookups to a part of a stored section. It reports whether that may have all of their names.
-func (s *search) mayHaveNames(part span) (bool, error) {
+func (s *Search) mayHaveNames(part span) (bool, error) {
 	for _, c := range s.hashes {
 		if c.erasable == nil {
 			continue
 		}
-		if err := s.reader.lookUpNames(c, part.from/sectionSize); err != nil {
+		if err := s.reader.lookUpNames(c, part.from/SectionSize); err != nil {
 			return false, err
 		}
 		if !c.mayHave(part) && !c.erasable.mayHave() {
@@ -47,7 +47,7 @@ func (r Reader) lookUpNames(c *cursor, section uint64) error {
 	first, rest := hashBytes(c.hash)
 	bucket := nameBucket(c.column, first)
 	if l.state == nil || l.volume != section/volumeSections {
-		if err := r.reading(func() error { return l.load(r.store, section/volumeSections, bucket) }); err != nil {
+		if err := r.source.Read(func() error { return l.load(r.index, section/volumeSections, bucket) }); err != nil {
 			return err
 		}
 	}
@@ -63,19 +63,19 @@ func (r Reader) lookUpNames(c *cursor, section uint64) error {
 	}
 	present := state.unsaved != nil || l.saved.has(section)
 	var wellFormed bool
-	l.seqs, wellFormed = appendHashed(l.seqs, row, rest, section*sectionSize)
-	l.missing = !present || !wellFormed || state.loss != r.store.lossMark(section)
+	l.seqs, wellFormed = appendHashed(l.seqs, row, rest, section*SectionSize)
+	l.missing = !present || !wellFormed || state.loss != r.index.lossMark(section)
 	return nil
 }
 
-func (l *nameLookup) load(s *Store, volume uint64, bucket int) error {
-	*l = nameLookup{volume: volume, state: s.names.volume(volume), seqs: l.seqs}
+func (l *nameLookup) load(x *Index, volume uint64, bucket int) error {
+	*l = nameLookup{volume: volume, state: x.names.volume(volume), seqs: l.seqs}
 	if l.state.saved == 0 || l.state.damaged {
 		return nil
 	}
-	rows, sections, err := s.readBlock(volume, bucket)
+	rows, sections, err := x.readBlock(volume, bucket)
 	if errors.Is(err, errVolumeDamaged) {
-		s.noteDamagedVolume(volume)
+		x.noteDamagedVolume(volume)
 		return nil
 	}
 	l.rows = rows
@@ -86,7 +86,7 @@ func (l *nameLookup) load(s *Store, volume uint64, bucket int) error {
 // narrowByHash keeps the entries of a stored section that have a cursor's hash, in their headers or their envelopes.
 func (in *sectionSearch) narrowByHash(c *cursor) error {
 	before := in.left
-	if _, err := in.reader.intersect(&in.left, []*cursor{c}, in.part, sectionSize); err != nil || !c.erasable.mayHave() {
+	if _, err := in.reader.intersect(&in.left, []*cursor{c}, in.part, SectionSize); err != nil || !c.erasable.mayHave() {
 		return err
 	}
 	if c.erasable.missing {
@@ -99,7 +99,7 @@ func (in *sectionSearch) narrowByHash(c *cursor) error {
 		found.add(int(seq & placeMask))
 	}
 	found.intersect(&before)
-	return in.addUnlessGone(&found, c.erasable.state.section(in.section.first/sectionSize).purged)
+	return in.addUnlessGone(&found, c.erasable.state.section(in.section.first/SectionSize).purged)
 }
 
 // narrowOpenByHash is like narrowByHash, for the section that is in memory.
@@ -117,8 +117,8 @@ func (in *sectionSearch) narrowOpenByHash(c *cursor) error {
 
 // addUnlessGone makes some entries candidates, unless their names have gone since their hashes were purged.
 func (in *sectionSearch) addUnlessGone(found *places, purged erasureMark) error {
-	section := in.section.first / sectionSize
-	if now := in.reader.store.erasureMark(section); now != purged {
+	section := in.section.first / SectionSize
+	if now := in.reader.index.erasureMark(section); now != purged {
 		gone, err := in.reader.goneNames(section, found, purged, now)
 		if err != nil {
 			return err
@@ -130,15 +130,15 @@ func (in *sectionSearch) addUnlessGone(found *places, purged erasureMark) error 
 }
 
 // testsEnvelope reports whether the filter's names may be in an entry's envelope.
-func (s *search) testsEnvelope(seq uint64) bool {
+func (s *Search) testsEnvelope(seq uint64) bool {
 	f := &s.query.Filter
-	return (f.Subject != "" || f.Actor != "") && s.reader.store.names.named(seq/sectionSize)
+	return (f.Subject != "" || f.Actor != "") && s.reader.index.names.named(seq/SectionSize)
 }
 
 // confirmNames is like confirm, for an entry that matches if its envelope has the filter's names.
-func (s *search) confirmNames(rec *chain.Record, h *chain.Header, like candidate) (_ bool, err error) {
+func (s *Search) confirmNames(rec *chain.Record, h *chain.Header, like candidate) (_ bool, err error) {
 	if !like.matches {
-		*rec, err = s.reader.Stored().Record(rec.Sequence)
+		*rec, err = s.reader.record(rec.Sequence)
 	}
 	if errors.As(err, new(*chain.LostError)) { // a request has lost its names with its envelopes
 		return false, nil
@@ -146,10 +146,10 @@ func (s *search) confirmNames(rec *chain.Record, h *chain.Header, like candidate
 	if err != nil {
 		return false, err
 	}
-	visible := s.reader.visible(*rec)
+	visible := s.reader.source.Visible(*rec)
 	var m chain.Marks
 	if err := m.AddNames(&visible); err != nil {
-		return false, s.reader.store.failRead(corruptAt("envelope", rec.Sequence, err, "cannot be decoded"))
+		return false, s.reader.fail(s.reader.index.corruptAt("envelope", rec.Sequence, err, "cannot be decoded"))
 	}
 	h.Subject = string(m.Subject)
 	f := s.query.Filter

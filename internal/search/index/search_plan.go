@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"math"
@@ -9,10 +9,10 @@ import (
 	"github.com/exonode/exonode/internal/search/seek"
 )
 
-// maxIndexed is the maximum number of posting lists that a search follows at once.
-const maxIndexed = 1024
+// MaxPostingLists is the maximum number of posting lists that a search follows at once.
+const MaxPostingLists = 1024
 
-// postingLists are the lists that a search follows in one table. An entry must be in one of them.
+// postingLists are the lists that a search follows for one field. An entry must be in one of them.
 type postingLists struct {
 	cursors []*cursor
 	// untested is the filter without the condition that the lists cover.
@@ -25,9 +25,8 @@ func (p *postingLists) mayHave(part span) bool {
 	return slices.ContainsFunc(p.cursors, func(c *cursor) bool { return c.mayHave(part) })
 }
 
-// newSearch prepares a search of the entries that the chain has now.
-func (r Reader) newSearch(q seek.Query) (*search, error) {
-	if err := r.reading(func() error { return nil }); err != nil { // the store may be closed
+func (r Reader) newSearch(q seek.Query) (*Search, error) {
+	if err := r.source.Read(func() error { return nil }); err != nil { // the store may be closed
 		return nil, err
 	}
 	q.Filter.Text = ""
@@ -36,12 +35,12 @@ func (r Reader) newSearch(q seek.Query) (*search, error) {
 	if q.Filter.Kind == "*" {
 		q.Filter.Kind = ""
 	}
-	size := r.store.Meta().Head.Size
-	s := &search{
+	size := r.index.store.Size()
+	s := &Search{
 		reader:     r,
 		query:      q,
 		chainSize:  size,
-		stored:     r.store.summaries(),
+		stored:     r.index.summaries(),
 		unexamined: span{q.From, min(q.To, size)},
 		runLimit:   1,
 	}
@@ -53,15 +52,15 @@ func (r Reader) newSearch(q seek.Query) (*search, error) {
 }
 
 // newCursor returns a cursor over the unexamined entries.
-func (s *search) newCursor(t table, value string) *cursor {
+func (s *Search) newCursor(list PostingList) *cursor {
 	if s.query.Reverse {
-		return &cursor{table: t, value: value, reverse: true, pos: s.unexamined.to, end: s.unexamined.from}
+		return &cursor{list: list, reverse: true, pos: s.unexamined.to, end: s.unexamined.from}
 	}
-	return &cursor{table: t, value: value, pos: s.unexamined.from, end: s.unexamined.to}
+	return &cursor{list: list, pos: s.unexamined.from, end: s.unexamined.to}
 }
 
 // followHashes adds a cursor for each of the query's values that the index has hashes of.
-func (s *search) followHashes() {
+func (s *Search) followHashes() {
 	f := &s.query.Filter
 	if f.HasCause {
 		s.followHash(columnCause, causeHash(f.Cause))
@@ -72,38 +71,38 @@ func (s *search) followHashes() {
 	s.followText(columnSession, s.query.Call.Session)
 }
 
-func (s *search) followText(c column, text string) {
+func (s *Search) followText(c column, text string) {
 	if text != "" {
 		s.followHash(c, textHash([]byte(text)))
 	}
 }
 
-func (s *search) followHash(c column, hash uint64) {
-	hashes := s.newCursor(tableTile, "")
+func (s *Search) followHash(c column, hash uint64) {
+	hashes := s.newCursor(PostingList{})
 	hashes.column = c
 	hashes.hash = hash
-	if c.isName() && s.reader.store.names.all() != nil {
+	if c.isName() && s.reader.index.names.all() != nil {
 		hashes.erasable = new(nameLookup)
 	}
 	s.hashes = append(s.hashes, hashes)
 }
 
-// postingChoice is a table whose posting lists cover one condition of a query.
+// postingChoice is a field whose posting lists cover one condition of a query.
 type postingChoice struct {
-	table    table
+	field    Field
 	values   []string
 	untested chain.Filter
 }
 
 // choosePostings selects the posting lists that leave the fewest entries.
-func (s *search) choosePostings() error {
+func (s *Search) choosePostings() error {
 	choices, err := s.postingChoices()
 	if err != nil {
 		return err
 	}
 	least := math.Inf(1)
 	for _, choice := range choices {
-		if len(choice.values) > maxIndexed {
+		if len(choice.values) > MaxPostingLists {
 			continue
 		}
 		lists, density, err := s.openPostings(choice)
@@ -118,12 +117,12 @@ func (s *search) choosePostings() error {
 	return nil
 }
 
-func (s *search) postingChoices() (choices []postingChoice, _ error) {
+func (s *Search) postingChoices() (choices []postingChoice, _ error) {
 	f := s.query.Filter
 	if f.Source != "" {
 		untested := f
 		untested.Source = ""
-		choices = append(choices, postingChoice{tableSource, []string{f.Source}, untested})
+		choices = append(choices, postingChoice{BySource, []string{f.Source}, untested})
 	}
 	kinds, usable, err := s.kindsToFollow()
 	if err != nil {
@@ -132,25 +131,25 @@ func (s *search) postingChoices() (choices []postingChoice, _ error) {
 	if usable {
 		untested := f
 		untested.Kind = ""
-		choices = append(choices, postingChoice{tableKind, kinds, untested})
+		choices = append(choices, postingChoice{ByKind, kinds, untested})
 	}
 	if f.Principal != "" {
 		untested := f
 		untested.Principal = ""
-		choices = append(choices, postingChoice{tablePrincipal, []string{f.Principal}, untested})
+		choices = append(choices, postingChoice{ByPrincipal, []string{f.Principal}, untested})
 	}
 	if f.Workspace != "" {
 		untested := f
 		untested.Workspace = ""
-		choices = append(choices, postingChoice{tableWorkspace, []string{f.Workspace}, untested})
+		choices = append(choices, postingChoice{ByWorkspace, []string{f.Workspace}, untested})
 	} else if s.query.Workspaces != nil {
-		choices = append(choices, postingChoice{tableWorkspace, s.query.Workspaces, f})
+		choices = append(choices, postingChoice{ByWorkspace, s.query.Workspaces, f})
 	}
 	return choices, nil
 }
 
 // kindsToFollow returns the kinds that the filter selects, if their posting lists are worth following.
-func (s *search) kindsToFollow() (kinds []string, usable bool, err error) {
+func (s *Search) kindsToFollow() (kinds []string, usable bool, err error) {
 	f := &s.query.Filter
 	prefix, isFamily := strings.CutSuffix(f.Kind, "*")
 	if !isFamily {
@@ -159,15 +158,15 @@ func (s *search) kindsToFollow() (kinds []string, usable bool, err error) {
 	if f.Source != "" || f.Principal != "" { // following many kinds costs more than that one list
 		return nil, false, nil
 	}
-	kinds, err = s.reader.Kinds(prefix)
+	kinds, err = s.reader.source.Kinds(prefix)
 	return kinds, true, err
 }
 
 // openPostings reads the first postings of some lists. From those, it estimates which share of the entries they have.
-func (s *search) openPostings(choice postingChoice) (_ *postingLists, density float64, _ error) {
+func (s *Search) openPostings(choice postingChoice) (_ *postingLists, density float64, _ error) {
 	lists := &postingLists{untested: choice.untested}
 	for _, value := range choice.values {
-		c := s.newCursor(choice.table, value)
+		c := s.newCursor(PostingList{choice.field, value})
 		start := c.pos
 		if err := s.reader.fill(c); err != nil {
 			return nil, 0, err

@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"runtime"
@@ -41,20 +41,17 @@ func spanOf(adjacent []candidate) span {
 	return span{min(first, last), max(first, last) + 1}
 }
 
-func (s *search) tier(seq uint64) segments.Tier {
-	segment, _ := s.reader.store.files.At(seq) // the read reports the error
-	return segment.Tier
-}
+func (s *Search) tier(seq uint64) segments.Tier { return s.reader.index.store.Segment(seq).Tier }
 
-// readWaiting reads the next candidates, until it has read about scanBytes, and returns those that are wanted.
-func (s *search) readWaiting() (found []chain.Record, err error) {
+// readWaiting reads the next candidates, until it has read about stepBytes, and returns those that are wanted.
+func (s *Search) readWaiting() (found []chain.Record, err error) {
 	tier := s.tier(s.waiting[0].seq)
 	runs := s.nextRuns(tier)
 	s.raiseRunLimit(tier)
 	extra := min(s.readersFor(tier), len(runs)) - 1
 	if tier == segments.Archived {
-		extra = s.reader.store.archiveReaders.take(extra)
-		defer s.reader.store.archiveReaders.release(extra)
+		extra = s.reader.index.archiveReaders.take(extra)
+		defer s.reader.index.archiveReaders.release(extra)
 	}
 	s.readRuns(runs, extra)
 	for _, r := range runs {
@@ -74,10 +71,10 @@ func (s *search) readWaiting() (found []chain.Record, err error) {
 
 // nextRuns divides the next candidates into runs. tier is that of the first one. Either all or none are archived, so that no
 // local entry waits for the archive.
-func (s *search) nextRuns(tier segments.Tier) (runs []run) {
-	most := scanEntries
+func (s *Search) nextRuns(tier segments.Tier) (runs []run) {
+	most := stepEntries
 	if s.query.Payload != nil {
-		most = sectionSize
+		most = SectionSize
 	}
 	runLimit := s.runLimit
 	if tier == segments.Archived {
@@ -97,10 +94,10 @@ func (s *search) nextRuns(tier segments.Tier) (runs []run) {
 }
 
 // runLength returns how many of the first candidates make a run.
-func (s *search) runLength(candidates []candidate) int {
+func (s *Search) runLength(candidates []candidate) int {
 	first := candidates[0]
 	n := 1
-	for n < min(len(candidates), scanEntries) {
+	for n < min(len(candidates), stepEntries) {
 		c := candidates[n]
 		adjacent := distance(first.seq, c.seq) == uint64(n)
 		alike := c.matches == first.matches && c.admitted == first.admitted && c.brief == first.brief
@@ -116,7 +113,7 @@ func (s *search) runLength(candidates []candidate) int {
 	return n
 }
 
-func (s *search) raiseRunLimit(tier segments.Tier) {
+func (s *Search) raiseRunLimit(tier segments.Tier) {
 	most := maxRuns
 	if s.query.Payload != nil {
 		most = maxPayloadRuns
@@ -129,7 +126,7 @@ func (s *search) raiseRunLimit(tier segments.Tier) {
 }
 
 // readersFor returns how many goroutines should read the runs of a tier.
-func (s *search) readersFor(tier segments.Tier) int {
+func (s *Search) readersFor(tier segments.Tier) int {
 	if tier == segments.Plain && s.query.Payload == nil { // there is nothing to decompress or test
 		return 1
 	}
@@ -156,8 +153,8 @@ func (e *extraReaders) take(n int) (taken int) {
 
 func (e *extraReaders) release(n int) { e.busy.Add(int64(-n)) }
 
-// readRuns reads runs in order, on this goroutine and some extra ones, until one fails or about scanBytes have been read.
-func (s *search) readRuns(runs []run, extra int) {
+// readRuns reads runs in order, on this goroutine and some extra ones, until one fails or about stepBytes have been read.
+func (s *Search) readRuns(runs []run, extra int) {
 	var taken, bytes atomic.Int64
 	work := func() {
 		for {
@@ -176,25 +173,25 @@ func (s *search) readRuns(runs []run, extra int) {
 	others.Wait()
 }
 
-// readRun reads a run while the step has read less than scanBytes. The first run makes progress in any case.
-func (s *search) readRun(r *run, isFirst bool, bytes *atomic.Int64) {
+// readRun reads a run while the step has read less than stepBytes. The first run makes progress in any case.
+func (s *Search) readRun(r *run, isFirst bool, bytes *atomic.Int64) {
 	for !r.finished() {
 		mustProgress := isFirst && r.done == 0
-		if bytes.Load() >= scanBytes && !mustProgress {
+		if bytes.Load() >= stepBytes && !mustProgress {
 			return
 		}
 		size, err := s.readMore(r)
 		bytes.Add(int64(size))
 		if err != nil {
 			r.err = err
-			bytes.Add(scanBytes) // stops the other runs
+			bytes.Add(stepBytes) // stops the other runs
 			return
 		}
 	}
 }
 
 // readMore reads the next entries of a run, and returns their size.
-func (s *search) readMore(r *run) (bytes int, _ error) {
+func (s *Search) readMore(r *run) (bytes int, _ error) {
 	rest := r.candidates[r.done:]
 	first := rest[0]
 	testsPayloads := s.query.Payload != nil && first.admitted
@@ -236,7 +233,7 @@ func (s *search) readMore(r *run) (bytes int, _ error) {
 		}
 		r.done++
 		bytes += recordSize(&rec)
-		if !first.matches && bytes >= scanBytes {
+		if !first.matches && bytes >= stepBytes {
 			break
 		}
 	}
@@ -244,24 +241,24 @@ func (s *search) readMore(r *run) (bytes int, _ error) {
 }
 
 // readPayloads returns an entry without its header.
-func (s *search) readPayloads(seq uint64) (rec chain.Record, err error) {
+func (s *Search) readPayloads(seq uint64) (rec chain.Record, err error) {
 	rec.Sequence = seq
-	if rec.Envelope, err = s.reader.part(seq, segments.Envelope); err != nil {
+	if rec.Envelope, err = s.reader.source.Part(seq, segments.Envelope); err != nil {
 		return rec, err
 	}
-	rec.Beside, err = s.reader.part(seq, segments.Beside)
+	rec.Beside, err = s.reader.source.Part(seq, segments.Beside)
 	return rec, err
 }
 
 // confirm reports whether an entry matches the filter. Unless the index has said so, the record has only its header, and
 // confirm reads the rest of a match if the caller needs it. like is a candidate of the entry's run.
-func (s *search) confirm(rec *chain.Record, like candidate) (bool, error) {
+func (s *Search) confirm(rec *chain.Record, like candidate) (bool, error) {
 	if like.matches && s.hashes == nil { // two values can have the same hash
 		return true, nil
 	}
-	h, err := decodeHeader(rec.Sequence, rec.Header)
+	h, err := s.reader.index.decodeHeader(rec.Sequence, rec.Header)
 	if err != nil {
-		return false, s.reader.store.failRead(err)
+		return false, s.reader.fail(err)
 	}
 	if s.testsEnvelope(rec.Sequence) && seek.NeedsEnvelope(s.query.Filter, &h) {
 		return s.confirmNames(rec, &h, like)
@@ -270,7 +267,7 @@ func (s *search) confirm(rec *chain.Record, like candidate) (bool, error) {
 		return false, nil
 	}
 	if !like.matches && !like.brief {
-		*rec, err = s.reader.Stored().Record(rec.Sequence)
+		*rec, err = s.reader.record(rec.Sequence)
 	}
 	return err == nil, err
 }

@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"slices"
@@ -10,12 +10,12 @@ import (
 // fewEntries is a number of entries whose headers are read faster than the newest section is indexed.
 const fewEntries = 16
 
-var allPlaces = placesOf(span{0, sectionSize})
+var allPlaces = placesOf(span{0, SectionSize})
 
 // sectionSearch narrows a part of one section down to its candidates. Each method named narrow removes the entries that fail
 // one test. The cheapest tests come first.
 type sectionSearch struct {
-	*search
+	*Search
 	section section
 	part    span
 	// untested has the filter's conditions that no posting list has covered.
@@ -26,8 +26,8 @@ type sectionSearch struct {
 
 // examine returns the candidates in a part of a section, in the search's order. If the counter can count them all, it does so
 // instead. tookTime is false if the summary or the cursors have ruled out the whole part.
-func (s *search) examine(part span) (found []candidate, tookTime bool, err error) {
-	sum := s.stored.of(part.from / sectionSize)
+func (s *Search) examine(part span) (found []candidate, tookTime bool, err error) {
+	sum := s.stored.of(part.from / SectionSize)
 	if !s.mayHave(part, sum) {
 		return nil, false, nil
 	}
@@ -37,7 +37,7 @@ func (s *search) examine(part span) (found []candidate, tookTime bool, err error
 		}
 	}
 	in := sectionSearch{
-		search:   s,
+		Search:   s,
 		section:  section{reader: s.reader, first: part.from &^ placeMask, summary: sum},
 		part:     part,
 		untested: s.query.Filter,
@@ -61,7 +61,7 @@ func (s *search) examine(part span) (found []candidate, tookTime bool, err error
 }
 
 // mayHave reports whether a part of a section needs a closer look. It reads nothing. sum is nil if the section is missing.
-func (s *search) mayHave(part span, sum *summary) bool {
+func (s *Search) mayHave(part span, sum *summary) bool {
 	if s.postings != nil && !s.postings.mayHave(part) {
 		return false
 	}
@@ -86,7 +86,7 @@ func (l timeLimits) endsAfter(t int64) bool { return l.to == 0 || t < l.to }
 func (l timeLimits) contains(t int64) bool { return l.from <= t && l.endsAfter(t) }
 
 // limits returns the filter's period for columnTime or columnEventTime.
-func (s *search) limits(c column) timeLimits {
+func (s *Search) limits(c column) timeLimits {
 	f := &s.query.Filter
 	if c == columnTime {
 		return timeLimits{f.TimeFrom, f.TimeTo}
@@ -95,7 +95,7 @@ func (s *search) limits(c column) timeLimits {
 }
 
 // inPeriod says whether a section's times are in the filter's period: all, none, or perhaps some.
-func (s *search) inPeriod(sum *summary, c column) seek.Answer {
+func (s *Search) inPeriod(sum *summary, c column) seek.Answer {
 	limits := s.limits(c)
 	if limits.unlimited() {
 		return seek.Yes
@@ -124,7 +124,7 @@ func (s *search) inPeriod(sum *summary, c column) seek.Answer {
 
 // narrowByCursors keeps the entries that have each of the search's hashes, and are in one of its posting lists.
 func (in *sectionSearch) narrowByCursors() error {
-	most := sectionSize
+	most := SectionSize
 	if in.section.summary != nil {
 		for _, hashes := range in.hashes {
 			if err := in.narrowByHash(hashes); err != nil || in.left.empty() {

@@ -1,4 +1,4 @@
-package ledger
+package index
 
 import (
 	"cmp"
@@ -20,13 +20,14 @@ import (
 // Stored rows depend on everything in this file and in columns.go. To change it, use other prefixes.
 
 const (
-	placeBits   = 12
-	sectionSize = 1 << placeBits
-	placeMask   = sectionSize - 1
+	placeBits = 12
+	// SectionSize is the number of entries in a section.
+	SectionSize = 1 << placeBits
+	placeMask   = SectionSize - 1
 )
 
 func sectionSpan(section uint64) span {
-	return span{section * sectionSize, (section + 1) * sectionSize}
+	return span{section * SectionSize, (section + 1) * SectionSize}
 }
 
 type column byte
@@ -56,11 +57,12 @@ const (
 // unknownTopic stands for the topic of an act whose payload is lost.
 const unknownTopic = "?"
 
-// The index is in the table of the tiles of format 1, where releases that don't know it ignore it.
+// The index is in the ledger's table of the tiles of format 1, where releases that don't know it ignore it.
 const (
-	summaryPrefix = string(rune(tableTile)) + "\xfc"
-	hashPrefix    = string(rune(tableTile)) + "\xfd"
-	rowPrefix     = string(rune(tableTile)) + "\xfe"
+	table         = "t"
+	summaryPrefix = table + "\xfc"
+	hashPrefix    = table + "\xfd"
+	rowPrefix     = table + "\xfe"
 )
 
 func summaryKey(section uint64) []byte {
@@ -126,6 +128,7 @@ func splitAtPauses(times []int64, periods []period) {
 // sectionBuilder makes the rows of a section, or of its first entries. It only appends to its slices, and making rows
 // changes nothing. So a copy can make rows while the original grows.
 type sectionBuilder struct {
+	index *Index
 	// entries are those that have been added.
 	entries span
 	names   [columnTime]namesBuilder
@@ -138,8 +141,8 @@ type sectionBuilder struct {
 }
 
 // newSectionBuilder returns a builder with room for as much as another one has, which may be nil.
-func newSectionBuilder(section uint64, like *sectionBuilder) *sectionBuilder {
-	b := &sectionBuilder{entries: span{section * sectionSize, section * sectionSize}}
+func (x *Index) newSectionBuilder(section uint64, like *sectionBuilder) *sectionBuilder {
+	b := &sectionBuilder{index: x, entries: span{section * SectionSize, section * SectionSize}}
 	like = cmp.Or(like, b)
 	n := len(like.ids.ids)
 	for c := range b.names {
@@ -163,13 +166,13 @@ func (b *sectionBuilder) add(header []byte, layout *chain.Layout, envelope func(
 	m := &b.marks
 	seq := b.entries.to
 	if err := m.Fill(header, layout); err != nil {
-		return corruptAt("header", seq, err, "cannot be decoded")
+		return b.index.corruptAt("header", seq, err, "cannot be decoded")
 	}
 	var topic []byte
 	workspace := b.names[columnWorkspace].add(m.Workspace)
 	kind := b.names[columnKind].add(m.Kind)
 	if !seek.Plain(workspace, kind) {
-		h, err := decodeHeader(seq, header)
+		h, err := b.index.decodeHeader(seq, header)
 		if err != nil {
 			return err
 		}
@@ -256,7 +259,7 @@ func (b *sectionBuilder) summary() *summary {
 // rows yields the keys and values of all rows but the summary's.
 func (b *sectionBuilder) rows() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, row []byte) bool) {
-		section := b.entries.from / sectionSize
+		section := b.entries.from / SectionSize
 		for c := range columnSubject {
 			if !yield(rowKey(section, c), b.row(c)) {
 				return
@@ -274,7 +277,7 @@ func (b *sectionBuilder) rows() iter.Seq2[[]byte, []byte] {
 
 // readSection adds entries to b, up to a sequence.
 func (r Reader) readSection(b *sectionBuilder, to uint64) error {
-	envelope := func() ([]byte, error) { return r.part(b.entries.to, segments.Envelope) }
+	envelope := func() ([]byte, error) { return r.source.Part(b.entries.to, segments.Envelope) }
 	return r.eachHeader(span{b.entries.to, to}, func(e *chain.Record) error { return b.add(e.Header, &chain.Layout{}, envelope) })
 }
 

@@ -1,6 +1,10 @@
-package ledger
+package index
 
 import (
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/search/seek"
 	"github.com/exonode/exonode/ledger/segments"
@@ -23,30 +27,38 @@ func (s *section) entries() int {
 	if s.open != nil {
 		return int(s.open.entries.to - s.first)
 	}
-	return sectionSize
+	return SectionSize
 }
 
 func (s *section) malformed(c column) error {
-	return s.reader.store.failRead(corruptAt("index", s.first, nil, "row %d of the search index is missing or malformed", c))
+	return s.reader.fail(s.reader.index.corruptAt("index", s.first, nil, "row %d of the search index is missing or malformed", c))
 }
 
 // indexRow returns a row of a section, or nil if it is missing or malformed.
-func (s *Store) indexRow(key []byte, section uint64) ([]byte, error) {
-	row, _, err := s.get(key)
-	if err != nil {
-		return nil, readError("index", section*sectionSize, err)
+func (x *Index) indexRow(key []byte, section uint64) ([]byte, error) {
+	row, _, err := x.get(key)
+	if pebble.IsCorruptionError(err) {
+		return nil, x.corruptAt("index", section*SectionSize, err, "bytes on disk do not match their checksum")
 	}
-	return s.index.codec.decode(key, row), nil
+	if err != nil {
+		return nil, err
+	}
+	return x.codec.decode(key, row), nil
 }
 
-func (s *section) row(c column) (row []byte, err error) {
+func (r Reader) storedRow(section uint64, c column) (row []byte, _ error) {
+	err := r.source.Read(func() (err error) {
+		row, err = r.index.indexRow(rowKey(section, c), section)
+		return err
+	})
+	return row, err
+}
+
+func (s *section) row(c column) ([]byte, error) {
 	if s.open != nil {
 		return s.open.row(c), nil
 	}
-	err = s.reader.reading(func() (err error) {
-		row, err = s.reader.store.indexRow(rowKey(s.first/sectionSize, c), s.first/sectionSize)
-		return err
-	})
+	row, err := s.reader.storedRow(s.first/SectionSize, c)
 	if err == nil && len(row) == 0 {
 		err = s.malformed(c)
 	}
@@ -143,9 +155,17 @@ func withHash(cells []uint64, hash uint64) (p places) {
 	return p
 }
 
-// Topic returns the topic of an entry. It reads the entry only if the search index lacks that. It is for use within this module.
+// Topic returns the topic of an entry. It reads the entry only if the search index lacks that.
 func (r Reader) Topic(seq uint64) (seek.Topic, error) {
-	if sum := r.store.summaries().of(seq / sectionSize); sum != nil {
+	t, err := r.topic(seq)
+	if err != nil {
+		return t, fmt.Errorf("look up the topic of entry %d: %w", seq, err)
+	}
+	return t, nil
+}
+
+func (r Reader) topic(seq uint64) (seek.Topic, error) {
+	if sum := r.index.summaries().of(seq / SectionSize); sum != nil {
 		s := section{reader: r, first: seq &^ placeMask, summary: sum}
 		if t, known, err := s.topic(int(seq & placeMask)); known || err != nil {
 			return t, err
@@ -155,5 +175,5 @@ func (r Reader) Topic(seq uint64) (seek.Topic, error) {
 	if err != nil {
 		return seek.Topic{}, err
 	}
-	return seek.TopicOf(&h, func() ([]byte, error) { return r.part(seq, segments.Envelope) })
+	return seek.TopicOf(&h, func() ([]byte, error) { return r.source.Part(seq, segments.Envelope) })
 }
