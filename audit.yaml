@@ -1,6 +1,6 @@
 # For `exonode audit code`: changes that need no entry of their own, because of what they are for.
 exempt:
-- in: ./ledger/... ./internal/storage/archive
+- in: ./ledger/... ./internal/search/index ./internal/storage/archive
   effect: database
   reason: derived from the chain, which has an entry for each change
 - in: ./node/raftstore/...

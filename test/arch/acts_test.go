@@ -14,16 +14,16 @@ import (
 func TestCarriersNameFewActs(t *testing.T) {
 	carriers := []string{
 		"node/pipeline", "node/raftstore", "transport", "outbox",
-		"internal/storage/datadir", "ledger", "internal/storage/archive", "internal/storage/erasure",
+		"internal/storage/datadir", "ledger", "internal/search/index", "internal/storage/archive", "internal/storage/erasure",
 	}
 	want := map[string][]string{
-		"ledger/archive.go":          {"chain.expire", "chain.hold", "chain.redact"}, // these change what the archive may erase
-		"ledger/copies.go":           {"governance.escalate"},                        // a request has a second payload
-		"ledger/heal.go":             {"chain.redact"},                               // a repair must not bring a payload back
-		"ledger/search_missing.go":   {"chain.recover"},                              // it can move the time back
-		"node/pipeline/pipeline.go":  {"chain.emergency"},                            // it skips the queue
-		"node/pipeline/propose.go":   {"catalog.register", "governance.deny", "governance.expire"},
-		"node/pipeline/readahead.go": {"governance.approve"}, // the leader reads the approved event
+		"ledger/archive.go":                       {"chain.expire", "chain.hold", "chain.redact"}, // these change what the archive may erase
+		"ledger/copies.go":                        {"governance.escalate"},                        // a request has a second payload
+		"ledger/heal.go":                          {"chain.redact"},                               // a repair must not bring a payload back
+		"internal/search/index/search_missing.go": {"chain.recover"},                              // it can move the time back
+		"node/pipeline/pipeline.go":               {"chain.emergency"},                            // it skips the queue
+		"node/pipeline/propose.go":                {"catalog.register", "governance.deny", "governance.expire"},
+		"node/pipeline/readahead.go":              {"governance.approve"}, // the leader reads the approved event
 	}
 
 	kindOf := actNames(t)

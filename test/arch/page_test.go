@@ -87,10 +87,32 @@ func TestPartsOfANode(t *testing.T) {
 	}
 }
 
+const mapTitle = "Where to make a change"
+
+// mapWithWholePaths returns the page's first table. It puts each row's folder before the files that the folder has. Any other
+// file must be given from the repository's root.
+func mapWithWholePaths(t *testing.T) string {
+	var table strings.Builder
+	file := regexp.MustCompile("`[\\w/]+\\.(go|js|yaml|tsv)`")
+	for _, row := range regexp.MustCompile("(?m)^\\|.*?\\| `(.*?)` \\|.*\n").FindAllStringSubmatch(section(t, mapTitle), -1) {
+		table.WriteString(file.ReplaceAllStringFunc(row[0], func(quoted string) string {
+			name := strings.Trim(quoted, "`")
+			if _, err := os.Stat("../../" + name); err == nil {
+				return quoted
+			}
+			return "`" + path.Join(row[1], name) + "`"
+		}))
+	}
+	return table.String()
+}
+
 // TestArchitectureNames checks that the tests, source files and internal packages that the page names exist.
 func TestArchitectureNames(t *testing.T) {
 	page := read(t, architecturePage)
-	paths := regexp.MustCompile("`([\\w/]+/[\\w-]+\\.(?:go|txtar|yaml|tsv)|(?:cmd|internal|test)/[\\w/]+)`").FindAllStringSubmatch(page, -1)
+	page = strings.Replace(page, section(t, mapTitle), mapWithWholePaths(t), 1)
+	_, steps, _ := strings.Cut(read(t, "../../CONTRIBUTING.md"), "\n## Add a filter\n")
+	page += steps
+	paths := regexp.MustCompile("`([\\w/]+/[\\w-]+\\.(?:go|txtar|yaml|tsv)|(?:cmd|internal|node|test)/[\\w/]+)`").FindAllStringSubmatch(page, -1)
 	for _, m := range paths {
 		if _, err := os.Stat("../../" + m[1]); err != nil {
 			t.Error(err)

@@ -151,3 +151,16 @@ func TestOneOwnerOfWrappedEvents(t *testing.T) {
 		t.Errorf("these files decode the entries that wrap an event:\n%s\nuse package internal/records/about", strings.Join(got, "\n"))
 	}
 }
+
+// TestHooksAreForTests checks that the product doesn't use the hooks that the search index exports for the ledger's tests.
+func TestHooksAreForTests(t *testing.T) {
+	var got []string
+	eachFile(t, []string{"ledger", "internal"}, func(name string, source []byte, _ *ast.File) {
+		if containsAny(source, "TestHooks") {
+			got = append(got, name)
+		}
+	})
+	if !slices.Equal(got, []string{"internal/search/index/testhooks.go"}) {
+		t.Errorf("these files use index.TestHooks: %v", got)
+	}
+}

@@ -99,7 +99,7 @@ func RecordOrHeader(ctx context.Context, r ledger.Reader, seq uint64) (chain.Rec
 // RecordsOrHeaders is like r.Search. A reverse search doesn't fall back, nor does a count.
 func RecordsOrHeaders(ctx context.Context, r ledger.Reader, q seek.Query) iter.Seq2[chain.Record, error] {
 	q.Brief = nodeapi.Brief(ctx)
-	if q.Reverse || q.Tally != nil || !nodeapi.HeaderFallback(ctx) {
+	if q.Reverse || q.Counter != nil || !nodeapi.HeaderFallback(ctx) {
 		return r.Search(ctx, q)
 	}
 	return func(yield func(chain.Record, error) bool) { searchWithFallback(ctx, r, q, q.From, q.To, yield) }
