@@ -12,7 +12,7 @@ import (
 // An install only ever extends the ledger's chain, so the snapshot of another history can't destroy an entry. But the
 // leader would offer it for ever. This file recognises such a snapshot.
 
-// checkSnapshot implements raftHost.checkSnapshot.
+// checkSnapshot implements rafthost.Host.CheckSnapshot.
 func (n *notary) checkSnapshot(ctx context.Context, leader string, m *fsm.Manifest) error {
 	why := n.contradiction(ctx, leader, m)
 	if why != nil {

@@ -43,7 +43,7 @@ type rejoinTurn struct {
 // turnFor is how long other damaged nodes wait for one that doesn't complete its replacement.
 const turnFor = 10 * time.Minute
 
-// serveReplacements answers methodRejoin.
+// serveReplacements answers rejoin.Method.
 func serveReplacements(p *planner) {
 	r := &replacements{planner: p}
 	atLeader := serve(p.net.trans, p.id, rejoin.Method, r.decide)

@@ -50,6 +50,7 @@ race-long)
 	processes='bridges|console|crash|damage|e2e|gaps|integrations|interop|kills|netns|nightly|planted|python|sqlbox|web'
 	containing 'go func|[.]Go\(|wait[.]Spawn\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' |
 		grep -vE "^./(audit/source|bench/peers|cmd/exonode\$|cmd/exonode/internal/cli|cmd/exoguard\$|scripts|examples|test/($processes))(/|\$)"
+	printf '%s\n' ./node/internal/access ./node/internal/reads # their callers start the goroutines
 	;;
 properties)
 	containing 'property[.]Check\(' -- '*_test.go'

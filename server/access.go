@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/server/otlp"
 )
 
-// Access identifies callers and records what they do. Package node implements it. Its methods are safe for
+// Access identifies callers and records what they do. Package node/internal/access implements it. Its methods are safe for
 // concurrent use and never block.
 type Access interface {
 	// Open reports whether the cluster has no principals. Every caller is then "local", with all roles.

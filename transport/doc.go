@@ -7,7 +7,7 @@
 // certificates. After a rotation, the certificate links the new key to the first one. A dialer
 // states the ID that it expects; only a join may accept any node.
 //
-// Members, which package node implements with raft's latest configuration, decides what a peer may
+// Members, which package members implements with raft's latest configuration, decides what a peer may
 // do. Only members may send raft's RPCs and calls. Fetch and join connections instead prove that
 // they know the cluster's secret, with a proof that is bound to their TLS session.
 //
@@ -27,5 +27,5 @@
 //
 // The package makes no decisions about membership, and holds no state except its connections. It
 // knows nothing about entries or commands: the payloads of calls are opaque. Package node
-// constructs it and is its only caller.
+// constructs it, and only its parts call it.
 package transport

@@ -18,7 +18,7 @@ import (
 	"github.com/exonode/exonode/internal/nodeapi"
 )
 
-// Log is the leader's interface to raft. Package node implements it.
+// Log is the leader's interface to raft. Package rafthost implements it.
 type Log interface {
 	// Apply queues an encoded fsm.Command. It returns at once, or after timeout at the latest.
 	// The future's errors are raft's own.
@@ -36,7 +36,7 @@ type Future interface {
 	Response() any
 }
 
-// Peer calls other nodes. Package node implements it over transport.
+// Peer calls other nodes. Package rafthost implements it over transport.
 type Peer interface {
 	// Call sends a request to a node and returns its response. The error wraps ErrNotSent if the
 	// request certainly had no effect.

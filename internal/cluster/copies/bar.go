@@ -180,8 +180,10 @@ func (d *Detector) endBar(ctx context.Context) error {
 func (d *Detector) noteRival(addr string) error {
 	a := d.bar.current()[0]
 	a.Rival = addr
-	_, err := d.storeAccusation(a)
-	return err
+	if _, err := d.storeAccusation(a); err != nil {
+		return fmt.Errorf("store the rival's address: %w", err)
+	}
+	return nil
 }
 
 func (b *bar) setObstacle(why string, lasting bool) {

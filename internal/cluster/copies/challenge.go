@@ -53,7 +53,7 @@ func challengeAt(ctx context.Context, t *transport.Transport, nodeID, addr strin
 func call(ctx context.Context, t *transport.Transport, nodeID, addr, method string, request []byte, answer any) error {
 	reply, peer, err := t.Call(ctx, transport.ClassJoin, transport.PeerRef{Addr: addr}, method, request)
 	if err != nil {
-		return err // the transport names the peer
+		return err // a joining node's status shows it, with the address
 	}
 	if nodeID != "" && peer.NodeID != nodeID {
 		return fmt.Errorf("%w: %s", transport.ErrWrongIdentity, addr)

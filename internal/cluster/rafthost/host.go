@@ -193,7 +193,7 @@ func (h *Host) Apply(command []byte, timeout time.Duration) pipeline.Future {
 	return h.Current().Apply(command, timeout)
 }
 
-// Barrier implements pipeline.Log.
+// Barrier implements pipeline.Log. It returns raft's errors unchanged.
 func (h *Host) Barrier(timeout time.Duration) error {
 	if err := h.gate.Pass(0, timeout); err != nil {
 		return err

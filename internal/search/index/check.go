@@ -3,7 +3,6 @@ package index
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"hash/maphash"
 	"iter"
 	"runtime"
@@ -42,7 +41,7 @@ func (x *Index) errMismatch(section uint64) error {
 // Verify compares the whole index of a stopped store with its entries. It checks the sections in seen until that ends, and then
 // reads and checks the others. It calls checked concurrently, with the number of entries that it has just checked.
 func (r Reader) Verify(seen *Seen, checked func(entries uint64)) error {
-	return wrap("check the search index", r.verify(seen.all, checked))
+	return r.verify(seen.all, checked)
 }
 
 func (r Reader) verify(seen iter.Seq[*seenSection], checked func(entries uint64)) error {
@@ -112,9 +111,9 @@ const sectionBytes = 1 << 20
 // volume is derived again.
 func (r Reader) Scrub(pass ScrubPass) error {
 	if err := r.scrubSections(pass); err != nil {
-		return fmt.Errorf("scrub the search index: %w", err)
+		return err
 	}
-	return wrap("scrub the name index", r.local().scrubNames(pass))
+	return r.local().scrubNames(pass)
 }
 
 func (r Reader) scrubSections(pass ScrubPass) error {

@@ -16,6 +16,8 @@
 //
 // The first three rows belong to the store's writer, which makes one call at a time. The rest is safe for concurrent use.
 //
+// A Reader returns the store's errors unchanged. They name the entry or the row, and users read them.
+//
 // # Locks
 //
 // The store's locks come before those of the index. The writer's calls, RetryBackfill and Stop never wait for the store or for

@@ -178,7 +178,7 @@ func TestRedactedNameIsPurged(t *testing.T) {
 	})
 }
 
-// TestDamageHasTheStoresError checks that each use of a wrong row returns the error of Store.Corrupt, and names its operation once.
+// TestDamageHasTheStoresError checks that each use of a wrong row returns the error of Store.Corrupt unchanged.
 func TestDamageHasTheStoresError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemoryStore(t)
@@ -203,7 +203,7 @@ func TestDamageHasTheStoresError(t *testing.T) {
 		m.set(rowKey(0, columnWorkspace), []byte("wrong"))
 		for op, err := range useAll() {
 			d, isDamage := errors.AsType[*damageError](err)
-			if !isDamage || d.Part != "index" || err.Error() != op+": "+d.Found {
+			if !isDamage || d.Part != "index" || err.Error() != d.Found {
 				t.Errorf("%s: got %v", op, err)
 			}
 		}

@@ -146,7 +146,7 @@ func (r Reader) readExpiry() (expiry *chain.Expiry, _ error) {
 		if err := r.ctx.Err(); err != nil {
 			return nil, err
 		}
-		found, stepErr := acts.step()
+		found, stepErr := acts.Step()
 		for i := range found {
 			sweep, err := sweepOf(&found[i])
 			if err != nil {

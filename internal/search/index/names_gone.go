@@ -59,7 +59,7 @@ func (r Reader) addExpired(gone *places, section uint64, among *places, expiry *
 	}
 	var due []chain.Erasable
 	entries := sectionSpan(section)
-	err := r.outlines(entries.from, entries.to, func(o *seek.Outline) {
+	err := r.Outlines(entries.from, entries.to, func(o *seek.Outline) {
 		if !among.has(int(o.Sequence & placeMask)) {
 			return
 		}

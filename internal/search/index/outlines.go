@@ -13,10 +13,6 @@ import (
 // Outlines reads entries only if the search index lacks their section, and then leaves out those whose headers are
 // recorded as lost.
 func (r Reader) Outlines(from, to uint64, visit func(*seek.Outline)) error {
-	return wrap("read outlines", r.outlines(from, to, visit))
-}
-
-func (r Reader) outlines(from, to uint64, visit func(*seek.Outline)) error {
 	size := r.index.store.Size()
 	stored := r.index.summaries()
 	var buffers [2][]int64

@@ -1,8 +1,6 @@
 package index
 
 import (
-	"fmt"
-
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/search/seek"
 )
@@ -27,11 +25,7 @@ const (
 
 // Search prepares a search of the entries that the chain has now. It ignores the filter's conditions on payloads.
 func (r Reader) Search(q seek.Query) (*Search, error) {
-	s, err := r.newSearch(q)
-	if err != nil {
-		return nil, fmt.Errorf("start a search: %w", err)
-	}
-	return s, nil
+	return r.newSearch(q)
 }
 
 // Search is the state of a search between its steps. One goroutine uses it, and may abandon it at any step.
@@ -92,13 +86,8 @@ func (s *Search) Position() uint64 {
 }
 
 // Step returns the next entries, also with an error. There may be none although more follow. They may have
-// expired payloads: see Source.Visible. An error ends the search, and wraps seek.ErrEnough if the query's Enough has ended it.
+// expired payloads: see Source.Visible. An error ends the search, and is seek.ErrEnough if the query's Enough has ended it.
 func (s *Search) Step() ([]chain.Record, error) {
-	found, err := s.step()
-	return found, wrap("search", err)
-}
-
-func (s *Search) step() ([]chain.Record, error) {
 	if err := s.findCandidates(s.runLimit, stepSections); err != nil {
 		return nil, err
 	}

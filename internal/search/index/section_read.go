@@ -1,8 +1,6 @@
 package index
 
 import (
-	"fmt"
-
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/gates"
@@ -157,14 +155,6 @@ func withHash(cells []uint64, hash uint64) (p places) {
 
 // Topic returns the topic of an entry. It reads the entry only if the search index lacks that.
 func (r Reader) Topic(seq uint64) (seek.Topic, error) {
-	t, err := r.topic(seq)
-	if err != nil {
-		return t, fmt.Errorf("look up the topic of entry %d: %w", seq, err)
-	}
-	return t, nil
-}
-
-func (r Reader) topic(seq uint64) (seek.Topic, error) {
 	if sum := r.index.summaries().of(seq / SectionSize); sum != nil {
 		s := section{reader: r, first: seq &^ placeMask, summary: sum}
 		if t, known, err := s.topic(int(seq & placeMask)); known || err != nil {

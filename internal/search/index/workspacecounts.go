@@ -1,16 +1,12 @@
 package index
 
-import (
-	"fmt"
-)
-
 // CountWorkspaces returns how many of the entries [from, next) each workspace has. next is to, unless an earlier section
 // is missing. It never needs the archive.
 func (r Reader) CountWorkspaces(from, to uint64) (_ map[string]uint64, next uint64, _ error) {
 	counts := make(workspaceCounts)
 	rest, err := r.countSections(span{from, to}, counts)
 	if err != nil {
-		return nil, from, fmt.Errorf("count entries by workspace: %w", err)
+		return nil, from, err
 	}
 	out := make(map[string]uint64, len(counts))
 	for workspace, count := range counts {

@@ -60,7 +60,7 @@ func (d *Dir) Renew(migrate func() error) error {
 // Entries that were not applied stay, since this node doesn't know whether they are committed.
 // This build applies them by its own rules. No other node has applied them by the older rules
 // if all nodes were stopped while no events were submitted: each one then stops with every
-// committed entry applied (see awaitApplied in package node).
+// committed entry applied (see rafthost.Host.AwaitApplied).
 func (d *Dir) forgetOlder(state raftstore.State) error {
 	v := d.FSM.View()
 	index := v.Meta().Applied

@@ -221,7 +221,10 @@ func (j *Journal) Commit(ctx context.Context, p *pipeline.Pipeline, state gates.
 			return fmt.Errorf("commit %s: %w", proposals[i].Kind, ack.Err)
 		}
 	}
-	return err
+	if err != nil {
+		return fmt.Errorf("commit the node's events: %w", err)
+	}
+	return nil
 }
 
 // Record is like Write, for the kind of a payload of package catalog.

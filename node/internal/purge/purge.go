@@ -212,7 +212,7 @@ func (p *Purge) purgeNew(ctx context.Context) error {
 			last.Times = last.Times.with(last.Sequence, last.At)
 		}
 		if err := p.save(last); err != nil {
-			return err
+			return fmt.Errorf("save the purge's progress: %w", err)
 		}
 		p.cfg.Log.Info("purged redacted payloads from disk", "through", last.Sequence, "took", time.Since(began).Round(time.Millisecond))
 	}
