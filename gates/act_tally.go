@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/internal/records/codec"
 )
 
-// These acts count the entries of each workspace. They are unrelated to the type tally, which counts for a policy's rules.
+// These acts count the entries of each workspace.
 // The fold has no counts, so voters and verifiers check the root.
 func init() {
 	define(Act{Kind: catalog.KindChainTallyBegin, By: Leader, Attested: true, fold: foldTallyBegin})

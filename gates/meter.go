@@ -129,7 +129,7 @@ func (m *meter) count(owner *Owner, scope countScope, minute int64) {
 	}
 }
 
-// addToShard counts an event in the shard of its counter. owner must own t.shards.
+// addToShard counts an event in the shard of its counter. owner must own m.shards.
 func (m *meter) addToShard(owner *Owner, principal, gate string) {
 	at := m.last.shardOf(principal, gate)
 	m.shards.list[at] = m.add(owner, m.shards.list[at], principal, gate)
@@ -196,7 +196,7 @@ func (c *counter) since(minute int64) uint64 {
 
 func endedAt(m ended, minute int64) int { return cmp.Compare(m.minute, minute) }
 
-// live returns a counter without the counts that have expired at t.now, or nil if nothing is left.
+// live returns a counter without the counts that have expired at m.now, or nil if nothing is left.
 func (m *meter) live(c *counter) *counter {
 	oldest := m.now - int64(m.keep.Window)
 	if c.since(oldest) == 0 {

@@ -16,7 +16,7 @@ import (
 // Status is a node's view of the cluster. GET /v1/status returns it as JSON.
 //
 // To add a field here or to Member, set it in node/operator_status.go, add it to exonode.proto and to the conversion below, and
-// read it in client/status.go. TestStatusReachesClient in package client fails if it is lost on the way.
+// read it in client/status.go. TestStatusReachesClient in test/client fails if it is lost on the way.
 type Status struct {
 	NodeID  string `json:"node_id"`
 	Version string `json:"version"`

@@ -33,7 +33,7 @@ var (
 	goMessage = regexp.MustCompile(`\.(Error\(\)|(Get)?(Message|Hint|Warning|Summary|Ending|Why)\b)|^hint$`)
 	goCompare = regexp.MustCompile(`^"[^"]`) // a text that isn't empty
 	// scriptSearch finds the same in JavaScript and Python.
-	scriptSearch = regexp.MustCompile(`(\b(message|hint|summary|ending|why|reason)|\bstr\((e|err|error)\)|\.args\[0\])\??\.(?i:includes|startswith|endswith|indexof|find|match|search|split|partition|replace)\(` +
+	scriptSearch = regexp.MustCompile(`(\b(message|hint|summary|ending|why|reason)|\bstr\((e|err|error)\)|\.args\[0\])\s*\??\.(?i:includes|startswith|endswith|indexof|find|match|search|split|partition|replace)\(` +
 		`|(\.test|\.exec|\bre\.\w+)\([^()]*(\.message|\.hint|\bwords|\bstr\((e|err|error))\b|["'] (not )?in (str\((e|err|error)\)|\w+\.(hint|args))` +
 		`|\b(message|hint|summary|ending|why|words) [!=]==? "[^"]`)
 )

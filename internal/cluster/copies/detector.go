@@ -2,6 +2,19 @@
 // the network, applies the rules of package runs, and acts: it reports a copy, stops the node, or bars it. Package runs
 // explains the terms, and docs/decisions/0020-runs.md has the reasons.
 //
+// # Use
+//
+//	open                  Open, Book, Serve
+//	before raft starts    CheckAlone
+//	from the start        RunRefusals; RunTwins, until the node is fenced
+//	as a member           RunCards and RunOtherAddresses, until the node is fenced
+//	once fenced           RunBar or RunFork
+//	for mDNS              SeeksTwins, Announced
+//	whom to trust         SeatOf, AnyMemberAnswers, TrustedAddresses, KnowsAddress
+//	for the status        Report, Refusals, Describe
+//
+// # Files
+//
 //	cards.go, challenge.go    the calls between nodes
 //	reports.go                showing copies in the log, the status and the chain
 //	addresses.go              which addresses to trust while a clone runs

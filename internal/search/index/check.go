@@ -41,10 +41,6 @@ func (x *Index) errMismatch(section uint64) error {
 // Verify compares the whole index of a stopped store with its entries. It checks the sections in seen until that ends, and then
 // reads and checks the others. It calls checked concurrently, with the number of entries that it has just checked.
 func (r Reader) Verify(seen *Seen, checked func(entries uint64)) error {
-	return r.verify(seen.all, checked)
-}
-
-func (r Reader) verify(seen iter.Seq[*seenSection], checked func(entries uint64)) error {
 	x := r.index
 	err := x.loadSummaries() // a read-only store leaves damage to the verifier
 	c := indexCheck{reader: r, stored: x.summaries(), stopped: true}
@@ -55,7 +51,7 @@ func (r Reader) verify(seen iter.Seq[*seenSection], checked func(entries uint64)
 		err = c.sumHashes(func(int) error { return r.ctx.Err() })
 	}
 	if err != nil {
-		for range seen { // the verifier must not wait
+		for range seen.all { // the verifier must not wait
 		}
 		return err
 	}
@@ -77,7 +73,7 @@ func (r Reader) verify(seen iter.Seq[*seenSection], checked func(entries uint64)
 			<-turns
 		})
 	}
-	for section := range seen {
+	for section := range seen.all {
 		if section.number < end {
 			begin(section.number, section.each)
 		}

@@ -16,7 +16,7 @@
 //
 // The first three rows belong to the store's writer, which makes one call at a time. The rest is safe for concurrent use.
 //
-// A Reader returns the store's errors unchanged. They name the entry or the row, and users read them.
+// A Reader returns the store's errors unchanged, since users read them. Those about damage name the entry or the row.
 //
 // # Locks
 //

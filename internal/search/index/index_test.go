@@ -189,12 +189,12 @@ func TestDamageHasTheStoresError(t *testing.T) {
 		pass := ScrubPass{Size: m.Size(), Damaged: func(segments.Range) bool { return false }, Advance: func(uint64, int) error { return nil }}
 		useAll := func() map[string]error {
 			errs := make(map[string]error)
-			errs["check the search index"] = r.Verify(seen, func(uint64) {})
-			errs["scrub the search index"] = r.Scrub(pass)
-			errs["read outlines"] = r.Outlines(0, 9, func(*seek.Outline) {})
-			_, errs["look up the topic of entry 9"] = r.Topic(9)
-			_, errs["search"] = m.find(seek.Query{Filter: chain.Filter{Workspace: "team-1"}, To: m.Size()})
-			_, _, errs["count entries by workspace"] = r.CountWorkspaces(0, 9)
+			errs["Verify"] = r.Verify(seen, func(uint64) {})
+			errs["Scrub"] = r.Scrub(pass)
+			errs["Outlines"] = r.Outlines(0, 9, func(*seek.Outline) {})
+			_, errs["Topic"] = r.Topic(9)
+			_, errs["Search"] = m.find(seek.Query{Filter: chain.Filter{Workspace: "team-1"}, To: m.Size()})
+			_, _, errs["CountWorkspaces"] = r.CountWorkspaces(0, 9)
 			return errs
 		}
 		for _, err := range useAll() {

@@ -138,7 +138,7 @@ func (r Reader) checkVolume(volume uint64, expiry expirySource) error {
 
 // readExpiry derives what has expired from the chain's sweeps, since no state machine tells a stopped store.
 func (r Reader) readExpiry() (expiry *chain.Expiry, _ error) {
-	acts, err := r.newSearch(seek.Query{Filter: chain.Filter{Workspace: catalog.SystemWorkspace}, To: r.index.store.Size()})
+	acts, err := r.Search(seek.Query{Filter: chain.Filter{Workspace: catalog.SystemWorkspace}, To: r.index.store.Size()})
 	if err != nil {
 		return nil, err
 	}

@@ -23,11 +23,6 @@ const (
 	stepSections = 128
 )
 
-// Search prepares a search of the entries that the chain has now. It ignores the filter's conditions on payloads.
-func (r Reader) Search(q seek.Query) (*Search, error) {
-	return r.newSearch(q)
-}
-
 // Search is the state of a search between its steps. One goroutine uses it, and may abandon it at any step.
 type Search struct {
 	reader Reader

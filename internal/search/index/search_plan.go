@@ -25,7 +25,8 @@ func (p *postingLists) mayHave(part span) bool {
 	return slices.ContainsFunc(p.cursors, func(c *cursor) bool { return c.mayHave(part) })
 }
 
-func (r Reader) newSearch(q seek.Query) (*Search, error) {
+// Search prepares a search of the entries that the chain has now. It ignores the filter's conditions on payloads.
+func (r Reader) Search(q seek.Query) (*Search, error) {
 	if err := r.source.Read(func() error { return nil }); err != nil { // the store may be closed
 		return nil, err
 	}
