@@ -182,8 +182,6 @@ type span struct{ from, to uint64 }
 
 func (s span) contains(seq uint64) bool { return s.from <= seq && seq < s.to }
 
-func (s span) empty() bool { return s.from >= s.to }
-
 func (s span) encode() []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, s.from), s.to)
 }
