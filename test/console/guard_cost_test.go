@@ -63,15 +63,13 @@ func TestHookCost(t *testing.T) {
 			"-H", "ce-specversion: 1.0", "-H", fmt.Sprint("ce-id: ", i), "-H", "ce-source: /bench", "-H", "ce-type: artifact.store",
 			"-H", "content-type: application/json", "-d", `{"hash":"abc","size":3,"content_type":"text/plain"}`)
 	}
-	medians := map[string]time.Duration{}
 	for _, name := range []string{"PreToolUse", "PostToolUse", "curl"} {
 		times := took[name]
 		slices.Sort(times)
 		median := times[len(times)/2]
 		t.Logf("%-11s median %4.1f ms, 95th percentile %4.1f ms", name, median.Seconds()*1000, times[len(times)*95/100].Seconds()*1000)
-		medians[name] = median
-	}
-	if limit := medians["curl"] * 3 / 2; medians["PreToolUse"] > limit {
-		t.Errorf("a permitted call takes %s, and the limit is %s: one and a half times curl's time", medians["PreToolUse"], limit)
+		if name == "PreToolUse" && median > 25*time.Millisecond {
+			t.Errorf("a permitted call takes %s, and the goal is 25 ms", median)
+		}
 	}
 }

@@ -28,7 +28,7 @@ const patience = 4 * time.Minute
 // limit is patience, and more for tests that are known to be long.
 func limit() time.Duration {
 	if os.Getenv("EXONODE_LONG") == "1" {
-		return 12 * patience
+		return 5 * patience
 	}
 	return patience
 }

@@ -10,10 +10,9 @@ import (
 	"testing/synctest"
 )
 
-// stuck names the goroutines that raft is known to leave behind. They are counted, but are no problem. When raft ends, it
-// may drop a future, for which a goroutine then waits for ever. A second transfer of leadership to a follower whose
-// replication hangs never ends either, if the leader steps down first (raft.go:1002).
-var stuck = []string{"rafthost.future.Error.func1", "raft.(*Raft).leadershipTransfer", "raft.(*Raft).leaderLoop.func2"}
+// stuck names the goroutines that raft is known to leave behind. They are counted, but are no problem. A second transfer
+// of leadership to a follower whose replication hangs never ends, if the leader steps down first (raft.go:1002).
+var stuck = []string{"raft.(*Raft).leadershipTransfer", "raft.(*Raft).leaderLoop.func2"}
 
 // inBubble runs f in a bubble and returns what is wrong with the goroutines that it
 // leaves.
