@@ -1,6 +1,6 @@
 # For `exonode audit code`: changes that need no entry of their own, because of what they are for.
 exempt:
-- in: ./ledger/... ./internal/search/index ./internal/storage/archive
+- in: ./ledger/... ./internal/search/index ./internal/archive
   effect: database
   reason: derived from the chain, which has an entry for each change
 - in: ./node/raftstore/...
@@ -8,7 +8,7 @@ exempt:
   reason: Raft's log and snapshots, from which entries are made
 - in: ./outbox/... ./client.Durable ./bridge/sqlbox/...
   reason: the queues in which events wait until they are in the chain
-- in: ./node/... ./membership/... ./transport/... ./internal/files/durable ./internal/storage/datadir
+- in: ./node/... ./membership/... ./transport/... ./internal/durable ./internal/storage/datadir
   effect: file
   reason: a node's own directory; boot.* and cluster.* entries record what comes of it
 - in: ./client/... ./cmd/exonode/internal/cli/... ./internal/files/outfile ./internal/files/secretdir ./cmd/exonode/internal/preflight ./bridge/agent/...
@@ -22,7 +22,7 @@ exempt:
   reason: the settings of the user's agent program, and notes of permits that are in the chain
 - in: ./cmd/exoguard/internal/mcp
   reason: runs the MCP server that the user names, and remembers its tools; the chain has each call
-- in: ./internal/storage/bucket
+- in: ./internal/bucket
   reason: copies of what is in the chain, and the archive's owner; chain.redact and chain.expire entries record what is erased
 - in: ./internal/proofs/verifier
   effect: file
@@ -30,7 +30,7 @@ exempt:
 - in: ./ledger
   effect: file
   reason: inspecting a ledger restores the time of its lock file
-- in: ./chaos/... ./bench/... ./scripts/... ./test/... ./catalog/internal/... ./internal/testkit/auditrun ./cmd/exonode/internal/cli/nodes.chaosUp ./cmd/exonode/internal/cli/audit.auditedRun ./cmd/exonode/internal/cli/audit.testBinaryCommand
+- in: ./chaos/... ./bench/... ./scripts/... ./test/... ./catalog/internal/... ./internal/auditrun ./cmd/exonode/internal/cli/nodes.chaosUp ./cmd/exonode/internal/cli/audit.auditedRun ./cmd/exonode/internal/cli/audit.testBinaryCommand
   reason: tools for development, which change only what they created
 - in: ./cmd/exonode/internal/cli.Browse
   reason: opens the user's browser; the chain records what they do there

@@ -12,7 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // carrier has the statuses that carry a Code.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 func TestReasonTravels(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/appcheck"
 	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/testkit/appcheck"
 )
 
 // AppTest plays a scenario against a user's program, in place of the scenario's workload. If the scenario has

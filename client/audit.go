@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/testkit/auditrun"
+	"github.com/exonode/exonode/internal/auditrun"
 )
 
 // awayFor is how long a call waits for a node that `exonode audit run --away` keeps from answering. The command's

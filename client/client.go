@@ -15,7 +15,7 @@ import (
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
-	"github.com/exonode/exonode/internal/testkit/auditrun"
+	"github.com/exonode/exonode/internal/auditrun"
 )
 
 // Client is a client of one cluster. It is safe for concurrent use. Its own read methods, such as

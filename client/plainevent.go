@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/cloudevents"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // DecodeLine decodes one event from a JSON object: a CloudEvent, or a plain event as EventLines describes

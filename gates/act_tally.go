@@ -7,8 +7,8 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	tallies "github.com/exonode/exonode/internal/proofs/tally"
 	"github.com/exonode/exonode/internal/records/codec"
+	tallies "github.com/exonode/exonode/internal/tally"
 )
 
 // These acts count the entries of each workspace.

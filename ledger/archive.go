@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/search/index"
-	"github.com/exonode/exonode/internal/storage/archive"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

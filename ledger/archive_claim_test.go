@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/internal/storage/archive"
+	"github.com/exonode/exonode/internal/archive"
 )
 
 // loseClaims removes the owners' objects, as a lifecycle rule may.

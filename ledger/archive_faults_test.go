@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/storage/archive"
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

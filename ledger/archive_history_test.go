@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/storage/archive"
+	"github.com/exonode/exonode/internal/archive"
 )
 
 // take hands the archive over to a member, as `exonode cluster take-archive` does.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/damage"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

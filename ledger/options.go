@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/network/conns"
-	"github.com/exonode/exonode/internal/storage/bucket"
 )
 
 // Options configure a store. The zero value is ready to use.

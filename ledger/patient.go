@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/damage"
 )
 
 // applyReadTimeout is how long the state machine waits for a peer's copy of an entry.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 func firstError(scan iter.Seq2[chain.Record, error]) error {

@@ -11,9 +11,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/search/index"
-	"github.com/exonode/exonode/internal/storage/damage"
 	"github.com/exonode/exonode/internal/storage/erasure"
 	"github.com/exonode/exonode/ledger/segments"
 )

@@ -9,9 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/files/durable"
-	"github.com/exonode/exonode/internal/storage/archive"
-	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/internal/archive"
+	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

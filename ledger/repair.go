@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/helpers/backoff"
-	"github.com/exonode/exonode/internal/storage/damage"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

@@ -21,7 +21,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/search/index"
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/ledger/ledgertest"
 )
 

@@ -1,7 +1,7 @@
 package ledger
 
 import (
-	"github.com/exonode/exonode/internal/storage/archive"
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

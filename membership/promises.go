@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // promiseFile is the name of the store's file. A new version is written beside it first.

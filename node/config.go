@@ -18,8 +18,8 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/discovery"
-	"github.com/exonode/exonode/internal/files/reread"
-	"github.com/exonode/exonode/internal/helpers/logtail"
+	"github.com/exonode/exonode/internal/logtail"
+	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/pipeline"

@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/node/internal/journal"
 )
 

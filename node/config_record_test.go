@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/node/internal/journal"
 	"github.com/exonode/exonode/outbox"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/internal/bucket"
 )
 
 // openArchive implements ledger.Options.OpenBucket. It adds the archive's faults.

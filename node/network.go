@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/internal/cluster/copies"
 	"github.com/exonode/exonode/internal/cluster/members"
 	"github.com/exonode/exonode/internal/cluster/rafthost"
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/helpers/logdedup"
 	"github.com/exonode/exonode/internal/network/conns"
 	"github.com/exonode/exonode/internal/storage/datadir"

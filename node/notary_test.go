@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/checkpoints"

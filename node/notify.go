@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/about"
-	"github.com/exonode/exonode/internal/records/wording"
+	"github.com/exonode/exonode/internal/wording"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/webhook"

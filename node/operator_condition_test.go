@@ -11,8 +11,8 @@ import (
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/damage"
 	"github.com/exonode/exonode/internal/storage/diskspace"
 	"github.com/exonode/exonode/test/sim"
 )

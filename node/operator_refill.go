@@ -12,8 +12,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/storage/archive"
 	"github.com/exonode/exonode/internal/storage/lastcopy"
 	"github.com/exonode/exonode/ledger/segments"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/node/internal/journal"
 )
 

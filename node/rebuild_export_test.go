@@ -3,7 +3,7 @@ package node
 import (
 	"errors"
 
-	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/storage/datadir"
 )
 

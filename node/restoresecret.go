@@ -11,7 +11,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/rotation"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/storage/archive"
+	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/internal/storage/diskspace"
 	"github.com/exonode/exonode/ledger"

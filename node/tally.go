@@ -8,7 +8,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/proofs/tally"
+	"github.com/exonode/exonode/internal/tally"
 	"github.com/exonode/exonode/node/internal/journal"
 	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/tallies"

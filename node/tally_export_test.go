@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/exonode/exonode/internal/proofs/tally"
+	"github.com/exonode/exonode/internal/tally"
 	"github.com/exonode/exonode/node/tallies"
 )
 

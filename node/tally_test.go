@@ -18,8 +18,8 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/proofs/extract"
-	"github.com/exonode/exonode/internal/proofs/tally"
 	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/internal/tally"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/test/sim"
@@ -265,7 +265,7 @@ func TestTallyNeedsNoArchive(t *testing.T) {
 
 func TestPlantedFalseCount(t *testing.T) {
 	if testing.Short() {
-		t.Skip("make test-full runs it; package internal/proofs/tally covers false counts")
+		t.Skip("make test-full runs it; package internal/tally covers false counts")
 	}
 	t.Parallel()
 	// plant starts a cluster, and has a follower ask for a tally. It returns the leader, that follower, and the chain's size.

@@ -42,17 +42,8 @@ changes() {
 		exit 1
 	}
 }
-
-# without_moves drops a change if only the folder of an internal package differs, as between internal/durable.FS and
-# internal/files/durable.FS. No other module can import such a package, so none can name its path.
-without_moves() {
-	local line
-	while IFS= read -r line; do
-		sed -E "s#$module/internal/[a-z]+/#$module/internal/#g" <<<"$line" | grep -q ': changed from \(.*\) to \1$' || echo "$line"
-	done
-}
-changes -m "$baseline" "$module" | without_moves >"$work/module"
-changes -allow-internal "$baseline.server" "$module/internal/nodeapi" | without_moves >"$work/moved"
+changes -m "$baseline" "$module" >"$work/module"
+changes -allow-internal "$baseline.server" "$module/internal/nodeapi" >"$work/moved"
 
 broken=$(
 	# A new RPC adds a method to the generated interfaces of its service, and a new rules version raises

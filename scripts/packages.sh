@@ -14,11 +14,11 @@ test)
 	# The scripts of cmd/exonode, and the tests of node, cover the features of these.
 	skip='cmd/exonode/internal/(cli|cli/(audit|cluster|events|nodes|submit)|credential|founders|livechain|period|preflight)|audit/evidence|server/describe'
 	skip+='|client/(anchor|clienttest|monitor|tiledir)|gates/(explain|facts|policyfile|rules)'
-	skip+='|internal/(intake|intake/(logtime|plaintext)|proofs/verifier)|node/(clocks|raftstore|rotation|signing|single|tokenuse|webhook)'
+	skip+='|internal/(intake|intake/logtime|plaintext|proofs/verifier)|node/(clocks|raftstore|rotation|signing|single|tokenuse|webhook)'
 	skip+='|internal/(cluster/(members|rejoin)|search/index)|node/internal/(journal|purge|reads)'
 	# Helpers without a feature of their own run in the tests of their callers.
-	skip+='|internal/[a-z]+/(backoff|codec|conns|durable|eddsa|framed|lanes|latency|logtail|outfile|pagecache|plural|raftlog)'
-	skip+='|internal/[a-z]+/(reread|smallfile|wait|wording|yamldoc)|chaos/(history|lab)|gates/fields|ledger/segments|node/shared'
+	skip+='|internal/([a-z]+/)?(backoff|codec|conns|durable|eddsa|framed|lanes|latency|logtail|outfile|pagecache|plural|raftlog)'
+	skip+='|internal/([a-z]+/)?(reread|smallfile|wait|wording|yamldoc)|chaos/(history|lab)|gates/fields|ledger/segments|node/shared'
 	# These are our own tools, need other programs, or tell rare stories.
 	skip+='|scripts/.*|bench/limits|catalog/internal/gen|internal/testkit/(corrupt|property)|ledger/ledgertest|transport/transporttest'
 	skip+='|test/(crash|manual|mcp|nightly|planted|python|replay|s3|stories)'
@@ -42,7 +42,7 @@ race)
 	# The race detector makes tests six times slower. So this leaves out the tools, the simulator, and packages
 	# that mainly compute.
 	scripts/packages.sh race-long |
-		grep -vE '^./(bench|catalog|chain|chaos|client/(clienttest|monitor|tiledir)|cmd/exonode/internal/preflight|internal/intake/plaintext|node/single|test)(/|$)'
+		grep -vE '^./(bench|catalog|chain|chaos|client/(clienttest|monitor|tiledir)|cmd/exonode/internal/preflight|internal/plaintext|node/single|test)(/|$)'
 	echo ./test/client
 	;;
 race-long)

@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/about"
 	"github.com/exonode/exonode/internal/records/calls"
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // guarded is a node that shows each caller only what its visibility allows, and reports that to Access. The caller

@@ -16,8 +16,8 @@ import (
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/about"
 	"github.com/exonode/exonode/internal/records/seqlist"
-	"github.com/exonode/exonode/internal/search/seek"
 	"github.com/exonode/exonode/internal/search/spelling"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // targets returns the entries that a request names or selects.

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // prepareNames adapts an extraction to a chain that may have erasable names.

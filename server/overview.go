@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/helpers/latency"
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // These limit the answers that POST /v1/health evaluates. The work grows with the cube of the number of nodes.

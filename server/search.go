@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/facts"
-	"github.com/exonode/exonode/internal/search/seek"
 	"github.com/exonode/exonode/internal/search/spelling"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // search is a filter whose conditions on payloads are ready to use. searchVisible applies the other conditions, and

@@ -13,7 +13,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // Decode decodes one event in the JSON event format. An event that names no workspace gets the given

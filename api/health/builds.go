@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/exonode/exonode/internal/records/wording"
+	"github.com/exonode/exonode/internal/wording"
 )
 
 // mismatches returns why the builds of nodes are incompatible, by node ID, according to the other nodes' warnings.

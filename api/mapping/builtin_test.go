@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/intake"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // sample is one form of a built-in mapping's input. testdata/NAME.txt has those of the mapping NAME:

@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/api/cloudevents"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/intake/logtime"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // Mapping is a checked Spec. It is safe for concurrent use.

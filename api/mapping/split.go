@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // lineField is the field that has the whole of a line that a pattern has split.

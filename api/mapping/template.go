@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // The values of a template, besides paths.

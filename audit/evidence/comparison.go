@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // Comparison is an Output that compares a report with an existing one, instead of writing it. Its time and

@@ -18,7 +18,7 @@ import (
 	"testing/fstest"
 
 	"github.com/exonode/exonode/audit/evidence"
-	"github.com/exonode/exonode/internal/records/wording"
+	"github.com/exonode/exonode/internal/wording"
 )
 
 // TestTextInAllFiles: the recorded chain has formulas, Markdown, HTML and hidden characters in each field that

@@ -23,7 +23,7 @@ import (
 
 	"github.com/exonode/exonode/audit/source"
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/testkit/auditrun"
+	"github.com/exonode/exonode/internal/auditrun"
 )
 
 // Ledger is what the ledgers of a run received.

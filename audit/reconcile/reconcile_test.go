@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/audit/source"
-	"github.com/exonode/exonode/internal/testkit/auditrun"
+	"github.com/exonode/exonode/internal/auditrun"
 )
 
 const shop = `package shop

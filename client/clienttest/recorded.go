@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/testkit/auditrun"
+	"github.com/exonode/exonode/internal/auditrun"
 )
 
 // deliverFor is how long Recorded waits for an entry that a queue may still deliver.

@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/chain/evidence"
 	"github.com/exonode/exonode/chain/follow"
 	"github.com/exonode/exonode/chain/tlogtiles"
-	"github.com/exonode/exonode/internal/files/durable"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // Errors of Round. Except after a [*MisbehaviourError], ErrFalseTally or ErrState, the next attempt may succeed.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client/monitor"
-	"github.com/exonode/exonode/internal/proofs/tally"
+	"github.com/exonode/exonode/internal/tally"
 )
 
 // tallied returns the log with its first tally, which overlooks some of the first entries.

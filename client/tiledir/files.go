@@ -4,7 +4,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // Files is a file system. It is safe for concurrent use. If a file doesn't exist, errors wrap

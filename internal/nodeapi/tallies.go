@@ -3,7 +3,7 @@ package nodeapi
 import (
 	"context"
 
-	"github.com/exonode/exonode/internal/proofs/tally"
+	"github.com/exonode/exonode/internal/tally"
 )
 
 // Tallies is a node that proves how many entries a workspace has.

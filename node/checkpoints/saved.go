@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // finalFile, in Config.Signed, is the newest final checkpoint as published. With it, a node

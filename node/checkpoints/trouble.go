@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/signing"
 )

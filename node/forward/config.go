@@ -17,10 +17,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/files/yamldoc"
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/node/webhook"
 	"github.com/exonode/exonode/server"
 )

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // fileBytes is the size at which a file is complete.

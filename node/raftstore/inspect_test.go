@@ -19,7 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/testkit/corrupt"
 	"github.com/exonode/exonode/node/raftstore"
 )

@@ -12,7 +12,7 @@ import (
 	"filippo.io/mldsa"
 	mldsax509 "filippo.io/mldsa/x509"
 
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // pemType is the PEM type of key files. Each file has one PKCS #8 key, and each key has one

@@ -14,7 +14,7 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // Head identifies a tree by its size and RFC 6962 root.

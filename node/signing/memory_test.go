@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/testkit/property"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/proofs/tally"
+	"github.com/exonode/exonode/internal/tally"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/proofs/tally"
+	"github.com/exonode/exonode/internal/tally"
 )
 
 func TestDue(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/records/wording"
+	"github.com/exonode/exonode/internal/wording"
 )
 
 // Format is the form of a message's body.

@@ -16,9 +16,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/network/httpanswer"
 	"github.com/exonode/exonode/internal/network/outbound"
+	"github.com/exonode/exonode/internal/reread"
 )
 
 // timeout limits one delivery.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/records/wording"
+	"github.com/exonode/exonode/internal/wording"
 )
 
 // Request is the data of a message; see docs/API.md. It never contains the event's payload.

@@ -7,7 +7,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/records/about"
 	"github.com/exonode/exonode/internal/records/calls"
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // Called returns the kind and subject of a guarded call, if an entry holds the arguments of one.

@@ -21,8 +21,8 @@ import (
 	"github.com/exonode/exonode/gates/explain"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/records/about"
-	"github.com/exonode/exonode/internal/records/wording"
 	"github.com/exonode/exonode/internal/storage/losses"
+	"github.com/exonode/exonode/internal/wording"
 )
 
 // Detail is one line of a description. Lines without a value are not shown.

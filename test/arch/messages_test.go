@@ -16,7 +16,7 @@ var readsMessages = map[string]map[string]int{
 	"older nodes send only sentences": {"api/oldnodes.go": 3, "cmd/exonode/internal/cli/oldnodes.go": 1, "node/oldnodes.go": 1, "server/console/ui/oldnodes.js": 2},
 	"another project's error has no type": {
 		"audit/source/load.go": 1, "catalog/schema.go": 1, "client/errors.go": 1, "cmd/exonode/internal/cli/run.go": 1,
-		"internal/network/idtoken/verify.go": 2, "internal/intake/plaintext/plaintext.go": 1, "internal/files/yamldoc/yamldoc.go": 2, "ledger/inspect.go": 1,
+		"internal/network/idtoken/verify.go": 2, "internal/plaintext/plaintext.go": 1, "internal/files/yamldoc/yamldoc.go": 2, "ledger/inspect.go": 1,
 		"internal/cluster/rafthost/snapshots.go": 1, "internal/network/httpanswer/httpanswer.go": 1, "server/codec.go": 1, "server/otlp/salvage.go": 1,
 	},
 	"it only shortens a text for people": {

@@ -29,7 +29,7 @@ func networkUses(file *ast.File) (uses []string) {
 		switch {
 		case isLimited && spec.Name == nil:
 			limited[path.Base(imported)] = names
-		case isLimited, within(imported, "net"), imported == "crypto/tls", imported == module+"internal/storage/bucket":
+		case isLimited, within(imported, "net"), imported == "crypto/tls", imported == module+"internal/bucket":
 			uses = append(uses, imported)
 		}
 	}

@@ -155,9 +155,9 @@ func TestPlantedImports(t *testing.T) {
 	actual := readImports(t)
 	for _, c := range []struct{ pkg, imported, why string }{
 		{"chain", module + "internal/network/framed", "internal/network/framed is above chain"},
-		{"chain/receipt", module + "internal/files/durable", "internal/files/durable is not below chain"},
-		{"internal/files/durable", module + "node", "node is above internal/files/durable"},
-		{"internal/files/durable", module + "internal/storage/datadir", "internal/storage/datadir is above internal/files/durable"},
+		{"chain/receipt", module + "internal/durable", "internal/durable is not below chain"},
+		{"internal/durable", module + "node", "node is above internal/durable"},
+		{"internal/durable", module + "internal/storage/datadir", "internal/storage/datadir is above internal/durable"},
 		{"internal/storage/datadir", module + "discovery", "discovery is not below internal/storage/datadir"},
 		{"internal/storage/datadir", module + "membership", "membership is not below internal/storage/datadir"},
 		{"internal/storage/datadir", module + "server", "server is not below internal/storage/datadir"},

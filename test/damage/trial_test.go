@@ -22,7 +22,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/internal/testkit/corrupt"
 	"github.com/exonode/exonode/test/residue"

@@ -15,8 +15,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/storage/archive"
-	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/internal/archive"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/ledger/segments"
 	"github.com/exonode/exonode/node"
 )

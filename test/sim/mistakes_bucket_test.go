@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/internal/bucket"
 )
 
 // object is the current version of an object in the archive. world.mu guards it.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/archive"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/storage/archive"
-	"github.com/exonode/exonode/internal/storage/bucket"
 	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/internal/storage/losses"
 	"github.com/exonode/exonode/ledger/segments"

@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server"
 )
 

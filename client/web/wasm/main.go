@@ -21,7 +21,7 @@ import (
 	"github.com/exonode/exonode/chain/receipt"
 	"github.com/exonode/exonode/chain/tlogtiles"
 	"github.com/exonode/exonode/chain/view"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 	"github.com/exonode/exonode/internal/proofs/extract"
 )
 

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // Group creates files that are useless until a later step has happened, such as credentials before their

@@ -9,7 +9,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // These are the default size limits, in bytes.

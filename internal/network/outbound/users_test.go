@@ -18,10 +18,10 @@ import (
 
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/monitor"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/network/certfile"
 	"github.com/exonode/exonode/internal/network/idtoken"
 	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
-	"github.com/exonode/exonode/internal/storage/bucket"
 	"github.com/exonode/exonode/node/webhook"
 )
 

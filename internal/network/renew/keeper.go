@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/helpers/backoff"
 	"github.com/exonode/exonode/internal/network/certfile"
+	"github.com/exonode/exonode/internal/reread"
 )
 
 const (

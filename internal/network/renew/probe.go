@@ -12,7 +12,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/reread"
 )
 
 // askFor limits the wait for a cluster's answer.

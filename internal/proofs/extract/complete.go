@@ -7,7 +7,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/proofs/tally"
+	"github.com/exonode/exonode/internal/tally"
 )
 
 // CompleteFormat replaces Format in an extract that has a Complete.

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // The limits on lines, with their endings. The largest payload, of 4 MiB, gives a line of up to 30 MiB.

@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/view"
-	"github.com/exonode/exonode/internal/proofs/tally"
+	"github.com/exonode/exonode/internal/tally"
 )
 
 const system = "system"

@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/proofs/tally"
+	"github.com/exonode/exonode/internal/tally"
 )
 
 // Chain is a chain to verify, with what its store says about it. Only Source is required.

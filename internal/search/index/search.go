@@ -2,7 +2,7 @@ package index
 
 import (
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // A search takes steps. Each step finds some candidates in the index, and then counts or reads them:

@@ -3,7 +3,7 @@ package index
 import (
 	"slices"
 
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // countAll gives a section's candidates to the query's counter, if it has one and all are certain. If only some are, it returns

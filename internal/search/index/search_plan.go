@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // MaxPostingLists is the maximum number of posting lists that a search follows at once.

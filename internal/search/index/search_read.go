@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

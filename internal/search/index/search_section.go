@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // fewEntries is a number of entries whose headers are read faster than the newest section is indexed.

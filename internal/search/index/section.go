@@ -10,7 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

@@ -56,7 +56,7 @@ type Source interface {
 	Local() Source
 }
 
-// PostingList names the entries that have a value in a field. The store's lists include every committed entry.
+// PostingList identifies the list of entries with one value, such as one kind. The store's lists include every committed entry.
 type PostingList struct {
 	Field Field
 	Value string

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/files/durable"
-	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // This file remembers that a peer has seen more of the directory's node than the directory has. The node is then barred:

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/storage/damage"
 )
 
 // maxSmallFile is far above the size of any small file.

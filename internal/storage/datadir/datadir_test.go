@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // tree makes a directory with files, by path.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/damage"
 )
 
 const keepForked = "the data directory is evidence, and may hold the only copy of some events, so keep it; " +

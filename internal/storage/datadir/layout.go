@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/files/secretdir"
-	"github.com/exonode/exonode/internal/storage/damage"
 	"github.com/exonode/exonode/transport"
 )
 

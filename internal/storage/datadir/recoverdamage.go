@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/node/raftstore"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/damage"
 )
 
 // Up to version 0.3.0, the leader of another history could overwrite committed entries in raft's log. The ledger then

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/signing"
 	"github.com/exonode/exonode/outbox"

@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/damage"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/damage"
 )
 
 func TestOnlyAwaitedScrubsHurry(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/files/durable"
-	"github.com/exonode/exonode/internal/storage/damage"
+	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/transport"
 )
 

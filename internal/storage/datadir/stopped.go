@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/node/raftstore"
 )
 

@@ -3,7 +3,7 @@ package reads
 import (
 	"context"
 
-	"github.com/exonode/exonode/internal/search/seek"
+	"github.com/exonode/exonode/internal/seek"
 )
 
 // Outlines implements forecast.Index.

@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
 	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // maxInput limits what a host sends, which can include a whole file or a tool's output.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // document is a JSON text with comments. Its methods return a text in which everything that they don't change

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 )
 
 // pins is the file of one server's accepted definitions. The chain has them too, but an agent's token needn't be

@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/permission"
-	"github.com/exonode/exonode/internal/records/wording"
+	"github.com/exonode/exonode/internal/wording"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
 )

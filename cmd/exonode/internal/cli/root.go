@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
-	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/network/proxyflag"
+	"github.com/exonode/exonode/internal/reread"
 )
 
 // App is one run of the program: its streams, and the flags that every command

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain/export"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // savedExport returns an export as exonode wrote it. It undoes compression, and the changes that Windows

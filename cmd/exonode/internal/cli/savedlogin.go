@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/files/secretdir"
 	"github.com/exonode/exonode/internal/files/smallfile"
+	"github.com/exonode/exonode/internal/reread"
 )
 
 // SavedLogin is the token that login saved. There is one file per address, so that commands for another cluster

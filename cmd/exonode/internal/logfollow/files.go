@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // The head of a file is the first headBytes of its text, and then a checksum per line, for up to headLines

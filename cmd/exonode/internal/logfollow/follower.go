@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // follower reads a log and its rotated files. It holds no file open between polls, since that would

@@ -27,7 +27,7 @@ import (
 	"github.com/exonode/exonode/chain/receipt"
 	"github.com/exonode/exonode/client/clienttest"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 	"github.com/exonode/exonode/internal/proofs/extract"
 	"github.com/exonode/exonode/internal/proofs/verifier"
 	"github.com/exonode/exonode/node/checkpoints"

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/exonode/exonode/internal/archive"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/storage/archive"
-	"github.com/exonode/exonode/internal/storage/bucket"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
 )

@@ -18,8 +18,8 @@ import (
 	"github.com/exonode/exonode/client/monitor"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/reread"
 )
 
 // anchorFlags are the flags that "anchor" and "anchor verify" share.

@@ -17,9 +17,9 @@ import (
 	"github.com/exonode/exonode/audit/reconcile"
 	"github.com/exonode/exonode/audit/source"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/auditrun"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/testkit/auditrun"
 	"github.com/exonode/exonode/node/single"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/exonode/exonode/chain/evidence"
 	"github.com/exonode/exonode/client/monitor"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/reread"
 )
 
 // verifiedView is a verified checkpoint as the monitor prints it.

@@ -18,9 +18,9 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/proofs/verifier"
-	"github.com/exonode/exonode/internal/storage/bucket"
 )
 
 func backupCommand(a *cli.App) *cobra.Command {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/internal/bucket"
 )
 
 // This file reads and writes backups at s3:// locations. Nothing is stored on the local disk.

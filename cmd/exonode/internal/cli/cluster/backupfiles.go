@@ -12,10 +12,10 @@ import (
 
 	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/files/secretdir"
-	"github.com/exonode/exonode/internal/storage/bucket"
 )
 
 // partSuffix ends the names of the files in a series' directory.

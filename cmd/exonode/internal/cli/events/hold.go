@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/records/wording"
+	"github.com/exonode/exonode/internal/wording"
 )
 
 func holdCommand(a *cli.App) *cobra.Command {

@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/records/holds"
-	"github.com/exonode/exonode/internal/records/wording"
+	"github.com/exonode/exonode/internal/wording"
 )
 
 // holdSearchTime is how long a node may search for a hold's entries, in addition to --timeout.

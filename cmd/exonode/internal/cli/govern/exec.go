@@ -29,7 +29,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // Exit statuses of exec that aren't the command's, as in shells and env.

@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/records/wording"
+	"github.com/exonode/exonode/internal/wording"
 )
 
 // show prints the state of the source, and what is left to do.

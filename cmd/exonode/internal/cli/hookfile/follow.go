@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/files/smallfile"
+	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/server"
 )

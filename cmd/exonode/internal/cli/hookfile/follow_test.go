@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
-	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/server"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/bridge/agent"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/files/secretdir"
+	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/outbox"
 )
 

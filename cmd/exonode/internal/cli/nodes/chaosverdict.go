@@ -9,8 +9,8 @@ import (
 
 	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/appcheck"
 	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/testkit/appcheck"
 )
 
 // The results of `chaos test`.

@@ -20,9 +20,9 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/helpers/logdedup"
 	"github.com/exonode/exonode/internal/network/certfile"
+	"github.com/exonode/exonode/internal/reread"
 )
 
 // flushTimeout limits how long an unreachable collector can delay a restart.

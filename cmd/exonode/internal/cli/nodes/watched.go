@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/forward"
 )

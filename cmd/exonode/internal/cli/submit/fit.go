@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/intake"
 	"github.com/exonode/exonode/internal/intake/logtime"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // fit is what the first records say about the settings of --raw. An entry can't be corrected, and the corrected

@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/logfollow"
 	"github.com/exonode/exonode/internal/intake"
-	"github.com/exonode/exonode/internal/intake/plaintext"
+	"github.com/exonode/exonode/internal/plaintext"
 )
 
 // events yields the events of records, and notes where each begins.

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/reread"
 )
 
 // writers are the ways in which programs replace the file "secret" in a directory.

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/test/s3"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/testkit/appcheck"
+	"github.com/exonode/exonode/internal/appcheck"
 )
 
 // step is a note about one event. The nth step of a test happens at second n.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/signer"
 
-	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/test/s3"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
-	"github.com/exonode/exonode/internal/storage/bucket"
 )
 
 // TestBusyStoreIsNotSilent has a store that serves other requests, but makes the archive wait beyond its time limits.

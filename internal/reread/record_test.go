@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/reread"
 )
 
 // TestRecordComesFirst checks that nothing can use a replacement that isn't recorded, not even for a trial.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/ledger/segments"
 )
 

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/exonode/exonode/internal/files/durable"
+	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/files/outfile"
 )
 

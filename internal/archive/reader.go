@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/exonode/exonode/internal/storage/bucket"
+	"github.com/exonode/exonode/internal/bucket"
 )
 
 // requestTimeout is how long a read waits for one answer of the archive.
