@@ -219,7 +219,8 @@ func (d *directory) names(ctx context.Context, prefix, after string) (names []st
 		matches := strings.HasPrefix(name, prefix)
 		if e.IsDir() {
 			mayHaveMatches := matches || strings.HasPrefix(prefix, name+"/")
-			if !valid || !mayHaveMatches || name == "lost+found" {
+			passed := name+"/" < after && !strings.HasPrefix(after, name+"/")
+			if !valid || !mayHaveMatches || passed || name == "lost+found" {
 				return fs.SkipDir
 			}
 		} else if valid && matches && name > after {
