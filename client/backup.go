@@ -1,10 +1,20 @@
 package client
 
-import "context"
+import (
+	"context"
+
+	"github.com/exonode/exonode/api"
+)
 
 // ReportBackup tells a node that a backup is complete. The node shows the time as the metric
 // exonode_backup_time_seconds. It requires the auditor role, without a scope.
 func (c *Client) ReportBackup(ctx context.Context) error {
 	_, err := post[struct{}](ctx, c, "/v1/backup", struct{}{})
+	return err
+}
+
+// DescribeBackup is ReportBackup with details for the cluster's status. Nodes up to release 0.3.0 ignore those.
+func (c *Client) DescribeBackup(ctx context.Context, report api.BackupReport) error {
+	_, err := post[struct{}](ctx, c, "/v1/backup", report)
 	return err
 }

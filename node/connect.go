@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/clocks"
+	"github.com/exonode/exonode/node/internal/backedup"
 	"github.com/exonode/exonode/node/internal/purge"
 	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/pipeline"
@@ -156,6 +157,8 @@ func (n *Node) connect() (err error) {
 		remove:      acts.AtLeader(n.Acts, methodRemove, plans.remove),
 		purged:      serve(trans, n.id, purge.Method, n.purge.State),
 	}
+	reports := sharing(n.net, "backups", datadir.BackupsFile, func(r backedup.Record) backedup.Record { return n.operator.backups.Add(r) })
+	n.operator.backups = backedup.Open(reports, n.faults.Now)
 	n.net.stats = serve(trans, n.id, methodStats, n.operator.localStats)
 	n.operator.keptCopies = serve(trans, n.id, methodKeeps, n.operator.keptCopiesHere)
 	n.operator.refill = serve(trans, n.id, methodRefill, n.operator.refillHere)

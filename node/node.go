@@ -283,6 +283,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	if !n.access.Open() {
 		run("token use", n.tokens.Run)
 	}
+	run("backups", n.operator.backups.Run)
 	if n.cfg.Webhook != nil {
 		run("webhook", n.webhook.Run)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/exonode/exonode/node/clocks"
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/internal/access"
+	"github.com/exonode/exonode/node/internal/backedup"
 	"github.com/exonode/exonode/node/internal/purge"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tokenuse"
@@ -51,8 +52,7 @@ type operator struct {
 	keptCopies  memberCall[uint64, keptCopies]
 	refill      memberCall[refillRequest, api.Refilled]
 
-	// backup is when a backup was last reported, or nil.
-	backup atomic.Pointer[time.Time]
+	backups *backedup.Tracker
 
 	// left ends once the node has left the cluster, which stops it. end ends left.
 	left context.Context

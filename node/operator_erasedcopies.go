@@ -32,7 +32,7 @@ type keptCopies struct {
 	Archive string `json:"archive,omitempty"`
 	// Aside describes state that the member has set aside, if that may have the entries.
 	Aside string `json:"aside,omitempty"`
-	// Backup is when a backup was last reported to the member since it started.
+	// Backup is when a backup was last reported, as far as the member knows.
 	Backup time.Time `json:"backup,omitzero"`
 }
 
@@ -41,15 +41,10 @@ func (o *operator) keptCopiesHere(_ context.Context, first uint64) (k keptCopies
 	if a := o.store.ledger.ArchiveUsage(); a != nil {
 		k.Archive = a.Location
 	}
-	if at := o.backup.Load(); at != nil {
-		k.Backup = *at
-	}
+	k.Backup = o.backups.Last()
 	k.Aside = o.store.dir.AsideWith(first)
 	return k, nil
 }
-
-// NoteBackup implements nodeapi.CopyFinder.
-func (o *operator) NoteBackup() { o.backup.Store(new(time.Now())) }
 
 // FindCopies implements nodeapi.CopyFinder.
 func (o *operator) FindCopies(ctx context.Context, first, last uint64, members []nodeapi.MemberPurge) nodeapi.Copies {

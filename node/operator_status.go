@@ -75,6 +75,7 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 	s.Rehearsal = o.cfg.Rehearsal
 	s.SnapshotProblem = o.host.SnapshotProblem()
 	s.Open = o.cfg.Exposed()
+	o.addBackupsTo(&s)
 	return s, nil
 }
 
@@ -136,6 +137,10 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	wg.Go(func() {
 		o.store.checkNewLosses(ctx)
 		status.BlockingLoss = o.store.blockingLoss()
+	})
+	wg.Go(func() {
+		o.backups.Sync(ctx) // this node may have been away
+		o.addBackupsTo(status)
 	})
 	var crashes map[string]uint64
 	wg.Go(func() { crashes, _ = o.store.crashes(ctx) }) // the status does without entries that it can't read

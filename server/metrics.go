@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // metrics contains the server's metrics. Their labels have few values: routes, and the codes of
@@ -89,15 +88,6 @@ func (m *metrics) acks(acks []Ack) {
 	}
 	m.sealed.Add(float64(sealed))
 	m.duplicate.Add(float64(duplicate))
-}
-
-// postBackup notes that the caller has completed a backup. A node can't tell that from the caller's reads.
-func (s *service) postBackup(*http.Request) (any, error) {
-	s.metrics.backup.SetToCurrentTime()
-	if finder, ok := s.cfg.Node.(nodeapi.CopyFinder); ok {
-		finder.NoteBackup()
-	}
-	return struct{}{}, nil
 }
 
 // route counts the requests of a plain route. Their code is the HTTP status.

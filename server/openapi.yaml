@@ -1398,9 +1398,16 @@ paths:
       operationId: noteBackup
       tags: [maintenance]
       summary: Report a complete backup
-      description: Requires an auditor without a scope. It only sets the metric `exonode_backup_time_seconds`.
+      description: Requires an auditor without a scope. The status and the metric `exonode_backup_time_seconds` show the report.
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/BackupReport'}
+            example: {age_seconds: 2}
       responses:
         "200": {$ref: '#/components/responses/Done'}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "404": {$ref: '#/components/responses/NotFound'}
         "401": {$ref: '#/components/responses/Unauthenticated'}
         "403": {$ref: '#/components/responses/Forbidden'}
         "429": {$ref: '#/components/responses/Busy'}
@@ -2805,6 +2812,16 @@ components:
         node_id: {$ref: '#/components/schemas/NodeId'}
         cpu_seconds: {type: [number, "null"], minimum: 0, maximum: 20, description: The duration of the CPU profile. 0 omits it.}
       additionalProperties: false
+    BackupReport:
+      type: object
+      properties:
+        entries: {type: integer, format: int64, minimum: 0, description: The number of entries in the backup.}
+        epoch: {type: integer, format: int64, minimum: 0, description: The epoch of the last one.}
+        age_seconds: {type: number, minimum: 0, maximum: 31622400, description: How long ago the chain had those entries.}
+        location: {type: string, maxLength: 1000, description: Where a following backup writes.}
+        every_seconds: {type: number, minimum: 0, maximum: 31622400, description: The interval at which further reports are due.}
+        problem: {type: string, description: Why old series are not deleted or checked.}
+        ended: {type: boolean, description: No more backups will go to the location.}
     LogLevelRequest:
       type: object
       required: [level]

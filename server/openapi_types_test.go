@@ -32,6 +32,7 @@ var bodies = map[string]any{
 	"Lab":             chaos.Live{},
 	"LabAction":       api.LabAction{},
 	"LabSwitch":       api.LabProbes{},
+	"BackupReport":    api.BackupReport{},
 	"LogLevelRequest": api.LogLevelRequest{},
 	"NodeKeyRequest":  api.NodeKeyRequest{},
 	"SecretRequest":   api.SecretRequest{},

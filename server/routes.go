@@ -181,7 +181,7 @@ func (s *service) webRoutes() map[string]webRoute {
 		"POST /v1/secret":    s.unlessStale("the secret was not rotated", maintain(s, postSecret)),
 		"POST /v1/node-key":  s.unlessStale("the node's keys were not rotated", maintain(s, postNodeKey)),
 		"POST /v1/log-level": maintain(s, postLogLevel),
-		"POST /v1/backup":    asJSON(s.postBackup),
+		"POST /v1/backup":    s.postBackup,
 
 		"GET /v1/lab":          s.inLab(asJSON(s.getLab)),
 		"GET /v1/lab/scenario": s.inLab(s.getLabScenario),

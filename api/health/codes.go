@@ -80,6 +80,12 @@ const (
 	CodeExpiryPaused       Code = "expiry_paused"
 )
 
+// Backups.
+const (
+	CodeBackupMissing Code = "backup_missing"
+	CodeBackupOverdue Code = "backup_overdue"
+)
+
 // Destinations, sources and the webhook.
 const (
 	CodeForwardFailing   Code = "forward_failing"
@@ -110,7 +116,6 @@ const (
 	CodeSlowDisk            Code = "slow_disk"
 	CodeLedgerReplaced      Code = "ledger_replaced"
 	CodeChainShrunk         Code = "chain_shrunk"
-	CodeBackupOverdue       Code = "backup_overdue"
 	CodeScrubOverdue        Code = "scrub_overdue"
 	CodeCertificateExpiring Code = "certificate_expiring"
 	CodeMixedBuilds         Code = "mixed_builds"
@@ -130,10 +135,11 @@ func Codes() []Code {
 		CodeDataEphemeral, CodeMemoryLow,
 		CodeArchiveUnavailable, CodeArchiveObject, CodeArchiveHistory, CodeArchiveErasure, CodeArchiveOwner, CodeArchiveNotSet,
 		CodeArchiveProblem, CodeExpiryPaused,
+		CodeBackupMissing, CodeBackupOverdue,
 		CodeForwardFailing, CodeForwardLagging, CodeForwardTooLarge, CodeForwardSkipped, CodeForwardFraming, CodeForwardDiffers, CodeForwardUnknown,
 		CodeFileUnusable, CodeSourceUnreadable, CodeWebhookFailing,
 		CodeAddressSilent, CodeAPIUnreachable, CodeRehearsal, CodeClusterOpen, CodeTokensUnused,
-		CodeLeaderFlapping, CodeSlowCommits, CodeSlowDisk, CodeLedgerReplaced, CodeChainShrunk, CodeBackupOverdue,
+		CodeLeaderFlapping, CodeSlowCommits, CodeSlowDisk, CodeLedgerReplaced, CodeChainShrunk,
 		CodeScrubOverdue, CodeCertificateExpiring, CodeMixedBuilds,
 	}
 }

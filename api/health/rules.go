@@ -51,6 +51,7 @@ var rules = []func(*cluster) []Problem{
 	rehearsals,
 	small,
 	open,
+	backups,
 	forgotten,
 }
 

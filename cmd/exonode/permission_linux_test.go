@@ -32,6 +32,7 @@ var denied = []string{
 	"dev --data-dir readonly", "agent --data-dir readonly --listen unix:open/socket", "reset --data-dir dir --yes",
 	"cluster recover --data-dir dir --reason x --yes", "SERVE --data-dir node",
 	"backup --after file --out open/new", "backup --series readonly", "backup --series dir", "backup verify file", "backup verify dir",
+	"backup follow readonly", "backup verify open/backup --identity file",
 	"backup verify open/backup --trust file", "restore open/backup --data-dir readonly", "restore open/backup --data-dir dir",
 	"restore open/backup --data-dir open/restored --cluster readonly/new", "restore open/backup --data-dir open/restored --cluster file",
 	"verify --data-dir dir", "verify --file file", "verify --trust open/trust --checkpoint file", "export --out file",

@@ -105,6 +105,7 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 			"authority":  makeAuthority,
 			"damage":     damage,
 			"alter":      alterVerdicts,
+			"agekey":     ageKey,
 			"flip":       flip,
 			"forget":     forget,
 			"kills":      kills,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 )
 
@@ -46,8 +47,11 @@ type CopyFinder interface {
 	// FindCopies looks for copies of the entries from first on that were redacted up to entry last. members is the result
 	// of Purged. It returns soon after ctx ends, and then says that the list is incomplete.
 	FindCopies(ctx context.Context, first, last uint64, members []MemberPurge) Copies
-	// NoteBackup notes that a caller has completed a backup.
-	NoteBackup()
+}
+
+// BackupTracker is a node that remembers backups for its status.
+type BackupTracker interface {
+	TrackBackup(context.Context, api.BackupReport) error
 }
 
 // Copies are the places that have had erased payloads, besides the members' ledgers.

@@ -77,6 +77,16 @@ type Status struct {
 	UnusableFiles []string `json:"-"`
 	// WebhookFailure is nil unless the leader fails to notify approvers. On other nodes, AskMembers sets it.
 	WebhookFailure *WebhookFailure `json:"-"`
+	// Backups has the last backup to each location, newest first. BackupMissing is set if there is none, but should be.
+	Backups       []Backup `json:"-"`
+	BackupMissing bool     `json:"-"`
+}
+
+// Backup is a reported backup. Its message in exonode.proto explains the fields.
+type Backup struct {
+	Location, Problem string
+	Age, Every        time.Duration
+	Entries           uint64
 }
 
 // WebhookFailure says why messages about requests don't arrive. Its message in exonode.proto explains the fields.
@@ -236,6 +246,12 @@ func StatusToProto(s Status) *exonodev1.StatusResponse {
 		IncompatibleBuilds: s.IncompatibleBuilds,
 		OtherWarning:       s.OtherWarning,
 		OtherWarningCode:   s.OtherWarningCode,
+		BackupMissing:      s.BackupMissing,
+	}
+	for _, b := range s.Backups {
+		p.Backups = append(p.Backups, &exonodev1.Backup{
+			Location: b.Location, Age: durationpb.New(b.Age), Every: durationpb.New(b.Every), Entries: b.Entries, Problem: b.Problem,
+		})
 	}
 	if s.ClockAhead != nil {
 		p.ClockAhead = durationpb.New(*s.ClockAhead)

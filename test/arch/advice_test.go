@@ -30,7 +30,6 @@ var withoutAdviceTest = map[health.Code]string{
 	"slow_disk":            onlyAlert,
 	"ledger_replaced":      onlyAlert,
 	"chain_shrunk":         onlyAlert,
-	"backup_overdue":       onlyAlert,
 	"scrub_overdue":        onlyAlert,
 	"certificate_expiring": onlyAlert,
 	"mixed_builds":         onlyAlert,

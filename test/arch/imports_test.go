@@ -38,7 +38,7 @@ var may = map[string][]string{
 	exonode + "cli/events":  {exonode + "cli/submit", "audit"},
 	exonode + "cli/govern":  {exonode + "cli/hookfile", exonode + "enrol"},
 	exonode + "cli/nodes":   {exonode + "cli/hookfile", "bench", "bridge", exonode + "preflight"},
-	exonode + "cli":         {"node", "chaos", exonode + "founders", exonode + "livechain", exonode + "nodeuser", exonode + "permission", "internal/files/outfile", "internal/network/proxyflag", "internal/network/renew"},
+	exonode + "cli":         {"node", "chaos", exonode + "backups", exonode + "founders", exonode + "livechain", exonode + "nodeuser", exonode + "permission", "internal/files/outfile", "internal/network/proxyflag", "internal/network/renew"},
 
 	// Parts of groups
 	exonode + "cli/submit":   {exonode + "cli", exonode + "logfollow"},
@@ -46,6 +46,7 @@ var may = map[string][]string{
 
 	// Logic that the commands call
 	"internal/appcheck":          {"chain", "faults"},
+	exonode + "backups":          {"api", "internal/bucket", "internal/helpers/wait"},
 	exonode + "credential":       {"gates"},
 	exonode + "enrol":            {"client", "fsm", exonode + "credential"},
 	exonode + "founders":         {"fsm", exonode + "credential"},
@@ -74,7 +75,7 @@ var may = map[string][]string{
 	// A node, and its parts
 	"node/single": {"node"},
 	"node": {
-		"node/acts", "node/clocks", "node/forward", "node/rotation", "node/tallies", "node/tokenuse",
+		"node/acts", "node/clocks", "node/forward", "node/rotation", "node/tallies", "node/tokenuse", "node/internal/backedup",
 		"node/internal/access", "node/internal/journal", "node/internal/purge", "internal/cluster/copies",
 		"discovery", "internal/logtail", "api/health",
 	},
@@ -100,6 +101,7 @@ var may = map[string][]string{
 	"node/shared":               {"internal/durable", "internal/helpers/wait"},
 	"node/signing":              {"chain", "internal/durable"},
 	"node/tallies":              {"internal/nodeapi", "internal/helpers/wait"},
+	"node/internal/backedup":    {"node/shared", "internal/nodeapi"},
 	"node/tokenuse":             {"node/shared", "internal/nodeapi"},
 	"node/webhook":              {"catalog", "node/shared", "chain", "internal/helpers/backoff", "internal/network/httpanswer", "internal/network/outbound", "internal/reread", "internal/wording"},
 	"server":                    {"api/health", "internal/records/calls", "internal/proofs/extract", "internal/records/forecast", "internal/intake", "internal/storage/losses", "internal/nodeapi", "internal/network/conns", "internal/network/framed", "internal/network/httpgzip", "internal/helpers/latency", "internal/helpers/logdedup", "internal/search/spelling", "internal/wording"},
@@ -196,6 +198,7 @@ var foreign = map[string][]string{
 	"github.com/hashicorp/raft":           usesRaft,
 	"github.com/hashicorp/raft-boltdb":    {"node/...", "internal/storage/datadir"},
 	"github.com/hashicorp/raft-wal":       {"node/...", "internal/storage/datadir", "bench"},
+	"filippo.io/age":                      {exonode + "backups", exonode + "cli/cluster"},
 	"github.com/minio/minio-go":           {"internal/bucket"},
 	"github.com/prometheus/client_golang": {"server", "node/...", "internal/cluster/rafthost"},
 	"github.com/robfig/cron":              {exonode + "cli/..."},

@@ -41,6 +41,7 @@ func TestStatusReachesClient(t *testing.T) {
 		".SnapshotProblem", ".Open", ".UnusableFiles", ".Destinations.FramingUnset", ".IncompatibleBuilds", ".OtherWarning",
 		".Members.Behind", ".Members.Crashes", ".OtherWarningCode", ".BlockingLoss.Description", ".BlockingLoss.ReadableFrom",
 		".Joiners.NodeID", ".Joiners.Name", ".Joiners.APIAddr", ".Joiners.Code", ".Joiners.Detail", ".Joiners.Request",
+		".BackupMissing", ".Backups.Location", ".Backups.Problem", ".Backups.Age", ".Backups.Every", ".Backups.Entries",
 		".ExpiryPaused.Sequence", ".ExpiryPaused.From", ".ExpiryPaused.To",
 		".WebhookFailure.Origin", ".WebhookFailure.Cause", ".WebhookFailure.Remedy", ".WebhookFailure.Duration",
 	} {

@@ -30,6 +30,7 @@ const (
 	SpareClusterFile   = "cluster.json"
 	PurgedFile         = "purged.json"
 	GrowthFile         = "growth.json"
+	BackupsFile        = "backups.json"
 	TokensFile         = "tokens.json"
 	WebhookFile        = "webhook.json"
 	PositionsFile      = "positions.json"
@@ -363,6 +364,14 @@ func init() { // the rows' functions use layout
 		{
 			paths:   TokensFile,
 			purpose: "when each token was last used",
+			stays:   true,
+			summed:  true,
+			remedy:  damage.Reset,
+			note:    ", then fetched from the peers",
+		},
+		{
+			paths:   BackupsFile,
+			purpose: "the backups that were last reported",
 			stays:   true,
 			summed:  true,
 			remedy:  damage.Reset,

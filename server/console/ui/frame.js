@@ -34,6 +34,7 @@ export function drawFrame() {
 			],
 	);
 	const final = status?.checkpoint;
+	const backup = status?.backups?.[0];
 	const connected = session.late
 		? `${node} doesn't answer`
 		: session.leaderless
@@ -58,6 +59,13 @@ export function drawFrame() {
 					null,
 					final?.finalAt ? `final up to ${number(Number(final.finalSize) - 1)}, ${ago(final.finalAt)}` : "nothing is final yet",
 				),
+				backup &&
+					h(
+						"span",
+						{ class: "far" },
+						`backed up ${ago(new Date(Date.now() - 1000 * Number.parseFloat(backup.age)).toISOString())}`,
+						backup.entries && `, ${plural(Math.max(0, Number(status.head?.size) - Number(backup.entries)), "entry")} since`,
+					),
 				h("span", { class: "far chain", title: status.head?.chainId }, `chain ${short(status.head?.chainId ?? "")}`),
 			],
 	);

@@ -22,6 +22,7 @@ import { ApiError, request } from "./request.js";
  * @property {{size?: string, chainId?: string, epoch?: string}} [head]
  * @property {Member[]} [members]
  * @property {{finalSize?: string, finalAt?: string, cosigned?: number, witnessedSize?: string}} [checkpoint]
+ * @property {{age: string, entries?: string}[]} [backups]
  *
  * @typedef {object} Me  As in exonode.v1.WhoAmIResponse.
  * @property {{name: string, grants?: {role: string, scope?: string}[], teams?: string[], keys?: {id: string, publicKey: string, revoked?: boolean}[]}} principal

@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/tiledir"
+	"github.com/exonode/exonode/cmd/exonode/internal/backups"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/proofs/verifier"
@@ -37,6 +38,7 @@ var (
 	CodeAddressInUse   = NewCode("address_in_use", "Another process is listening on one of the node's addresses.")
 	CodeAnchor         = NewCode("anchor_fails", "A log is not consistent with one of its anchored checkpoints.")
 	CodeArchiveAhead   = NewCode("archive_ahead", "The archive has later entries of this node's epoch: the data directory is a copy, or is out of date.")
+	CodeBackupKey      = NewCode("backup_key", "The backup is encrypted, and no --identity opens it.")
 	CodeBackup         = NewCode("backup_damaged", "The backup is damaged or incomplete, or the file is not a backup.")
 	CodeBadReceipt     = NewCode("receipt_false", "The receipt is forged or was altered.")
 	CodeClusterFile    = NewCode("cluster_file", "The cluster file is missing or invalid.")
@@ -125,6 +127,7 @@ var known = []struct {
 	{node.ErrRecovering, CodeRecovering, ""},
 	{node.ErrRestoring, CodeRestoring, ""},
 	{backup.ErrDamaged, CodeBackup, "use another copy of this file; the parts before it can be restored without it"},
+	{backups.ErrKey, CodeBackupKey, "set --identity to the file with one of its private keys"},
 	{backup.ErrSeries, CodeSeries, "pass all parts of one series, in order"},
 	{node.ErrRetiredKey, CodeRetiredKey, ""},
 	{node.ErrOlderEpoch, CodeOlderEpoch, ""},

@@ -19,7 +19,7 @@ func refuseEmpty(cmd *cobra.Command, args []string) error {
 	if slices.Contains(describingCommands, cmd.CommandPath()) {
 		return nil
 	}
-	names := []string{"from", "to", "for", "expect-workspace", "expect-from", "expect-to"}
+	names := []string{"from", "to", "until", "for", "expect-workspace", "expect-from", "expect-to"}
 	for _, field := range api.FilterFields() {
 		names = append(names, field.Flag)
 	}

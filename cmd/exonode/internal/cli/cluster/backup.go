@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"iter"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -29,7 +30,7 @@ func backupCommand(a *cli.App) *cobra.Command {
 		Use:   "backup",
 		Short: "Back up a running cluster",
 		Long: `Back up a running cluster from any of its nodes. You need the auditor role, without a
-scope.
+scope. For backups that run by themselves, use "exonode backup follow".
 
 The backup contains all entries that were acknowledged before it began, the events that
 wait for approval, and a final checkpoint. It contains neither private keys nor the
@@ -80,7 +81,8 @@ status 4.`,
 				}
 				defer unlock()
 			}
-			b := &backingUp{app: a}
+			b := &backingUp{app: a, patience: a.Timeout}
+			began := time.Now()
 			ctx := patiently(cmd.Context(), a)
 			// The flags must stay as typed, for ExplainSort.
 			after := after
@@ -100,7 +102,7 @@ status 4.`,
 			if err := b.run(ctx, out, series != ""); err != nil {
 				return err
 			}
-			reportBackup(cmd.Context(), a, node)
+			reportBackup(cmd.Context(), a, node, api.BackupReport{Entries: b.end.Size, Epoch: max(b.epoch, b.start.Epoch), AgeSeconds: time.Since(began).Seconds()})
 			return nil
 		},
 	}
@@ -109,7 +111,7 @@ status 4.`,
 	flags.StringVar(&out, "out", "", "output `file`, s3://BUCKET/NAME, or - for standard output")
 	flags.StringVar(&after, "after", "", "write only the entries that are newer than this earlier backup `file`")
 	flags.StringVar(&series, "series", "", "`directory` of an incremental series, created if missing, or s3://BUCKET/PREFIX")
-	cmd.AddCommand(backupVerifyCommand(a))
+	cmd.AddCommand(backupFollowCommand(a), backupUnfollowCommand(a), backupVerifyCommand(a))
 	return cmd
 }
 
@@ -119,7 +121,9 @@ type backingUp struct {
 	app   *cli.App
 	name  string
 	close func()
-	start chain.Start
+	// patience is how long to wait for a final checkpoint.
+	patience time.Duration
+	start    chain.Start
 	// end is the last entry to write, and root the root up to there. note is its checkpoint. If there
 	// is none, unsigned says why.
 	end      chain.Head
@@ -130,6 +134,8 @@ type backingUp struct {
 	// lost counts the payloads that the backup lacks because of losses.
 	lost   uint64
 	losses chain.Losses
+	// lastLoss is the last entry written that records a loss, and epoch the epoch of the last entry written.
+	lastLoss, epoch uint64
 }
 
 // findStart sets the start to the end of a series or an earlier backup, if there is one.
@@ -173,10 +179,7 @@ func (b *backingUp) open(ctx context.Context, node, after, out string) (err erro
 	b.close = t.Close
 	// A rehearsal's epoch would end the real cluster's series. If the node gives no status, the next step says why.
 	if s, err := b.Reader.Status(ctx); err == nil && s.Rehearsal {
-		return &api.Error{
-			Code: api.Precondition, Message: b.name + " only rehearses a restore",
-			Hint: "remove its address from --addr, or name a node of the real cluster with --node",
-		}
+		return errRehearsal(b.name)
 	}
 	if err := b.findEnd(ctx); err != nil {
 		return err
@@ -192,6 +195,13 @@ func (b *backingUp) open(ctx context.Context, node, after, out string) (err erro
 		return err
 	}
 	return b.mayReplace(ctx, out)
+}
+
+func errRehearsal(node string) error {
+	return &api.Error{
+		Code: api.Precondition, Message: node + " only rehearses a restore",
+		Hint: "remove its address from --addr, or name a node of the real cluster with --node",
+	}
 }
 
 // mayReplace returns an error if a file is a backup with entries that the node lacks. After a cluster has
@@ -233,7 +243,7 @@ func (b *backingUp) continues(ctx context.Context, head chain.Head, name, remedy
 // findEnd sets the end to a final checkpoint that covers every acknowledged entry. Without one, it
 // takes the node's own head.
 func (b *backingUp) findEnd(ctx context.Context) error {
-	final, cancel := context.WithTimeout(ctx, b.app.Timeout)
+	final, cancel := context.WithTimeout(ctx, b.patience)
 	defer cancel()
 	h, err := b.Reader.At(client.Linearizable).Head(final)
 	if err == nil {
@@ -320,6 +330,10 @@ func (b *backingUp) write(ctx context.Context, w io.Writer) (err error) {
 		Check: func(e *chain.Entry) error {
 			recorded, _ := e.Losses() // it is verified
 			b.losses = append(b.losses, recorded...)
+			if len(recorded) > 0 {
+				b.lastLoss = e.Header.Sequence
+			}
+			b.epoch = e.Header.Epoch
 			failed = b.out.Write(e)
 			return failed
 		},

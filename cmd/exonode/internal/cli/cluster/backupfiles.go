@@ -40,9 +40,11 @@ func partsIn(ctx context.Context, dir string) (parts []backup.File, err error) {
 	return parts, err
 }
 
+func partName(from uint64) string { return fmt.Sprintf("%012d%s", from, partSuffix) }
+
 // partPath returns the path or location of the part of a series that starts with an entry.
 func partPath(series string, from uint64) (string, error) {
-	name := fmt.Sprintf("%012d%s", from, partSuffix)
+	name := partName(from)
 	if !bucket.IsS3(series) {
 		return filepath.Join(series, name), nil
 	}
@@ -56,13 +58,13 @@ func partPath(series string, from uint64) (string, error) {
 // lockSeries creates a series' directory, and keeps other backups out of it. It removes the unfinished
 // files of backups that were killed.
 func lockSeries(dir string) (unlock func() error, err error) {
-	if err = secretdir.Make(dir, "LOCK", "*"+partSuffix); err == nil {
+	if err = secretdir.Make(dir, "LOCK", "*"+partSuffix, "*Z-*/", ".exonode/"); err == nil {
 		unlock, err = durable.Lock(filepath.Join(dir, "LOCK"))
 	}
 	if errors.Is(err, durable.ErrLocked) {
 		return nil, cli.Failf(cli.CodeDataInUse, "wait until it has ended", "another backup is writing to %s", dir)
 	} else if err != nil {
-		return nil, cli.Failf(cli.CodeFile, "", "open --series: %w", err)
+		return nil, cli.Failf(cli.CodeFile, "", "open the backup's directory: %w", err)
 	}
 	entries, _ := os.ReadDir(dir) // partsIn reports the error
 	for _, e := range entries {
@@ -75,6 +77,7 @@ func lockSeries(dir string) (unlock func() error, err error) {
 
 // backupInput is the files, directories and s3:// locations that a user names as a backup.
 type backupInput struct {
+	followedFlags
 	// once is set if the caller reads the backup only once. Otherwise, a pipe is copied to a temporary file.
 	once bool
 	// spare lists directories for that copy, in case the temporary directory is in memory.
@@ -111,8 +114,21 @@ func (in *backupInput) find(ctx context.Context, a *cli.App, args []string) erro
 	if err := checkLocations(args...); err != nil {
 		return err
 	}
+	identities, err := in.readIdentities(a)
+	if err != nil {
+		return err
+	}
 	ctx = patiently(ctx, a)
 	for _, arg := range args {
+		followed, err := in.findFollowed(ctx, a, arg, identities)
+		switch {
+		case err != nil:
+			return err
+		case followed:
+			continue
+		case in.until != "":
+			return cli.Usagef("--until needs a location of `backup follow`, and %s is none", cli.FileName(arg))
+		}
 		info, err := os.Stat(arg)
 		switch {
 		case bucket.IsS3(arg):

@@ -7,17 +7,25 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
-// reportBackup tells the cluster that a backup is complete, for its metrics. A failure is only a warning, since
-// the backup is good. Older nodes have no such metric.
-func reportBackup(ctx context.Context, a *cli.App, node string) {
+// reportBackup tells the cluster that a backup is complete. A failure is only a warning, since the backup is good.
+func reportBackup(ctx context.Context, a *cli.App, node string, report api.BackupReport) {
+	if err := sendReport(ctx, a, node, report); err != nil {
+		a.Note("warning: the backup is complete, but the cluster's metrics won't show it: %s", cli.WhyNoAnswer(err))
+	}
+}
+
+// sendReport also succeeds if the node is too old for reports.
+func sendReport(ctx context.Context, a *cli.App, node string, report api.BackupReport) error {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	c, err := a.NodeClient(ctx, node)
-	if err == nil {
-		defer c.Close()
-		err = c.ReportBackup(ctx)
+	if err != nil {
+		return err
 	}
-	if err != nil && api.CodeOf(err) != api.Unimplemented {
-		a.Note("warning: the backup is complete, but the cluster's metrics won't show it: %s", cli.WhyNoAnswer(err))
+	defer c.Close()
+	err = c.DescribeBackup(ctx, report)
+	if api.CodeOf(err) == api.Unimplemented {
+		return nil
 	}
+	return err
 }

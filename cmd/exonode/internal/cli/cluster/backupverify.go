@@ -16,6 +16,7 @@ import (
 
 func backupVerifyCommand(a *cli.App) *cobra.Command {
 	var policy string
+	var followed followedFlags
 	cmd := &cobra.Command{
 		Use:   "verify BACKUP...",
 		Short: "Verify a backup offline",
@@ -23,6 +24,9 @@ func backupVerifyCommand(a *cli.App) *cobra.Command {
 order, or - for standard input. Directories and files can also be at s3://BUCKET/PATH. The
 command checks all checksums, and that each file continues the previous one. It then
 verifies the chain, as "exonode verify" does.
+
+BACKUP can also be the location of "exonode backup follow". The command then verifies the
+series that a restore would use.
 
 With --trust, the backup's checkpoint must cover every entry. It must also be signed by
 the keys in the trust file, or by keys that the chain records as their successors.
@@ -37,7 +41,7 @@ so it first copies a pipe to a temporary file.`,
   exonode backup verify full.backup monday.backup --trust trust.txt`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in := &backupInput{once: policy == ""}
+			in := &backupInput{followedFlags: followed, once: policy == ""}
 			defer in.close()
 			_, v, err := verifyBackup(cmd.Context(), a, in, args, policy, nil)
 			if err != nil {
@@ -47,6 +51,7 @@ so it first copies a pipe to a temporary file.`,
 		},
 	}
 	cli.TrustFlag(cmd, &policy)
+	followed.add(cmd)
 	return cmd
 }
 

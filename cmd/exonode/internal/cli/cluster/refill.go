@@ -19,6 +19,7 @@ import (
 
 func refillArchiveCommand(a *cli.App) *cobra.Command {
 	var from []string
+	var followed followedFlags
 	var erased bool
 	cmd := &cobra.Command{
 		Use:   "refill-archive",
@@ -43,7 +44,7 @@ faults remain. See docs/guides/archive.md.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r := refill{app: a, erased: erased}
 			if len(from) > 0 {
-				source, done, err := openCopies(cmd.Context(), a, from)
+				source, done, err := openCopies(cmd.Context(), a, from, followed)
 				if err != nil {
 					return err
 				}
@@ -63,6 +64,7 @@ faults remain. See docs/guides/archive.md.`,
 		},
 	}
 	cmd.Flags().StringArrayVar(&from, "from", nil, "the `SOURCE` of the entries: a series of backups, each of its files in order, or a data directory")
+	followed.add(cmd)
 	cmd.Flags().BoolVar(&erased, "restore-erased", false, "also put back payloads that another history of the chain has erased")
 	return cmd
 }

@@ -21,10 +21,10 @@ type copies struct {
 }
 
 // openCopies opens a backup, or a node's data directory.
-func openCopies(ctx context.Context, a *cli.App, args []string) (_ *copies, done func(), err error) {
+func openCopies(ctx context.Context, a *cli.App, args []string, followed followedFlags) (_ *copies, done func(), err error) {
 	dir := filepath.Join(args[0], "ledger")
 	if _, err := os.Stat(dir); err != nil || len(args) > 1 {
-		var in backupInput
+		in := backupInput{followedFlags: followed}
 		series, err := in.open(ctx, a, args)
 		if err != nil {
 			in.close()

@@ -23,6 +23,7 @@ import (
 func restoreBackupCommand(a *cli.App) *cobra.Command {
 	cfg := node.RestoreConfig{Now: time.Now}
 	var dirs []string
+	var followed followedFlags
 	var policy, backend, file string
 	cmd := &cobra.Command{
 		Use:   "restore BACKUP...",
@@ -34,6 +35,9 @@ BACKUP is the directory of a series, its files in order, or - for standard input
 command copies a pipe to a temporary file. That file goes to the data directory's disk if
 the temporary directory is in memory. Directories and files can also be at
 s3://BUCKET/PATH, and then need no local copy.
+
+BACKUP can also be the location of "exonode backup follow". The command uses the series
+with the most entries. To use another, name its folder.
 
 The first --data-dir becomes the founder: the only member of the new cluster. The founder
 begins a new epoch, with a new key for the log. The epoch's number comes from this
@@ -66,6 +70,7 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 				return err
 			}
 			in := &backupInput{spare: []string{preflight.Existing(dirs[0]), preflight.Existing(filepath.Dir(filepath.Clean(dirs[0])))}}
+			in.followedFlags = followed
 			defer in.close()
 			cfg.Heritage = new(node.Heritage)
 			s, verified, err := verifyBackup(cmd.Context(), a, in, args, policy, func(e *chain.Entry) error { return cfg.Heritage.Add(&e.Record) })
@@ -101,6 +106,7 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 	flags.StringVar(&cfg.Reason, "reason", "restored from a backup", "what happened, for the record")
 	flags.StringVar(&backend, "raft-log", "", "storage for Raft's log: wal (the default) or boltdb")
 	cli.TrustFlag(cmd, &policy)
+	followed.add(cmd)
 	return cmd
 }
 

@@ -46,6 +46,7 @@ type clusterView struct {
 	// Docket counts what waits for people. It is nil if the node doesn't report it.
 	Docket       *docketView       `json:"waiting,omitempty"`
 	Destinations []destinationView `json:"destinations,omitempty"`
+	Backups      []reportedBackup  `json:"backups,omitempty"`
 	// Clusters is set if the addresses reach several clusters, and has each one's own view. Health then says that, and
 	// the other fields are those of the first cluster.
 	Clusters []*clusterView `json:"clusters,omitempty"`
@@ -309,6 +310,7 @@ func newClusterView(all []answer) *clusterView {
 		Final: newFinalView(best.Checkpoint), Warning: s.Warning, Rules: best.Rules,
 	}
 	v.Destinations = newDestinationViews(cmp.Or(own[best.Leader], best).Destinations, own)
+	v.Backups = reportedBackups(shown.Answer.Status)
 	if s.CatchUp != nil {
 		v.CatchUp = &catchUpView{s.CatchUp.Have, s.CatchUp.Want}
 	}
@@ -418,6 +420,7 @@ func (v *clusterView) printDetails(p *cli.Page) {
 	v.printRules(p)
 	v.printStorage(p)
 	v.printIndex(p)
+	v.printBackups(p)
 	for _, d := range v.Destinations {
 		d.print(p)
 	}

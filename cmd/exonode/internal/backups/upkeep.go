@@ -1,0 +1,235 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file checks, renews and deletes series, while the follower goes on adding parts.
+
+const (
+	// checkEvery is the longest time between two searches for missing files.
+	checkEvery = 24 * time.Hour
+	// firstUpkeepRetry is the pause after a failure. It doubles, since each attempt may read a whole series.
+	firstUpkeepRetry = 5 * time.Second
+)
+
+func (f *Follower) runUpkeep(ctx context.Context) {
+	pause := checkEvery
+	retry := firstUpkeepRetry
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.changed:
+		case <-time.After(pause):
+		}
+		f.mu.Lock()
+		if f.current == nil {
+			f.mu.Unlock()
+			pause = checkEvery // the round that finds a series wakes this loop
+			continue
+		}
+		u := upkeep{Follower: f, series: *f.current, next: time.Now().Add(checkEvery)}
+		f.mu.Unlock()
+		err := u.run(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		f.noteUpkeep(&u, err)
+		pause = time.Until(u.next)
+		if err == nil {
+			retry = firstUpkeepRetry
+			continue
+		}
+		pause = min(pause, retry)
+		retry = min(2*retry, checkEvery)
+	}
+}
+
+// noteUpkeep keeps a pass's problem for the next reports.
+func (f *Follower) noteUpkeep(u *upkeep, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err != nil {
+		u.problems = slices.Insert(u.problems, 0, f.noteDamage(&u.series, err).Error())
+	}
+	text := strings.Join(u.problems, "; ")
+	if text != "" && text != f.overdue {
+		f.Warn("backups continue", errors.New(text))
+	}
+	f.overdue = text
+}
+
+// upkeep is one pass over the store.
+type upkeep struct {
+	*Follower
+	// series is a copy of the current series.
+	series Series
+	// next is when the next pass has work.
+	next time.Time
+	// problems say why series stay.
+	problems []string
+}
+
+// due reports whether half of the period has passed since a time. If not, it plans a pass for then.
+func (u *upkeep) due(since time.Time) bool {
+	at := since.Add(u.Keep / 2)
+	if !at.After(time.Now()) {
+		return true
+	}
+	if at.Before(u.next) {
+		u.next = at
+	}
+	return false
+}
+
+func (u *upkeep) run(ctx context.Context) error {
+	err := u.series.checkListing(ctx, u.Store)
+	if err != nil || u.Keep == 0 {
+		return err
+	}
+	renews := u.due(u.series.last.Since)
+	err = u.prune(ctx)
+	if !renews || isDamage(err) {
+		return err
+	}
+	if failure := u.renew(ctx); failure != nil {
+		return fmt.Errorf("begin a new series: %w", failure)
+	}
+	return err
+}
+
+// renew writes the first part of a new series, and then makes that the current one.
+func (u *upkeep) renew(ctx context.Context) error {
+	all, err := List(ctx, u.Store)
+	if err != nil {
+		return err
+	}
+	src, err := u.Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	u.mu.Lock()
+	s, err := u.empty(ctx, src, all)
+	u.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	if err := s.extend(ctx, u.Store, u.Keys, src); err != nil {
+		return err
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.current = nil // the next round finds it
+	return nil
+}
+
+// prune deletes the series that were replaced half a period ago.
+func (u *upkeep) prune(ctx context.Context) error {
+	all, err := List(ctx, u.Store)
+	if err != nil {
+		return err
+	}
+	current := slices.IndexFunc(all, func(s Series) bool { return s.ID == u.series.ID })
+	successor := u.newestLasting(all[:current+1])
+	var spare []Series
+	for _, old := range all[:successor] {
+		why, err := u.whyKeep(ctx, &old)
+		if err != nil {
+			return fmt.Errorf("series %s is not deleted yet: %w", old.ID, err)
+		}
+		if why != "" {
+			u.problems = append(u.problems, fmt.Sprintf("series %s stays until you delete it, since %s", old.ID, why))
+			continue
+		}
+		spare = append(spare, old)
+	}
+	if len(spare) == 0 {
+		return nil
+	}
+	if err := u.series.checkDigests(ctx, u.Store); err != nil {
+		return fmt.Errorf("nothing was deleted: %w", err)
+	}
+	if successor != current {
+		if err := all[successor].checkDigests(ctx, u.Store); err != nil {
+			return fmt.Errorf("nothing was deleted: %v", err) // the current series isn't damaged
+		}
+	}
+	for _, old := range spare {
+		err = cmp.Or(err, u.destroy(ctx, &old))
+	}
+	return err
+}
+
+// newestLasting returns the position of the newest series that has lasted for half of the period without known damage, or 0.
+func (u *upkeep) newestLasting(all []Series) int {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for i, s := range slices.Backward(all) {
+		if s.parts > 0 && u.intact(&s) && u.due(s.last.Since) {
+			return i
+		}
+	}
+	return 0
+}
+
+// mayHaveMore says why an old series may have something that a newer one lacks, or returns "".
+func mayHaveMore(old, newer *Series) string {
+	switch {
+	case old.damage != nil:
+		return "its end is unknown: " + old.damage.Error()
+	case !old.sameEpoch(newer):
+		return "the cluster was restored or recovered"
+	case newer.last.LastLoss >= old.Base.Size || newer.last.Lost > old.last.Lost:
+		return "it may have payloads that the cluster has lost"
+	case !newer.opensWith(old):
+		return "the new series has other keys"
+	}
+	return ""
+}
+
+// whyKeep is mayHaveMore, with the checks that need the store or a node.
+func (u *upkeep) whyKeep(ctx context.Context, old *Series) (string, error) {
+	if why := mayHaveMore(old, &u.series); why != "" {
+		return why, nil
+	}
+	if old.end().Size > u.series.end().Size {
+		return "", errors.New("the current series hasn't caught up with it")
+	}
+	_, uploaded, err := old.present(ctx, u.Store, "data")
+	if err != nil {
+		return "", err
+	}
+	if uploaded > old.parts+1 { // a crash leaves one
+		return "it has lost its last indexes", nil
+	}
+	src, err := u.Open(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer src.Close()
+	proven, err := src.proves(old.end(), u.series.end())
+	if err != nil || proven {
+		return "", err
+	}
+	return "the current series doesn't continue it", nil
+}
+
+// destroy deletes the parts, then the indexes, and then the header. So after a crash, the next pass still finds the
+// series and its end.
+func (u *upkeep) destroy(ctx context.Context, old *Series) error {
+	for _, name := range []string{old.ID + "/data/", old.ID + "/", old.headerName()} {
+		if err := u.Store.Destroy(ctx, name); err != nil {
+			return fmt.Errorf("series %s is not deleted yet: %w", old.ID, err)
+		}
+	}
+	u.Say("deleted series %s", old.ID)
+	return nil
+}

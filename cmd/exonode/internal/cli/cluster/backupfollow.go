@@ -1,0 +1,158 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/backups"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/bucket"
+)
+
+func backupFollowCommand(a *cli.App) *cobra.Command {
+	var every, keep string
+	var recipients []string
+	cmd := &cobra.Command{
+		Use:   "follow LOCATION",
+		Short: "Back up new entries continuously",
+		Long: `Follow the chain into a directory, or into s3://BUCKET/PREFIX, until you stop the command.
+You need the auditor role, without a scope. Run it on a host without a node, so that an
+intruder on a node can't reach the backups.
+
+The command begins a series with a full backup, and adds a compressed part at each
+interval in which the chain has grown. It continues after elections, outages and its own
+crashes. "exonode status" warns if it falls far behind.
+
+With --recipient, the parts are encrypted, and only the private key can restore them.
+Create the keys with age-keygen, and keep the private one away from this host.
+
+With --keep 30d, a new series begins every 15 days, and each is deleted after 30. So an
+erased payload leaves the backups within 30 days, and you have 15 days to undo a mistake.
+A series stays if it may be the only copy of something, as after a restore. The command
+and the status then say so.`,
+		Example: `  exonode backup follow /backup/exonode
+  exonode backup follow s3://acme-backups/exonode --recipient "$(cat backup.pub)" --keep 30d`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			f := new(backups.Follower)
+			f.Every, err = policyfile.ParseDuration(every)
+			if err != nil || f.Every < time.Second || f.Every > 24*time.Hour {
+				return cli.Usagef("--every is %q: want 1s to 24h, such as 10s or 5m", every)
+			}
+			if cmd.Flags().Changed("keep") {
+				f.Keep, err = policyfile.ParseDuration(keep)
+				if err != nil || f.Keep < 4*f.Every {
+					return cli.Usagef("--keep is %q: want at least four times --every, such as 12h or 30d", keep)
+				}
+			}
+			if f.Keys, err = backups.ParseKeys(recipients); err != nil {
+				return cli.Usagef("--recipient: %v", err)
+			}
+			if f.Store, err = bucket.OpenStore(args[0]); err != nil {
+				return cli.Usagef("%v", err)
+			}
+			return follow(cmd.Context(), a, f, args[0])
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&every, "every", "1m", "`interval` between parts")
+	flags.StringVar(&keep, "keep", "", "delete backups after this `period`, such as 30d (default: never)")
+	flags.StringArrayVar(&recipients, "recipient", nil, "encrypt to this public `key` from age-keygen; repeatable")
+	return cmd
+}
+
+// follow connects a follower with the cluster and the user, and runs it.
+func follow(ctx context.Context, a *cli.App, f *backups.Follower, location string) error {
+	if err := a.Authenticate(new(client.Config)); err != nil {
+		return err
+	}
+	if !bucket.IsS3(location) {
+		unlock, err := lockSeries(location)
+		if err != nil {
+			return err
+		}
+		defer unlock()
+	}
+	if err := checkNoSeries(ctx, f.Store); cli.ExitStatus(err) == cli.ExitUsage {
+		return err // the follower reports an outage, and checks again
+	}
+	var output sync.Mutex
+	f.Say = func(format string, args ...any) {
+		output.Lock()
+		defer output.Unlock()
+		a.Note(format, args...)
+	}
+	f.Warn = func(what string, err error) {
+		text, hint := cli.Describe(cli.ExplainLoss(err))
+		if errors.Is(err, backups.ErrHistory) {
+			hint = "check --addr; if the cluster itself has lost entries, keep these backups, and follow into another location"
+		}
+		f.Say("warning: %s: %s", what, strings.TrimSuffix(text+"; "+hint, "; "))
+	}
+	nodes := &followedNodes{app: a}
+	f.Open = func(ctx context.Context) (*backups.Source, error) {
+		if err := checkNoSeries(ctx, f.Store); err != nil {
+			return nil, err
+		}
+		return nodes.open(ctx)
+	}
+	f.Report = func(ctx context.Context, r api.BackupReport) error {
+		r.Location = locationName(location)
+		return sendReport(ctx, a, "", r)
+	}
+	f.Run(patiently(ctx, a))
+	return nil
+}
+
+// checkNoSeries returns an error if `backup --series` has written to a store. New files would make its series unreadable.
+func checkNoSeries(ctx context.Context, store bucket.Store) error {
+	_, err := store.Stat(ctx, partName(0))
+	if err == nil {
+		return cli.Usagef("%s has the files of `backup --series`: follow into another location", store)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// locationName returns the name under which the cluster knows a location.
+func locationName(location string) string {
+	if bucket.IsS3(location) {
+		path, options, _ := strings.Cut(location, "?")
+		return strings.TrimSuffix(strings.TrimRight(path, "/")+"?"+options, "?")
+	}
+	if absolute, err := filepath.Abs(location); err == nil {
+		return absolute
+	}
+	return location
+}
+
+func backupUnfollowCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "unfollow LOCATION",
+		Short: "Stop expecting backups in a location",
+		Long: `Tell the cluster that you have stopped "exonode backup follow" for good, so that
+"exonode status" stops warning of it. You need the auditor role, without a scope. The
+command deletes nothing.`,
+		Example: "  exonode backup unfollow s3://acme-backups/exonode",
+		Args:    cobra.ExactArgs(1),
+		RunE: a.Online(func(ctx context.Context, c *client.Client, args []string) error {
+			report := api.BackupReport{Location: locationName(args[0]), Ended: true}
+			if err := c.DescribeBackup(ctx, report); err != nil {
+				return err
+			}
+			return a.Say(report, "the cluster expects no more backups in %s", report.Location)
+		}),
+	}
+}

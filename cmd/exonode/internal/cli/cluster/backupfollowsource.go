@@ -1,0 +1,165 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/tlogtiles"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/backups"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+)
+
+// followPatience is how long a following backup waits for a leader, and then for a final checkpoint. It is short, since
+// a cluster without them may be about to fail altogether.
+const followPatience = 5 * time.Second
+
+// followedNodes gives a following backup its entries. It is safe for concurrent use.
+type followedNodes struct {
+	app *cli.App
+	// failed is the address from which the last attempt to write a part has read, if that failed. The node may be at fault.
+	failed atomic.Value
+}
+
+// open returns a node's chain. Each call has a new client, since an old one would
+// refuse a restored cluster.
+func (n *followedNodes) open(ctx context.Context) (_ *backups.Source, err error) {
+	c, err := n.app.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			c.Close()
+		}
+	}()
+	b := &backingUp{app: n.app, patience: followPatience}
+	failed, _ := n.failed.Swap("").(string)
+	node, err := bestNode(ctx, c, failed)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.useNode(ctx, c, node); err != nil {
+		return nil, err
+	}
+	if err := b.findEnd(ctx); err != nil {
+		return nil, err
+	}
+	last, err := b.header(ctx, b.end.Size-1)
+	if err != nil {
+		return nil, err
+	}
+	b.start.ChainID = last.Header.ChainID
+	return &backups.Source{
+		Name:     b.name,
+		Chain:    last.Header.ChainID,
+		Epoch:    last.Header.Epoch,
+		End:      backups.Point{Size: b.end.Size, Root: b.root},
+		NotFinal: b.unsigned,
+		Tiles:    nodeTiles{ctx, b.Reader},
+		Close:    func() { c.Close() },
+		Write: func(ctx context.Context, w io.Writer, after *chain.Tree) (backups.Contents, error) {
+			contents, err := b.writeAfter(ctx, w, after)
+			if err == nil && b.epoch > last.Header.Epoch {
+				err = errors.New("the cluster was recovered meanwhile")
+			}
+			if err != nil {
+				n.failed.Store(node.Address)
+			}
+			return contents, err
+		},
+	}, nil
+}
+
+func (b *backingUp) useNode(ctx context.Context, c *client.Client, s client.Status) error {
+	if err := livechain.ReadsAll(ctx, c); err != nil {
+		return err
+	}
+	b.name = s.Address + " (node " + s.NodeID + ")"
+	if s.Rehearsal {
+		return errRehearsal(b.name)
+	}
+	r, err := c.On(s.Address)
+	// Without an end, it lists short ranges. Behind some proxies, each watch would begin ten seconds late.
+	b.Source = livechain.Source{Reader: r.At(client.Stale), End: math.MaxUint64}
+	return err
+}
+
+// bestNode asks all of a client's nodes. It returns the first that is ready and knows a leader, other than avoid.
+// If there is none, it returns the one with the most entries.
+func bestNode(ctx context.Context, c *client.Client, avoid string) (best client.Status, failure error) {
+	ctx, cancel := context.WithTimeout(ctx, followPatience)
+	defer cancel()
+	addresses := c.Addresses()
+	answers := make(chan answer, len(addresses))
+	for _, address := range addresses {
+		go func() {
+			r, err := c.On(address)
+			if err != nil {
+				answers <- answer{err: err}
+				return
+			}
+			s, err := r.Status(ctx)
+			answers <- answer{Status: s, err: err}
+		}()
+	}
+	for range addresses {
+		a := <-answers
+		switch s := a.Status; {
+		case a.err != nil:
+			failure = a.err
+		case s.Ready && s.Leader != "" && !s.Rehearsal && s.Address != avoid:
+			return s, nil
+		case s.Head.Size >= best.Head.Size:
+			best = s
+		}
+	}
+	if best.Address == "" {
+		return best, failure
+	}
+	return best, nil
+}
+
+// writeAfter implements backups.Source.Write.
+func (b *backingUp) writeAfter(ctx context.Context, w io.Writer, after *chain.Tree) (backups.Contents, error) {
+	if size := after.Size(); size > 0 {
+		previous, err := b.header(ctx, size-1)
+		if err != nil {
+			return backups.Contents{}, err
+		}
+		if !endsWith(ctx, b.Reader, after, previous.Record.Header) {
+			return backups.Contents{}, errors.New(b.name + " can't prove the entry at which the backup ends")
+		}
+		b.start.Epoch = previous.Header.Epoch
+		b.start.Head = chain.Head{Size: size, Hash: previous.Hash, Time: previous.Header.Time}
+		b.start.Tree = after
+	}
+	err := b.write(ctx, w)
+	return backups.Contents{End: backups.Point{Size: b.end.Size, Root: b.root}, Final: b.note != nil, Lost: b.lost, LastLoss: b.lastLoss}, err
+}
+
+// endsWith reports whether a node can show that a header is the last one in a tree.
+func endsWith(ctx context.Context, r client.Reader, tree *chain.Tree, header []byte) bool {
+	rebuilt, err := chain.OpenTree(tree.Size()-1, nodeTiles{ctx, r})
+	if err != nil {
+		return false
+	}
+	rebuilt.Append(header, nil)
+	return rebuilt.Root() == tree.Root()
+}
+
+// nodeTiles implements chain.TileReader.
+type nodeTiles struct {
+	ctx    context.Context
+	reader client.Reader
+}
+
+func (t nodeTiles) ReadTile(level int, index uint64, width int) ([]byte, error) {
+	return t.reader.Tile(t.ctx, tlogtiles.Tile{Level: level, Index: index, Width: width})
+}

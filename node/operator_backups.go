@@ -1,0 +1,34 @@
+package node
+
+import (
+	"context"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
+)
+
+// TrackBackup implements nodeapi.BackupTracker.
+func (o *operator) TrackBackup(ctx context.Context, report api.BackupReport) error {
+	if report.Entries == 0 { // earlier releases give no details
+		report.Epoch = o.store.view().Epoch()
+	}
+	return o.backups.Note(ctx, report)
+}
+
+// NoteBackup notes that a caller has completed a backup.
+func (o *operator) NoteBackup() {
+	if err := o.TrackBackup(context.Background(), api.BackupReport{}); err != nil {
+		o.log.Warn("failed to note a backup", "error", err)
+	}
+}
+
+// addBackupsTo sets the fields of a status that are about backups.
+func (o *operator) addBackupsTo(s *nodeapi.Status) {
+	view := o.store.view()
+	if view.Genesis() == nil || o.cfg.Rehearsal {
+		return
+	}
+	s.Backups = o.backups.Status(view.Epoch())
+	s.BackupMissing = len(s.Backups) == 0 && view.Gates().Policy().Environment != gates.Development
+}

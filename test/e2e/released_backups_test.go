@@ -1,0 +1,61 @@
+package e2e
+
+import (
+	"bufio"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/processes"
+)
+
+// TestUpgradeFromReleaseWithBackups follows a cluster in which only n3 is upgraded. Version 0.3.0 must ignore the
+// reports and their file, and refuse the series.
+func TestUpgradeFromReleaseWithBackups(t *testing.T) {
+	long(t)
+	released := processes.Released(t, "64c7dd96")
+	programs := map[string]string{"n1": released, "n2": released, "n3": exonode}
+	c := startCluster(t, lab.Config{NodeBinary: func(n lab.Node) string { return programs[n.Name] }})
+	store := filepath.Join(t.TempDir(), "store")
+	for _, name := range []string{"n1", "n3"} {
+		c.cli(0, name, "submit", "--kind", "app.note", "--data", "{}")
+		c.followOnce(name, store)
+	}
+	c.cli(0, "n3", "backup", "verify", store)
+	c.contains(c.cli(0, "n3", "status"), store)
+
+	c.stop("n3")
+	programs["n3"] = released
+	c.start("n3")
+	c.cli(0, "n3", "ready", "--wait")
+	if status := c.cli(0, "n3", "status"); strings.Contains(status, "repair") {
+		t.Errorf("0.3.0 takes the new file for damage:\n%s", status)
+	}
+
+	must(t, filepath.WalkDir(store, func(path string, _ os.DirEntry, err error) error {
+		restore := exec.CommandContext(c.ctx, released, "restore", path, "--data-dir", t.TempDir())
+		out, _ := restore.CombinedOutput()
+		if restore.ProcessState.ExitCode() != 1 {
+			t.Errorf("0.3.0 doesn't refuse %s: %s", path, out)
+		}
+		return err
+	}))
+}
+
+// followOnce runs a following backup until it is up to date.
+func (c *cluster) followOnce(name, store string) {
+	writer := exec.CommandContext(c.ctx, exonode, "backup", "follow", store, "--addr", c.addr(name))
+	stderr, err := writer.StderrPipe()
+	must(c.t, err)
+	must(c.t, writer.Start())
+	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+		c.t.Log(lines.Text())
+		if strings.Contains(lines.Text(), "up to date") {
+			must(c.t, writer.Process.Signal(os.Interrupt))
+		}
+	}
+	must(c.t, writer.Wait())
+}
