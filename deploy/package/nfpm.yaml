@@ -18,6 +18,13 @@ contents:
     dst: /etc/exonode/config.yaml
     type: config|noreplace
     file_info: {mode: 0644}
+  - src: deploy/package/exonode-backup.service
+    dst: /usr/lib/systemd/system/exonode-backup.service
+    file_info: {mode: 0644}
+  - src: deploy/package/backup.env
+    dst: /etc/exonode/backup.env
+    type: config|noreplace
+    file_info: {mode: 0600}
 scripts:
   postinstall: deploy/package/postinstall.sh
   preremove: deploy/package/preremove.sh

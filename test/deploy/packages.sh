@@ -48,9 +48,12 @@ chroot "$root" exoguard version | grep -F "$(git rev-parse HEAD)"
 [ -s "$root/usr/share/man/man1/exonode-serve.1.gz" ]
 git ls-files docs deploy | while read -r file; do [ -s "$root/usr/share/doc/exonode/$file" ]; done
 
-echo '--- its unit is valid and hardened'
-warnings=$(chroot "$root" systemd-analyze verify --man=no exonode.service 2>&1) && [ -z "$warnings" ] || { echo "$warnings"; exit 1; }
+echo '--- its units are valid and hardened'
+warnings=$(chroot "$root" systemd-analyze verify --man=no exonode.service exonode-backup.service 2>&1) && [ -z "$warnings" ] || { echo "$warnings"; exit 1; }
 chroot "$root" systemd-analyze security --offline=yes --threshold=15 exonode.service | tail -n 1
+chroot "$root" systemd-analyze security --offline=yes --threshold=15 exonode-backup.service | tail -n 1
+chroot "$root" id exonode-backup
+[ "$(stat -c %a "$root/etc/exonode/backup.env")" = 600 ]
 
 echo '--- removing it keeps the data'
 touch "$root/var/lib/exonode/data"
