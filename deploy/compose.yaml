@@ -22,6 +22,18 @@
 #   docker compose --profile five down --volumes
 #   docker compose run --rm -T restore < monday.backup
 #   docker compose up -d
+#
+# The service backup adds the new entries to ./backups each minute, unencrypted. BACKUP_DIR can name another directory,
+# such as a share. Create it for the image's user: `sudo install -d -m 700 -o 65532 -g 65532 backups`.
+# To start that service:
+#
+#   docker compose up -d backup
+#
+# To go back to that backup, delete all data and the cluster file. Afterwards, start the service again.
+#
+#   docker compose --profile five --profile backup down --volumes
+#   docker compose run --rm -T restore-directory
+#   docker compose up -d
 
 x-container: &container
   image: ${EXONODE_IMAGE:-exonode:0.4.0-dev}
@@ -75,6 +87,21 @@ services:
     profiles: [restore]
     network_mode: none
     volumes: ["config:/etc/exonode", "data1:/var/lib/exonode", /tmp]
+  # The backups aren't in a volume, because `down --volumes` would delete them. Give no node their directory.
+  backup:
+    <<: *container
+    command: [backup, follow, /backups, --keep=30d]
+    profiles: [backup]
+    environment:
+      EXONODE_ADDR: node1:7482,node2:7482,node3:7482
+    restart: unless-stopped
+    volumes: ["${BACKUP_DIR:-./backups}:/backups", /tmp]
+  restore-directory:
+    <<: *command
+    command: [restore, /backups, --data-dir=/var/lib/exonode, --cluster=cluster.json]
+    profiles: [restore]
+    network_mode: none
+    volumes: ["config:/etc/exonode", "data1:/var/lib/exonode", "${BACKUP_DIR:-./backups}:/backups", /tmp]
   node1:
     <<: *node
     hostname: node1

@@ -14,7 +14,8 @@
 # - After `exonode cluster rotate-secret`, put the new file in Secret exonode-cluster, under the key cluster.json.
 # - To reach one node, run `kubectl port-forward exonode-0 7482`. You need this without a quorum, when the Service has no
 #   ready pod, and for commands that address one node, such as `exonode cluster leave`.
-# - Run backups and `exonode verify` in a Job or on your own machine. With `kubectl exec`, they share a node's memory.
+# - To back up continuously, turn on Deployment exonode-backup, at the end of this file.
+# - Run other backups and `exonode verify` in a Job or on your machine. With `kubectl exec`, they share a node's memory.
 # - Before you lower `replicas`, remove the last pod's node (`exonode cluster remove`). Then delete its volume claim.
 
 # Nodes find each other through this name. It includes pods that aren't ready, since none is ready
@@ -152,3 +153,77 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 20Gi}
+---
+# A continuous backup to a bucket, off by default. Write its settings to backup.env, without quotes:
+#
+#   LOCATION=s3://acme-backups/exonode
+#   RECIPIENT=age1...
+#   AWS_ACCESS_KEY_ID=...
+#   AWS_SECRET_ACCESS_KEY=...
+#
+# RECIPIENT is a public key from age-keygen: see docs/guides/back-up.md. The token needs the role auditor, without a scope.
+# ca.crt is the certificate of the authority that issued tls.crt, which must contain the name exonode.
+#
+#   kubectl create secret generic exonode-backup-store --from-env-file=backup.env
+#   kubectl create secret generic exonode-backup-client --from-file=token=credentials/auditor.token --from-file=ca.crt
+#
+# Then set `image` and `replicas: 1` below, and apply this file. Don't use `kubectl scale`: the next apply would undo it.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: exonode-backup
+spec:
+  replicas: 0
+  strategy: {type: Recreate} # some stores can't keep two writers apart
+  selector:
+    matchLabels: {app.kubernetes.io/name: exonode-backup}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: exonode-backup}
+    spec:
+      # To use a cloud role instead of keys, give this pod its own service account. The nodes use the default one.
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      # Prefer a machine without a node, since an intruder on the machine could read the store's credentials.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: exonode}
+      containers:
+        - name: backup
+          image: exonode:0.4.0-dev
+          args:
+            - backup
+            - follow
+            - $(LOCATION)
+            - --recipient=$(RECIPIENT)
+            - --keep=30d
+            - --addr=exonode:7482
+            - --tls-ca=/etc/exonode/client/ca.crt
+            - --token-file=/etc/exonode/client/token
+          envFrom:
+            - secretRef: {name: exonode-backup-store}
+          resources:
+            requests: {cpu: 100m, memory: 256Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: client, mountPath: /etc/exonode/client, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - name: client
+          secret: {secretName: exonode-backup-client, defaultMode: 0440}
+        - name: tmp
+          emptyDir: {}

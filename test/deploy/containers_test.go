@@ -57,6 +57,9 @@ func newContainers(t *testing.T, compose []string) *containers {
 	for _, l := range listeners {
 		l.Close()
 	}
+	c.env = append(c.env, "BACKUP_DIR=backups")
+	override += "  backup: {dns: [127.0.0.1]}\n"
+	override += fmt.Sprintf("volumes:\n  backups: {external: true, name: %s}\n", c.backupVolume())
 	path := filepath.Join(t.TempDir(), "override.yaml")
 	if err := os.WriteFile(path, []byte(override), 0o600); err != nil {
 		t.Fatal(err)
@@ -67,10 +70,19 @@ func newContainers(t *testing.T, compose []string) *containers {
 			logs, _ := c.compose(released, "logs", "--no-color", "--tail=60").CombinedOutput()
 			t.Logf("%s", logs)
 		}
-		output(t, c.compose(released, "down", "--volumes", "--timeout=0"))
+		output(t, c.compose(released, "--profile", "backup", "down", "--volumes", "--timeout=0"))
 	})
 	output(t, c.compose(released, "run", "--rm", "-T", "init"))
 	return c
+}
+
+// backupVolume creates a volume that stands in for the directory of backups. Only root could give a directory to the
+// image's user, whereas a new volume takes its owner from the image.
+func (c *containers) backupVolume() string {
+	volume := c.project + "-backups"
+	c.docker("run", "--rm", "--network=none", "--volume", volume+":/var/lib/exonode", c.image(released), "--help")
+	c.t.Cleanup(func() { c.docker("volume", "rm", volume) })
+	return volume
 }
 
 // buildImages loads the release's image, and derives one with the other build.

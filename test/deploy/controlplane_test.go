@@ -5,6 +5,7 @@ package deploy
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -57,13 +58,19 @@ func newControlPlane(t *testing.T) *controlPlane {
 	issuer.Close()
 	key, err := x509.MarshalPKCS8PrivateKey(issuer.TLS.Certificates[0].PrivateKey)
 	must(t, err)
+	template := issuer.Certificate()
+	template.DNSNames = append(template.DNSNames, "exonode") // the Service
+	der, err := x509.CreateCertificate(rand.Reader, template, template, template.PublicKey, issuer.TLS.Certificates[0].PrivateKey)
+	must(t, err)
+	certificate, err := x509.ParseCertificate(der)
+	must(t, err)
 	roots := x509.NewCertPool()
-	roots.AddCert(issuer.Certificate())
+	roots.AddCert(certificate)
 	k.client = &http.Client{Transport: &http.Transport{
 		DialContext: k.host.DialContext, DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "example.com"},
 	}}
 	for name, content := range map[string][]byte{
-		"tls.crt":    pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw}),
+		"tls.crt":    pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
 		"tls.key":    pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
 		"tokens.csv": []byte("admin,admin,admin,system:masters\n"),
 		"kubeconfig": []byte(`{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
@@ -78,7 +85,7 @@ func newControlPlane(t *testing.T) *controlPlane {
 		"--service-account-issuer=test", "--service-account-key-file=tls.key", "--service-account-signing-key-file=tls.key")
 	eventually(t, "wait for the API server", func(ctx context.Context) error { return k.call(ctx, "GET", "/readyz", nil, nil) })
 	k.daemon("kube-controller-manager", "--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0",
-		"--controllers=statefulset,disruption,endpointslice,serviceaccount")
+		"--controllers=statefulset,deployment,replicaset,disruption,endpointslice,serviceaccount")
 	return k
 }
 

@@ -28,8 +28,9 @@ type pod struct {
 	Spec     struct {
 		TerminationGracePeriodSeconds int
 		Containers                    []struct {
-			Args  []string
-			Ports []struct {
+			Args    []string
+			EnvFrom []struct{ SecretRef struct{ Name string } }
+			Ports   []struct {
 				Name          string
 				ContainerPort int
 			}
@@ -112,7 +113,7 @@ func (l *kubelet) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	_ = w.WriteMsg(reply) // the node asks again
 }
 
-// mount prepares a pod's volumes, and returns its arguments with their paths.
+// mount prepares a pod's volumes, and returns its arguments with their paths and variables filled in.
 func (l *kubelet) mount(ctx context.Context, p pod) ([]string, error) {
 	dir := filepath.Join(l.dir, p.Metadata.Name)
 	for _, v := range p.Spec.Volumes {
@@ -138,7 +139,23 @@ func (l *kubelet) mount(ctx context.Context, p pod) ([]string, error) {
 		}
 		args = append(args, arg)
 	}
-	return args, nil
+	return args, l.expand(ctx, p, args)
+}
+
+// expand replaces each $(NAME) in args with the variable that the pod takes from a Secret.
+func (l *kubelet) expand(ctx context.Context, p pod, args []string) error {
+	for _, from := range p.Spec.Containers[0].EnvFrom {
+		var secret struct{ Data map[string][]byte }
+		if err := l.call(ctx, "GET", "/api/v1/namespaces/default/secrets/"+from.SecretRef.Name, nil, &secret); err != nil {
+			return err
+		}
+		for name, value := range secret.Data {
+			for i, arg := range args {
+				args[i] = strings.ReplaceAll(arg, "$("+name+")", string(value))
+			}
+		}
+	}
+	return nil
 }
 
 // run runs a pod until it is deleted.

@@ -7,12 +7,15 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"filippo.io/age"
 
 	"github.com/exonode/exonode/internal/helpers/wait"
 )
@@ -46,6 +49,7 @@ func TestKubernetes(t *testing.T) {
 	rolledOut()
 	k.awaitEndpoints(3)
 	k.checkZoneSpread()
+	k.checkBackup()
 
 	k.underLoad("a rollout", func() {
 		k.kubectl("rollout", "restart", "statefulset/exonode")
@@ -94,6 +98,33 @@ func (k *kubelet) checkZoneSpread() {
 	if got != want {
 		k.t.Errorf("the pods are spread by %q, want %q", got, want)
 	}
+}
+
+// checkBackup turns the backup on until it has written an encrypted part. A directory stands in for the bucket.
+func (k *kubelet) checkBackup() {
+	t := k.t
+	t.Helper()
+	k.kubectl("wait", "deployment/exonode-backup", "--for=jsonpath={.spec.replicas}=0")
+	key, err := age.GenerateX25519Identity()
+	must(t, err)
+	keyFile := filepath.Join(k.dir, "backup.key")
+	must(t, os.WriteFile(keyFile, []byte(key.String()+"\n"), 0o600))
+	location := filepath.Join(k.dir, "backups")
+	k.kubectl("create", "secret", "generic", "exonode-backup-store", "--from-literal=LOCATION="+location, "--from-literal=RECIPIENT="+key.Recipient().String())
+	k.kubectl("create", "secret", "generic", "exonode-backup-client", "--from-file=token=credentials/auditor.token", "--from-file=ca.crt=tls.crt")
+
+	k.kubectl("scale", "deployment/exonode-backup", "--replicas=1")
+	eventually(t, "wait for the first part", func(context.Context) error {
+		_, err := try(exec.Command(*binary, "backup", "verify", location, "--identity", keyFile))
+		return err
+	})
+	if parts, _ := filepath.Glob(filepath.Join(location, "*/data/*/*.age")); len(parts) == 0 {
+		t.Error("the backup has no encrypted part")
+	}
+	if peers, err := k.endpoints(t.Context(), "exonode-peers"); err != nil || len(peers) != 3 {
+		t.Errorf("the peers are %q (%v), want only the three nodes", peers, err)
+	}
+	k.kubectl("scale", "deployment/exonode-backup", "--replicas=0")
 }
 
 func (k *kubelet) awaitEndpoints(want int) {

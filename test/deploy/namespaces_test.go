@@ -18,6 +18,13 @@ import (
 	"github.com/exonode/exonode/test/netns"
 )
 
+const (
+	// backupHost is the number of the host that runs the service backup.
+	backupHost = 6
+	// backupMount is how the compose file mounts the directory of backups.
+	backupMount = "${BACKUP_DIR:-./backups}:/backups"
+)
+
 // namespaces are hosts in network namespaces, which run the binary from the release's archive.
 type namespaces struct {
 	t        *testing.T
@@ -46,7 +53,7 @@ func newNamespaces(t *testing.T) *namespaces {
 		}
 		n.check(n.net.Close())
 	})
-	for node := 1; node <= 5; node++ {
+	for node := 1; node <= backupHost; node++ {
 		_, err := n.net.Host(t.Context(), name(node), ip(node))
 		n.check(err)
 	}
@@ -81,15 +88,20 @@ func (n *namespaces) start(b build, nodes ...int) {
 		if node <= 3 {
 			cmd.Args = append(cmd.Args, "--bootstrap-expect=3")
 		}
-		log, err := os.OpenFile(n.disk(node)+".log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-		n.check(err)
-		cmd.Stderr = log
-		_, err = cmd.StdinPipe() // closes if the test dies
-		n.check(err)
-		n.check(cmd.Start())
-		n.check(log.Close())
-		n.running[node] = cmd
+		n.launch(node, cmd)
 	}
+}
+
+// launch starts a host's process in the background.
+func (n *namespaces) launch(node int, cmd *exec.Cmd) {
+	log, err := os.OpenFile(n.disk(node)+".log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	n.check(err)
+	cmd.Stderr = log
+	_, err = cmd.StdinPipe() // closes if the test dies
+	n.check(err)
+	n.check(cmd.Start())
+	n.check(log.Close())
+	n.running[node] = cmd
 }
 
 func (n *namespaces) end(node int, s syscall.Signal) {
@@ -136,15 +148,18 @@ func (n *namespaces) typed(stdin io.Reader, args ...string) ([]byte, error) {
 	if _, err := fmt.Sscanf(line, "exec -T node%d exonode", &node); err == nil {
 		cmd = n.command(node, args[4:]...)
 	} else if words, ok := strings.CutPrefix(strings.Replace(line, " -T ", " ", 1), "run --rm cli "); ok {
-		cmd = n.command(5, strings.Fields(words)...)
-		addrs := n.commandService("cli", "/tmp").Environment["EXONODE_ADDR"]
-		cmd.Env = append(os.Environ(), "EXONODE_ADDR="+strings.ReplaceAll(addrs, "node", "10.77.0."))
+		cmd = n.serviceCommand(5, n.commandService("cli", "/tmp"))
+		cmd.Args = append(cmd.Args, strings.Fields(words)...)
 	} else if line == "run --rm -T restore" {
-		s := n.commandService("restore", "config:/etc/exonode", "data1:/var/lib/exonode", "/tmp")
-		for i, arg := range s.Command {
-			s.Command[i] = strings.ReplaceAll(arg, "/var/lib/exonode", n.disk(1))
-		}
-		cmd = n.command(1, s.Command...)
+		cmd = n.serviceCommand(1, n.commandService("restore", "config:/etc/exonode", "data1:/var/lib/exonode", "/tmp"))
+	} else if line == "run --rm -T restore-directory" {
+		cmd = n.serviceCommand(1, n.commandService("restore-directory", "config:/etc/exonode", "data1:/var/lib/exonode", backupMount, "/tmp"))
+	} else if line == "up -d backup" {
+		n.launch(backupHost, n.serviceCommand(backupHost, n.commandService("backup", backupMount, "/tmp")))
+		return nil, nil
+	} else if line == "--profile five --profile backup down --volumes" {
+		n.stop(backupHost)
+		return n.typed(nil, "--profile", "five", "down", "--volumes")
 	} else if line == "--profile five down --volumes" {
 		n.lose(1, 2, 3, 4, 5)
 		return nil, os.Remove(filepath.Join(n.dir, "cluster.json"))
@@ -156,6 +171,19 @@ func (n *namespaces) typed(stdin io.Reader, args ...string) ([]byte, error) {
 	}
 	cmd.Stdin = stdin
 	return try(cmd)
+}
+
+// serviceCommand prepares a service's command on a host, with this network's paths and addresses.
+func (n *namespaces) serviceCommand(node int, s service) *exec.Cmd {
+	paths := strings.NewReplacer("/var/lib/exonode", n.disk(node), "/backups", filepath.Join(n.dir, "backups"))
+	cmd := n.command(node)
+	for _, arg := range s.Command {
+		cmd.Args = append(cmd.Args, paths.Replace(arg))
+	}
+	if addrs, ok := s.Environment["EXONODE_ADDR"]; ok {
+		cmd.Env = append(os.Environ(), "EXONODE_ADDR="+strings.ReplaceAll(addrs, "node", "10.77.0."))
+	}
+	return cmd
 }
 
 // commandService returns a service for commands. It must have the given volumes, and no files in memory.

@@ -67,6 +67,17 @@ func TestScenario(t *testing.T) {
 	must(t, c.follow("To back up", files))
 	must(t, c.follow("To restore", files))
 	passed("backed up and restored as the compose file says")
+
+	must(t, c.follow("To start that service", files))
+	eventually(t, "wait for the first part", func(context.Context) error {
+		status, err := c.typed(nil, "run", "--rm", "-T", "cli", "status", "--output=json")
+		if err == nil && !bytes.Contains(status, []byte(`/backups"`)) {
+			err = fmt.Errorf("the status lacks the backup: %s", status)
+		}
+		return err
+	})
+	must(t, c.follow("To go back to that backup", files))
+	passed("ran the service backup, and restored its directory")
 }
 
 // roll changes the build of one node after the other, under load.
