@@ -277,7 +277,7 @@ fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")
 	scripts/fuzz.sh $(FUZZTIME) $(FUZZ)
 
 ##@ Faults
-.PHONY: sim sim-copies sim-clusters sim-archive sim-names sim-replay traps chaos crash damage netns bridges-kill
+.PHONY: sim sim-copies sim-clusters sim-archive sim-names sim-standby sim-replay traps chaos crash damage netns bridges-kill
 
 # Each seed runs in a process of its own, with the overlay for replay. CONTRIBUTING.md explains REPLAY, RUNS and BUG.
 SIM = REPLAY=$(REPLAY) TMPDIR=$(MEMDIR) scripts/sim.sh $(1) -seeds=$(SEEDS) -runs=$(RUNS) -bug=$(BUG) $(ARGS)
@@ -297,11 +297,14 @@ sim-archive: ## simulate clones, rollbacks, and an emptied or damaged archive (S
 sim-names: ## simulate faults with erasable actors and subjects, beside erasures and expiry (SEEDS=1-100)
 	@$(call SIM,TestNames)
 
+sim-standby: ## simulate three voters and a distant standby: first its absence alone, then faults of all kinds (SEEDS=1-100)
+	@$(call SIM,TestStandby)
+
 # The loop ends with its parent, however that ends.
 sim-replay: ## run SEEDS=1-100 of each simulation twice beside a busy loop, and compare their timelines
 	@$(call SIM,TestTimersReplay)
 	while kill -0 $$$$ 2>/dev/null; do :; done & \
-	$(MAKE) -k sim sim-copies sim-clusters sim-archive sim-names RUNS=2 LENGTH=5s PACE=1s; exit $$?
+	$(MAKE) -k sim sim-copies sim-clusters sim-archive sim-names sim-standby RUNS=2 LENGTH=5s PACE=1s; exit $$?
 
 traps: ## reproduce known problems of our dependencies, with and without our fixes
 	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 20m -run TestTrap -v . -args -before

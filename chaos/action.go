@@ -212,12 +212,14 @@ var verbs = map[string]verb{
 		}
 		return oneGroup(a, w)
 	}},
-	"join":    {"join", noWords},
-	"remove":  {"remove NODE", oneGroup},
-	"leave":   {"leave NODE", oneGroup},
-	"replace": {"replace NODE", oneGroup},
-	loseDisk:  {"lose-disk NODE", oneGroup},
-	"start":   {"start NODES", oneGroup},
+	"join":       {"join", noWords},
+	verbStandby:  {verbStandby, noWords},
+	verbLoseSite: {verbLoseSite, noWords},
+	"remove":     {"remove NODE", oneGroup},
+	"leave":      {"leave NODE", oneGroup},
+	"replace":    {"replace NODE", oneGroup},
+	loseDisk:     {"lose-disk NODE", oneGroup},
+	"start":      {"start NODES", oneGroup},
 	"heal": {"heal [ID]", func(a *Action, w []string) (err error) {
 		if len(w) == 0 {
 			return nil

@@ -14,7 +14,7 @@ func TestActionsReadAndWritten(t *testing.T) {
 		"kill leader", "pause minority", "disk n1 slow 50ms", "disk n1 slow 50ms raft-log", "disk leader hang",
 		"disk n2 eio ledger", "disk n2 enospc", "disk n1 emfile", "clock n1 1h0m0s", "clock n1 -5s", "crash n1 before-append", "crash leader after-vote 3",
 		"partition any any", "partition follower follower", "oneway all all", "oneway any any", "slow n1 0s 20ms",
-		"transfer follower", "transfer n2", "join", "remove n3", "leave n3", "replace any", "lose-disk leader", "start n1", "heal",
+		"transfer follower", "transfer n2", "join", "standby", "lose-site", "remove n3", "leave n3", "replace any", "lose-disk leader", "start n1", "heal",
 		"partition app all", "partition app,n1 n2", "oneway n1 app", "isolate app", "slow app n1 200ms", "reset app n1,n2 for 1s", "lose-answers all",
 		"corrupt n1", "corrupt leader raft", "corrupt n1 cut", "corrupt any seed 7", "corrupt n1 ledger/*/*.data zero seed 7",
 		"archive down", "archive slow 500ms for 5s", "archive full", "archive changed", "archive missing",

@@ -39,6 +39,8 @@ type Controller struct {
 	// gone are the nodes that were or are being removed from the cluster. After settle, they are
 	// those outside the cluster's configuration.
 	gone map[string]bool
+	// takingOver keeps all nodes from being started, while a standby is recovered.
+	takingOver bool
 	// telling has a lock per node. It is held while the node gets its plan, so that the newest plan
 	// arrives last.
 	telling map[string]*sync.Mutex

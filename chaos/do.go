@@ -77,7 +77,7 @@ func (c *Controller) do(ctx context.Context, a Action, begun func()) (*Active, s
 
 // changesMembers reports whether a verb changes the cluster's members.
 func changesMembers(verb string) bool {
-	return slices.Contains([]string{"join", "remove", "leave", "replace", loseDisk, verbClone}, verb)
+	return slices.Contains([]string{"join", "remove", "leave", "replace", loseDisk, verbClone, verbStandby, verbLoseSite}, verb)
 }
 
 // begin resolves an action, and carries out everything that needs no request to a node. It returns

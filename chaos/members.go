@@ -38,20 +38,24 @@ func (c *Controller) change(ctx context.Context, a Action) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if a.Verb == loseDisk {
+	switch a.Verb {
+	case loseDisk:
 		return old + " lost its disk, and was back at once", c.loseDisk(ctx, old)
-	}
-	if a.Verb == verbClone {
+	case verbClone:
 		return c.clone(old)
+	case verbStandby:
+		return c.addStandby(ctx)
+	case verbLoseSite:
+		return c.loseSite(ctx, func() {})
 	}
 	text := ""
 	if a.Verb == "join" || a.Verb == "replace" {
-		n, err := c.add()
+		n, err := c.add(c.lab.Add)
 		if err != nil {
 			return "", err
 		}
 		text = n.Name + " joined"
-		if err := c.voter(ctx, n); err != nil {
+		if err := c.awaitRole(ctx, n); err != nil {
 			return text, fmt.Errorf("%s did not become a voter: %w", n.Name, err)
 		}
 	}
@@ -81,7 +85,7 @@ func (c *Controller) loseDisk(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := c.voter(ctx, lab.Node{Name: name}); err != nil {
+	if err := c.awaitRole(ctx, lab.Node{Name: name}); err != nil {
 		return fmt.Errorf("%s did not become a voter again: %w", name, err)
 	}
 	return until(ctx, func() (bool, error) {
@@ -117,26 +121,26 @@ func (c *Controller) target(ctx context.Context, a Action) (string, error) {
 }
 
 // add starts an additional node, subject to the current faults.
-func (c *Controller) add() (lab.Node, error) {
+func (c *Controller) add(create func() (lab.Node, error)) (lab.Node, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n, err := c.lab.Add()
+	n, err := create()
 	if err != nil {
 		return n, err
 	}
 	return n, errors.Join(c.connect(), c.lab.WritePlan(n.Name, c.planOf(n.Name)), c.lab.Start(n.Name))
 }
 
-// voter waits until a node is a voter, and applies the current faults to it.
-func (c *Controller) voter(ctx context.Context, n lab.Node) error {
+// awaitRole waits until a node is a voter or a standby, and applies the current faults to it.
+func (c *Controller) awaitRole(ctx context.Context, n lab.Node) error {
 	return until(ctx, func() (bool, error) {
 		err := c.identify(ctx)
 		id := c.IDs()[n.Name]
 		if err != nil || id == "" {
 			return false, err
 		}
-		s, err := c.suffrage(ctx, id)
-		if err != nil || s != "voter" {
+		members, err := c.configuration(ctx)
+		if err != nil || !hasRole(members, id) {
 			return false, err
 		}
 		c.mu.Lock()
@@ -164,6 +168,11 @@ func (c *Controller) configuration(ctx context.Context) ([]client.Member, error)
 		err = errNoLeader // the node has just started, and knows no leader or only an old one
 	}
 	return members, err
+}
+
+// hasRole reports whether a node has finished joining: it is a voter or a standby.
+func hasRole(members []client.Member, id string) bool {
+	return slices.ContainsFunc(members, func(m client.Member) bool { return m.NodeID == id && (m.Suffrage == "voter" || m.Standby) })
 }
 
 func suffrageOf(members []client.Member, id string) string {

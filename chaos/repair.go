@@ -184,7 +184,7 @@ func whole(s *client.Status, p *patient) bool {
 	now := s.Storage
 	scrubbed := now.ScrubbedSince(p.asked.At) && !now.ScrubBegan.Equal(p.asked.ScrubBegan)
 	return scrubbed && now.Unrepaired == 0 && !now.Rejoining && now.Forked == "" &&
-		suffrageOf(s.Members, s.NodeID) == "voter" && suffrageOf(s.Members, p.formerID) == "none"
+		hasRole(s.Members, s.NodeID) && suffrageOf(s.Members, p.formerID) == "none"
 }
 
 func cureText(name string, now *api.StorageStatus, p *patient) string {

@@ -58,7 +58,7 @@ func (c *Controller) Revive(ctx context.Context) ([]string, error) {
 
 // held reports whether an action keeps a node from running, or would end it again immediately.
 func (c *Controller) held(name string) bool {
-	return slices.ContainsFunc(c.active, func(a *Active) bool {
+	return c.takingOver || slices.ContainsFunc(c.active, func(a *Active) bool {
 		diskFails := a.Verb == "disk" && a.Disk != "slow"
 		// If the node is down for another reason, it starts with its crash point set.
 		hasCrashed := a.Verb == "crash" && slices.Contains(c.crashed[a.ID], name)

@@ -283,6 +283,12 @@ func (r *run) play(ctx context.Context, plan []Planned) error {
 		if !wait.For(ctx, start+p.At-r.rec.Now()) {
 			return context.Cause(ctx)
 		}
+		if p.Verb == verbLoseSite && r.load != nil { // a user's program continues instead
+			if err := r.loseSite(ctx); err != nil {
+				return err
+			}
+			continue
+		}
 		if changesMembers(p.Verb) {
 			r.changes.Go(func() { r.change(ctx, p.Action) })
 			continue

@@ -201,6 +201,9 @@ func (s *Scenario) Validate() error {
 			}
 		}
 	}
+	if err := s.validateSiteLoss(); err != nil {
+		return fmt.Errorf("%w: %w", ErrScenario, err)
+	}
 	if err := validateLimits(&s.Limits); err != nil {
 		return fmt.Errorf("%w: limits%w", ErrScenario, err)
 	}
@@ -261,7 +264,8 @@ func (s *Scenario) nodesBy(at time.Duration) int {
 	n := s.Nodes
 	for _, st := range s.Steps {
 		a, err := ParseAction(st.Do)
-		if err != nil || a.Verb != "join" && a.Verb != "replace" && a.Verb != verbClone || st.At >= at {
+		addsNode := slices.Contains([]string{"join", "replace", verbClone, verbStandby}, a.Verb)
+		if err != nil || !addsNode || st.At >= at {
 			continue
 		}
 		n++

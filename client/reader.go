@@ -259,6 +259,12 @@ func (c *Client) Transfer(ctx context.Context, nodeID string) error {
 	return err
 }
 
+// Promote makes a standby a voter. It is safe to repeat.
+func (c *Client) Promote(ctx context.Context, nodeID string) error {
+	_, err := invoke(ctx, c.Reader, once, (*endpoint).Promote, &exonodev1.PromoteRequest{NodeId: nodeID})
+	return err
+}
+
 // Leave removes a node from the cluster and stops it. The address must be that node's own, and one
 // of Config.Addresses. Another node that answers there refuses the call.
 func (c *Client) Leave(ctx context.Context, address, nodeID string) error {

@@ -109,6 +109,9 @@ type Member struct {
 	HoldsRules bool
 	// Storage is the state of its files and disk. It is nil if the member didn't report it.
 	Storage *api.StorageStatus
+	// Standby is set for a non-voter that only an operator promotes. Lacks is nil unless its lag is known.
+	Standby bool
+	Lacks   *api.StandbyLag
 }
 
 func fromStatus(m *exonodev1.StatusResponse, address string) Status {
@@ -173,6 +176,7 @@ func fromMember(m *exonodev1.Member) Member {
 		Applied:     m.GetApplied(), Version: m.GetVersion(),
 		State: m.GetState(), Entries: m.GetEntries(), Removing: m.GetRemoving(),
 		Build: m.GetBuild(), Rules: m.GetRules(), HoldsRules: m.GetHoldsRules(), Storage: api.StorageFromProto(m.GetStorage()),
+		Standby: m.GetStandby(), Lacks: api.StandbyLagFromProto(m.GetLacks()),
 	}
 	if d := m.GetLastContact(); d != nil {
 		out.LastContact = d.AsDuration()

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	autopilot "github.com/hashicorp/raft-autopilot"
 
+	"github.com/exonode/exonode/internal/cluster/standby"
 	"github.com/exonode/exonode/internal/helpers/raftlog"
 	"github.com/exonode/exonode/internal/helpers/wait"
 )
@@ -97,11 +98,19 @@ func (r *autopilotRun) KnownServers() map[raft.ServerID]*autopilot.Server {
 			Name:       string(s.Address),
 			Address:    s.Address,
 			NodeStatus: status,
-			NodeType:   autopilot.NodeVoter,
+			NodeType:   nodeType(s),
 			IsLeader:   string(s.ID) == in.Self && !in.LeaderSince.IsZero(),
 		}
 	}
 	return known
+}
+
+// nodeType keeps a standby out of autopilot's count of the servers that could vote.
+func nodeType(s raft.Server) autopilot.NodeType {
+	if standby.Is(s.ID, s.Suffrage == raft.Voter) {
+		return "standby"
+	}
+	return autopilot.NodeVoter
 }
 
 // FetchServerStats returns the statistics of all servers. The leader's come from raft itself. A
@@ -167,7 +176,8 @@ func (p promoter) CalculatePromotionsAndDemotions(c *autopilot.Config, s *autopi
 	in := p.input()
 	var stable []raft.ServerID
 	for id, srv := range s.Servers {
-		if srv.State == autopilot.RaftNonVoter && srv.Health.IsStable(now, c.ServerStabilizationTime) && MayPromote(in, string(id)) {
+		awaitsVote := srv.State == autopilot.RaftNonVoter && !standby.Marked(id)
+		if awaitsVote && srv.Health.IsStable(now, c.ServerStabilizationTime) && MayPromote(in, string(id)) {
 			stable = append(stable, id)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/cluster/standby"
 )
 
 // FormationInput is everything that a forming node bases its decision on.
@@ -241,6 +242,8 @@ func formingPeers(in FormationInput, peers []HeardHello) (candidates []HeardHell
 	for _, h := range peers {
 		switch {
 		case h.State != Forming:
+		case standby.Marked(h.Self.ServerID):
+			notes = append(notes, h.Self.NodeID+" is a standby, which doesn't count")
 		case h.Expect != in.Expect:
 			notes = append(notes, fmt.Sprintf("%s expects %d nodes, this node %d: set the same --bootstrap-expect on all nodes", h.Self.NodeID, h.Expect, in.Expect))
 		case boundElsewhere(in, peers, h):

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/exonode/exonode/internal/cluster/standby"
 )
 
 // Kinds of the entries that record changes.
@@ -46,8 +48,10 @@ type PlanInput struct {
 	// including the node itself.
 	Full map[string]int `json:"full,omitempty"`
 	// Joins are the nodes that have asked to join.
-	Joins  []Member `json:"joins"`
-	Policy Policy   `json:"policy"`
+	Joins []Member `json:"joins"`
+	// Promotions has the node IDs of the standbys that an operator wants to vote.
+	Promotions []string `json:"promotions,omitempty"`
+	Policy     Policy   `json:"policy"`
 }
 
 // find returns the first configured server that matches.
@@ -73,6 +77,8 @@ type Server struct {
 	// Joined is the sequence of the entry that admitted the node, or 0 for the first configuration.
 	Joined uint64 `json:"joined,omitempty"`
 }
+
+func (s Server) standby() bool { return standby.Is(s.ServerID, s.Voter) }
 
 // PeerState is a server's condition.
 type PeerState string
@@ -135,6 +141,7 @@ func Plan(in PlanInput) []Action {
 	// Removals that are already committed come before new requests.
 	p.lockedOut()
 	p.joins()
+	p.promotions()
 	return p.actions
 }
 
@@ -250,6 +257,17 @@ func (p *planner) joins() {
 	}
 }
 
+// promotions makes standbys voters on request. A request waits while MayPromote forbids it.
+func (p *planner) promotions() {
+	for _, s := range p.in.Servers {
+		wanted := slices.Contains(p.in.Promotions, s.NodeID) && !slices.Contains(p.in.Removed, s.NodeID)
+		inContact := silence(p.in, s) <= p.in.Policy.LastContact
+		if wanted && s.standby() && inContact && MayPromote(p.in, s.ServerID) {
+			p.change(Action{Do: DoPromote, NodeID: s.NodeID, ServerID: s.ServerID, Record: KindPromote, Reason: "an operator asked for it"})
+		}
+	}
+}
+
 // silence returns how long raft hasn't heard from a server.
 func silence(in PlanInput, s Server) time.Duration {
 	switch {
@@ -304,10 +322,15 @@ func assess(in PlanInput, s Server) (PeerState, string) {
 // came back with a new identity. The successor joined later, has the same name or address, and
 // is a voter only if votes is set. If several live servers have the same name or address, there
 // is no successor: these don't identify a machine then.
+//
+// Only a standby succeeds a standby, and needn't vote for that. It succeeds no other server.
 func successor(in PlanInput, s Server, votes bool) (next Server, ok bool) {
 	same := func(a, b string) bool { return a != "" && a == b }
 	for _, o := range in.Servers {
 		if o.ServerID == s.ServerID || silence(in, o) > in.Policy.LastContact || !same(o.Name, s.Name) && !same(o.PeerAddr, s.PeerAddr) {
+			continue
+		}
+		if o.standby() != s.standby() {
 			continue
 		}
 		if ok {
@@ -316,7 +339,8 @@ func successor(in PlanInput, s Server, votes bool) (next Server, ok bool) {
 		next = o
 		ok = true
 	}
-	return next, ok && next.Joined > s.Joined && next.Voter == votes
+	hasRole := next.Voter == votes || next.standby()
+	return next, ok && next.Joined > s.Joined && hasRole
 }
 
 // MayRemove returns nil if a node can be removed on request: the remaining voters keep a

@@ -39,6 +39,8 @@ type Config struct {
 	Version, Build string
 	// HoldRules keeps the leader from raising the rules version while this node is a member.
 	HoldRules bool
+	// Standby makes a new node join as a standby, which has every entry, but doesn't vote. The data directory keeps the role.
+	Standby bool
 	// Rehearsal makes the node refuse applications' events. It also ignores Receivers, outside witnesses, and the
 	// settings of the archive.
 	Rehearsal bool
@@ -307,9 +309,10 @@ func (c *Config) hash(followed ...string) (string, error) {
 		Forward     []*forward.Destination `json:",omitempty"`
 		Rehearsal   bool                   `json:",omitempty"`
 		Followed    []string               `json:",omitempty"`
+		Standby     bool                   `json:",omitempty"`
 	}{
 		c.Cluster.Hash.String(), c.Listen, c.Discovery, c.API, c.API.TLS != nil, c.Storage, c.Timing, c.Limits,
-		c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules, c.Forward, c.Rehearsal, followed,
+		c.Checkpoints, c.Chaos, c.Webhook != nil, c.HoldRules, c.Forward, c.Rehearsal, followed, c.Standby,
 	})
 	if err != nil {
 		return "", err

@@ -155,6 +155,7 @@ func (n *Node) connect() (err error) {
 		webhook:     n.webhook,
 		condition:   &condition{process: p, store: store, catchup: n.net.catchup, seats: n.net.copies.Describe},
 		remove:      acts.AtLeader(n.Acts, methodRemove, plans.remove),
+		promote:     acts.AtLeader(n.Acts, methodPromote, plans.promote),
 		purged:      serve(trans, n.id, purge.Method, n.purge.State),
 	}
 	reports := sharing(n.net, "backups", datadir.BackupsFile, func(r backedup.Record) backedup.Record { return n.operator.backups.Add(r) })

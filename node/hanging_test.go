@@ -122,7 +122,7 @@ var readRoutes = map[string]struct {
 // otherRoutes change something, or are not served from the ledger.
 var otherRoutes = strings.Split(strings.Join(strings.Fields(`
 	LedgerService/Append, LedgerService/AppendBatch, LedgerService/AppendStream,
-	ClusterService/Remove, ClusterService/Leave, ClusterService/Transfer, ClusterService/RotateLogKey, ClusterService/Scrub,
+	ClusterService/Remove, ClusterService/Leave, ClusterService/Transfer, ClusterService/Promote, ClusterService/RotateLogKey, ClusterService/Scrub,
 	ArchiveService/RefillArchive,
 	CatalogService/RegisterKind, CatalogService/RetireKind, PolicyService/Amend, SignInService/SignIn,
 	AccessService/Grant, AccessService/Revoke, AccessService/IssueToken, AccessService/RevokeToken,

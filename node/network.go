@@ -148,7 +148,7 @@ func (n *network) openMembership() error {
 		return struct{}{}, remoteError(n.planner.admit(ctx, m))
 	})
 	n.handler, err = membership.NewHandler(membership.HandlerConfig{
-		Self: self, Genesis: n.cfg.Cluster.Hash, Expect: n.cfg.Discovery.Expect, Promises: promises, Lineage: n.lineage.own,
+		Self: self, Genesis: n.cfg.Cluster.Hash, Expect: n.expect(), Promises: promises, Lineage: n.lineage.own,
 		Cluster: clusterView{n, admit}, Epoch: n.store.epoch, Allowed: n.members.Allowed,
 		Heard: n.members.Moved, Log: n.log,
 	})

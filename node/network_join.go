@@ -43,7 +43,7 @@ func (n *network) enterCluster(ctx context.Context) error {
 	// not form a cluster. But no member may contact it before it has asked who the members are.
 	// So it joins. A node that was prepared from a backup joins too, and so does one that has set
 	// its state aside.
-	if n.cfg.Discovery.Expect > 0 && !state.Exists() && !n.store.dir.MustJoin() {
+	if n.expect() > 0 && !state.Exists() && !n.store.dir.MustJoin() {
 		n.joinTracker.begin()
 		n.waiting.Store("for " + plural.Of(n.cfg.Discovery.Expect, "node") + " to form the cluster")
 		outcome, err = membership.Form(ctx, membership.FormConfig{

@@ -1,13 +1,16 @@
 package node
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/cluster/standby"
 	"github.com/exonode/exonode/membership"
 )
 
@@ -34,6 +37,9 @@ func (n *network) checkLineage(h *membership.Hello) {
 	var text string
 	var code health.Code
 	switch {
+	case n.tookOverFrom(h):
+		code = health.CodeTwoClusters
+		text = twoHistories(h.Self.PeerAddr, h.Epoch, n.handler.Self().PeerAddr, n.store.epoch())
 	case recovered:
 		code = health.CodeRecoveredTwice
 		what := "two chains of epoch " + mine
@@ -50,6 +56,35 @@ func (n *network) checkLineage(h *membership.Hello) {
 	default:
 		return
 	}
+	n.reportSplit(code, text)
+}
+
+// tookOverFrom reports whether a hello comes from the cluster whose standby this node was before its recovery.
+func (n *network) tookOverFrom(h *membership.Hello) bool {
+	wasThisNode := func(m membership.Member) bool { return m.NodeID == n.id && standby.Marked(m.ServerID) }
+	return h.Epoch < n.store.epoch() && slices.ContainsFunc(h.Members, wasThisNode)
+}
+
+// checkTakeover detects that a silent standby has been recovered. This cluster goes on, since it may be the real one.
+func (n *network) checkTakeover(ctx context.Context, standbyID string) {
+	ctx, cancel := context.WithTimeout(ctx, standbyPatience)
+	defer cancel()
+	addr := n.listing(standbyID).peer
+	h, err := n.handler.Greet(ctx, n.callJoin, addr)
+	if err == nil && h.Self.NodeID == standbyID && n.outlived(&h) {
+		n.reportSplit(health.CodeTwoClusters, twoHistories(n.handler.Self().PeerAddr, n.store.epoch(), addr, h.Epoch))
+	}
+}
+
+// twoHistories describes a site that runs although its standby has taken over.
+func twoHistories(oldAddr string, oldEpoch uint64, newAddr string, newEpoch uint64) string {
+	return fmt.Sprintf("the chain has two histories: the standby at %s has taken over in epoch %d, but the old site still runs at %s, in epoch %d; "+
+		`stop the old site, keep its data directories, and save the events that only it has: see "If the old site comes back" in docs/guides/lose-a-site.md`,
+		newAddr, newEpoch, oldAddr, oldEpoch)
+}
+
+// reportSplit shows a split in the status and the log.
+func (n *network) reportSplit(code health.Code, text string) {
 	if n.currentSplit() == nil { // not once more for each node of the other cluster
 		n.log.Error(text)
 	}

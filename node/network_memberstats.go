@@ -43,6 +43,8 @@ type serverStats struct {
 	Webhook *nodeapi.WebhookFailure `json:",omitempty"`
 	// LargeCommands is false from builds that don't report it, since their memory limits are unknown.
 	LargeCommands bool `json:",omitempty"`
+	// Standbys has what the standbys lack, by node ID. Only a leader knows that.
+	Standbys map[string]api.StandbyLag `json:",omitempty"`
 }
 
 // copyTo adds what a member reports about itself to its status.
@@ -79,6 +81,7 @@ func (o *operator) localStats(context.Context, struct{}) (none serverStats, err 
 		Storage:       o.condition.status(),
 		Webhook:       webhookFailure(o.webhook),
 		LargeCommands: o.store.takesLargeCommands(),
+		Standbys:      o.planner.standbys.lags(),
 	}
 	// Under earlier rules, only the node's own status has these fields.
 	if o.store.view().Rules() < gates.LossRules {
@@ -98,6 +101,9 @@ func (o *operator) localStats(context.Context, struct{}) (none serverStats, err 
 	}
 	if s.Term, err = strconv.ParseUint(r.Stats()["last_log_term"], 10, 64); err != nil {
 		return none, err
+	}
+	if o.net.standsBy() {
+		s.Term = 0 // a leader of 0.3.0 then takes this node for unhealthy, and never promotes it
 	}
 	if r.State() != raft.Leader {
 		s.Contact = time.Since(r.LastContact())

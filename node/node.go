@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/exonode/exonode/internal/cluster/standby"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/cluster/copies"
@@ -114,8 +115,14 @@ func (n *Node) initialise(known []*damage.Error) (err error) {
 	if n.store.dir, err = datadir.Lock(n.store.dirConfig()); err != nil {
 		return err
 	}
+	if n.store.rehearsesTakeover() {
+		n.cfg.avoidPeers()
+	}
 	if err := n.store.dir.Repair(known); err != nil {
 		return err
+	}
+	if n.store.rehearsesTakeover() && standby.Marked(n.store.dir.Incarnation) {
+		return errUnrecoveredCopy
 	}
 	n.id = n.store.dir.Identity.NodeID()
 	n.log = n.log.With("node", short(n.id))
@@ -262,6 +269,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	if n.board.State().Fenced() { // raft may not have started
 		return nil
 	}
+	n.net.logRole()
 	run("membership", n.net.runMembership)
 	run("cards", n.net.copies.RunCards)
 	run("routes", n.net.runRoutes)

@@ -88,6 +88,7 @@ func (n *notary) open(trans *transport.Transport, members *members.Set, leads fu
 			Leader:  members.Leader,
 			Members: members.Others,
 			Voter:   members.Voter,
+			Standby: members.Standby,
 			Call:    peerCaller{trans}.call,
 		},
 		Witnesses:      n.cfg.Checkpoints.Witnesses,

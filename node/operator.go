@@ -48,6 +48,7 @@ type operator struct {
 	checkpoints *checkpoints.Service
 	remove      acts.Operation[string, struct{}]
 	transfer    acts.Operation[string, struct{}]
+	promote     acts.Operation[string, struct{}]
 	purged      memberCall[uint64, purge.State]
 	keptCopies  memberCall[uint64, keptCopies]
 	refill      memberCall[refillRequest, api.Refilled]
@@ -94,6 +95,9 @@ func (o *operator) transferHere(_ context.Context, caller nodeapi.Caller, nodeID
 	to, member := o.members.Server(nodeID)
 	if nodeID != "" && !member {
 		return none, &api.Error{Code: api.NotFound, Field: "node_id", Message: "no member has the node id " + nodeID}
+	}
+	if o.members.Standby(nodeID) {
+		return none, &api.Error{Code: api.Precondition, Message: "a standby can't lead", Hint: "first make it a voter with `exonode cluster promote`"}
 	}
 	if err := r.Transfer(to); err != nil {
 		return none, &api.Error{Code: api.Precondition, Message: fmt.Sprintf("leadership was not transferred: %v", err), Hint: "retry"}

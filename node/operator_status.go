@@ -7,8 +7,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/cluster/standby"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
 
@@ -41,6 +43,7 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 		s.Leader = o.members.Leader()
 	}
 	s.Members = o.memberList(s.Leader)
+	addLags(s.Members, o.planner.standbys.lags())
 	checkpoints := o.checkpoints.Status()
 	s.Checkpoint = checkpoints.CheckpointStatus
 	if ahead, ok := o.clocks.Ahead(); ok {
@@ -89,6 +92,7 @@ func (o *operator) memberList(leader string) []nodeapi.Member {
 		if s.Suffrage != raft.Voter {
 			m.Suffrage = "nonvoter"
 		}
+		m.Standby = standby.Is(s.ID, s.Suffrage == raft.Voter)
 		m.Leader = m.NodeID == leader
 		o.net.describe(&m)
 		seen[m.NodeID] = true
@@ -142,6 +146,7 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 		o.backups.Sync(ctx) // this node may have been away
 		o.addBackupsTo(status)
 	})
+	var lags map[string]api.StandbyLag
 	var crashes map[string]uint64
 	wg.Go(func() { crashes, _ = o.store.crashes(ctx) }) // the status does without entries that it can't read
 	for i := range status.Members {
@@ -151,6 +156,7 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 				s.copyTo(m)
 				if m.Leader {
 					status.WebhookFailure = s.Webhook
+					lags = s.Standbys
 				}
 			}
 		})
@@ -159,8 +165,18 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	for i := range status.Members {
 		status.Members[i].Crashes = crashes[status.Members[i].NodeID]
 	}
+	addLags(status.Members, lags)
 	o.store.addBehind(ctx, status.Members, o.faults.Now())
 	o.net.addMismatches(status)
+}
+
+// addLags sets Lacks for the standbys that the leader has measured.
+func addLags(members []nodeapi.Member, lags map[string]api.StandbyLag) {
+	for i, m := range members {
+		if lag, known := lags[m.NodeID]; known && m.Standby {
+			members[i].Lacks = &lag
+		}
+	}
 }
 
 // maxLag is how long a member may lack an entry, and still count as current.

@@ -48,6 +48,7 @@ type planner struct {
 	poke chan struct{}
 	// largeCommands is set while this node leads, and all members took large commands when they were last asked.
 	largeCommands atomic.Bool
+	standbys      standbyReports
 
 	mu sync.Mutex // guards the fields below
 	// silent holds the peers whose heartbeats fail, and when each one last answered.
@@ -58,7 +59,9 @@ type planner struct {
 	// an error.
 	joins   map[string]membership.Member
 	callers map[string]int
-	refused map[string]error // by node ID: why a change has to wait, or was refused
+	// promotions has the callers that want a standby to vote, by its node ID. They are given up as joins are.
+	promotions map[string]nodeapi.Caller
+	refused    map[string]error // by node ID: why a change has to wait, or was refused
 	// noted holds each member's newest recorded state. full holds the number of voters at the time when
 	// a node was noted as failed. Both are by node ID.
 	noted map[string]membership.PeerState
@@ -69,6 +72,7 @@ func (p *planner) init() *planner {
 	p.poke = make(chan struct{}, 1)
 	p.silent = make(map[raft.ServerID]time.Time)
 	p.joins = make(map[string]membership.Member)
+	p.promotions = make(map[string]nodeapi.Caller)
 	p.callers = make(map[string]int)
 	p.refused = make(map[string]error)
 	return p
@@ -163,6 +167,7 @@ func (p *planner) ask(nodeID string, record func()) (done func()) {
 		}
 		delete(p.callers, nodeID)
 		delete(p.joins, nodeID)
+		delete(p.promotions, nodeID)
 		delete(p.refused, nodeID)
 	}
 }
@@ -218,6 +223,7 @@ func (p *planner) runPlans(ctx context.Context, r *rafthost.Instance) {
 	changer := membership.NewChanger(promoting{r, p.checkpoints.Want}, p.sealChange, p.log)
 	pilot := membership.Autopilot{Changer: changer, Input: p.planInput, Stats: p.serverStats, Reconcile: reconcileEvery, Log: p.log}
 	defer wait.Spawn(ctx, pilot.Run)()
+	defer wait.Spawn(ctx, p.watchStandbys)()
 	tick := time.NewTicker(planEvery)
 	defer tick.Stop()
 	for {
@@ -279,6 +285,9 @@ func (p *planner) sealChange(ctx context.Context, a membership.Action) error {
 	case membership.KindPeerState:
 		payload = catalog.ClusterPeerState{NodeID: a.NodeID, From: string(a.From), To: string(a.To)}
 	case membership.KindPromote:
+		if err := p.recordPromoter(a); err != nil {
+			return err
+		}
 		payload = catalog.ClusterPromote{NodeID: a.NodeID}
 	case membership.KindDemote:
 		payload = catalog.ClusterDemote{NodeID: a.NodeID}
@@ -360,6 +369,7 @@ func (p *planner) planInput() membership.PlanInput {
 		in.Servers = append(in.Servers, server)
 	}
 	in.Joins = slices.Collect(maps.Values(p.joins))
+	in.Promotions = slices.Collect(maps.Keys(p.promotions))
 	return in
 }
 
@@ -370,6 +380,9 @@ func (p *planner) admit(ctx context.Context, m membership.Member) error {
 	}
 	if p.store.view().Removed(m.NodeID) {
 		return fmt.Errorf("%w: node %s", membership.ErrRemoved, m.NodeID)
+	}
+	if err := p.checkForgottenRole(ctx, m); err != nil {
+		return err
 	}
 	p.members.Locate(m.NodeID, m.PeerAddr)
 	// Take a snapshot first. The joining node has fetched the chain up to a member's head. It
@@ -413,6 +426,7 @@ func (p *planner) until(ctx context.Context, nodeID string, done func() bool) er
 
 // serverStats asks the other servers for their replication progress, for autopilot. It also updates largeCommands.
 // Every member holds the leader's commands in memory, and one that doesn't answer may return with a lower limit.
+// For a standby, its last answer counts, so that its absence doesn't slow writes.
 func (p *planner) serverStats(ctx context.Context, ids []raft.ServerID) map[raft.ServerID]autopilot.ServerStats {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -421,8 +435,14 @@ func (p *planner) serverStats(ctx context.Context, ids []raft.ServerID) map[raft
 	out := make(map[raft.ServerID]autopilot.ServerStats, len(ids))
 	var wg sync.WaitGroup
 	for _, id := range ids {
+		nodeID := fsm.NodeID(string(id))
+		if p.members.Standby(nodeID) {
+			mu.Lock()
+			large[id] = !p.standbys.of(nodeID).limited
+			mu.Unlock()
+			continue
+		}
 		wg.Go(func() {
-			nodeID := fsm.NodeID(string(id))
 			asked := time.Now()
 			s, err := p.net.stats(ctx, nodeID, struct{}{})
 			if err != nil {

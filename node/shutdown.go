@@ -47,7 +47,7 @@ func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopB
 	r := n.host.Current()
 	if r != nil && reason == "stopped" {
 		n.awaitOutbox(ctx, pipelineDone)
-		if r.Leads() && len(n.net.members.Configuration().Servers) > 1 {
+		if r.Leads() && !r.Alone() {
 			if err := handOver(ctx, r); err != nil {
 				n.log.Warn("failed to transfer leadership before shutdown", "error", err)
 			}

@@ -72,6 +72,7 @@ func (s *storage) dirConfig() datadir.Config {
 	store := &s.cfg.Storage
 	c := datadir.Config{
 		DataDir:       s.cfg.DataDir,
+		Standby:       s.cfg.Standby,
 		LedgerOptions: s.ledgerOptions,
 		OutboxOptions: p.outboxOptions(),
 		LeaveArchive:  s.leaveArchive,
@@ -180,6 +181,9 @@ func (s *storage) runReconfigured(ctx context.Context, recheck func()) error {
 		recheck()
 		if err := s.ledger.Flush(); err != nil {
 			return fmt.Errorf("sync the members' addresses: %w", err)
+		}
+		if s.rehearsesTakeover() {
+			continue // its next start must know that too
 		}
 		if err := s.dir.KeepPeers(); err != nil {
 			s.log.Warn("failed to save the members' addresses", "error", err)

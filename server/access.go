@@ -113,6 +113,7 @@ var needs = map[string]need{
 	"/exonode.v1.ClusterService/Leave":         operates,
 	"/exonode.v1.ClusterService/RotateLogKey":  operates,
 	"/exonode.v1.ClusterService/Transfer":      operates,
+	"/exonode.v1.ClusterService/Promote":       operates,
 	"/exonode.v1.ClusterService/Scrub":         operates,
 	"/exonode.v1.ArchiveService/RefillArchive": operates,
 

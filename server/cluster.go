@@ -83,3 +83,12 @@ func (s *service) RotateLogKey(ctx context.Context, _ *exonodev1.RotateLogKeyReq
 func (s *service) Transfer(ctx context.Context, req *exonodev1.TransferRequest) (*exonodev1.TransferResponse, error) {
 	return &exonodev1.TransferResponse{}, s.node.Transfer(ctx, callerOf(ctx), req.GetNodeId())
 }
+
+// Promote implements exonodev1connect.ClusterServiceHandler.
+func (s *service) Promote(ctx context.Context, req *exonodev1.PromoteRequest) (*exonodev1.PromoteResponse, error) {
+	promoter, ok := s.cfg.Node.(nodeapi.Promoter)
+	if !ok {
+		return nil, &api.Error{Code: api.Precondition, Message: "this cluster has no standbys"}
+	}
+	return &exonodev1.PromoteResponse{}, promoter.Promote(ctx, callerOf(ctx), req.GetNodeId())
+}

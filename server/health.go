@@ -45,7 +45,7 @@ func (h *healthChecker) Check(ctx context.Context, req *grpchealth.CheckRequest)
 // once replacements vote. The time that the node needs to fetch the chain doesn't count.
 const replacementLimit = 3 * time.Minute
 
-// ready returns nil if the node serves and votes. A new node also waits for the removal of the dead voter that it
+// ready returns nil if the node serves, and is a voter or a standby. A new voter also waits for the removal of the dead voter that it
 // may replace. Orchestrators replace the next node once this one is ready, which could otherwise cost the quorum.
 func (h *healthChecker) ready(ctx context.Context) error {
 	status, err := h.node.Status(ctx)
@@ -53,8 +53,10 @@ func (h *healthChecker) ready(ctx context.Context) error {
 		return cmp.Or(h.node.Ready(), err)
 	}
 	votes := false
+	standsBy := false
 	dead := false
 	for _, m := range status.Members {
+		standsBy = standsBy || m.Standby && m.NodeID == status.NodeID
 		if m.Suffrage == "voter" {
 			votes = votes || m.NodeID == status.NodeID
 			dead = dead || m.NodeID != status.NodeID && m.Gossip != "alive"
@@ -69,9 +71,9 @@ func (h *healthChecker) ready(ctx context.Context) error {
 	switch err := h.node.Ready(); {
 	case err != nil:
 		return err
-	case !votes:
+	case !votes && !standsBy:
 		return &api.Error{Code: api.NotReady, Message: "the node is new and is not a voter yet"}
-	case dead && status.Joined && time.Since(since) < replacementLimit:
+	case votes && dead && status.Joined && time.Since(since) < replacementLimit:
 		return &api.Error{Code: api.NotReady, Message: "the node is new and waits for the removal of dead voters"}
 	case h.rehearsal: // last, so that this error also means that the node is otherwise ready
 		return errRehearsal

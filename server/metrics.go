@@ -3,6 +3,7 @@ package server
 import (
 	"bufio"
 	"context"
+	"math"
 	"net"
 	"net/http"
 	"strconv"
@@ -167,6 +168,22 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge("exonode_members_voters", "Number of voters.", voters)
 	gauge("exonode_members_dead_voters", "Voters that miss the leader's heartbeats or, on other nodes, that gossip doesn't report as alive.", dead)
 	gauge("exonode_catchup_missing", "Entries that the node must still fetch to catch up.", missing)
+	if s.State == "Leader" {
+		gauge("exonode_standby_lag_seconds", "Age of the oldest entry that a standby lacks, or +Inf if unknown. Only the leader has it.", standbyLag(s.Members))
+	}
+}
+
+// standbyLag returns the largest lag of any standby, in seconds.
+func standbyLag(members []Member) (seconds float64) {
+	for _, m := range members {
+		switch {
+		case m.Lacks != nil:
+			seconds = max(seconds, m.Lacks.Seconds)
+		case m.Standby:
+			return math.Inf(1)
+		}
+	}
+	return seconds
 }
 
 // silent reports whether a member seems to be down. Only the leader knows its last contact.

@@ -2620,6 +2620,7 @@ components:
         peer_addr: {type: string}
         api_addr: {type: string}
         suffrage: {type: string, enum: [voter, nonvoter, none]}
+        standby: {type: boolean, description: The member is a non-voter that only an operator promotes.}
         gossip: {type: string, enum: [alive, suspect, dead, left, unknown]}
         leader: {type: boolean}
         version: {type: string}

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/chain/succession"
+	"github.com/exonode/exonode/internal/cluster/standby"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/files/smallfile"
@@ -202,7 +203,11 @@ func NewIncarnation() (string, error) {
 	if _, err := rand.Read(b[:]); err != nil {
 		return "", fmt.Errorf("transport: draw an incarnation: %w", err)
 	}
-	return hex.EncodeToString(b[:]), nil
+	incarnation := hex.EncodeToString(b[:])
+	if standby.Marked(incarnation) {
+		return NewIncarnation()
+	}
+	return incarnation, nil
 }
 
 // LoadIncarnation reads the incarnation that CreateIncarnation stored in dir. If there is none, the

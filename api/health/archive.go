@@ -79,7 +79,8 @@ func archives(c *cluster) (out []Problem) {
 func withoutArchive(c *cluster) (out []Problem) {
 	i := slices.IndexFunc(c.stores, func(s store) bool { return s.GetUsage().GetArchive() != nil })
 	for _, s := range c.stores {
-		if i >= 0 && s.GetUsage() != nil && s.GetUsage().GetArchive() == nil {
+		mayLead := !c.find(s.id).GetStandby()
+		if i >= 0 && mayLead && s.GetUsage() != nil && s.GetUsage().GetArchive() == nil {
 			out = append(out, Problem{
 				CodeArchiveNotSet, Warning, s.title,
 				fmt.Sprintf("%s has no archive, but %s has one: while %[1]s leads, nothing is archived or erased there", s.title, c.stores[i].title),

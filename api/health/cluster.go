@@ -61,6 +61,9 @@ func (n *node) member() bool {
 	return n.votes() || n.GetSuffrage() == exonodev1.Suffrage_SUFFRAGE_NONVOTER
 }
 
+// regular reports whether the node is a member that votes, or soon will.
+func (n *node) regular() bool { return n.member() && !n.GetStandby() }
+
 // assemble combines the answers. They may contradict each other: a node that is cut off can briefly
 // believe that it leads. So a leader only counts if a quorum of the voters is in contact with it.
 func assemble(answers []Answer) *cluster {

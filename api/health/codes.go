@@ -30,6 +30,7 @@ const (
 	CodeNodeCutOff         Code = "node_cut_off"
 	CodeNodeCrashing       Code = "node_crashing"
 	CodeNodeBehind         Code = "node_behind"
+	CodeStandbyBehind      Code = "standby_behind"
 	CodeCatchingUp         Code = "catching_up"
 	CodeIncompatibleBuild  Code = "incompatible_build"
 	CodeClockSkew          Code = "clock_skew"
@@ -127,7 +128,7 @@ func Codes() []Code {
 		CodeChainSplit, CodeCloneRefused, CodeDiskReverted, CodeDisksReverted, CodeRevertRepaired,
 		CodeForked, CodeCopyRunning, CodeCopyStopped, CodeTwoClusters, CodeRecoveredTwice,
 		CodeNotFormed, CodeNoLeader, CodeVotersDisconnected, CodeQuorumLost, CodeNodeDown, CodeNodeReplaced,
-		CodeNodeCutOff, CodeNodeCrashing, CodeNodeBehind, CodeCatchingUp, CodeIncompatibleBuild, CodeClockSkew,
+		CodeNodeCutOff, CodeNodeCrashing, CodeNodeBehind, CodeStandbyBehind, CodeCatchingUp, CodeIncompatibleBuild, CodeClockSkew,
 		CodeFewVoters, CodeVoterPending, CodeNotAMember, CodeNodeWarning,
 		CodeJoining, CodeJoinUnreachable, CodeJoinRefused, CodeJoinApproval, CodeJoinNotAdmitted, CodeFetchFailing, CodeJoinImpossible,
 		CodeFinalityDelayed, CodeFinalityStalled,

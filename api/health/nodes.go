@@ -12,6 +12,9 @@ type Node struct {
 	ID    string `json:"id"`
 	Name  string `json:"name"`
 	Votes bool   `json:"votes"`
+	// Standby is set for a standby. Lacks is nil unless its lag is known.
+	Standby bool            `json:"standby,omitempty"`
+	Lacks   *api.StandbyLag `json:"lacks,omitempty"`
 	// State is "leads", "follows", "no leader", "forked", "barred", "incompatible" or "does not answer".
 	State string `json:"state"`
 	// Entries is the length of its chain, or 0 if it doesn't answer.
@@ -31,6 +34,8 @@ func Nodes(answers []Answer) []Node {
 			continue
 		}
 		m := Node{ID: n.GetNodeId(), Name: n.title(), Votes: n.votes(), State: "does not answer", Entries: n.GetEntries()}
+		m.Standby = n.GetStandby()
+		m.Lacks = api.StandbyLagFromProto(n.GetLacks())
 		if i := slices.IndexFunc(c.stores, func(s store) bool { return s.id == m.ID }); i >= 0 {
 			m.Storage = api.StorageFromProto(c.stores[i].StorageStatus)
 		}

@@ -23,6 +23,7 @@ var rules = []func(*cluster) []Problem{
 	builds,
 	missing,
 	cutOff,
+	standbys,
 	unrepaired,
 	warnings,
 	clocks,
@@ -91,7 +92,7 @@ func leaderless(c *cluster) []Problem {
 // missing reports members that no node reaches.
 func missing(c *cluster) (out []Problem) {
 	for _, n := range c.nodes {
-		if !n.member() || n.running || c.incompatible(n.GetNodeId()) {
+		if !n.regular() || n.running || c.incompatible(n.GetNodeId()) {
 			continue
 		}
 		p := Problem{CodeNodeDown, Warning, n.title(), fmt.Sprintf("%s does not answer", n.title()), "Start it, or restore its connection. If it keeps restarting, check its log and its memory limit. "}
@@ -104,6 +105,7 @@ func missing(c *cluster) (out []Problem) {
 			p.Code = CodeQuorumLost
 			p.Severity = Failure
 			p.Remedy += "If half of the voters or more are lost for good, recover the cluster from a stopped survivor (`exonode cluster recover --data-dir DIR`): see docs/guides/recover.md."
+			p.Remedy += c.takeoverRemedy()
 		case next == nil && c.blockingLoss() != nil:
 			p.Remedy += "Keep its data directory, since no new node can replace it."
 		case next == nil && c.joinObstacle() != "":
@@ -134,6 +136,9 @@ func (c *cluster) replacement(lost *node) (next *node) {
 		if n == lost || !n.member() || !n.working || !same(n.GetName(), lost.GetName()) && !same(n.GetPeerAddr(), lost.GetPeerAddr()) {
 			continue
 		}
+		if n.GetStandby() != lost.GetStandby() {
+			continue
+		}
 		if next != nil {
 			return nil
 		}
@@ -148,7 +153,7 @@ func cutOff(c *cluster) (out []Problem) {
 		return nil
 	}
 	for _, n := range c.nodes {
-		outOfContact := n.member() && n.running && !n.working
+		outOfContact := n.regular() && n.running && !n.working
 		if outOfContact && !c.fenced(n) && !c.incompatible(n.GetNodeId()) {
 			out = append(out, Problem{
 				CodeNodeCutOff, Warning, n.title(), fmt.Sprintf("%s runs, but is cut off from the leader %s", n.title(), c.leader.title()),
@@ -288,8 +293,8 @@ func unreachable(c *cluster) (out []Problem) {
 // catchingUp reports nodes that are still fetching entries, or stay far behind.
 func catchingUp(c *cluster) (out []Problem) {
 	for _, n := range c.nodes {
-		if c.fetchFails(n.GetNodeId()) {
-			continue // joining reports it
+		if c.fetchFails(n.GetNodeId()) || n.GetStandby() {
+			continue // joining and standbys report these
 		}
 		if p := n.own.GetCatchUp(); p != nil {
 			out = append(out, Problem{
@@ -323,7 +328,7 @@ func small(c *cluster) []Problem {
 	}
 	few := fmt.Sprintf("the cluster has only %s", plural.Of(c.voters, "voter"))
 	for _, n := range c.nodes {
-		awaitsPromotion := n.working && !n.votes()
+		awaitsPromotion := n.working && !n.votes() && !n.GetStandby()
 		if awaitsPromotion && !c.fetchFails(n.GetNodeId()) && !c.finalityStalled() {
 			remedy := fmt.Sprintf("Wait: %s has joined, and becomes a voter automatically. Until then, trust files lack its key.", n.title())
 			return []Problem{{CodeVoterPending, Notice, n.title(), few, remedy}}

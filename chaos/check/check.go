@@ -33,6 +33,7 @@ const (
 	Workload      = "workload"
 	Repairs       = "repairs"
 	Names         = "names"
+	Site          = "site"
 )
 
 // Limits are the minimum requirements for progress. The comment of each field gives its default.
@@ -49,6 +50,8 @@ type Limits struct {
 	// Least is the minimum number of successful operations by kind. Default: one append, head,
 	// lookup and get.
 	Least map[history.Kind]int `yaml:"least"`
+	// SiteLoss is how long before the loss of the site a lost event may have been acknowledged. Default: 1 s.
+	SiteLoss time.Duration `yaml:"site_loss"`
 }
 
 // Bound is a minimum of progress. A nil field has its default; 0 is a valid bound.
@@ -77,6 +80,9 @@ func (l Limits) withDefaults() Limits {
 	}
 	l.Overall = l.Overall.or(Bound{Rate: new(1.0), Silence: new(30 * time.Second)})
 	l.Fault = l.Fault.or(Bound{Rate: new(0.0), Silence: new(30 * time.Second)})
+	if l.SiteLoss == 0 {
+		l.SiteLoss = time.Second
+	}
 	if l.Least == nil {
 		l.Least = map[history.Kind]int{history.Append: 1, history.Head: 1, history.Lookup: 1, history.Get: 1}
 	}
@@ -94,12 +100,16 @@ func All(h *history.History, f *history.Final, l Limits) []history.Verdict {
 // Repairs if no member was damaged, and Names if no event had any. It doesn't change h or f.
 func Evaluate(h *history.History, f *history.Final, l Limits) ([]history.Verdict, map[string][]byte) {
 	l = l.withDefaults()
-	r := read(h, f)
+	whole := read(h, f)
+	r := whole.surviving()
 	linear, conflict := r.linearizable()
 	windows, pictures := r.porcupine(conflict)
 	verdicts := []history.Verdict{
 		r.acknowledged(), r.atMostOnce(), r.realTimeOrder(), linear, windows, r.session(),
-		r.heads(), r.watches(), r.replicas(l), r.verdicts(), r.approvals(), r.redactions(), r.progress(l), r.recovery(), r.workload(l),
+		r.heads(), r.watches(), r.replicas(l), r.verdicts(), r.approvals(), r.redactions(), whole.progress(l), r.recovery(), whole.workload(l),
+	}
+	if h.Site != nil {
+		verdicts = whole.withSite(verdicts, l)
 	}
 	if damaged := r.damaged(); len(damaged) > 0 {
 		verdicts = append(verdicts, r.repairs(damaged))

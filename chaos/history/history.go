@@ -341,6 +341,8 @@ type History struct {
 	// Idle lists the checkers that may have no data, since the workload produced none for them.
 	Idle    []string `json:"idle,omitempty"`
 	Samples []Sample `json:"-"`
+	// Site is nil unless the run has lost its site.
+	Site *SiteLoss `json:"site,omitempty"`
 }
 
 // Recorder records a History. Its methods are safe for concurrent use.

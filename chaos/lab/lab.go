@@ -81,6 +81,8 @@ type Node struct {
 	Chaos string `json:"chaos,omitempty"`
 	// Joins reports that the node was added to a running cluster.
 	Joins bool `json:"joins,omitempty"`
+	// Standby reports that the node starts with --standby.
+	Standby bool `json:"standby,omitempty"`
 }
 
 // Lab is a cluster of processes. Its methods are safe for concurrent use.
@@ -235,7 +237,9 @@ func (l *Lab) save(nodes []Node) error {
 }
 
 // Add adds a node. It joins the cluster when it is started.
-func (l *Lab) Add() (Node, error) {
+func (l *Lab) Add() (Node, error) { return l.add(false) }
+
+func (l *Lab) add(standby bool) (Node, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	added, err := l.assignPorts(len(l.nodes)+1, 1, 0)
@@ -243,6 +247,7 @@ func (l *Lab) Add() (Node, error) {
 		return Node{}, err
 	}
 	added[0].Joins = true
+	added[0].Standby = standby
 	nodes := append(slices.Clone(l.nodes), added[0])
 	if err := l.save(nodes); err != nil {
 		return Node{}, err
@@ -400,6 +405,9 @@ func (l *Lab) Start(name string) error {
 		"--peer-listen", n.Peer, "--gossip-listen", n.Gossip, "--api-listen", n.API,
 		"--seeds", strings.Join(seeds, ","), "--bootstrap-expect", strconv.Itoa(expect),
 		"--timing", "loopback", "--exit-with-stdin",
+	}
+	if n.Standby {
+		args = append(args, "--standby")
 	}
 	if n.Chaos != "" {
 		args = append(args, "--chaos", n.Chaos, "--chaos-plan", l.planFile(name))

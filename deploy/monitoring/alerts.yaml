@@ -207,6 +207,14 @@ groups:
           summary: No backup was completed in the last 26 hours.
           description: Run `exonode backup`, and check the job that should run it.
 
+      - alert: ExonodeStandbyBehind
+        expr: max by (job) (exonode_standby_lag_seconds{job="exonode"}) > 5
+        for: 2m
+        labels: {severity: warning, code: standby_behind}
+        annotations:
+          summary: A standby lacks more than five seconds of events.
+          description: Run `exonode status`. Start the standby, or check its link, disk and memory.
+
       - alert: ExonodeUnrepairedDamage
         expr: exonode_unrepaired_entries{job="exonode"} > 0
         for: 5m

@@ -227,3 +227,11 @@ tests:
       - {expr: 'count(ALERTS{alertname="ExonodeBackupOverdue", alertstate="firing"})', eval_time: 25h, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="ExonodeBackupOverdue", alertstate="firing"})', eval_time: 26h45m, exp_samples: [{labels: '{}', value: 1}]}
       - {expr: 'count(ALERTS{alertname="ExonodeBackupOverdue", alertstate="firing"})', eval_time: 27h10m, exp_samples: []}
+
+  - name: a standby falls behind
+    interval: 1m
+    input_series:
+      - {series: 'exonode_standby_lag_seconds{job="exonode", instance="n1"}', values: '0.2x5 60+60x5'}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="ExonodeStandbyBehind", alertstate="firing"})', eval_time: 5m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname="ExonodeStandbyBehind", alertstate="firing"})', eval_time: 9m, exp_samples: [{labels: '{}', value: 1}]}

@@ -49,6 +49,11 @@ type CopyFinder interface {
 	FindCopies(ctx context.Context, first, last uint64, members []MemberPurge) Copies
 }
 
+// Promoter is a node that can make a standby a voter.
+type Promoter interface {
+	Promote(ctx context.Context, caller Caller, nodeID string) error
+}
+
 // BackupTracker is a node that remembers backups for its status.
 type BackupTracker interface {
 	TrackBackup(context.Context, api.BackupReport) error

@@ -160,6 +160,9 @@ type Member struct {
 	// AskMembers sets Behind and Crashes. The message in exonode.proto explains them.
 	Behind  time.Duration `json:"-"`
 	Crashes uint64        `json:"-"`
+	// Standby is set for a non-voter that only an operator promotes. Lacks is nil unless the leader knows its lag.
+	Standby bool            `json:"standby,omitempty"`
+	Lacks   *api.StandbyLag `json:"-"`
 }
 
 // MaxTrailing is the number of Raft commands by which a member may be behind, and still count as current.
@@ -206,6 +209,7 @@ func ForFailover(s Status) Status {
 				Name:        m.Name,
 				APIAddr:     m.APIAddr,
 				Suffrage:    m.Suffrage,
+				Standby:     m.Standby,
 				Leader:      m.Leader,
 				State:       m.State,
 				Applied:     m.Applied,
@@ -316,6 +320,8 @@ func MembersToProto(list []Member) []*exonodev1.Member {
 			HoldsRules: m.HoldsRules,
 			Storage:    api.StorageToProto(m.Storage),
 			Crashes:    m.Crashes,
+			Standby:    m.Standby,
+			Lacks:      api.StandbyLagToProto(m.Lacks),
 		}
 		if m.Behind > 0 {
 			out[i].Behind = durationpb.New(m.Behind)

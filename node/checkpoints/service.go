@@ -157,6 +157,8 @@ type Cluster struct {
 	Members func() []string
 	// Voter reports whether a node is a voter.
 	Voter func(nodeID string) bool
+	// Standby reports whether a node is a standby, for which no signature waits. It may be nil.
+	Standby func(nodeID string) bool
 	// Call calls a method of another member.
 	Call func(ctx context.Context, nodeID, method string, request []byte) ([]byte, error)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/exonode/exonode/chain"
@@ -38,6 +39,9 @@ func (s *Service) askMembers(ctx context.Context, size uint64) {
 	ctx, cancel := context.WithTimeout(ctx, hearing)
 	defer cancel()
 	members := s.cfg.Members()
+	if s.cfg.Standby != nil {
+		members = slices.DeleteFunc(slices.Clone(members), s.cfg.Standby)
+	}
 	answers := make(chan []byte, len(members))
 	for _, id := range members {
 		go func() { // ends with ctx; askMembers doesn't wait for members that hang

@@ -22,7 +22,10 @@ type benched struct {
 
 func startBenched(b *testing.B, erasableNames bool) benched {
 	policy := fmt.Appendf(nil, "environment: development\nerasable_names: %t\n", erasableNames)
-	addrs := processes.Start(b, lab.Config{Policy: policy}).Addrs()
+	return benchedLeader(b, processes.Start(b, lab.Config{Policy: policy}).Addrs())
+}
+
+func benchedLeader(b *testing.B, addrs []string) benched {
 	c := processes.Client(b, client.Config{Addresses: addrs})
 	for _, addr := range addrs {
 		node, err := c.On(addr)

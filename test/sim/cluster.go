@@ -33,6 +33,8 @@ type Config struct {
 	Think time.Duration
 	// Nodes is the number of nodes that form the cluster. Default: 5, which seeded faults assume.
 	Nodes int
+	// Standby adds a distant standby to those nodes.
+	Standby bool
 	// Genesis, if not nil, changes the genesis document.
 	Genesis func(*fsm.Genesis)
 	// Clients is the number of clients that append and read. Default: 6.
@@ -149,6 +151,9 @@ type cluster struct {
 }
 
 const size = 5
+
+// standbyDistance is the time that a standby's links take in each direction.
+const standbyDistance = 80 * time.Millisecond
 
 // Run simulates one cluster in its own bubble.
 func Run(t *testing.T, cfg Config) *Outcome {
@@ -271,6 +276,11 @@ func clusterOf(cfg Config, file *node.ClusterFile) *cluster {
 	for range cfg.Nodes {
 		c.addMachine()
 	}
+	if cfg.Standby {
+		m := c.addMachine()
+		m.standby = true
+		c.net.distance(m.at, standbyDistance)
+	}
 	return c
 }
 
@@ -352,11 +362,7 @@ func (c *cluster) run(out *Outcome) {
 	if c.cfg.Steps != nil {
 		c.cfg.Steps(c)
 	} else {
-		var damage sync.WaitGroup
-		damage.Go(func() { c.suffer(c.damages()) })
-		damage.Go(func() { c.suffer(c.outages()) })
-		c.suffer(c.schedule())
-		damage.Wait()
+		c.sufferSeeded()
 	}
 	if c.over.Load() { // the steps have given the cluster up
 		return

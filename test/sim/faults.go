@@ -137,6 +137,15 @@ func (c *cluster) wants(kind string) bool {
 	return c.cfg.Kinds == nil || slices.Contains(c.cfg.Kinds, kind)
 }
 
+// sufferSeeded injects all faults of the configured seed.
+func (c *cluster) sufferSeeded() {
+	var damage sync.WaitGroup
+	damage.Go(func() { c.suffer(c.damages()) })
+	damage.Go(func() { c.suffer(c.outages()) })
+	c.suffer(c.schedule())
+	damage.Wait()
+}
+
 // suffer injects the faults, which may overlap. It returns once all are over.
 func (c *cluster) suffer(all []fault) {
 	var running sync.WaitGroup
@@ -590,6 +599,7 @@ func (c *cluster) replace(f fault) {
 		return
 	}
 	fresh := c.addMachine()
+	fresh.standby = m.standby
 	m.replaced.Store(true)
 	c.tell(f, []*machine{m, fresh}, "%s removed by %s, and %s joins", m.name, by.m.name, fresh.name)
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)

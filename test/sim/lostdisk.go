@@ -42,7 +42,7 @@ func (c *cluster) unwhole() string {
 	return c.unmatched()
 }
 
-// unmatched says why the voters aren't exactly the running nodes, or returns "".
+// unmatched says why the voters and standbys aren't exactly the running nodes, or returns "".
 func (c *cluster) unmatched() string {
 	runs := make(map[string]bool)
 	for _, m := range c.members() {
@@ -55,7 +55,8 @@ func (c *cluster) unmatched() string {
 		return "no node leads and has a final checkpoint"
 	}
 	for _, member := range configured(s.Members) {
-		if member.Suffrage != "voter" || !runs[member.NodeID] {
+		hasRole := member.Suffrage == "voter" || member.Standby
+		if !hasRole || !runs[member.NodeID] {
 			return fmt.Sprintf("%s (%s) is a %s, running: %v", member.Name, member.NodeID, member.Suffrage, runs[member.NodeID])
 		}
 		delete(runs, member.NodeID)

@@ -20,6 +20,9 @@ import (
 
 // machine is a host with its disk. At most one node runs on it.
 type machine struct {
+	// standby is set if the node starts with --standby.
+	standby bool
+
 	c    *cluster
 	name string
 	host string // changes only while booting is full

@@ -73,6 +73,17 @@ func (n *network) add() (string, int) {
 	return host, i
 }
 
+// distance sets how long the links of a machine take when they are well, in each direction.
+func (n *network) distance(at int, delay time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for other := range n.hosts {
+		n.base[way{at, other}] = delay
+		n.base[way{other, at}] = delay
+	}
+	n.applyAll()
+}
+
 // move gives a machine another address, and returns it. With reuse, it prefers one that a machine has left.
 func (n *network) move(at int, reuse bool) string {
 	n.mu.Lock()

@@ -56,7 +56,7 @@ func (l *life) simulatedConfig() node.Config {
 		seeds = nil
 	}
 	cfg := node.Config{
-		DataDir: l.dir, Cluster: file, Name: m.name, Version: "sim",
+		DataDir: l.dir, Cluster: file, Name: m.name, Version: "sim", Standby: m.standby,
 		Listen:    node.Listen{Peer: net.JoinHostPort(m.host, peerPort), Gossip: net.JoinHostPort(m.host, gossipPort)},
 		Discovery: node.Discovery{Seeds: seeds, Expect: m.expect()},
 		API:       node.API{Listen: net.JoinHostPort(m.host, apiPort), Insecure: true},

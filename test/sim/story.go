@@ -146,7 +146,7 @@ func (t *T) Start(nodes ...*Node) {
 	}
 }
 
-// AwaitWhole waits until the running nodes are exactly the voters, and a checkpoint is final.
+// AwaitWhole waits until the running nodes are exactly the voters and standbys, and a checkpoint is final.
 func (t *T) AwaitWhole() {
 	t.Helper()
 	t.Await(func() error {

@@ -44,6 +44,14 @@ func (t *T) AddNode(seeds ...*Node) *Node {
 	return n
 }
 
+// AddStandby is like AddNode, for a standby that is 80 ms away from the nodes so far.
+func (t *T) AddStandby(seeds ...*Node) *Node {
+	n := t.AddNode(seeds...)
+	n.Config.Standby = true
+	t.c.net.distance(n.m.at, standbyDistance)
+	return n
+}
+
 // Seeds returns the addresses at which some nodes listen for peers.
 func Seeds(nodes ...*Node) (addrs []string) {
 	for _, n := range nodes {

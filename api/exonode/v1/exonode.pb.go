@@ -5931,7 +5931,11 @@ type Member struct {
 	// The age of the oldest entry that it lacks; set only with ask_members, and only if that is over 5 seconds.
 	Behind *durationpb.Duration `protobuf:"bytes,19,opt,name=behind,proto3" json:"behind,omitempty"`
 	// How many of its runs began in the last hour, ended without a shutdown, and were followed by another; set only with ask_members.
-	Crashes       uint64 `protobuf:"varint,20,opt,name=crashes,proto3" json:"crashes,omitempty"`
+	Crashes uint64 `protobuf:"varint,20,opt,name=crashes,proto3" json:"crashes,omitempty"`
+	// It is a standby: a non-voter that only an operator promotes.
+	Standby bool `protobuf:"varint,21,opt,name=standby,proto3" json:"standby,omitempty"`
+	// What a standby lacks; unset if the leader doesn't know. Other nodes set it only with ask_members.
+	Lacks         *StandbyLag `protobuf:"bytes,22,opt,name=lacks,proto3" json:"lacks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6106,6 +6110,75 @@ func (x *Member) GetCrashes() uint64 {
 	return 0
 }
 
+func (x *Member) GetStandby() bool {
+	if x != nil {
+		return x.Standby
+	}
+	return false
+}
+
+func (x *Member) GetLacks() *StandbyLag {
+	if x != nil {
+		return x.Lacks
+	}
+	return nil
+}
+
+// StandbyLag is what a standby lacked at most when the leader last checked, which it does every few seconds.
+type StandbyLag struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of entries.
+	Entries uint64 `protobuf:"varint,1,opt,name=entries,proto3" json:"entries,omitempty"`
+	// The age of the oldest one.
+	Seconds       float64 `protobuf:"fixed64,2,opt,name=seconds,proto3" json:"seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StandbyLag) Reset() {
+	*x = StandbyLag{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StandbyLag) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StandbyLag) ProtoMessage() {}
+
+func (x *StandbyLag) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StandbyLag.ProtoReflect.Descriptor instead.
+func (*StandbyLag) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+}
+
+func (x *StandbyLag) GetEntries() uint64 {
+	if x != nil {
+		return x.Entries
+	}
+	return 0
+}
+
+func (x *StandbyLag) GetSeconds() float64 {
+	if x != nil {
+		return x.Seconds
+	}
+	return 0
+}
+
 // MembersRequest asks for the members.
 type MembersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6115,7 +6188,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6127,7 +6200,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6140,7 +6213,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -6154,7 +6227,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6166,7 +6239,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6179,7 +6252,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -6200,7 +6273,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6212,7 +6285,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6225,7 +6298,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -6244,7 +6317,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6256,7 +6329,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6269,7 +6342,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -6283,7 +6356,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6295,7 +6368,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6308,7 +6381,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -6327,7 +6400,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6339,7 +6412,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6352,7 +6425,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -6366,7 +6439,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6378,7 +6451,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6391,7 +6464,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -6410,7 +6483,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6422,7 +6495,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6435,7 +6508,90 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
+}
+
+// PromoteRequest asks to make a standby a voter.
+type PromoteRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The standby.
+	NodeId        string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PromoteRequest) Reset() {
+	*x = PromoteRequest{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PromoteRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PromoteRequest) ProtoMessage() {}
+
+func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
+func (*PromoteRequest) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *PromoteRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+// PromoteResponse answers a PromoteRequest.
+type PromoteResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PromoteResponse) Reset() {
+	*x = PromoteResponse{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PromoteResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PromoteResponse) ProtoMessage() {}
+
+func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PromoteResponse.ProtoReflect.Descriptor instead.
+func (*PromoteResponse) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -6447,7 +6603,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6459,7 +6615,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6472,7 +6628,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -6486,7 +6642,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6498,7 +6654,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6511,7 +6667,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -6532,7 +6688,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6544,7 +6700,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6557,7 +6713,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -6579,7 +6735,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6591,7 +6747,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6604,7 +6760,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -6637,7 +6793,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6649,7 +6805,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6662,7 +6818,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Kind) GetName() string {
@@ -6725,7 +6881,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6737,7 +6893,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6750,7 +6906,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -6773,7 +6929,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6785,7 +6941,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6798,7 +6954,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -6827,7 +6983,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6839,7 +6995,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6852,7 +7008,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -6873,7 +7029,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6885,7 +7041,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6898,7 +7054,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -6921,7 +7077,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6933,7 +7089,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6946,7 +7102,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -6974,7 +7130,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6986,7 +7142,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6999,7 +7155,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -7483,7 +7639,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"2\n" +
 	"\bProgress\x12\x12\n" +
 	"\x04have\x18\x01 \x01(\x04R\x04have\x12\x12\n" +
-	"\x04want\x18\x02 \x01(\x04R\x04want\"\xf9\x04\n" +
+	"\x04want\x18\x02 \x01(\x04R\x04want\"\xc1\x05\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1b\n" +
 	"\tserver_id\x18\x02 \x01(\tR\bserverId\x12\x12\n" +
@@ -7506,7 +7662,13 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"holdsRules\x123\n" +
 	"\astorage\x18\x12 \x01(\v2\x19.exonode.v1.StorageStatusR\astorage\x121\n" +
 	"\x06behind\x18\x13 \x01(\v2\x19.google.protobuf.DurationR\x06behind\x12\x18\n" +
-	"\acrashes\x18\x14 \x01(\x04R\acrashes\"\x10\n" +
+	"\acrashes\x18\x14 \x01(\x04R\acrashes\x12\x18\n" +
+	"\astandby\x18\x15 \x01(\bR\astandby\x12,\n" +
+	"\x05lacks\x18\x16 \x01(\v2\x16.exonode.v1.StandbyLagR\x05lacks\"@\n" +
+	"\n" +
+	"StandbyLag\x12\x18\n" +
+	"\aentries\x18\x01 \x01(\x04R\aentries\x12\x18\n" +
+	"\aseconds\x18\x02 \x01(\x01R\aseconds\"\x10\n" +
 	"\x0eMembersRequest\"?\n" +
 	"\x0fMembersResponse\x12,\n" +
 	"\amembers\x18\x01 \x03(\v2\x12.exonode.v1.MemberR\amembers\"(\n" +
@@ -7518,7 +7680,10 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\rLeaveResponse\"*\n" +
 	"\x0fTransferRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\x12\n" +
-	"\x10TransferResponse\"\x15\n" +
+	"\x10TransferResponse\")\n" +
+	"\x0ePromoteRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\x11\n" +
+	"\x0fPromoteResponse\"\x15\n" +
 	"\x13RotateLogKeyRequest\"5\n" +
 	"\x14RotateLogKeyResponse\x12\x1d\n" +
 	"\n" +
@@ -7588,13 +7753,14 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x11GetInclusionProof\x12$.exonode.v1.GetInclusionProofRequest\x1a%.exonode.v1.GetInclusionProofResponse\"\x03\x90\x02\x01\x12k\n" +
 	"\x13GetConsistencyProof\x12&.exonode.v1.GetConsistencyProofRequest\x1a'.exonode.v1.GetConsistencyProofResponse\"\x03\x90\x02\x01\x12Y\n" +
 	"\rGetCheckpoint\x12 .exonode.v1.GetCheckpointRequest\x1a!.exonode.v1.GetCheckpointResponse\"\x03\x90\x02\x01\x12\\\n" +
-	"\x0eGetTrustPolicy\x12!.exonode.v1.GetTrustPolicyRequest\x1a\".exonode.v1.GetTrustPolicyResponse\"\x03\x90\x02\x012\x80\x04\n" +
+	"\x0eGetTrustPolicy\x12!.exonode.v1.GetTrustPolicyRequest\x1a\".exonode.v1.GetTrustPolicyResponse\"\x03\x90\x02\x012\xc6\x04\n" +
 	"\x0eClusterService\x12D\n" +
 	"\x06Status\x12\x19.exonode.v1.StatusRequest\x1a\x1a.exonode.v1.StatusResponse\"\x03\x90\x02\x01\x12G\n" +
 	"\aMembers\x12\x1a.exonode.v1.MembersRequest\x1a\x1b.exonode.v1.MembersResponse\"\x03\x90\x02\x01\x12A\n" +
 	"\x06Remove\x12\x19.exonode.v1.RemoveRequest\x1a\x1a.exonode.v1.RemoveResponse\"\x00\x12>\n" +
 	"\x05Leave\x12\x18.exonode.v1.LeaveRequest\x1a\x19.exonode.v1.LeaveResponse\"\x00\x12G\n" +
-	"\bTransfer\x12\x1b.exonode.v1.TransferRequest\x1a\x1c.exonode.v1.TransferResponse\"\x00\x12S\n" +
+	"\bTransfer\x12\x1b.exonode.v1.TransferRequest\x1a\x1c.exonode.v1.TransferResponse\"\x00\x12D\n" +
+	"\aPromote\x12\x1a.exonode.v1.PromoteRequest\x1a\x1b.exonode.v1.PromoteResponse\"\x00\x12S\n" +
 	"\fRotateLogKey\x12\x1f.exonode.v1.RotateLogKeyRequest\x1a .exonode.v1.RotateLogKeyResponse\"\x00\x12>\n" +
 	"\x05Scrub\x12\x18.exonode.v1.ScrubRequest\x1a\x19.exonode.v1.ScrubResponse\"\x002j\n" +
 	"\x0eArchiveService\x12X\n" +
@@ -7618,7 +7784,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 87)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -7689,35 +7855,38 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*CheckpointStatus)(nil),            // 66: exonode.v1.CheckpointStatus
 	(*Progress)(nil),                    // 67: exonode.v1.Progress
 	(*Member)(nil),                      // 68: exonode.v1.Member
-	(*MembersRequest)(nil),              // 69: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 70: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 71: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 72: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 73: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 74: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 75: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 76: exonode.v1.TransferResponse
-	(*RotateLogKeyRequest)(nil),         // 77: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 78: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 79: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 80: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 81: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 82: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 83: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 84: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 85: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 86: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 87: exonode.v1.RetireKindResponse
-	nil,                                 // 88: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 89: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 90: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 91: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 92: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 93: google.protobuf.Duration
+	(*StandbyLag)(nil),                  // 69: exonode.v1.StandbyLag
+	(*MembersRequest)(nil),              // 70: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 71: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 72: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 73: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 74: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 75: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 76: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 77: exonode.v1.TransferResponse
+	(*PromoteRequest)(nil),              // 78: exonode.v1.PromoteRequest
+	(*PromoteResponse)(nil),             // 79: exonode.v1.PromoteResponse
+	(*RotateLogKeyRequest)(nil),         // 80: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 81: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 82: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 83: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 84: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 85: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 86: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 87: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 88: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 89: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 90: exonode.v1.RetireKindResponse
+	nil,                                 // 91: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 92: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 93: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 94: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 95: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 96: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	88,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	91,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -7729,7 +7898,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	92,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	95,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -7743,17 +7912,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	92,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	92,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	92,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	92,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	95,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	95,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	95,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	95,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	93,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	96,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -7762,37 +7931,37 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
 	67,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	92,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	95,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
 	68,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
 	66,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	93,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	96,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
 	65,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
 	46,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
 	62,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
 	48,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
 	47,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
 	45,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	89,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	92,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
 	63,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
 	64,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
 	44,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
-	93,  // 60: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
-	93,  // 61: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
-	92,  // 62: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	92,  // 63: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	93,  // 64: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	92,  // 65: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	92,  // 66: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	96,  // 60: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
+	96,  // 61: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
+	95,  // 62: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	95,  // 63: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	96,  // 64: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	95,  // 65: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	95,  // 66: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
 	67,  // 67: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	92,  // 68: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	92,  // 69: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	92,  // 70: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	93,  // 71: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	95,  // 68: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	95,  // 69: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	95,  // 70: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	96,  // 71: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
 	54,  // 72: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
 	53,  // 73: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
 	49,  // 74: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
 	50,  // 75: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
-	92,  // 76: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
+	95,  // 76: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
 	51,  // 77: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
 	52,  // 78: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
 	55,  // 79: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
@@ -7804,70 +7973,73 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	60,  // 85: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
 	17,  // 86: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
 	60,  // 87: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
-	93,  // 88: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	92,  // 89: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	90,  // 90: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	91,  // 91: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	96,  // 88: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	95,  // 89: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	93,  // 90: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	94,  // 91: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
 	4,   // 92: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	93,  // 93: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	96,  // 93: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
 	48,  // 94: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	93,  // 95: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
-	68,  // 96: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	48,  // 97: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	81,  // 98: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	81,  // 99: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 100: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 101: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 102: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 103: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 104: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 105: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 106: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 107: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 108: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 109: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 110: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 111: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 112: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 113: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	69,  // 114: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	71,  // 115: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	73,  // 116: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	75,  // 117: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	77,  // 118: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	79,  // 119: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	58,  // 120: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	82,  // 121: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	84,  // 122: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	86,  // 123: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 124: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 125: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 126: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 127: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 128: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 129: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 130: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 131: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 132: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 133: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 134: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 135: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 136: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	70,  // 137: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	72,  // 138: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	74,  // 139: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	76,  // 140: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	78,  // 141: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	80,  // 142: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	59,  // 143: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	83,  // 144: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	85,  // 145: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	87,  // 146: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	124, // [124:147] is the sub-list for method output_type
-	101, // [101:124] is the sub-list for method input_type
-	101, // [101:101] is the sub-list for extension type_name
-	101, // [101:101] is the sub-list for extension extendee
-	0,   // [0:101] is the sub-list for field type_name
+	96,  // 95: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
+	69,  // 96: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
+	68,  // 97: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	48,  // 98: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	84,  // 99: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	84,  // 100: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 101: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 102: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 103: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 104: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 105: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 106: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 107: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 108: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 109: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 110: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 111: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 112: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 113: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 114: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	70,  // 115: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	72,  // 116: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	74,  // 117: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	76,  // 118: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	78,  // 119: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
+	80,  // 120: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	82,  // 121: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	58,  // 122: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	85,  // 123: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	87,  // 124: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	89,  // 125: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 126: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 127: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 128: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 129: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 130: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 131: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 132: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 133: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 134: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 135: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 136: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 137: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 138: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	71,  // 139: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	73,  // 140: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	75,  // 141: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	77,  // 142: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	79,  // 143: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
+	81,  // 144: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	83,  // 145: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	59,  // 146: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	86,  // 147: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	88,  // 148: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	90,  // 149: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	126, // [126:150] is the sub-list for method output_type
+	102, // [102:126] is the sub-list for method input_type
+	102, // [102:102] is the sub-list for extension type_name
+	102, // [102:102] is the sub-list for extension extendee
+	0,   // [0:102] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -7890,7 +8062,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   87,
+			NumMessages:   90,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/cluster/standby"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )
@@ -82,6 +83,22 @@ func (m *Set) Voter(nodeID string) bool {
 	return ok && s.Suffrage == raft.Voter
 }
 
+// Standby reports whether a node is a standby. That includes one that is only pinned.
+func (m *Set) Standby(nodeID string) bool {
+	id, member := m.Member(nodeID)
+	return member && standby.Is(id, m.Voter(nodeID))
+}
+
+// Standbys returns the node IDs of the standbys in raft's configuration.
+func (m *Set) Standbys() (ids []string) {
+	for _, s := range m.Configuration().Servers {
+		if standby.Is(s.ID, s.Suffrage == raft.Voter) {
+			ids = append(ids, fsm.NodeID(string(s.ID)))
+		}
+	}
+	return ids
+}
+
 // Removed implements transport.Members. A node that is in the configuration doesn't count as
 // removed, whatever the chain says.
 func (m *Set) Removed(nodeID string) bool {
@@ -146,17 +163,21 @@ func (m *Set) PinAll(all []membership.Member) {
 	}
 }
 
-// FetchPeers returns the members from which to fetch ranges. The leader comes last because it
-// has more to do than the others.
+// FetchPeers returns the members from which to fetch ranges. The leader comes late because it
+// has more to do than the others. Standbys come last, since they are far away.
 func (m *Set) FetchPeers() []transport.PeerRef {
-	var peers, last []transport.PeerRef
+	var near, busy, far []transport.PeerRef
 	leader := m.Leader()
 	for _, id := range m.Others() {
-		if id == leader {
-			last = append(last, transport.PeerRef{NodeID: id})
-			continue
+		peer := transport.PeerRef{NodeID: id}
+		switch {
+		case id == leader:
+			busy = append(busy, peer)
+		case m.Standby(id):
+			far = append(far, peer)
+		default:
+			near = append(near, peer)
 		}
-		peers = append(peers, transport.PeerRef{NodeID: id})
 	}
-	return append(peers, last...)
+	return slices.Concat(near, busy, far)
 }

@@ -128,7 +128,8 @@ func (h *Host) startLocked() error {
 		return fmt.Errorf("attach raft to the transport: %w", err)
 	}
 	kept := keptLog{LogStore: h.log, manifests: h.stores.Manifests, view: h.fsm.View, forked: h.forked}
-	r, err := raft.NewRaft(h.config(), h.fsm, rootedLog{kept, h.stores.Manifests}, h.stores.Vote, snapshots{h.stores.Manifests, &h.unreadable}, checkedSession{session, h.log})
+	trans := distantSession{checkedSession{session, h.log}, h}
+	r, err := raft.NewRaft(h.config(), h.fsm, rootedLog{kept, h.stores.Manifests}, h.stores.Vote, snapshots{h.stores.Manifests, &h.unreadable}, trans)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), session.Close())
 	}
@@ -149,7 +150,7 @@ func (h *Host) startLocked() error {
 // overlap with its sync.
 func (h *Host) replicates() bool {
 	r := h.Current()
-	return r.Leads() && len(r.GetConfiguration().Configuration().Servers) > 1
+	return r.Leads() && !r.Alone()
 }
 
 // Current returns the current instance, or nil before Start.

@@ -142,7 +142,7 @@ func (i *Instance) StillLeads() bool {
 // leader's heartbeat can arrive. Raft has no call for that, but its timer fires whenever the
 // heartbeat timeout is lowered. Raft still decides whether the node may stand.
 func (i *Instance) electIfAlone() error {
-	if len(i.GetConfiguration().Configuration().Servers) != 1 {
+	if !i.Alone() {
 		return nil
 	}
 	usual := i.ReloadableConfig()

@@ -144,6 +144,9 @@ const forgetEvery = 100 * time.Millisecond
 // Forget returns once no file of raft's log contains the entries up to an applied index. Later
 // entries stay: a follower that lacks one of the deleted entries needs a manifest.
 func (h *Host) Forget(ctx context.Context, index uint64) error {
+	if !h.awaitSending(ctx) {
+		return ctx.Err()
+	}
 	for {
 		first, err := h.stores.Log.FirstIndex()
 		if err != nil {

@@ -37,6 +37,8 @@ type Config struct {
 	// Genesis is the hash of the cluster's genesis document.
 	Genesis string
 	ChainID chain.ID
+	// Standby asks for that role. It only affects a node that has never been a member.
+	Standby bool
 
 	// Raft configures raft's stores. Its Dir, Fatal and Logger are ignored.
 	Raft          raftstore.Config

@@ -6,6 +6,7 @@ import (
 
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/cluster/standby"
 )
 
 // lastPeers is the content of peersFile, as JSON. A node whose ledger or key is damaged learns from it who it was,
@@ -17,6 +18,8 @@ type lastPeers struct {
 	Voters  int      `json:"voters,omitempty"`
 	Voter   bool     `json:"voter,omitempty"`
 	Addrs   []string `json:"addresses,omitempty"`
+	// Standby is set if this node is one.
+	Standby bool `json:"standby,omitempty"`
 }
 
 // alone reports whether the node is known to be the only member.
@@ -50,6 +53,7 @@ func (d *Dir) KeepPeers() error {
 		if id := fsm.NodeID(server.ID); id == d.Identity.NodeID() {
 			p.NodeID = id
 			p.Voter = server.Voter
+			p.Standby = standby.Is(server.ID, server.Voter)
 		} else if n, _ := view.Node(id); n.PeerAddr != "" {
 			p.Addrs = append(p.Addrs, n.PeerAddr)
 		}

@@ -85,6 +85,9 @@ func (d *Dir) OpenStores() (err error) {
 	if d.Stores, err = raftstore.Open(d.raftConfig()); err != nil {
 		return err
 	}
+	if err := d.storeRole(); err != nil {
+		return fmt.Errorf("store the role of a standby: %w", err)
+	}
 	if d.rebuild {
 		if err := d.rebuildLedger(d.Rebuilding); err != nil {
 			return fmt.Errorf("rebuild the ledger: %w", err)

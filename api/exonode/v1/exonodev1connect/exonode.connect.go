@@ -87,6 +87,8 @@ const (
 	ClusterServiceLeaveProcedure = "/exonode.v1.ClusterService/Leave"
 	// ClusterServiceTransferProcedure is the fully-qualified name of the ClusterService's Transfer RPC.
 	ClusterServiceTransferProcedure = "/exonode.v1.ClusterService/Transfer"
+	// ClusterServicePromoteProcedure is the fully-qualified name of the ClusterService's Promote RPC.
+	ClusterServicePromoteProcedure = "/exonode.v1.ClusterService/Promote"
 	// ClusterServiceRotateLogKeyProcedure is the fully-qualified name of the ClusterService's
 	// RotateLogKey RPC.
 	ClusterServiceRotateLogKeyProcedure = "/exonode.v1.ClusterService/RotateLogKey"
@@ -566,6 +568,8 @@ type ClusterServiceClient interface {
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
 	// Transfer hands leadership to another node.
 	Transfer(context.Context, *v1.TransferRequest) (*v1.TransferResponse, error)
+	// Promote makes a standby a voter.
+	Promote(context.Context, *v1.PromoteRequest) (*v1.PromoteResponse, error)
 	// RotateLogKey has another key sign the log's checkpoints. Only the leader does it.
 	RotateLogKey(context.Context, *v1.RotateLogKeyRequest) (*v1.RotateLogKeyResponse, error)
 	// Scrub asks a member to check all its files. It doesn't wait: Status shows the progress.
@@ -615,6 +619,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("Transfer")),
 			connect.WithClientOptions(opts...),
 		),
+		promote: connect.NewClient[v1.PromoteRequest, v1.PromoteResponse](
+			httpClient,
+			baseURL+ClusterServicePromoteProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("Promote")),
+			connect.WithClientOptions(opts...),
+		),
 		rotateLogKey: connect.NewClient[v1.RotateLogKeyRequest, v1.RotateLogKeyResponse](
 			httpClient,
 			baseURL+ClusterServiceRotateLogKeyProcedure,
@@ -637,6 +647,7 @@ type clusterServiceClient struct {
 	remove       *connect.Client[v1.RemoveRequest, v1.RemoveResponse]
 	leave        *connect.Client[v1.LeaveRequest, v1.LeaveResponse]
 	transfer     *connect.Client[v1.TransferRequest, v1.TransferResponse]
+	promote      *connect.Client[v1.PromoteRequest, v1.PromoteResponse]
 	rotateLogKey *connect.Client[v1.RotateLogKeyRequest, v1.RotateLogKeyResponse]
 	scrub        *connect.Client[v1.ScrubRequest, v1.ScrubResponse]
 }
@@ -686,6 +697,15 @@ func (c *clusterServiceClient) Transfer(ctx context.Context, req *v1.TransferReq
 	return nil, err
 }
 
+// Promote calls exonode.v1.ClusterService.Promote.
+func (c *clusterServiceClient) Promote(ctx context.Context, req *v1.PromoteRequest) (*v1.PromoteResponse, error) {
+	response, err := c.promote.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // RotateLogKey calls exonode.v1.ClusterService.RotateLogKey.
 func (c *clusterServiceClient) RotateLogKey(ctx context.Context, req *v1.RotateLogKeyRequest) (*v1.RotateLogKeyResponse, error) {
 	response, err := c.rotateLogKey.CallUnary(ctx, connect.NewRequest(req))
@@ -716,6 +736,8 @@ type ClusterServiceHandler interface {
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
 	// Transfer hands leadership to another node.
 	Transfer(context.Context, *v1.TransferRequest) (*v1.TransferResponse, error)
+	// Promote makes a standby a voter.
+	Promote(context.Context, *v1.PromoteRequest) (*v1.PromoteResponse, error)
 	// RotateLogKey has another key sign the log's checkpoints. Only the leader does it.
 	RotateLogKey(context.Context, *v1.RotateLogKeyRequest) (*v1.RotateLogKeyResponse, error)
 	// Scrub asks a member to check all its files. It doesn't wait: Status shows the progress.
@@ -761,6 +783,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("Transfer")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServicePromoteHandler := connect.NewUnaryHandlerSimple(
+		ClusterServicePromoteProcedure,
+		svc.Promote,
+		connect.WithSchema(clusterServiceMethods.ByName("Promote")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceRotateLogKeyHandler := connect.NewUnaryHandlerSimple(
 		ClusterServiceRotateLogKeyProcedure,
 		svc.RotateLogKey,
@@ -785,6 +813,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceLeaveHandler.ServeHTTP(w, r)
 		case ClusterServiceTransferProcedure:
 			clusterServiceTransferHandler.ServeHTTP(w, r)
+		case ClusterServicePromoteProcedure:
+			clusterServicePromoteHandler.ServeHTTP(w, r)
 		case ClusterServiceRotateLogKeyProcedure:
 			clusterServiceRotateLogKeyHandler.ServeHTTP(w, r)
 		case ClusterServiceScrubProcedure:
@@ -816,6 +846,10 @@ func (UnimplementedClusterServiceHandler) Leave(context.Context, *v1.LeaveReques
 
 func (UnimplementedClusterServiceHandler) Transfer(context.Context, *v1.TransferRequest) (*v1.TransferResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.ClusterService.Transfer is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) Promote(context.Context, *v1.PromoteRequest) (*v1.PromoteResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("exonode.v1.ClusterService.Promote is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) RotateLogKey(context.Context, *v1.RotateLogKeyRequest) (*v1.RotateLogKeyResponse, error) {

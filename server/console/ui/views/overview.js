@@ -12,7 +12,7 @@ import { disks } from "./overview-disks.js";
 /**
  * @typedef {{code?: string, severity: string, node?: string, problem: string, remedy?: string}} Problem
  * @typedef {{scrubbing: boolean, scrub_done?: number, scrub_total?: number, scrub_ended?: string} & import("./overview-disks.js").Disk} Storage
- * @typedef {{id: string, name: string, votes: boolean, state: string, entries: number, reaches?: string[], storage?: Storage}} Node
+ * @typedef {{id: string, name: string, votes: boolean, standby?: boolean, state: string, entries: number, reaches?: string[], storage?: Storage}} Node
  * @typedef {{state: string, summary: string, voters: number, voters_working: number, view: string, problems?: Problem[], nodes: Node[]}} Health
  * @typedef {{interval_seconds: number, intervals: {start: string, entries: number, commit_p99_seconds?: number}[]}} Activity
  * @typedef {import("../session.js").Status} Status
@@ -235,7 +235,7 @@ function nodeTable(nodes, status) {
 						{ class: { leads: "leads", follows: "" }[n.state] ?? "alarm" },
 						n.state,
 						n.state === "leads" && `, term ${number(status.term)}`,
-						!n.votes && ", doesn't vote",
+						!n.votes && (n.standby ? ", standby" : ", doesn't vote"),
 						unreached.length > 0 && `, cut from ${visible(list(unreached.map((m) => m.name)))}`,
 					),
 					h("td", { class: "num" }, n.entries ? number(n.entries) : "–"),

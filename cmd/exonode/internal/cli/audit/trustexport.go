@@ -135,7 +135,7 @@ func (t trust) requirement() string {
 func (t trust) awaited() (members []*exonodev1.Member) {
 	for _, m := range t.status.GetMembers() {
 		isMember := m.GetSuffrage() == exonodev1.Suffrage_SUFFRAGE_VOTER || m.GetSuffrage() == exonodev1.Suffrage_SUFFRAGE_NONVOTER
-		if isMember && !m.GetRemoving() && !slices.Contains(t.voters().Members, m.GetNodeId()) {
+		if isMember && !m.GetStandby() && !m.GetRemoving() && !slices.Contains(t.voters().Members, m.GetNodeId()) {
 			members = append(members, m)
 		}
 	}

@@ -177,6 +177,9 @@ type memberView struct {
 	Name     string `json:"name"`
 	Leader   bool   `json:"leader"`
 	Suffrage string `json:"suffrage"`
+	// Standby is set for a standby. Lacks is nil unless its lag is known.
+	Standby bool            `json:"standby,omitempty"`
+	Lacks   *api.StandbyLag `json:"lacks,omitempty"`
 	// Removing is set if the member's removal is committed but not carried out. It still takes part.
 	Removing bool   `json:"removing,omitempty"`
 	Gossip   string `json:"gossip"`
@@ -201,7 +204,7 @@ func newMemberView(m client.Member) memberView {
 	v := memberView{
 		ID: m.NodeID, ServerID: m.ServerID, Name: m.Name, Leader: m.Leader, Suffrage: m.Suffrage, Removing: m.Removing, Gossip: m.Gossip,
 		PeerAddr: m.PeerAddr, APIAddr: m.APIAddr, Version: m.Version, Answers: m.State != "", State: m.State,
-		Build: m.Build, Rules: m.Rules, HoldsRules: m.HoldsRules, Storage: m.Storage,
+		Build: m.Build, Rules: m.Rules, HoldsRules: m.HoldsRules, Storage: m.Storage, Standby: m.Standby, Lacks: m.Lacks,
 	}
 	if v.Answers {
 		v.Applied = &m.Applied
@@ -421,6 +424,11 @@ func (v *clusterView) printDetails(p *cli.Page) {
 	v.printStorage(p)
 	v.printIndex(p)
 	v.printBackups(p)
+	for _, m := range v.Members {
+		if m.Standby {
+			p.Printf("standby  %s %s\n", cli.Visible(v.name(m.ID)), m.Lacks.Describe())
+		}
+	}
 	for _, d := range v.Destinations {
 		d.print(p)
 	}
@@ -430,6 +438,9 @@ func printMembers(p *cli.Page, members []memberView) {
 	rows := [][]string{{"NAME", "ID", "ROLE", "GOSSIP", "STATE", "APPLIED", "ENTRIES", "LAG", "API", "PEER", "BUILD"}}
 	for _, m := range members {
 		role := m.Suffrage
+		if m.Standby {
+			role = "standby"
+		}
 		if m.Leader {
 			role = "leader"
 		}

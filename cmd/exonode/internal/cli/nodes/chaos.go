@@ -87,6 +87,8 @@ var chaosHelp = map[string]struct{ short, example string }{
 	"corrupt":       {"Damage a file of a running or killed node", "corrupt n1\n  exonode chaos corrupt leader ledger/entries --kind zero\n  exonode chaos corrupt n2 'raft/*.db' --kind remove --seed 7"},
 	"transfer":      {"Transfer leadership", "transfer n2"},
 	"join":          {"Add a node", "join"},
+	"standby":       {"Add a standby", "standby"},
+	"lose-site":     {"Destroy all nodes but the standby, recover that, and let new nodes join it", "lose-site"},
 	"remove":        {"Permanently remove a node", "remove n3"},
 	"leave":         {"Make a node leave the cluster", "leave n3"},
 	"replace":       {"Add a node, and remove another once the new one votes", "replace n3"},

@@ -262,7 +262,11 @@ func printVerdicts(p *cli.Page, result *history.Result, path string) {
 			}
 			p.Printf("%s: %s\n", v.Name, e)
 		}
-		for _, text := range result.Final.Unchecked[v.Name] {
+		notes := result.Final.Unchecked[v.Name]
+		if v.Name == check.Site { // it can pass although events were lost
+			notes = v.Notes
+		}
+		for _, text := range notes {
 			p.Printf("%s: %s\n", v.Name, text)
 		}
 	}

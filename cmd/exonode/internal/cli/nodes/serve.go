@@ -44,7 +44,7 @@ type serveFlags struct {
 	tlsCert, tlsKey                string
 	insecure, open                 bool
 	withoutToken                   string
-	holdRules, noRepair            bool
+	standby, holdRules, noRepair   bool
 	rehearsal                      bool
 	scrubInterval                  time.Duration
 	publicLog                      bool
@@ -183,6 +183,7 @@ func (f *serveFlags) register(cmd *cobra.Command) {
 	flags.StringSliceVar(&f.seeds, "seeds", nil, "`addresses` or DNS names of other nodes, separated by commas")
 	flags.BoolVar(&f.mdns, "mdns", false, "find other nodes by multicast DNS")
 	flags.IntVar(&f.expect, "bootstrap-expect", 0, "number of nodes that form a new cluster; with 0, the node only joins an existing one")
+	flags.BoolVar(&f.standby, "standby", false, "join as a standby for another site, which has every entry but never votes; the data directory keeps the role")
 	flags.StringVar(&f.tlsCert, "tls-cert", "", "certificate `file` (PEM) of the API")
 	flags.StringVar(&f.tlsKey, "tls-key", "", "private key `file` (PEM) of the API")
 	flags.BoolVar(&f.insecure, "api-insecure", false, "allow the API without TLS on addresses other than loopback; this exposes data and tokens")
@@ -351,6 +352,7 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 		EagerTallies: f.eagerTallies,
 		Limits:       pipeline.Limits{QueueEvents: f.queueEvents, QueueBytes: f.queueBytes, Payload: f.maxPayload},
 		HoldRules:    f.holdRules,
+		Standby:      f.standby,
 		Rehearsal:    f.rehearsal,
 		Logger:       logger,
 		Fatal:        fatal(logger, os.Exit),

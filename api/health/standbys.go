@@ -1,0 +1,54 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/exonode/exonode/api"
+)
+
+// standbys reports standbys that are away, or stay behind. Without a leader, other problems come first.
+func standbys(c *cluster) (out []Problem) {
+	if c.leader == nil {
+		return nil
+	}
+	for _, n := range c.nodes {
+		if !n.GetStandby() || c.fenced(n) || c.incompatible(n.GetNodeId()) {
+			continue
+		}
+		lag := api.StandbyLagFromProto(n.GetLacks())
+		behind := n.staysBehind() || lag != nil && lag.Behind()
+		var state, remedy string
+		switch {
+		case !n.running && c.replacement(n) != nil:
+			state = "does not answer"
+			remedy = fmt.Sprintf("A new standby has its name or address, so the cluster removes it within a minute. Otherwise, remove it (`exonode cluster remove %s`).", n.GetNodeId())
+		case !n.running:
+			state = "does not answer"
+			remedy = "Start it, or restore its connection. It then catches up by itself. If its disk is lost, start it with --standby, the same name and an empty data directory. " +
+				fmt.Sprintf("If it is gone for good, remove it (`exonode cluster remove %s`).", n.GetNodeId())
+		case !n.working:
+			state = "is cut off from the leader"
+			remedy = c.advertiseRemedy(n, c.leader) + "Check the network between the sites, in both directions. The standby then catches up by itself."
+		case behind:
+			state = "is behind"
+			remedy = "It catches up by itself. If it stays behind, check its disk, its memory and the bandwidth between the sites."
+		default:
+			continue
+		}
+		out = append(out, Problem{
+			CodeStandbyBehind, Warning, n.title(),
+			fmt.Sprintf("the standby %s %s, and %s; until it has caught up, erasures stay pending, and upgrades of the rules may wait", n.title(), state, lag.Describe()),
+			c.keepData(n.GetNodeId()) + remedy,
+		})
+	}
+	return out
+}
+
+// takeoverRemedy returns a sentence to append to the advice for a lost quorum, or "" if there is no standby.
+func (c *cluster) takeoverRemedy() string {
+	if !slices.ContainsFunc(c.nodes, (*node).GetStandby) {
+		return ""
+	}
+	return " If the whole site is lost, fence it, and let the standby take over: see docs/guides/lose-a-site.md."
+}

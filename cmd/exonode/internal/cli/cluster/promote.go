@@ -1,0 +1,39 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+)
+
+func promoteCommand(a *cli.App) *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "promote NODE",
+		Short: "Make a standby a voter",
+		Long: `Make a standby a voter, to move a running cluster to another site. Writes may then wait for
+that node, and it may lead. A voter can't become a standby again without joining anew.
+
+The command needs a leader. If the first site is lost, use "exonode cluster recover" instead.`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: a.CompleteOnline(cli.NodeWords),
+		RunE: a.Online(func(ctx context.Context, c *client.Client, args []string) error {
+			m, err := cli.FindMember(ctx, c, args[0])
+			if err != nil {
+				return err
+			}
+			if err := a.Confirm(yes, "Make node %s a voter, for which writes may wait?", cli.NodeTitle(m)); err != nil {
+				return err
+			}
+			if err := c.Promote(ctx, m.NodeID); err != nil {
+				return err
+			}
+			return printChange(a, "promoted", m.NodeID)
+		}),
+	}
+	cli.YesFlag(cmd, &yes)
+	return cmd
+}
