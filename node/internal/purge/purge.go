@@ -283,9 +283,8 @@ func (p *Purge) State(ctx context.Context, sequence uint64) (State, error) {
 		if problem != "" {
 			return State{Problem: problem}, nil
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		// On a node that lacks the entry, each attempt would end at once, and this loop would spin.
+		if !wait.On(ctx, changed) || p.cfg.Growth.Await(ctx, sequence+1) != nil {
 			return State{}, nil
 		}
 	}
