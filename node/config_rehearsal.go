@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 )
 
@@ -14,13 +13,6 @@ func (c *Config) isolate() {
 	c.Checkpoints = Checkpoints{Interval: c.Checkpoints.Interval, Off: c.Checkpoints.Off, MLDSA: c.Checkpoints.MLDSA}
 	c.Storage.Tiers = Tiers{SegmentAge: c.Storage.Tiers.SegmentAge}
 }
-
-// errUnrecoveredCopy refuses a rehearsal on a directory that still belongs to the real cluster.
-var errUnrecoveredCopy = fmt.Errorf("%w: --rehearsal: the data directory is a standby's; "+
-	"copy it, run `exonode cluster recover` on the copy, and start that", ErrConfig)
-
-// rehearsesTakeover reports whether this node runs on a copy of a standby. That has the real standby's key and secret.
-func (s *storage) rehearsesTakeover() bool { return s.cfg.Rehearsal && s.dir.WasStandby() }
 
 // avoidPeers keeps a node from reaching any other, and from being found.
 func (c *Config) avoidPeers() {

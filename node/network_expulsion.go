@@ -63,6 +63,10 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 				return fmt.Errorf("%w: the other nodes lost their disks and started an empty ledger in epoch %d, or restored a backup; this data directory may hold the only copy of the ledger of epoch %d, so keep it; to continue from it, stop the other nodes and run `exonode cluster recover` here",
 					ErrOlderEpoch, hello.Epoch, n.store.epoch())
 			}
+			if n.members.Standby(id) {
+				return fmt.Errorf("%w: the standby %s has taken over in epoch %d; this data directory may hold the only copy of some events, "+
+					`so keep it, and follow "If the old site comes back" in docs/guides/lose-a-site.md`, ErrOlderEpoch, n.nameOf(id), hello.Epoch)
+			}
 			return fmt.Errorf("%w: its chain is in epoch %d, the chain of %s in epoch %d; to reuse the machine, move its data directory away and join as a new node",
 				ErrOlderEpoch, n.store.epoch(), id, hello.Epoch)
 		}

@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/exonode/exonode/internal/cluster/standby"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/cluster/copies"
@@ -115,14 +114,20 @@ func (n *Node) initialise(known []*damage.Error) (err error) {
 	if n.store.dir, err = datadir.Lock(n.store.dirConfig()); err != nil {
 		return err
 	}
-	if n.store.rehearsesTakeover() {
+	takeover, err := n.store.dir.CheckRehearsal(n.cfg.Rehearsal)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrConfig, err)
+	}
+	if takeover {
 		n.cfg.avoidPeers()
 	}
 	if err := n.store.dir.Repair(known); err != nil {
 		return err
 	}
-	if n.store.rehearsesTakeover() && standby.Marked(n.store.dir.Incarnation) {
-		return errUnrecoveredCopy
+	if takeover {
+		if err := n.store.dir.KeepRehearsal(); err != nil {
+			return fmt.Errorf("mark the directory as a rehearsal's: %w", err)
+		}
 	}
 	n.id = n.store.dir.Identity.NodeID()
 	n.log = n.log.With("node", short(n.id))

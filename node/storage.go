@@ -182,9 +182,6 @@ func (s *storage) runReconfigured(ctx context.Context, recheck func()) error {
 		if err := s.ledger.Flush(); err != nil {
 			return fmt.Errorf("sync the members' addresses: %w", err)
 		}
-		if s.rehearsesTakeover() {
-			continue // its next start must know that too
-		}
 		if err := s.dir.KeepPeers(); err != nil {
 			s.log.Warn("failed to save the members' addresses", "error", err)
 		}

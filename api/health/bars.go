@@ -124,13 +124,13 @@ func (c *cluster) disksReverted() Problem {
 	return Problem{CodeDisksReverted, Failure, latest.title(), text, remedy}
 }
 
-// latestLog returns the voter whose log ends last. silent names the voters that haven't said where theirs ends, unless
+// latestLog returns the voter or standby whose log ends last. silent names those that haven't said where theirs ends, unless
 // their disks are known to be old. The cluster must have a voter.
 func (c *cluster) latestLog() (latest *node, silent []string) {
 	firstVoter := slices.IndexFunc(c.nodes, (*node).votes)
 	latest = c.nodes[firstVoter]
 	for _, n := range c.nodes {
-		if !n.votes() {
+		if !n.votes() && !n.GetStandby() {
 			continue
 		}
 		end := n.own.GetStorage().GetLogEnd()

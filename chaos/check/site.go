@@ -25,7 +25,8 @@ func (r *run) kept() uint64 {
 func acknowledged(op *history.Op) bool { return op.Kind == history.Append && op.Outcome == history.OK }
 
 // surviving returns the run without the results that may depend on the entries that were lost with the site. Such a write
-// has an unknown outcome, and such a read is dropped. The checker site judges those writes.
+// has an unknown outcome, and such a read is dropped. The checker site judges the appends among them. A refused
+// event is unknown too, since an approval may have admitted it.
 func (r *run) surviving() *run {
 	if r.h.Site == nil {
 		return r
@@ -45,6 +46,7 @@ func (r *run) surviving() *run {
 		writes := op.Kind == history.Append || op.Kind == history.Erase || op.Kind.Governs()
 		switch {
 		case unaffected, acknowledged(&op) && op.Sequence < kept:
+		case op.Code == history.Disbelieved: // there was only one history then
 		case writes:
 			op.Outcome = history.Unknown
 		default:
@@ -72,6 +74,8 @@ func (r *run) site(l Limits) history.Verdict {
 	loss := r.h.Site
 	lost := 0
 	moved := 0
+	firstLost := absent
+	var lastKept uint64 // as acknowledged
 	var oldest, takeover time.Duration
 	for i := range r.events {
 		e := &r.events[i]
@@ -88,16 +92,21 @@ func (r *run) site(l Limits) history.Verdict {
 		f.Checked++
 		age := loss.At - op.Return
 		if e.times > 0 {
+			lastKept = max(lastKept, op.Sequence)
 			if e.first != op.Sequence {
 				moved++
 			}
 			continue
 		}
 		lost++
+		firstLost = min(firstLost, op.Sequence)
 		oldest = max(oldest, age)
 		if age > l.SiteLoss {
 			f.wrong("lost: %s, %v before the site; the limit is %v", tell(op), age.Round(time.Millisecond), l.SiteLoss)
 		}
+	}
+	if firstLost < lastKept {
+		f.wrong("a gap: entry %d is lost, although the standby had entry %d", firstLost, lastKept)
 	}
 	f.note("%d of %s lost, from the site's last %v", lost, plural.Of(f.Checked, "acknowledged event"), oldest.Round(time.Millisecond))
 	f.note("%s recorded again under another sequence", plural.Of(moved, "event"))

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -105,17 +104,17 @@ func TestStandbyFormsNoCluster(t *testing.T) {
 func TestStandbyKeepsUp(t *testing.T) {
 	withStandby(t, 1, func(t *sim.T, voters []*sim.Node, standby *sim.Node) {
 		const perSecond = 1000
-		var writers sync.WaitGroup
+		event := chain.Event{Workspace: "default", Source: "story", Kind: "app.step", ContentType: "application/json", Payload: []byte(`{}`)}
 		for range 2 * perSecond {
 			time.Sleep(time.Second / perSecond)
-			writers.Go(func() {
-				event := chain.Event{Source: "story", ID: rand.Text(), Kind: "app.step", ContentType: "application/json", Payload: []byte(`{}`)}
-				if _, err := voters[0].Process().Submit(t.Context(), nodeapi.Caller{Principal: "local"}, []chain.Event{event}); err != nil {
-					t.Error(err)
-				}
-			})
+			event.ID = rand.Text()
+			pending, err := voters[0].Process().Submit(t.Context(), nodeapi.Caller{Principal: "local"}, []chain.Event{event})
+			t.Must(err)
+			acks, err := pending.Wait(t.Context())
+			if err != nil || acks[0].Err != nil {
+				t.Fatalf("the event was refused: %v, %v", acks, err)
+			}
 		}
-		writers.Wait()
 		has, err := standby.Process().Head(t.Context())
 		t.Must(err)
 		if has.Size < perSecond*3/2 {
@@ -223,20 +222,49 @@ func TestOldSiteComesBack(t *testing.T) {
 		t.Start(standby)
 		final(t, standby, submit(t, standby, 1))
 		heal()
-		var answers []health.Answer
 		for n, want := range map[*sim.Node]int{voters[0]: 7, standby: 6} {
 			statusSays(t, n, health.Degraded, "the chain has two histories")
 			if got := len(entries(t, n, "app.step")); got != want {
 				t.Errorf("%s has %d events, want %d", n.Config.Name, got, want)
 			}
-			_, status, err := clientOf(t, n).ClusterAnswer(t.Context())
-			t.Must(err)
-			answers = append(answers, health.Answer{Address: n.Config.API.Listen, Status: status})
 		}
-		t.Must(lacking(health.Judge(answers).Problems[0].Text, []string{"reach 2 clusters", "in epoch 0", "in epoch 1"}))
+		t.Must(lacking(judge(t, voters[0], standby).Problems[0].Text, []string{"reach 2 clusters", "in epoch 0", "in epoch 1"}))
 		for _, n := range voters {
 			n.Crash()
 		}
+		voters[1].Start() // without a quorum
+		refuses(t, voters[1].Ended(), "may hold the only copy of some events")
 		statusSays(t, standby, health.Healthy)
 	})
+}
+
+func TestStandbyOutlivesARevertedVoter(t *testing.T) {
+	withStandby(t, 1, func(t *sim.T, voters []*sim.Node, standby *sim.Node) {
+		voter := voters[0]
+		final(t, standby, submit(t, voter, 1))
+		earlier := voter.CopyDisk()
+		voter.Stop()
+		t.Start(voter)
+		final(t, standby, submit(t, voter, 30))
+		voter.Crash()
+		voter.SetDisk(earlier)
+		voter.Start()
+		fenced(t, voter, barred)
+		t.Await(func() error {
+			return lacking(fmt.Sprint(judge(t, voter, standby).Problems), []string{"On n2, whose log ends last"})
+		})
+	})
+}
+
+// judge returns the report of `exonode status` with the addresses of some nodes.
+func judge(t *sim.T, nodes ...*sim.Node) health.Report {
+	var answers []health.Answer
+	for _, n := range nodes {
+		c := clientOf(t, n)
+		_, status, err := c.ClusterAnswer(t.Context())
+		t.Must(err)
+		t.Must(c.Close())
+		answers = append(answers, health.Answer{Address: n.Config.API.Listen, Status: status})
+	}
+	return health.Judge(answers)
 }

@@ -37,7 +37,7 @@ func (d *Dir) WriteBar(b Bar) error {
 		return err
 	}
 	if p := d.readPeers(); p.alone() { // that is out of date too
-		return d.writePeers(lastPeers{NodeID: p.NodeID})
+		return d.writePeers(lastPeers{NodeID: p.NodeID, Role: p.Role})
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/cluster/standby"
 )
 
 // lastPeers is the content of peersFile, as JSON. A node whose ledger or key is damaged learns from it who it was,
@@ -18,8 +17,7 @@ type lastPeers struct {
 	Voters  int      `json:"voters,omitempty"`
 	Voter   bool     `json:"voter,omitempty"`
 	Addrs   []string `json:"addresses,omitempty"`
-	// Standby is set if this node is one.
-	Standby bool `json:"standby,omitempty"`
+	Role    role     `json:"role,omitempty"`
 }
 
 // alone reports whether the node is known to be the only member.
@@ -43,6 +41,10 @@ func (d *Dir) writePeers(p lastPeers) error {
 
 // KeepPeers brings peersFile up to date, if this node is a member.
 func (d *Dir) KeepPeers() error {
+	before := d.readPeers()
+	if before.Role == roleRehearsal {
+		return nil
+	}
 	view := d.FSM.View()
 	servers := view.Configuration().Servers
 	p := lastPeers{Members: len(servers)}
@@ -53,12 +55,12 @@ func (d *Dir) KeepPeers() error {
 		if id := fsm.NodeID(server.ID); id == d.Identity.NodeID() {
 			p.NodeID = id
 			p.Voter = server.Voter
-			p.Standby = standby.Is(server.ID, server.Voter)
+			p.Role = roleOf(server)
 		} else if n, _ := view.Node(id); n.PeerAddr != "" {
 			p.Addrs = append(p.Addrs, n.PeerAddr)
 		}
 	}
-	if view.Rules() < gates.RepairRules || p.NodeID == "" || reflect.DeepEqual(p, d.readPeers()) {
+	if view.Rules() < gates.RepairRules || p.NodeID == "" || reflect.DeepEqual(p, before) {
 		return nil
 	}
 	return d.writePeers(p)

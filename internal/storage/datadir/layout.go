@@ -150,7 +150,7 @@ func init() { // the rows' functions use layout
 			check:   (*Dir).checkHistory,
 			repair:  func(*Dir, *damage.Error) error { return nil }, // the record of the repair has replaced it
 		},
-		{paths: peersFile, purpose: "the addresses of the other members, and whether this node is a standby", stays: true, summed: true, remedy: damage.Reset},
+		{paths: peersFile, purpose: "the addresses of the other members, and this node's role", stays: true, summed: true, remedy: damage.Reset},
 
 		{paths: IdentityDir + "/", purpose: "the node's identity", create: true},
 		{

@@ -86,5 +86,5 @@ func (s *survivor) dropDamaged() (err error) {
 	if err != nil || !s.files.InForce() {
 		return err
 	}
-	return s.writePeers(lastPeers{NodeID: s.Identity.NodeID(), Members: 1, Voters: 1, Voter: true})
+	return s.writePeers(lastPeers{NodeID: s.Identity.NodeID(), Members: 1, Voters: 1, Voter: true, Role: s.recoveredRole()})
 }

@@ -53,7 +53,7 @@ func folderSize(path string) (size uint64) {
 // setAside moves the node's state away. members are the addresses at which it joins again. The commit
 // point is the creation of movingDir: after a crash, the next start finishes the work.
 func (d *Dir) setAside(members []string) error {
-	if err := d.writePeers(lastPeers{Addrs: members}); err != nil {
+	if err := d.writePeers(lastPeers{Addrs: members, Role: d.readPeers().Role}); err != nil {
 		return err
 	}
 	if err := durable.MakeDir(d.Path(movingDir), durable.SyncDir); err != nil {

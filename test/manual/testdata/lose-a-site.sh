@@ -19,6 +19,9 @@ for _ in first second; do
 	healthy
 	stop host4
 done
+replace 'serve --rehearsal' serve
+on host4 fails 2 'serve --rehearsal'
+says 'needs --rehearsal'
 if grep -E 'two histories|was recovered|copy' "$BLOCKS"/host[123].service.log; then die "production has noticed the rehearsal"; fi
 
 # The first site is only cut off, and acknowledges one more event.

@@ -118,7 +118,7 @@ docs/guides/deploy.md.`,
 			}
 			if cfg.Rehearsal {
 				logger.Warn("this is a rehearsal: the node accepts no events, and ignores the settings for forwarding, the webhook, witnesses and the archive",
-					"hint", "to serve applications, restart it without --rehearsal")
+					"hint", "to serve applications from a restored backup, restart it without --rehearsal")
 			}
 			if cfg.Exposed() {
 				logger.Warn("this cluster is open: it has no principals, and anyone who reaches its API may do everything", "api", f.api,
