@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/test/s3"
 )
@@ -54,8 +56,24 @@ func (w *writer) says(words string) {
 
 func TestFollowingBackup(t *testing.T) {
 	s := startAcme(t)
-	c := startCluster(t, lab.Config{Nodes: 1})
-	const location, person = "s3://" + acme + "/backups", "Ada Tester"
+	c := startCluster(t, lab.Config{Nodes: 1, Policy: []byte("environment: development\nerasable_names: true\n")})
+	const location = "s3://" + acme + "/backups"
+	// The person acts in one event, and is the subject of another. The third event stays.
+	const person = "user/ada-tester"
+	pay := func(actor, subject, note string) {
+		e := chain.Event{Source: "shop", Kind: "order.paid", Subject: subject, ContentType: "application/json", Payload: fmt.Appendf(nil, "%q", note)}
+		e.SetActor(actor)
+		must(t, c.client.AppendBatch(t.Context(), []chain.Event{e})[0].Err)
+	}
+	pay(person, "order/of-ada", "Ada has paid")
+	pay("user/the-clerk", person, "Ada was billed")
+	pay("user/bob-tester", "order/of-bob", "Bob has paid")
+	forgotten := []string{person, "order/of-ada", "Ada has paid", "user/the-clerk", "Ada was billed"}
+	remaining := []string{"order.paid", "user/bob-tester", "order/of-bob", "Bob has paid"}
+	texts := slices.Concat(forgotten, remaining)
+	search := func(data []byte) []string {
+		return slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return !bytes.Contains(data, []byte(text)) })
+	}
 	identity, err := age.GenerateX25519Identity()
 	must(t, err)
 	key := filepath.Join(t.TempDir(), "key")
@@ -64,8 +82,8 @@ func TestFollowingBackup(t *testing.T) {
 	// decrypted returns all parts, with their old versions.
 	decrypted := func() (all []byte) {
 		for _, v := range s.Versions(acme) {
-			if bytes.Contains(v.Data, []byte(person)) || bytes.Contains(v.Data, []byte("order.paid")) {
-				t.Errorf("%s has an event in the clear", v.Key)
+			if found := search(v.Data); len(found) > 0 {
+				t.Errorf("%s has %q in the clear", v.Key, found)
 			}
 			if !strings.HasSuffix(v.Key, ".age") {
 				continue
@@ -82,7 +100,6 @@ func TestFollowingBackup(t *testing.T) {
 	}
 
 	t.Log("the writer outlasts a full bucket, and a refusal to delete")
-	entry := c.submit("order.paid", `"`+person+`"`)
 	s.Inject(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
 		if r.Method == http.MethodDelete {
 			s3.Refuse(http.StatusForbidden, "AccessDenied")(w, r, server)
@@ -96,12 +113,12 @@ func TestFollowingBackup(t *testing.T) {
 	s.SetFull(acme, false)
 	w.says("is not deleted yet")
 	w.kill()
-	if !bytes.Contains(decrypted(), []byte(person)) {
-		t.Fatal("the backups lack the payload")
+	if found := search(decrypted()); !slices.Equal(found, texts) {
+		t.Fatalf("the backups have %q, want %q", found, texts)
 	}
 
-	t.Log("an erased payload leaves the bucket, and its old versions too")
-	c.says(0, "", "redact", fmt.Sprint(entry), "--reason", "asked", "--yes")
+	t.Log("an erased person leaves the bucket, and its old versions too")
+	c.says(0, "", "redact", "--person", person, "--reason", "asked", "--yes")
 	var newest string
 	for _, v := range s.Versions(acme) {
 		s.Write(acme, v.Key, v.Data)
@@ -113,8 +130,8 @@ func TestFollowingBackup(t *testing.T) {
 	c.submit("order.paid", `"last"`)
 	w.says("deleted series " + strings.TrimSuffix(strings.TrimPrefix(newest, "backups/series-"), ".backup"))
 	w.kill()
-	if all := decrypted(); bytes.Contains(all, []byte(person)) || !bytes.Contains(all, []byte("order.paid")) {
-		t.Error("the backups still have the payload, or lack its header")
+	if found := search(decrypted()); !slices.Equal(found, remaining) {
+		t.Errorf("the backups have %q, want %q", found, remaining)
 	}
 	c.says(0, "restored", "restore", location, "--identity", key, "--data-dir", t.TempDir())
 }

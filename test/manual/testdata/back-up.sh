@@ -21,3 +21,20 @@ rm /var/backups/daily/000000000000.backup
 exonode backup verify /var/backups/daily && die 'a series without its first file passes'
 rm /var/backups/exonode/*/data/000000/000000000-*
 fails 1 'backup verify'
+
+# A full disk gives a clear error, and the writer deletes nothing to make room.
+small=/var/backups/small
+mkdir $small
+mount -t tmpfs -o size=2m small $small
+spawn roomy "exonode backup follow $small/store"
+await roomy 'up to date'
+stop roomy
+sha256sum $small/store/series-* $small/store/*/{data,index}/*/* >small.sums
+head -c 3M /dev/zero >$small/filler && die 'the disk is not full'
+spawn full "exonode backup follow $small/store --every 1s --keep 4s"
+await full 'is full: free some space'
+refund unsaved
+await full 'will try again.*is full: free some space'
+stop full
+sha256sum --check --quiet small.sums
+exonode backup verify $small/store --trust trust.txt

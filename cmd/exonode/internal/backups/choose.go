@@ -32,11 +32,9 @@ func (s *Series) String() string {
 // written by then. The warnings say what the series lacks.
 func Choose(ctx context.Context, store bucket.Store, all []Series, until time.Time) (_ *Series, warnings []string, _ error) {
 	cut := slices.Clone(all)
-	if !until.IsZero() {
-		for i := range cut {
-			if err := cut[i].cutAt(ctx, store, until); err != nil {
-				return nil, nil, err
-			}
+	for i := range cut {
+		if err := cut[i].prepare(ctx, store, until); err != nil {
+			return nil, nil, err
 		}
 	}
 	at, err := longest(cut)
@@ -54,14 +52,48 @@ func Choose(ctx context.Context, store bucket.Store, all []Series, until time.Ti
 			warnings = append(warnings, fmt.Sprintf("series %s may have payloads that were lost later", other.ID))
 		}
 	}
+	for _, newer := range all[at+1:] {
+		wanted := until.IsZero() || newer.Began.Before(until)
+		if wanted && newer.parts == 0 {
+			warnings = append(warnings, fmt.Sprintf("the newer series %s has no complete part; the writer may not have finished it, or its files are lost", newer.ID))
+		}
+	}
 	if !s.last.Final {
 		warnings = append(warnings, s.explainUnsigned(ctx, store))
 	}
 	_, uploaded, err := s.present(ctx, store, "data")
-	if err == nil && until.IsZero() && uploaded > s.parts {
+	if err == nil && s.parts == all[at].parts && uploaded > s.parts {
 		warnings = append(warnings, fmt.Sprintf("%s is missing, so later entries are left out; the writer may not have finished that part", s.indexName(s.parts)))
 	}
 	return s, warnings, err
+}
+
+// prepare looks for lost indexes, and applies until. If the end is damaged, s.damage then says how to read the rest.
+func (s *Series) prepare(ctx context.Context, store bucket.Store, until time.Time) error {
+	if s.damage == nil {
+		err := s.checkEnd(ctx, store)
+		if err != nil && !isDamage(err) {
+			return err
+		}
+		s.damage = err
+	}
+	if !until.IsZero() {
+		return s.cutAt(ctx, store, until)
+	}
+	if s.damage == nil {
+		return nil
+	}
+	for number := s.parts; number > 0; number-- {
+		var part index
+		err := readRecord(ctx, store, s.indexName(number-1), &part)
+		if err == nil {
+			s.damage = part.precedes(s.damage)
+		}
+		if !isDamage(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 // longest returns the position of the series that includes all others. Of equal ones, it takes the newest.
@@ -81,7 +113,8 @@ func longest(all []Series) (int, error) {
 		return 0, fmt.Errorf("%w: none has a complete part that is old enough", ErrChoice)
 	}
 	for _, s := range all {
-		included := s.damage != nil || s.parts == 0 || s.sameEpoch(&all[best]) || slices.Contains(all[best].Includes, s.last.End)
+		noEnd := s.parts == 0 || s.last.File == ""
+		included := noEnd || s.sameEpoch(&all[best]) || slices.Contains(all[best].Includes, s.last.End)
 		if !included {
 			return 0, fmt.Errorf("%w: they have different histories, as after a restore or a recovery", ErrChoice)
 		}
@@ -109,7 +142,8 @@ func (s *Series) cutAt(ctx context.Context, store bucket.Store, until time.Time)
 		s.last = part
 	}
 	s.parts = low
-	if low > 0 && s.last.Written.Equal(until) {
+	endsThen := low > 0 && s.last.Written.Equal(until)
+	if endsThen || s.Began.After(until) {
 		s.damage = nil // no later part is wanted
 	} else if low > 0 && s.damage != nil {
 		s.damage = s.last.precedes(s.damage)

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -12,6 +13,9 @@ import (
 	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
+// ErrPlaintext means that a follower without keys has found encrypted backups. Give it keys, or another location.
+var ErrPlaintext = errors.New("new backups would be in the clear")
+
 // Follower writes a chain to a store as it grows. Its functions must be safe for concurrent use.
 type Follower struct {
 	Store bucket.Store
@@ -20,14 +24,15 @@ type Follower struct {
 	Every, Keep time.Duration
 	// Open returns the chain as it is now.
 	Open func(context.Context) (*Source, error)
-	// Report tells the cluster that the backup is up to date.
-	Report func(context.Context, api.BackupReport) error
 	// Say gets progress, and Warn gets each new problem. The follower goes on after all of them.
 	Say  func(format string, args ...any)
 	Warn func(what string, err error)
 
 	// changed wakes the upkeep when the current series is another.
 	changed chan struct{}
+	// refusal is why the last deletion failed, and nextDeletion is when to try again. Only the upkeep uses them.
+	refusal      error
+	nextDeletion time.Time
 
 	mu sync.Mutex // guards the fields below, and is held while a part is added
 	// current is the series that gets new parts. It is nil if the store must be read again.
@@ -38,8 +43,8 @@ type Follower struct {
 	overdue string
 }
 
-// Run follows the chain until ctx ends.
-func (f *Follower) Run(ctx context.Context) {
+// Run follows the chain until ctx ends. It retries after every error but ErrPlaintext.
+func (f *Follower) Run(ctx context.Context) error {
 	f.changed = make(chan struct{}, 1)
 	defer wait.Spawn(ctx, f.runUpkeep)()
 	const firstRetry = time.Second
@@ -49,8 +54,13 @@ func (f *Follower) Run(ctx context.Context) {
 	for {
 		began := time.Now()
 		s, err := f.round(ctx)
-		if ctx.Err() != nil {
-			return
+		if errors.Is(err, ErrPlaintext) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		default:
 		}
 		if err == nil {
 			if problem != "" || s.ID != announced {
@@ -72,7 +82,7 @@ func (f *Follower) Run(ctx context.Context) {
 }
 
 // round brings the backup up to date.
-func (f *Follower) round(ctx context.Context) (*Series, error) {
+func (f *Follower) round(ctx context.Context) (_ *Series, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	began := time.Now()
@@ -81,6 +91,11 @@ func (f *Follower) round(ctx context.Context) (*Series, error) {
 		return nil, err
 	}
 	defer src.Close()
+	defer func() {
+		if err != nil {
+			src.Avoid()
+		}
+	}()
 	s := f.current
 	f.current = nil // after a failure, only the store knows how far the series has come
 	resumes := s == nil || !f.mayExtend(s, src)
@@ -99,7 +114,7 @@ func (f *Follower) round(ctx context.Context) (*Series, error) {
 	if src.NotFinal != nil {
 		return nil, fmt.Errorf("without a final checkpoint, it may lack the newest entries: %w", src.NotFinal)
 	}
-	err = f.Report(ctx, api.BackupReport{
+	err = src.Report(ctx, api.BackupReport{
 		Epoch:        s.Epoch,
 		Entries:      s.last.End.Size,
 		AgeSeconds:   time.Since(began).Seconds(),
@@ -127,6 +142,11 @@ func (f *Follower) find(ctx context.Context, src *Source) (*Series, error) {
 	all, err := List(ctx, f.Store)
 	if err != nil {
 		return nil, err
+	}
+	if len(all) > 0 && len(f.Keys.recipients) == 0 {
+		if newest := all[len(all)-1]; len(newest.Keys) > 0 {
+			return nil, fmt.Errorf("series %s is encrypted, but %w", newest.ID, ErrPlaintext)
+		}
 	}
 	for _, s := range slices.Backward(all) {
 		if s.parts == 0 || s.Epoch != src.Epoch {

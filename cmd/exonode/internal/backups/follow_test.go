@@ -3,6 +3,7 @@ package backups
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -68,6 +69,10 @@ func TestRefusesAnotherHistory(t *testing.T) {
 		w.start()
 		w.pass(2 * keep)
 		w.warned("another history")
+		w.stop()
+		if w.avoided == 0 {
+			w.Error("the follower never asked for another node")
+		}
 		w.restores("genesis a")
 	})
 }
@@ -201,4 +206,103 @@ func TestFaultySuccessorDeletesNothing(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestRefusesToStopEncrypting(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.newKey()
+		w.start()
+		w.keys = Keys{}
+		w.start()
+		w.warned("ended: series " + w.list()[0].ID + " is encrypted")
+		if all := w.list(); len(all) != 1 {
+			w.Errorf("got the series %v", all)
+		}
+	})
+}
+
+func TestChangedPartIsRefused(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.start()
+		w.store.set(func(operation string) error {
+			if parts := w.files("*/data/*/*1-*"); operation == "put" && len(parts) > 0 {
+				return flipByte(parts[0])
+			}
+			return nil
+		})
+		w.add("a")
+		w.warned("read the new part back")
+		w.restores("genesis")
+		w.store.set(nil)
+		w.pass(time.Minute)
+		w.restores("genesis a")
+	})
+}
+
+func TestForeignFilesStay(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.start()
+		first := w.list()[0]
+		foreign := []string{"notes.txt", "series-mine.backup", "other/data/file", first.ID + "-copy/data/file", first.headerName() + ".copy"}
+		for _, name := range foreign {
+			path := filepath.Join(w.dir, name)
+			w.must(os.MkdirAll(filepath.Dir(path), 0o700))
+			w.must(os.WriteFile(path, nil, 0o600))
+		}
+		w.pass(2 * keep)
+		w.warned("deleted series " + first.ID)
+		for _, name := range foreign {
+			if len(w.files(name)) == 0 {
+				w.Errorf("%s is gone", name)
+			}
+		}
+	})
+}
+
+func TestRefusedDeletionBacksOff(t *testing.T) {
+	inWorld(t, func(w *world) {
+		attempts := 0
+		w.store.set(func(operation string) error {
+			if operation != "destroy" {
+				return nil
+			}
+			attempts++
+			return errors.New("locked")
+		})
+		w.start()
+		first := w.list()[0].ID
+		w.pass(keep + keep/4 - time.Minute)
+		w.store.set(nil)
+		if attempts != 1 || !strings.Contains(w.problem(), "locked") {
+			w.Errorf("got %d attempts, and the problem %q", attempts, w.problem())
+		}
+		w.pass(2 * time.Minute)
+		if w.has(first) || w.problem() != "" {
+			w.Errorf("got the series %v, and the problem %q", w.list(), w.problem())
+		}
+	})
+}
+
+func TestLateSeriesIsReported(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.start()
+		w.pass(2*keep + 5*time.Minute)
+		w.change(func() {
+			for _, r := range w.reports {
+				if r.Problem != "" {
+					w.Fatalf("a healthy backup reports %q", r.Problem)
+				}
+			}
+		})
+		all := w.list()
+		w.must(flipByte(w.files(all[1].ID + "/data/*/*")[0]))
+		w.pass(keep/2 + keep/4)
+		if !strings.Contains(w.problem(), all[0].ID+" stays beyond --keep") {
+			w.Errorf("the problem is %q", w.problem())
+		}
+		w.pass(keep / 4)
+		if w.has(all[0].ID) || w.problem() != "" {
+			w.Errorf("got the series %v, and the problem %q", w.list(), w.problem())
+		}
+	})
 }

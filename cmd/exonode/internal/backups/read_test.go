@@ -81,6 +81,78 @@ func TestMissingHeaderIsNoticed(t *testing.T) {
 	})
 }
 
+func TestDamagedEndGivesATime(t *testing.T) {
+	for want, harm := range map[string]func(*world){
+		"genesis a b": func(w *world) { w.must(flipByte(w.files("*/index/*/*3.json")[0])) },
+		"genesis a":   func(w *world) { w.remove("*/index/*/*[23].json") },
+	} {
+		inWorld(t, func(w *world) {
+			w.start()
+			w.add("a", "b", "c")
+			w.stop()
+			harm(w)
+			for _, until := range []time.Time{{}, time.Now()} {
+				_, err := w.restore(until)
+				if !isDamage(err) || strings.Count(err.Error(), "--until ") != 1 {
+					w.Fatalf("until %v: got %v", until, err)
+				}
+				_, advice, _ := strings.Cut(err.Error(), "--until ")
+				advised, err := time.Parse(time.RFC3339, strings.Fields(advice)[0])
+				w.must(err)
+				if got, err := w.restore(advised); got != want || err != nil {
+					w.Errorf("the advice gives %q and %v, want %q", got, err, want)
+				}
+			}
+		})
+	}
+}
+
+func TestLostIndexesAreNoticed(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.start()
+		early := time.Now().Add(time.Minute)
+		w.pass(keep/2 + time.Minute)
+		w.add("a", "b", "c", "d")
+		w.stop()
+		w.remove(w.list()[1].ID + "/index")
+		for _, until := range []time.Time{{}, time.Now()} {
+			if got, err := w.restore(until); !isDamage(err) {
+				w.Errorf("until %v: got %q and %v", until, got, err)
+			}
+		}
+		if got, err := w.restore(early); got != "genesis" || err != nil {
+			w.Errorf("before the damaged series: got %q and %v", got, err)
+		}
+		w.start()
+		w.pass(5 * time.Minute)
+		w.restores("genesis a b c d")
+	})
+}
+
+func TestEmptyNewerSeriesWarns(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.start()
+		w.pass(keep/2 + time.Minute)
+		w.stop()
+		newer := w.list()[1].ID
+		w.remove(newer)
+		_, warnings, err := Choose(w.Context(), w.store, w.list(), time.Time{})
+		if err != nil || !strings.Contains(strings.Join(warnings, ""), newer) {
+			w.Errorf("got %q and %v", warnings, err)
+		}
+	})
+}
+
+func TestRunningWriterIsNoDamage(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.start()
+		all := w.list()
+		w.add("a", "b", "c")
+		_, _, err := Choose(w.Context(), w.store, all, time.Time{})
+		w.must(err)
+	})
+}
+
 // fill writes a series of equal parts.
 func fill(t testing.TB, parts uint64) (*Series, bucket.Store) {
 	store, err := bucket.OpenStore(t.TempDir())

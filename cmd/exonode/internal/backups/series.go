@@ -67,7 +67,7 @@ type Series struct {
 	// parts is the number of parts, and last the newest one's index.
 	parts uint64
 	last  index
-	// damage is set if the header or that index is unreadable.
+	// damage is set if the header or that index is unreadable. Choose also sets it if the last indexes are lost.
 	damage error
 }
 
@@ -81,6 +81,15 @@ var (
 
 // IsID reports whether a folder is named like that of a series.
 func IsID(name string) bool { return idForm.MatchString(name) }
+
+// idTime is the layout of the time in an ID.
+const idTime = "20060102T150405Z"
+
+// since returns when the first part was begun. Without an index, it returns the time in the ID.
+func (s *Series) since() time.Time {
+	named, _ := time.Parse(idTime, s.ID[:len(idTime)]) // an impossible date counts as long ago
+	return cmp.Or(s.last.Since, named)
+}
 
 func (s *Series) headerName() string { return headerPrefix + s.ID + headerSuffix }
 
@@ -225,6 +234,20 @@ func (s *Series) present(ctx context.Context, store bucket.Store, kind string) (
 	return count, end, nil
 }
 
+// checkEnd returns an error if the series has lost its last indexes. One part without an index is normal: a writer may
+// be adding it, or have crashed.
+func (s *Series) checkEnd(ctx context.Context, store bucket.Store) error {
+	_, uploaded, err := s.present(ctx, store, "data")
+	if err != nil || uploaded <= s.parts+1 {
+		return err
+	}
+	parts, err := s.count(ctx, store) // a writer may have added some
+	if err != nil || uploaded <= parts+1 {
+		return err
+	}
+	return missing(s.indexName(parts))
+}
+
 // checkListing returns an error if a file is missing. It reads only the header.
 func (s *Series) checkListing(ctx context.Context, store bucket.Store) error {
 	for _, kind := range []string{"data", "index"} {
@@ -236,7 +259,7 @@ func (s *Series) checkListing(ctx context.Context, store bucket.Store) error {
 			return missing(s.name(kind, count) + "*")
 		}
 	}
-	return cmp.Or(s.damage, readRecord(ctx, store, s.headerName(), new(header)))
+	return cmp.Or(s.damage, readRecord(ctx, store, s.headerName(), new(header)), s.checkEnd(ctx, store))
 }
 
 func missing(name string) error { return fmt.Errorf("%w: %s is missing", backup.ErrSeries, name) }

@@ -78,15 +78,25 @@ type upkeep struct {
 }
 
 // due reports whether half of the period has passed since a time. If not, it plans a pass for then.
-func (u *upkeep) due(since time.Time) bool {
-	at := since.Add(u.Keep / 2)
+func (u *upkeep) due(since time.Time) bool { return u.reached(since.Add(u.Keep / 2)) }
+
+// margin is the pause after a refused deletion, and how long a series may outlast the period before that is a problem.
+func (u *upkeep) margin() time.Duration { return min(u.Keep/4, checkEvery) }
+
+// reached reports whether a time has come. If not, it plans a pass for then.
+func (u *upkeep) reached(at time.Time) bool {
 	if !at.After(time.Now()) {
 		return true
 	}
+	u.plan(at)
+	return false
+}
+
+// plan makes the next pass begin by a time.
+func (u *upkeep) plan(at time.Time) {
 	if at.Before(u.next) {
 		u.next = at
 	}
-	return false
 }
 
 func (u *upkeep) run(ctx context.Context) error {
@@ -123,6 +133,7 @@ func (u *upkeep) renew(ctx context.Context) error {
 		return err
 	}
 	if err := s.extend(ctx, u.Store, u.Keys, src); err != nil {
+		src.Avoid()
 		return err
 	}
 	u.mu.Lock()
@@ -139,6 +150,11 @@ func (u *upkeep) prune(ctx context.Context) error {
 	}
 	current := slices.IndexFunc(all, func(s Series) bool { return s.ID == u.series.ID })
 	successor := u.newestLasting(all[:current+1])
+	for _, old := range all[successor:max(current, 0)] {
+		if u.reached(old.since().Add(u.Keep + u.margin())) {
+			u.problems = append(u.problems, fmt.Sprintf("series %s stays beyond --keep, until an intact newer series has lasted for half of that period", old.ID))
+		}
+	}
 	var spare []Series
 	for _, old := range all[:successor] {
 		why, err := u.whyKeep(ctx, &old)
@@ -154,18 +170,38 @@ func (u *upkeep) prune(ctx context.Context) error {
 	if len(spare) == 0 {
 		return nil
 	}
-	if err := u.series.checkDigests(ctx, u.Store); err != nil {
-		return fmt.Errorf("nothing was deleted: %w", err)
-	}
-	if successor != current {
-		if err := all[successor].checkDigests(ctx, u.Store); err != nil {
-			return fmt.Errorf("nothing was deleted: %v", err) // the current series isn't damaged
+	if u.reached(u.nextDeletion) {
+		if err := u.readBack(ctx, &all[successor]); err != nil {
+			return fmt.Errorf("nothing was deleted: %w", err)
 		}
+		u.refusal = nil
+		for _, old := range spare {
+			u.refusal = cmp.Or(u.refusal, u.destroy(ctx, &old))
+		}
+		if u.refusal == nil {
+			return nil
+		}
+		u.nextDeletion = time.Now().Add(u.margin()) // each attempt reads whole series
+		u.plan(u.nextDeletion)
 	}
-	for _, old := range spare {
-		err = cmp.Or(err, u.destroy(ctx, &old))
+	u.problems = slices.Insert(u.problems, 0, u.refusal.Error())
+	return nil
+}
+
+// readBack checks every part of the current series, and of the successor of those to delete.
+func (u *upkeep) readBack(ctx context.Context, successor *Series) error {
+	err := u.series.checkDigests(ctx, u.Store)
+	if err != nil || successor.ID == u.series.ID {
+		return err
 	}
-	return err
+	err = successor.checkDigests(ctx, u.Store)
+	if !isDamage(err) {
+		return err
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.damaged = append(u.damaged, successor.ID)
+	return errors.New(err.Error()) // the current series isn't damaged
 }
 
 // newestLasting returns the position of the newest series that has lasted for half of the period without known damage, or 0.

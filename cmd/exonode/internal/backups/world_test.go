@@ -36,6 +36,7 @@ type world struct {
 	notFinal error
 	reports  []api.BackupReport
 	said     []string
+	avoided  int
 }
 
 const keep = time.Hour
@@ -72,11 +73,11 @@ func (w *world) start() {
 		w.change(func() { w.said = append(w.said, fmt.Sprintf(format, args...)) })
 	}
 	f.Warn = func(what string, err error) { f.Say("%s: %v", what, err) }
-	f.Report = func(_ context.Context, r api.BackupReport) error {
-		w.change(func() { w.reports = append(w.reports, r) })
-		return nil
-	}
-	w.stop = sync.OnceFunc(wait.Spawn(w.Context(), f.Run))
+	w.stop = sync.OnceFunc(wait.Spawn(w.Context(), func(ctx context.Context) {
+		if err := f.Run(ctx); err != nil {
+			f.Warn("ended", err)
+		}
+	}))
 	synctest.Wait()
 }
 
@@ -105,6 +106,11 @@ func (w *world) open(context.Context) (*Source, error) {
 	contents := Contents{End: Point{tree.Size(), tree.Root()}, Final: w.notFinal == nil, LastLoss: w.lastLoss}
 	return &Source{
 		Name: "n1", Epoch: w.epoch, End: contents.End, NotFinal: w.notFinal, Tiles: tree.Reader(nil), Close: func() {},
+		Avoid: func() { w.change(func() { w.avoided++ }) },
+		Report: func(_ context.Context, r api.BackupReport) error {
+			w.change(func() { w.reports = append(w.reports, r) })
+			return nil
+		},
 		Write: func(_ context.Context, out io.Writer, after *chain.Tree) (Contents, error) {
 			_, err := fmt.Fprintln(out, strings.Join(entries[after.Size():], " "))
 			return contents, err
@@ -154,6 +160,19 @@ func (w *world) warned(text string) {
 			w.Errorf("the follower never said %q: %q", text, w.said)
 		}
 	})
+}
+
+// problem returns that of the last report.
+func (w *world) problem() (text string) {
+	w.change(func() { text = w.reports[len(w.reports)-1].Problem })
+	return text
+}
+
+// remove deletes the files that match a pattern.
+func (w *world) remove(pattern string) {
+	for _, path := range w.files(pattern) {
+		w.must(os.RemoveAll(path))
+	}
 }
 
 func (w *world) newKey() age.Identity {

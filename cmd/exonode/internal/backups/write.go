@@ -15,6 +15,7 @@ import (
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/bucket"
 )
@@ -33,6 +34,10 @@ type Source struct {
 	// Write verifies the entries that follow a tree, and writes them as a part of package backup. The part ends at End,
 	// or later if a payload is erased meanwhile. The result describes only that part.
 	Write func(ctx context.Context, w io.Writer, after *chain.Tree) (Contents, error)
+	// Report tells this node that the backup is up to date.
+	Report func(context.Context, api.BackupReport) error
+	// Avoid asks for another node next time, since this one may have caused a failure.
+	Avoid func()
 	Close func()
 }
 
@@ -73,7 +78,7 @@ func randomName() string { return strings.ToLower(rand.Text()[:8]) }
 func begin(ctx context.Context, store bucket.Store, keys Keys, src *Source, others []Series) (Series, error) {
 	now := time.Now().UTC()
 	s := Series{
-		ID:     now.Format("20060102T150405Z") + "-" + randomName(),
+		ID:     now.Format(idTime) + "-" + randomName(),
 		header: header{Chain: src.Chain, Epoch: src.Epoch, Began: now, Base: src.End, Keys: keys.fingerprints},
 	}
 	for _, other := range others {

@@ -3,8 +3,10 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/backups"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/bucket"
 )
@@ -50,9 +53,8 @@ and the status then say so.`,
 				return cli.Usagef("--every is %q: want 1s to 24h, such as 10s or 5m", every)
 			}
 			if cmd.Flags().Changed("keep") {
-				f.Keep, err = policyfile.ParseDuration(keep)
-				if err != nil || f.Keep < 4*f.Every {
-					return cli.Usagef("--keep is %q: want at least four times --every, such as 12h or 30d", keep)
+				if f.Keep, err = parseKeep(keep, f.Every); err != nil {
+					return cli.Usagef("--keep %q: %v", keep, err)
 				}
 			}
 			if f.Keys, err = backups.ParseKeys(recipients); err != nil {
@@ -69,6 +71,26 @@ and the status then say so.`,
 	flags.StringVar(&keep, "keep", "", "delete backups after this `period`, such as 30d (default: never)")
 	flags.StringArrayVar(&recipients, "recipient", nil, "encrypt to this public `key` from age-keygen; repeatable")
 	return cmd
+}
+
+// parseKeep reads the period of --keep. It returns 0 for "forever".
+func parseKeep(text string, every time.Duration) (time.Duration, error) {
+	if number, found := strings.CutSuffix(text, "m"); found {
+		if n, err := strconv.ParseUint(number, 10, 64); err == nil {
+			return 0, fmt.Errorf("the unit m is ambiguous: write %dmo for months, or %dmin for minutes", n, n)
+		}
+	}
+	keep, err := policyfile.ParseDuration(text) // unlike a retention period, it may be under a minute
+	if err != nil {
+		keep, err = policyfile.ParsePeriod(text)
+		if err != nil || keep == gates.Forever {
+			return 0, err
+		}
+	}
+	if keep < 4*every {
+		return 0, errors.New("want at least four times --every, such as 12h or 30d")
+	}
+	return keep, nil
 }
 
 // follow connects a follower with the cluster and the user, and runs it.
@@ -99,18 +121,16 @@ func follow(ctx context.Context, a *cli.App, f *backups.Follower, location strin
 		}
 		f.Say("warning: %s: %s", what, strings.TrimSuffix(text+"; "+hint, "; "))
 	}
-	nodes := &followedNodes{app: a}
+	nodes := &followedNodes{app: a, location: locationName(location)}
 	f.Open = func(ctx context.Context) (*backups.Source, error) {
 		if err := checkNoSeries(ctx, f.Store); err != nil {
 			return nil, err
 		}
 		return nodes.open(ctx)
 	}
-	f.Report = func(ctx context.Context, r api.BackupReport) error {
-		r.Location = locationName(location)
-		return sendReport(ctx, a, "", r)
+	if err := f.Run(patiently(ctx, a)); err != nil {
+		return cli.Usagef("%v: pass --recipient, or follow into another location to stop encrypting", err)
 	}
-	f.Run(patiently(ctx, a))
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/tlogtiles"
 	"github.com/exonode/exonode/client"
@@ -20,11 +21,18 @@ import (
 // a cluster without them may be about to fail altogether.
 const followPatience = 5 * time.Second
 
+// epochPatience is how long it waits for a node with a higher epoch, once a usable node has answered.
+const epochPatience = 500 * time.Millisecond
+
 // followedNodes gives a following backup its entries. It is safe for concurrent use.
 type followedNodes struct {
 	app *cli.App
-	// failed is the address from which the last attempt to write a part has read, if that failed. The node may be at fault.
+	// location is the backup's name in reports.
+	location string
+	// failed is the address that the last attempt has used, if that failed. The node may be at fault.
 	failed atomic.Value
+	// epoch is that of the last node that was chosen.
+	epoch atomic.Uint64
 }
 
 // open returns a node's chain. Each call has a new client, since an old one would
@@ -40,11 +48,16 @@ func (n *followedNodes) open(ctx context.Context) (_ *backups.Source, err error)
 		}
 	}()
 	b := &backingUp{app: n.app, patience: followPatience}
-	failed, _ := n.failed.Swap("").(string)
-	node, err := bestNode(ctx, c, failed)
+	node, url, err := n.bestNode(ctx, c)
 	if err != nil {
 		return nil, err
 	}
+	avoid := func() { n.failed.Store(node.Address) }
+	defer func() {
+		if err != nil {
+			avoid()
+		}
+	}()
 	if err := b.useNode(ctx, c, node); err != nil {
 		return nil, err
 	}
@@ -63,18 +76,35 @@ func (n *followedNodes) open(ctx context.Context) (_ *backups.Source, err error)
 		End:      backups.Point{Size: b.end.Size, Root: b.root},
 		NotFinal: b.unsigned,
 		Tiles:    nodeTiles{ctx, b.Reader},
+		Report:   func(ctx context.Context, r api.BackupReport) error { return n.report(ctx, url, r) },
+		Avoid:    avoid,
 		Close:    func() { c.Close() },
 		Write: func(ctx context.Context, w io.Writer, after *chain.Tree) (backups.Contents, error) {
 			contents, err := b.writeAfter(ctx, w, after)
 			if err == nil && b.epoch > last.Header.Epoch {
 				err = errors.New("the cluster was recovered meanwhile")
 			}
-			if err != nil {
-				n.failed.Store(node.Address)
-			}
 			return contents, err
 		},
 	}, nil
+}
+
+// report is like sendReport, but uses only one address, which may be a proxy's. After a recovery, the other addresses
+// may reach another history.
+func (n *followedNodes) report(ctx context.Context, address string, r api.BackupReport) error {
+	ctx, cancel := context.WithTimeout(ctx, n.app.Timeout)
+	defer cancel()
+	c, err := n.app.ConnectTo(ctx, []string{address}, client.Config{})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	r.Location = n.location
+	err = c.DescribeBackup(ctx, r)
+	if api.CodeOf(err) == api.Unimplemented {
+		return nil
+	}
+	return err
 }
 
 func (b *backingUp) useNode(ctx context.Context, c *client.Client, s client.Status) error {
@@ -91,12 +121,33 @@ func (b *backingUp) useNode(ctx context.Context, c *client.Client, s client.Stat
 	return err
 }
 
-// bestNode asks all of a client's nodes. It returns the first that is ready and knows a leader, other than avoid.
-// If there is none, it returns the one with the most entries.
-func bestNode(ctx context.Context, c *client.Client, avoid string) (best client.Status, failure error) {
+// usableSource reports whether a node is ready, knows a leader, and isn't the one to avoid.
+func usableSource(s client.Status, avoid string) bool {
+	return s.Ready && s.Leader != "" && !s.Rehearsal && s.Address != avoid
+}
+
+// betterSource reports whether a backup should prefer a node to the best one so far.
+func betterSource(s, best client.Status, avoid string) bool {
+	switch {
+	case best.Address == "":
+		return true
+	case s.Rehearsal != best.Rehearsal:
+		return best.Rehearsal
+	case s.Head.Epoch != best.Head.Epoch:
+		return s.Head.Epoch > best.Head.Epoch
+	case usableSource(best, avoid):
+		return false
+	}
+	return usableSource(s, avoid) || s.Head.Size >= best.Head.Size
+}
+
+// bestNode asks all of a client's nodes. Of those with the highest epoch, it returns the first usable one, or else the
+// one with the most entries. url is its address as --addr has it, with any scheme.
+func (n *followedNodes) bestNode(ctx context.Context, c *client.Client) (best client.Status, url string, failure error) {
+	avoid, _ := n.failed.Swap("").(string)
 	ctx, cancel := context.WithTimeout(ctx, followPatience)
 	defer cancel()
-	addresses := c.Addresses()
+	addresses := n.app.Addrs
 	answers := make(chan answer, len(addresses))
 	for _, address := range addresses {
 		go func() {
@@ -106,24 +157,30 @@ func bestNode(ctx context.Context, c *client.Client, avoid string) (best client.
 				return
 			}
 			s, err := r.Status(ctx)
-			answers <- answer{Status: s, err: err}
+			answers <- answer{Status: s, url: address, err: err}
 		}()
 	}
+	var deadline *time.Timer
 	for range addresses {
 		a := <-answers
-		switch s := a.Status; {
-		case a.err != nil:
+		if a.err != nil {
 			failure = a.err
-		case s.Ready && s.Leader != "" && !s.Rehearsal && s.Address != avoid:
-			return s, nil
-		case s.Head.Size >= best.Head.Size:
-			best = s
+			continue
+		}
+		if betterSource(a.Status, best, avoid) {
+			best = a.Status
+			url = a.url
+		}
+		suffices := usableSource(best, avoid) && best.Head.Epoch >= n.epoch.Load()
+		if suffices && deadline == nil {
+			deadline = time.AfterFunc(epochPatience, cancel)
 		}
 	}
 	if best.Address == "" {
-		return best, failure
+		return best, "", failure
 	}
-	return best, nil
+	n.epoch.Store(best.Head.Epoch)
+	return best, url, nil
 }
 
 // writeAfter implements backups.Source.Write.
