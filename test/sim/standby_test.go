@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -14,6 +15,10 @@ func TestStandby(t *testing.T) {
 	if testing.Short() {
 		t.Skip("make test-full runs it")
 	}
+	distantStandby().withBug(t, *bug).test(t)
+}
+
+func distantStandby() simulation {
 	s := simulation{target: "sim-standby", usual: 1}
 	s.run = func(t *testing.T, seed uint64) seedResult {
 		o := Run(t, Config{
@@ -27,7 +32,7 @@ func TestStandby(t *testing.T) {
 		})
 		return seedResult{Problems: o.Problems, Failed: o.failedChecks(), Counts: o.Passed}
 	}
-	s.withBug(t, *bug).test(t)
+	return s
 }
 
 // troubleStandby leaves the standby alone, or cuts, slows or crashes it. The voters must keep their leader, and
@@ -37,7 +42,8 @@ func (c *cluster) troubleStandby() {
 	standby := c.all()[c.cfg.Nodes:]
 	voters := c.without(standby[0])
 	leader := c.leading()
-	began := c.rec.Now()
+	var probing sync.WaitGroup
+	probing.Go(func() { c.probeVoters(voters, length) })
 	f := fault{kind: "standby", length: length}
 	switch c.cfg.Seed % 4 {
 	case 0:
@@ -53,21 +59,32 @@ func (c *cluster) troubleStandby() {
 	case 3:
 		c.crashFor(f, standby, length)
 	}
+	probing.Wait()
 	if c.leading() != leader {
 		c.problem("the standby's trouble has changed the leader")
 	}
-	appends := 0
-	for _, op := range c.rec.Peek() {
-		if op.Kind != history.Append || op.Call < began || op.Node == standby[0].name {
-			continue
+}
+
+// probeVoters appends at each voter in turn, without retries. The usual clients would also go through the standby.
+func (c *cluster) probeVoters(voters []*machine, length time.Duration) {
+	const probes = 25
+	cl := &client{c: c, id: 99, rng: c.rng(99)}
+	for i := range probes {
+		time.Sleep(length / probes)
+		m := voters[i%len(voters)]
+		e := cl.event()
+		e.DeclaredEffect = nil // so that it needs no approval
+		op := cl.begin(history.Append, "")
+		op.Node = m.name
+		op.Key = e.Key()
+		op.Content = history.ContentOf(e)
+		ack, err := m.running().append(e)
+		op.Sequence = ack.Sequence
+		op.Hash = ack.Hash
+		cl.end(op, err)
+		if took := c.rec.Now() - op.Call; err != nil || took >= standbyDistance {
+			c.problem("with healthy voters, an append at %s took %v, and returned %v", m.name, took, err)
 		}
-		appends++
-		if took := op.Return - op.Call; op.Outcome == history.Unknown || took >= standbyDistance {
-			c.problem("with healthy voters, an append at %s took %v, and its outcome is %s", op.Node, took, op.Outcome)
-		}
-	}
-	if appends == 0 {
-		c.problem("no append has ended at a voter")
 	}
 }
 
