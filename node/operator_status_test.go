@@ -11,7 +11,7 @@ import (
 
 // Each field that a member reports about itself must reach the field of the same name in its status.
 func TestStatsReachMember(t *testing.T) {
-	notShown := []string{"Webhook", "Contact", "Term", "Index", "Clock", "LargeCommands"} // for the cluster's status, and for the leader
+	notShown := []string{"Webhook", "Standbys", "Contact", "Term", "Index", "Clock", "LargeCommands"} // for the cluster's status, and for the leader
 	for field := range reflect.TypeFor[serverStats]().Fields() {
 		if slices.Contains(notShown, field.Name) {
 			continue
