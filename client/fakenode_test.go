@@ -425,6 +425,10 @@ func (n *node) RotateLogKey(ctx context.Context, _ *exonodev1.RotateLogKeyReques
 	return &exonodev1.RotateLogKeyResponse{PublicKey: make([]byte, 32)}, n.before(ctx)
 }
 
+func (*node) Promote(context.Context, *exonodev1.PromoteRequest) (*exonodev1.PromoteResponse, error) {
+	return &exonodev1.PromoteResponse{}, nil
+}
+
 func (n *node) Transfer(ctx context.Context, _ *exonodev1.TransferRequest) (*exonodev1.TransferResponse, error) {
 	return &exonodev1.TransferResponse{}, n.before(ctx)
 }

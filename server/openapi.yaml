@@ -2781,6 +2781,13 @@ components:
         node: {type: string, description: Absent if the problem concerns the whole cluster.}
         problem: {type: string}
         remedy: {type: string}
+    StandbyLag:
+      type: object
+      description: What a standby lacked at most when the leader last checked.
+      required: [entries, seconds]
+      properties:
+        entries: {$ref: '#/components/schemas/Count'}
+        seconds: {type: number, description: The age of the oldest of those entries.}
     NodeHealth:
       type: object
       required: [id, name, votes, state, entries]
@@ -2788,6 +2795,8 @@ components:
         id: {type: string}
         name: {type: string}
         votes: {type: boolean}
+        standby: {type: boolean}
+        lacks: {$ref: '#/components/schemas/StandbyLag'}
         state: {type: string, enum: [leads, follows, no leader, forked, barred, incompatible, does not answer]}
         entries: {$ref: '#/components/schemas/Count'}
         reaches: {type: array, description: The IDs of the nodes that answered it., items: {type: string}}

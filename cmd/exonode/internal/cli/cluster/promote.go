@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -21,7 +22,7 @@ The command needs a leader. If the first site is lost, use "exonode cluster reco
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteOnline(cli.NodeWords),
 		RunE: a.Online(func(ctx context.Context, c *client.Client, args []string) error {
-			m, err := cli.FindMember(ctx, c, args[0])
+			m, err := findStandby(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
@@ -36,4 +37,17 @@ The command needs a leader. If the first site is lost, use "exonode cluster reco
 	}
 	cli.YesFlag(cmd, &yes)
 	return cmd
+}
+
+// findStandby is like cli.FindMember, but prefers a standby. Its machine may have had another node with that name.
+func findStandby(ctx context.Context, c *client.Client, name string) (client.Member, error) {
+	members, err := c.Members(ctx)
+	if err != nil {
+		return client.Member{}, err
+	}
+	named := slices.DeleteFunc(members, func(m client.Member) bool { return !m.Standby || m.Name != name })
+	if len(named) == 1 {
+		return named[0], nil
+	}
+	return cli.FindMember(ctx, c, name)
 }
