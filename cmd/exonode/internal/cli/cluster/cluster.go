@@ -124,7 +124,7 @@ func join(ctx context.Context, a *cli.App, file, data string, seeds []string) er
 		p.Printf("cluster  %s\nchain    %s\n\n", result.Cluster, result.Chain)
 		p.Table(rows)
 		if failed == nil {
-			p.Printf("\nTo join, run on this machine:\n\n  %s\n\nThen follow its progress with `exonode status`.\n", command)
+			p.Printf("\nTo join, run on this machine:\n\n  %s\n\nThen follow its progress with `exonode status`. At another site, add --standby.\n", command)
 		}
 	}), failed)
 }

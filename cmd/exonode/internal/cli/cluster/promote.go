@@ -17,6 +17,7 @@ func promoteCommand(a *cli.App) *cobra.Command {
 		Short: "Make a standby a voter",
 		Long: `Make a standby a voter, to move a running cluster to another site. Writes may then wait for
 that node, and it may lead. A voter can't become a standby again without joining anew.
+If the voters have --archive, first give it to the standby too.
 
 The command needs a leader. If the first site is lost, use "exonode cluster recover" instead.`,
 		Args:              cobra.ExactArgs(1),
