@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/backups"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
 // followPatience is how long a following backup waits for a leader, and then for a final checkpoint. It is short, since
@@ -53,8 +54,10 @@ func (n *followedNodes) open(ctx context.Context) (_ *backups.Source, err error)
 		return nil, err
 	}
 	avoid := func() { n.failed.Store(node.Address) }
+	stopWatching := wait.Spawn(ctx, func(ctx context.Context) { closeIfSilent(ctx, c, node.Address) })
 	defer func() {
 		if err != nil {
+			stopWatching()
 			avoid()
 		}
 	}()
@@ -78,7 +81,10 @@ func (n *followedNodes) open(ctx context.Context) (_ *backups.Source, err error)
 		Tiles:    nodeTiles{ctx, b.Reader},
 		Report:   func(ctx context.Context, r api.BackupReport) error { return n.report(ctx, url, r) },
 		Avoid:    avoid,
-		Close:    func() { c.Close() },
+		Close: func() {
+			stopWatching()
+			c.Close()
+		},
 		Write: func(ctx context.Context, w io.Writer, after *chain.Tree) (backups.Contents, error) {
 			contents, err := b.writeAfter(ctx, w, after)
 			if err == nil && b.epoch > last.Header.Epoch {
@@ -89,10 +95,27 @@ func (n *followedNodes) open(ctx context.Context) (_ *backups.Source, err error)
 	}, nil
 }
 
+// closeIfSilent closes a client once the node at an address has stopped answering, which ends the reads. They would
+// otherwise retry that node until --timeout, although the client has others.
+func closeIfSilent(ctx context.Context, c *client.Client, address string) {
+	node, err := c.On(address)
+	if err != nil || len(c.Addresses()) == 1 {
+		return
+	}
+	for err == nil && wait.For(ctx, time.Second) {
+		asking, cancel := context.WithTimeout(ctx, followPatience)
+		_, err = node.Status(asking)
+		cancel()
+	}
+	if ctx.Err() == nil {
+		c.Close()
+	}
+}
+
 // report is like sendReport, but uses only one address, which may be a proxy's. After a recovery, the other addresses
 // may reach another history.
 func (n *followedNodes) report(ctx context.Context, address string, r api.BackupReport) error {
-	ctx, cancel := context.WithTimeout(ctx, n.app.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*followPatience) // the next part waits meanwhile
 	defer cancel()
 	c, err := n.app.ConnectTo(ctx, []string{address}, client.Config{})
 	if err != nil {
