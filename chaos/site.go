@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/chaos/lab"
@@ -121,6 +122,7 @@ func (l *load) successor(names, addrs []string) *load {
 		Workload: l.Workload, names: names, addrs: addrs, rec: l.rec, seed: l.seed, people: l.people, noApprover: true,
 		client: l.client, source: l.source + "-after",
 	}
+	next.Pause = max(l.Pause, 25*time.Millisecond)                     // they only show that writes go on while the new nodes join
 	next.writing, next.stop = context.WithCancel(context.Background()) // Run ends every load
 	next.watching, next.stopWatches = context.WithCancel(context.Background())
 	for i := range max(l.Streams, 2) {

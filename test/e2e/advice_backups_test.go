@@ -10,7 +10,8 @@ import (
 
 func TestAdviceBackups(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, lab.Config{Nodes: 1, Environment: "staging", Principals: true})
+	policy := []byte("environment: staging\nkinds: {app.advice.followed: {risk: low}}\n")
+	c := startCluster(t, lab.Config{Nodes: 1, Environment: "staging", Principals: true, Policy: policy})
 	store := filepath.Join(t.TempDir(), "store")
 	a := c.advice(health.CodeBackupMissing)
 	a.healthy()
