@@ -55,4 +55,6 @@ spawn host2 "$serve"
 exonode ready --addr host1:7482 --wait
 replace 'promote host4' 'promote host1'
 run 'cluster promote'
-eventually voters 3
+# The status also lists the old site's nodes, which gossip remembers.
+three_voters() { exonode cluster members -o json | jq -e 'map(.suffrage | select(. != "none")) == ["voter", "voter", "voter"]'; }
+eventually three_voters
