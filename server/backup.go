@@ -26,10 +26,13 @@ func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return &api.Error{Code: api.BadField, Message: "invalid report: " + api.Blank(err.Error()), Hint: "docs/API.md lists the fields"}
 	}
-	if tracker, ok := s.cfg.Node.(nodeapi.BackupTracker); ok {
-		if err := tracker.TrackBackup(r.Context(), report); err != nil {
+	switch node := s.cfg.Node.(type) {
+	case nodeapi.BackupTracker:
+		if err := node.TrackBackup(r.Context(), report); err != nil {
 			return err
 		}
+	case nodeapi.CopyFinder:
+		node.NoteBackup()
 	}
 	if !report.Ended {
 		s.metrics.backup.SetToCurrentTime()

@@ -47,6 +47,8 @@ type CopyFinder interface {
 	// FindCopies looks for copies of the entries from first on that were redacted up to entry last. members is the result
 	// of Purged. It returns soon after ctx ends, and then says that the list is incomplete.
 	FindCopies(ctx context.Context, first, last uint64, members []MemberPurge) Copies
+	// NoteBackup notes that a caller has completed a backup. A BackupTracker gets the whole report instead.
+	NoteBackup()
 }
 
 // Promoter is a node that can make a standby a voter.
