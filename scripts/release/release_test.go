@@ -49,7 +49,7 @@ func TestDocuments(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if want := []string{"image: ${EXONODE_IMAGE:-exonode:1.2.3}", "image: exonode:1.2.3"}; !slices.Equal(images, want) {
+	if want := []string{"image: ${EXONODE_IMAGE:-exonode:1.2.3}", "image: exonode:1.2.3", "image: exonode:1.2.3"}; !slices.Equal(images, want) {
 		t.Errorf("the deployment files have %q, want %q", images, want)
 	}
 }
