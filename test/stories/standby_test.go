@@ -209,7 +209,7 @@ func TestClusterMovesToItsStandby(t *testing.T) {
 	})
 }
 
-// TestOldSiteComesBack lets a standby take over from a site that was only cut off, and that nobody has fenced.
+// TestOldSiteComesBack lets a standby take over from a site that was only cut off, and never fenced.
 func TestOldSiteComesBack(t *testing.T) {
 	withStandby(t, 3, func(t *sim.T, voters []*sim.Node, standby *sim.Node) {
 		final(t, standby, submit(t, voters[0], 5))
