@@ -355,7 +355,7 @@ verify-python: build ## test scripts/verify.py, which follows docs/FORMAT.md, al
 python-test: build ## test the Python client under faults, and its recipes with their frameworks (needs root; installs them with pip)
 	GO=$(GO) test/python/client.sh
 
-JS_PARTS ?= client transport silence outbox proofs browser stale lab guide
+JS_PARTS ?= client transport silence outbox customers proofs browser stale lab guide
 js-test: build ## test the packed JavaScript package, also under faults, and its guide (needs npm, openssl, PostgreSQL and Chromium; JS_PARTS=client)
 	test/js/run.sh $(BIN) $(JS_PARTS)
 

@@ -41,6 +41,13 @@ const StaleHeader = "Exonode-Stale"
 // Rehearsal is a reason of NotReady: the node runs with --rehearsal, and accepts no events. Continue at another address.
 const Rehearsal Reason = "rehearsal"
 
+// WorkspaceRate is a reason of QueueFull: the event's workspace exceeds the node's rate. Other workspaces can continue.
+const WorkspaceRate Reason = "workspace_rate"
+
+// PartialHeader is "true" in a batch or a stream whose events are independent. A node then refuses only the events above
+// their workspace's rate. Otherwise it refuses the whole batch, or slows the stream down.
+const PartialHeader = "Exonode-Partial"
+
 // NotUTF8 is a reason of Malformed: convert the text to UTF-8.
 const NotUTF8 Reason = "not_utf8"
 

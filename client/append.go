@@ -3,9 +3,11 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 )
 
@@ -26,11 +28,33 @@ func (c *Client) Append(ctx context.Context, ev chain.Event) (Ack, error) {
 		c.answered(ev.Kind, Ack{}, err)
 		return Ack{}, err
 	}
-	l := c.pick()
-	l.push(k)
-	ack, err := c.await(ctx, l, k)
+	ack, err := c.sendOn(ctx, c.roads.forCall(k), k)
+	if errors.Is(err, errAboveRate) {
+		k.settled = false
+		ack, err = c.sendOn(ctx, c.roads.own(workspaceOf(k)), k)
+	}
 	c.answered(ev.Kind, ack, err)
 	return ack, err
+}
+
+// sendOn makes a call on a road, and then leaves the road.
+func (c *Client) sendOn(ctx context.Context, r ticket, k *call) (Ack, error) {
+	defer c.roads.leave(r)
+	l := r.pick()
+	l.push(k)
+	return c.await(ctx, l, k)
+}
+
+// workspaceOf returns the workspace of some calls, or "" if they have several.
+func workspaceOf(calls ...*call) (workspace string) {
+	for _, k := range calls {
+		next := cmp.Or(k.key.Workspace, api.DefaultWorkspace)
+		if workspace != "" && next != workspace {
+			return ""
+		}
+		workspace = next
+	}
+	return workspace
 }
 
 // AppendBatch submits events in order on one stream, waits for all of them, and returns their
@@ -48,7 +72,9 @@ func (c *Client) AppendBatch(ctx context.Context, events []chain.Event) []Result
 			pushed = append(pushed, calls[i])
 		}
 	}
-	l := c.pick()
+	r := c.roads.own(workspaceOf(pushed...))
+	defer c.roads.leave(r)
+	l := r.pick()
 	l.push(pushed...)
 	for i, k := range calls {
 		if k != nil {
@@ -103,7 +129,8 @@ func (c *Client) recycle(k *call) {
 	c.calls.Put(k)
 }
 
-// await waits for a pushed call, recycles it, and verifies its acknowledgement if it has an event.
+// await waits for a pushed call, recycles it, and verifies its acknowledgement if it has an event. After
+// errAboveRate, the caller still owns the call.
 func (c *Client) await(ctx context.Context, l *lane, k *call) (Ack, error) {
 	select {
 	case <-k.done:
@@ -113,6 +140,9 @@ func (c *Client) await(ctx context.Context, l *lane, k *call) (Ack, error) {
 		}
 		<-k.done
 	}
+	if errors.Is(k.err, errAboveRate) {
+		return Ack{}, k.err
+	}
 	ack := k.ack
 	err := k.err
 	event := k.event
@@ -121,15 +151,4 @@ func (c *Client) await(ctx context.Context, l *lane, k *call) (Ack, error) {
 		err = c.verifyAck(ctx, event, ack)
 	}
 	return ack, err
-}
-
-// pick returns the lane with the fewest pending calls.
-func (c *Client) pick() *lane {
-	best := c.lanes[0]
-	for _, l := range c.lanes[1:] {
-		if l.load.Load() < best.load.Load() {
-			best = l
-		}
-	}
-	return best
 }

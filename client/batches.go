@@ -19,6 +19,8 @@ type batchStream struct {
 	ctx   context.Context
 	ep    *endpoint
 	queue chan []byte // the messages of Send
+	// aboveRate is called while the node has the stream wait for a workspace's rate.
+	aboveRate func(error)
 	// Receive owns these: the encoded events without an answer, and the size of a call, which a proxy may lower.
 	pending []byte
 	limit   int
@@ -46,7 +48,7 @@ func (s *batchStream) Receive(acks []framed.Ack) ([]framed.Ack, error) {
 		err = fromConnect(err)
 		switch {
 		case api.CodeOf(err) == api.QueueFull: // wait, as a node's stream does
-			if err := sleep(s.ctx, max(retryAfter(err), time.Millisecond)); err != nil {
+			if err := s.wait(err); err != nil {
 				return nil, err
 			}
 		case api.CodeOf(err) == api.TooLarge && events > 1:
@@ -64,6 +66,16 @@ func (s *batchStream) Receive(acks []framed.Ack) ([]framed.Ack, error) {
 			return appendAcks(acks, res.Msg.GetAcks())
 		}
 	}
+}
+
+// wait pauses after a refusal.
+func (s *batchStream) wait(refusal error) error {
+	pause := max(retryAfter(refusal), time.Millisecond)
+	if api.ReasonOf(refusal) == api.WorkspaceRate {
+		s.aboveRate(refusal)
+		pause = min(pause, rateRetry)
+	}
+	return sleep(s.ctx, pause)
 }
 
 // fill waits until an event is pending. It then takes the queued messages, until there are enough for a call.

@@ -13,6 +13,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/internal/auditrun"
@@ -29,7 +30,7 @@ type Client struct {
 	name      string // identifies this client to the cluster: only it can get its permits again
 	http      *http.Client
 	endpoints []*endpoint
-	lanes     []*lane
+	roads     *roads
 	detector  *proxyDetector
 	ownHTTP   *transport // nil if the caller provided one
 	audited   bool       // `exonode audit run` started this process
@@ -39,6 +40,8 @@ type Client struct {
 
 	// current is the index of the endpoint that unary calls try first.
 	current atomic.Uint32
+	// writing is the index of the endpoint to which a lane has last moved on. New lanes start there.
+	writing atomic.Uint32
 	// seen is the largest chain size that a node has reported to this client. Session reads ask for
 	// it.
 	seen atomic.Uint64
@@ -122,22 +125,14 @@ func New(cfg Config) (*Client, error) {
 		c.away = true
 		c.cfg.RetryFor = awayFor
 	}
-	lanes := 1
-	if cfg.Spread {
-		lanes = len(c.endpoints)
-	}
-	for i := range lanes {
-		c.lanes = append(c.lanes, &lane{c: c, start: i, wake: make(chan struct{}, 1)})
-	}
+	c.roads = newRoads(c)
 	return c, nil
 }
 
 // Close ends the streams and waits for the client's goroutines. Events without an acknowledgement
 // fail with an [*IncompleteError] that wraps ErrClosed. Close may be called more than once.
 func (c *Client) Close() error {
-	for _, l := range c.lanes {
-		l.close()
-	}
+	c.roads.close()
 	c.cancel()
 	c.wg.Wait()
 	if c.ownHTTP != nil {
@@ -182,6 +177,9 @@ const userAgent = "exonode-go/0.4.0 rules/7"
 // authorizeRequest adds the caller's token and the client's version to a request.
 func (c *Client) authorizeRequest(r *http.Request) error {
 	r.Header.Set("User-Agent", userAgent)
+	if r.Context().Value(sharedLaneKey{}) != nil {
+		r.Header.Set(api.PartialHeader, "true")
+	}
 	var token string
 	if c.cfg.Token != nil {
 		var err error

@@ -92,8 +92,9 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 		return nil, errors.Join(fmt.Errorf("client: open the durable queue: %w", err), q.Close())
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
+	r := c.roads.own("")
 	d := &Durable{
-		c: c, lane: c.pick(), q: q, dir: dir, number: number, opt: opt,
+		c: c, lane: r.pick(), q: q, dir: dir, number: number, opt: opt,
 		cancel: cancel, ended: make(chan struct{}), progress: make(chan struct{}),
 	}
 	if d.opt.DeadLetter == nil {
@@ -101,6 +102,7 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 	}
 	go func() {
 		defer close(d.ended)
+		defer c.roads.leave(r)
 		err := d.run(ctx)
 		d.update(func() { d.err = err })
 	}()

@@ -43,7 +43,9 @@ type call struct {
 // a stream is open, a second goroutine receives. Between two streams nothing is in flight.
 type lane struct {
 	c     *Client
-	start int // the endpoint to try first
+	start int // the endpoint to try first, with Config.Spread
+	// shared is set on the shared road. A call above its workspace's rate then ends with errAboveRate.
+	shared bool
 
 	// load counts calls that are neither settled nor dropped.
 	load atomic.Int64
@@ -61,7 +63,7 @@ type lane struct {
 	// hold stops sending until inflight is empty, and then for at least pause.
 	hold  bool
 	pause time.Duration
-	// progress counts the answers that settled a call.
+	// progress counts the answers that settled a call, or asked to wait for the rate.
 	progress uint64
 	started  bool
 	closed   bool
@@ -144,10 +146,16 @@ func (l *lane) failLocked(last, cause error, calls ...*call) {
 // run keeps a stream open while there are calls to send.
 func (l *lane) run() {
 	ctx := l.c.ctx
+	if l.shared {
+		ctx = context.WithValue(ctx, sharedLaneKey{}, true)
+	}
 	n := len(l.c.endpoints)
 	pace := pacer{rand: l.c.cfg.Rand}
 	tried := make([]Attempt, 0, n)
 	at := l.start
+	if !l.c.cfg.Spread {
+		at = int(l.c.writing.Load())
+	}
 	failures := 0 // since the last progress
 	for l.awaitWork(ctx) {
 		ep := l.c.endpoints[at%n]
@@ -156,6 +164,10 @@ func (l *lane) run() {
 		opened, err := l.session(ctx, ep, used)
 		if ctx.Err() != nil {
 			break
+		}
+		if api.ReasonOf(err) == api.WorkspaceRate {
+			l.awaitRate(ctx, err)
+			continue
 		}
 		l.c.noteSilence(err)
 		served := l.answered() != before
@@ -175,6 +187,7 @@ func (l *lane) run() {
 			l.c.current.CompareAndSwap(uint32(at), uint32((at+1)%n))
 		}
 		at = (at + 1) % n
+		l.c.writing.Store(uint32(at))
 		if waiting == 0 {
 			continue
 		}
@@ -216,6 +229,13 @@ func (l *lane) trouble() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.failure
+}
+
+// hasCalls reports whether any calls are queued or in flight, even dropped ones.
+func (l *lane) hasCalls() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.queue.len()+l.inflight.len() > 0
 }
 
 func (l *lane) answered() uint64 {
@@ -303,7 +323,8 @@ func (l *lane) answer(settled []*call, acks []framed.Ack, ep *endpoint) ([]*call
 		failed := a.Err
 		open := k.sent // an earlier attempt may have committed the event
 		k.sent = k.sent || failed == nil || !didNothing(failed)
-		if failed != nil {
+		moves := l.shared && failed != nil && failed.Reason == api.WorkspaceRate
+		if failed != nil && !moves {
 			switch classifyAck(failed) {
 			case later:
 				l.hold = true
@@ -324,10 +345,13 @@ func (l *lane) answer(settled []*call, acks []framed.Ack, ep *endpoint) ([]*call
 			continue
 		}
 		k.ack = Ack{Key: k.key, Sequence: a.Sequence, Hash: a.Hash, Time: a.Time, Duplicate: a.Duplicate, Verdict: a.Verdict}
-		if failed == nil {
+		switch {
+		case failed == nil:
 			seen = max(seen, k.ack.Sequence+1)
 			l.settleLocked(k, nil)
-		} else {
+		case moves:
+			l.settleLocked(k, errAboveRate)
+		default:
 			l.settleLocked(k, lastWord(k, failed, open))
 		}
 		settled = append(settled, k)

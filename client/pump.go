@@ -55,7 +55,9 @@ func (c *Client) Pump(ctx context.Context, events iter.Seq2[chain.Event, error],
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	p := &pump{c: c, opt: opt, lane: c.pick(), window: make(chan pumped, opt.Window)}
+	r := c.roads.own("")
+	defer c.roads.leave(r)
+	p := &pump{c: c, opt: opt, lane: r.pick(), window: make(chan pumped, opt.Window)}
 	drained := make(chan error, 1)
 	go func() {
 		err := p.drain(ctx)

@@ -27,6 +27,9 @@ func (l *lane) session(ctx context.Context, ep *endpoint, used *Credential) (ope
 		}
 		return false, fromConnect(err)
 	}
+	if batches, ok := stream.(*batchStream); ok {
+		batches.aboveRate = l.noteRate
+	}
 	received := make(chan error, 1)
 	go func() {
 		received <- l.receive(ctx, stream, ep)

@@ -61,6 +61,8 @@ type Destination struct {
 	// Skipped counts the entries whose content or size the receiver refused, over the same time. LastSkipped describes the last.
 	Skipped     uint64
 	LastSkipped string
+	// AllWorkspaces is set if the filter names no workspace.
+	AllWorkspaces bool
 }
 
 // CheckpointStatus is a node's view of the log's checkpoints.
@@ -142,7 +144,7 @@ func fromStatus(m *exonodev1.StatusResponse, address string) Status {
 			Name: d.GetName(), Target: d.GetTarget(), Sending: d.GetSending(),
 			Next: d.GetNextSequence(), Behind: d.GetBehind(), Lag: d.GetLag().AsDuration(), Problem: d.GetProblem(),
 			Settings: d.GetSettings(), TooLarge: d.GetTooLarge(), NeededSize: d.GetNeededSize(),
-			Skipped: d.GetSkipped(), LastSkipped: d.GetLastSkipped(),
+			Skipped: d.GetSkipped(), LastSkipped: d.GetLastSkipped(), AllWorkspaces: d.GetAllWorkspaces(),
 		})
 	}
 	if h, err := fromHead(m.GetHead()); err == nil {

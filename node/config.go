@@ -160,6 +160,10 @@ type API struct {
 	Anonymous string
 	// PublicLog serves checkpoints and tiles without a token.
 	PublicLog bool
+	// PrivateMetrics requires a token for /metrics.
+	PrivateMetrics bool `json:",omitempty"`
+	// WorkspaceRate is the most events per second that the node accepts for one workspace. 0 is unlimited.
+	WorkspaceRate int `json:",omitempty"`
 	// KubernetesAccount is the directory of a service account, with the files token and ca.crt. The node uses it to
 	// verify the ID tokens of that account's issuer. It may be empty.
 	KubernetesAccount string `json:",omitempty"`
@@ -253,6 +257,7 @@ func (c *Config) validate() error {
 	}{
 		{"--bootstrap-expect", int64(c.Discovery.Expect), maxExpect},
 		{"--max-payload", int64(c.Limits.Payload), maxPayload},
+		{"--workspace-rate", int64(c.API.WorkspaceRate), 1_000_000},
 		{"--queue-events", int64(c.Limits.QueueEvents), math.MaxInt64},
 		{"--queue-bytes", int64(c.Limits.QueueBytes), math.MaxInt64},
 		{"--scrub-interval", int64(c.Storage.Repair.ScrubInterval), math.MaxInt64},

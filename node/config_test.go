@@ -36,6 +36,8 @@ func TestConfigHash(t *testing.T) {
 		"open API":      func(c *Config) { c.API.Open = true },
 		"anonymous":     func(c *Config) { c.API.Anonymous = "admin" },
 		"public log":    func(c *Config) { c.API.PublicLog = true },
+		"rate":          func(c *Config) { c.API.WorkspaceRate = 1 },
+		"metrics":       func(c *Config) { c.API.PrivateMetrics = true },
 		"no cosigning":  func(c *Config) { c.Checkpoints.Off = true },
 		"witnesses":     func(c *Config) { c.Checkpoints.Witnesses = &checkpoint.Policy{Quorum: checkpoint.NoQuorum} },
 		"witnessed log": func(c *Config) { c.Checkpoints.WitnessLogs = []checkpoint.Key{{Name: "other"}} },

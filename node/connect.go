@@ -161,6 +161,7 @@ func (n *Node) connect() (err error) {
 	reports := sharing(n.net, "backups", datadir.BackupsFile, func(r backedup.Record) backedup.Record { return n.operator.backups.Add(r) })
 	n.operator.backups = backedup.Open(reports, n.faults.Now)
 	n.net.stats = serve(trans, n.id, methodStats, n.operator.localStats)
+	n.operator.busiest = serve(trans, n.id, methodBusiest, n.operator.busiestHere)
 	n.operator.keptCopies = serve(trans, n.id, methodKeeps, n.operator.keptCopiesHere)
 	n.operator.refill = serve(trans, n.id, methodRefill, n.operator.refillHere)
 	n.operator.transfer = acts.AtLeader(n.Acts, methodTransfer, n.operator.transferHere)
@@ -187,6 +188,9 @@ func (n *Node) connect() (err error) {
 		Latency:     clusterLatency(n.operator, &n.metrics.recentCommits),
 		History:     n.history,
 		Rehearsal:   n.cfg.Rehearsal,
+
+		PrivateMetrics: n.cfg.API.PrivateMetrics,
+		WorkspaceRate:  n.cfg.API.WorkspaceRate,
 	}))
 	return err
 }

@@ -50,6 +50,7 @@ type operator struct {
 	transfer    acts.Operation[string, struct{}]
 	promote     acts.Operation[string, struct{}]
 	purged      memberCall[uint64, purge.State]
+	busiest     memberCall[struct{}, []nodeapi.WorkspaceLoad]
 	keptCopies  memberCall[uint64, keptCopies]
 	refill      memberCall[refillRequest, api.Refilled]
 

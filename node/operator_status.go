@@ -157,6 +157,7 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 				if m.Leader {
 					status.WebhookFailure = s.Webhook
 					lags = s.Standbys
+					status.Busiest, _ = o.busiest(ctx, m.NodeID, struct{}{}) // an older leader doesn't count them
 				}
 			}
 		})
@@ -168,6 +169,14 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	addLags(status.Members, lags)
 	o.store.addBehind(ctx, status.Members, o.faults.Now())
 	o.net.addMismatches(status)
+}
+
+// methodBusiest is the call that asks the leader for the busiest workspaces.
+const methodBusiest = "busiest"
+
+// busiestHere serves methodBusiest.
+func (o *operator) busiestHere(context.Context, struct{}) ([]nodeapi.WorkspaceLoad, error) {
+	return o.pipeline.Busiest(), nil
 }
 
 // addLags sets Lacks for the standbys that the leader has measured.

@@ -161,6 +161,11 @@ class Note:
             signed = True
         return signed
 
+    def time_of(self, key: Key) -> int:
+        """Returns the newest time in the cosignatures of a key for which signed_by is true."""
+        own = (signature for name, key_id, signature in self.signatures if (name, key_id) == (key.name, key.id))
+        return max(int.from_bytes(signature[:8], "big") for signature in own)
+
 
 class Voters:
     """The voters whose signatures make the chain's own checkpoints final (section 11)."""
@@ -248,8 +253,8 @@ class Policy:
         threshold, members = value
         return sum(self.reached(m, cosigned) for m in members) >= threshold
 
-    def judge(self, note: Note) -> None:
-        """Requires the signatures that the policy asks for, and prints the signers."""
+    def judge(self, note: Note) -> list[int]:
+        """Requires the signatures that the policy asks for, and prints the signers. Returns their cosignatures' times."""
         by_log = [note.signed_by(key) for key in self.logs if key.name == note.origin]
         cosigned = [name for name, key in self.witnesses().items() if note.signed_by(key)]
         who = ", ".join(cosigned) or "nobody"
@@ -259,3 +264,4 @@ class Policy:
              "the checkpoint lacks cosignatures for the policy's quorum; it has those of %s", who)
         print("checkpoint of %s, %d entries, root %s: signed by the log, cosigned by %s"
               % (note.origin, note.size, note.root.hex(), who))
+        return [note.time_of(self.witnesses()[name]) for name in cosigned]

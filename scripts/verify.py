@@ -1025,6 +1025,9 @@ class Extract:
         self.withheld = 0
         self.views: set[bool] = set()  # whether the entries have VIEW
         self.redactions: dict[int, int] = {}  # the first one, by its target
+        self.reasons: dict[int, Any] = {}  # of those redactions
+        self.epochs: set[int] = set()
+        self.newest = 0  # the latest time of any entry
         self.losses: list[tuple[int, range]] = []
         self.sweeps: list[tuple[int, Fields]] = []
         need(lines[-1].startswith('{"size":'), "the extract is truncated, or data follows its last line")  # 10
@@ -1066,7 +1069,9 @@ class Extract:
         beside = checked_beside(kind, envelope, base64_bytes(encoded_beside)) if encoded_beside else {}  # 5
         header = with_names(header, envelope, beside)
         if kind == "chain.redact":  # 6
-            self.redactions.setdefault(redaction_target(sequence, envelope), sequence)
+            target = redaction_target(sequence, envelope)
+            self.redactions.setdefault(target, sequence)
+            self.reasons.setdefault(target, json.loads(envelope["payload"]).get("reason"))
         elif kind == "chain.loss":
             self.losses += [(sequence, lost) for lost in lost_ranges(sequence, envelope)]
         elif kind == "chain.expire":
@@ -1089,6 +1094,8 @@ class Extract:
             name = contradicted(self.filter, header, sequence in self.lacking)  # 8
             need(name is None, "it contradicts the claimed filter %s", name)
             self.entries[sequence] = header["time"], header["client time"]
+        self.epochs.add(header["epoch"])
+        self.newest = max(self.newest, header["time"])
         self.push(1, leaf_hash(data))
         self.head = header_hash(data)
 
@@ -1130,6 +1137,67 @@ class Expect(NamedTuple):
     complete: bool = False
     start: str = ""
     end: str = ""
+    kept: tuple[tuple[str, float], ...] = ()  # kinds, and the seconds for which their content must be kept
+
+
+UNMET = "the extract does not prove what you expect: "
+RESTORED = "the log was restored or recovered, so events may have been lost"
+DAY = 86400
+PERIOD_UNITS = [("y", "year", 365 * DAY), ("mo", "month", 30 * DAY), ("w", "week", 7 * DAY), ("d", "day", DAY),
+                ("h", "hour", 3600), ("min", "minute", 60), ("s", "second", 1)]
+
+
+def number_of(number: int, noun: str) -> str:
+    return "%d %s%s" % (number, noun, "" if number == 1 else "s")
+
+
+def other_epoch(origin: str, other: str) -> bool:
+    return origin != other and origin.rpartition("/")[0] == other.rpartition("/")[0]
+
+
+def signed_at(extract: Extract, cosigned: list[int]) -> int:
+    """Returns the time up to which ages run. cosigned has the times of the trusted cosignatures, in seconds."""
+    earliest = min(((seconds + 1) * 10**9 for seconds in cosigned if seconds), default=0)
+    return min(max(earliest, extract.newest), time.time_ns() + 300 * 10**9)
+
+
+def no_content(events: list[tuple[int, int]], signed: int) -> Fields:
+    """Returns the member `no_content` for some times and sequences."""
+    committed, sequence = max(events)
+    return {"events": len(events), "newest": sequence, "time": timestamp(committed), "age_seconds": max(signed - committed, 0) // 10**9}
+
+
+def no_content_text(found: Fields, detail: str = "") -> str:
+    age = found["age_seconds"]
+    _, unit, length = next(unit for unit in PERIOD_UNITS if unit[2] <= min(max(age, 1), DAY))
+    which = "%d events have no content%s, and the newest of them" % (found["events"], detail)
+    if found["events"] == 1:
+        which = "1 event has no content%s, and it" % detail
+    return "%s (entry %d) was %s old when the log was signed" % (which, found["newest"], number_of(age // length, unit))
+
+
+def check_content(extract: Extract, expect: Expect, signed: int) -> Fields:
+    """Fails if content is missing within its expected period. Returns the members `no_content` and `erasure_reasons`."""
+    narrowest_first = sorted(expect.kept, key=lambda item: (item[0].endswith("*"), -len(item[0])))
+    early, unstated = [], []
+    for sequence, gone in extract.lacking.items():
+        if extract.fates[sequence] == "redacted":
+            continue
+        period = next((seconds for kinds, seconds in narrowest_first if includes(kinds, gone.names[0][2])), None)
+        if period is None:
+            unstated.append((gone.time, sequence))
+        elif max(signed - gone.time, 0) < period * 10**9:
+            early.append((gone.time, sequence))
+    if early:
+        raise Bad(UNMET + no_content_text(no_content(early, signed), " within the period that you expect"))
+    members: Fields = {}
+    if unstated:
+        members["no_content"] = no_content(unstated, signed)
+    given = [reason for target, reason in extract.reasons.items() if extract.fates.get(target) == "redacted"]
+    reasons = list(dict.fromkeys(reason for reason in given if reason and isinstance(reason, str)))
+    if reasons:
+        members["erasure_reasons"] = reasons[:10]
+    return members
 
 
 def unbroken_span(extract: Extract) -> Optional[Fields]:
@@ -1179,28 +1247,46 @@ def span_text(span: Fields) -> str:
 def check_expected(result: Fields, expect: Expect) -> None:
     if expect == Expect():
         return
-    unmet = "the extract does not prove what you expect: "
-    need(result["trusted"], unmet + "without a trust file, it proves nothing")
+    need(result["trusted"], UNMET + "without a trust file, it proves nothing")
     workspace = result["selection"].get("filter", {}).get("workspace")
-    need(expect.workspace in ("", workspace), unmet + "it is not of the workspace %r", expect.workspace)
+    need(expect.workspace in ("", workspace), UNMET + "it is not of the workspace %r", expect.workspace)
     if not (expect.complete or expect.start or expect.end):
         return
-    span: Fields = some(result["proven"], unmet + "it has no proof that it is complete")
+    span: Fields = some(result["proven"], UNMET + "it has no proof that it is complete")
     need(span.get("workspace", "") == expect.workspace,
-         unmet + "it is complete only for the workspace %r; if that is yours, pass --expect-workspace", workspace)
+         UNMET + "it is complete only for the workspace %r; if that is yours, pass --expect-workspace", workspace)
     need(span.get("from", "") <= expect.start < span["to"] and expect.end <= span["to"],
-         unmet + "it is proven complete only %s", span_text(span))
+         UNMET + "it is proven complete only %s", span_text(span))
+
+
+def check_signatures(note: Note, policy: Policy) -> list[int]:
+    """Returns the times of the trusted cosignatures."""
+    try:
+        return policy.judge(note)
+    except Bad as bad:
+        origins = [key.name for key in policy.logs]
+        if note.origin not in origins and any(other_epoch(note.origin, origin) for origin in origins):
+            raise Bad("%s; the trust file is from another epoch: %s; ask the provider what happened, "
+                      "and for the trust file from the time of this extract" % (bad, RESTORED))
+        raise Bad("%s; if the cluster's keys or nodes have changed, use the trust file from the time of this extract" % bad)
+
+
+def restored(new: Extract, old: Optional[Extract]) -> bool:
+    """Reports whether an epoch has begun since the previous extract, or else since the start of a complete one."""
+    if old:
+        return other_epoch(old.note.origin, new.note.origin)
+    if not new.complete:
+        return False
+    last = new.tallies[-1][1]
+    return last > min(new.epochs) or "start" not in new.complete and last % 10000 != 0
 
 
 def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optional[str],
                    expect: Expect = Expect(), allow_later_start: bool = False) -> Fields:
     """Returns what the extract proves."""
     new = Extract(lines)
-    try:
-        if policy:
-            policy.judge(new.note)  # 15
-    except Bad as bad:
-        raise Bad("%s; if the cluster's keys or nodes have changed, use the trust file from the time of this extract" % bad)
+    cosigned = check_signatures(new.note, policy) if policy else []  # 15
+    old = None if previous is None else read_previous(previous)
     selected, fates = new.selected, list(new.fates.values())
     unbroken = (selected and selected[-1] - selected[0] + 1 == len(selected) and "partial" not in new.selection
                 and new.filter.keys() <= {"time_from", "time_to"})
@@ -1211,20 +1297,36 @@ def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optiona
         "proven": unbroken_span(new) if unbroken else None,
         **{fate: fates.count(fate) for fate in ("redacted", "expired", "lost")}, "withheld": new.withheld,
         "unexplained": [sequence for sequence, fate in new.fates.items() if fate == "unexplained"],
-        "previous": None if previous is None else compare_extracts(previous, new, allow_later_start or bool(expect.start)),
+        "previous": None if old is None else continued(old, new, allow_later_start or bool(expect.start)),
     }
     if new.complete:
         result.update(proven=tallied_span(new), tallied=True)
+    if restored(new, old):
+        result["restored"] = True
     check_expected(result, expect)
+    result.update(check_content(new, expect, signed_at(new, cosigned)))
     return result
 
 
-def compare_extracts(previous: str, new: Extract, may_start_later: bool) -> Fields:
+def read_previous(previous: str) -> Extract:
     try:
         with open(previous, "rb") as file:
-            old = Extract(some(read_extract(chunks(file)), "it is not an extract"))
+            return Extract(some(read_extract(chunks(file)), "it is not an extract"))
     except Bad as bad:
         raise Bad("the previous extract: %s" % bad)
+
+
+def continued(old: Extract, new: Extract, may_start_later: bool) -> Fields:
+    """Returns the member `previous`."""
+    try:
+        return compare_extracts(old, new, may_start_later)
+    except Bad as bad:
+        if restored(new, old):
+            raise Bad("%s; the two are from different epochs: %s" % (bad, RESTORED))
+        raise
+
+
+def compare_extracts(old: Extract, new: Extract, may_start_later: bool) -> Fields:
     need(old.chain == new.chain, "the previous extract belongs to another chain")  # 16
     need(old.size <= new.size, "the previous extract's checkpoint has %d entries, but this one only %d", old.size, new.size)  # 17
     size, root = (new.size, new.note.root) if old.size == new.size else new.previous or (None, None)
@@ -1251,13 +1353,25 @@ def claims_period(result: Fields) -> bool:
     return not TIME_FILTERS.isdisjoint(result["selection"].get("filter", {}))
 
 
-def completeness(result: Fields) -> str:
+def caveats(result: Fields) -> Iterator[str]:
+    """Yields everything that the reader doesn't get, although the extract is valid."""
+    if "no_content" in result:
+        yield no_content_text(result["no_content"])
+    if result["redacted"]:
+        yield "the provider has erased the content of " + number_of(result["redacted"], "event")
+    if "restored" in result:
+        yield RESTORED
+
+
+def completeness(result: Fields, expect: Expect) -> str:
     """Says how far the extract proves that nothing was left out."""
     span = result["proven"]
     if "tallied" in result and result["trusted"]:
-        return ("proved: the extract is complete. It has every event of the workspace %s that the log holds %s, with %d payloads absent "
-                "without an explanation; denials and requests for approval aren't covered"
-                % (quoted(span["workspace"]), span_text(span), len(result["unexplained"])))
+        content = "%d payloads absent without an explanation" % len(result["unexplained"])
+        if expect.kept and "no_content" not in result:
+            content = "its content for as long as you expect"
+        return ("proved: the extract is complete. It has every event of the workspace %s that the log holds %s, with %s; "
+                "denials and requests for approval aren't covered" % (quoted(span["workspace"]), span_text(span), content))
     if "tallied" in result:
         return "not proved: that nothing was left out. The extract only agrees with its own tallies"
     if claims_period(result) and span:
@@ -1272,11 +1386,13 @@ def completeness(result: Fields) -> str:
 
 
 def describe_extract(result: Fields, expect: Expect = Expect()) -> Iterator[str]:
+    if caveat := "; ".join(caveats(result)):
+        yield "missing: " + caveat
     if result["unbroken"] and expect.end:
         yield "proved: no entry of the period that you expect is missing"
     leads = claims_period(result) or "tallied" in result
     if leads:
-        yield completeness(result)
+        yield completeness(result, expect)
     if "tallied" in result and result["trusted"]:
         yield ("you still trust: a quorum of the signing nodes. A false count would be in the log, where any full verification finds it. "
                "They could also cut the log back, or sign a second one for you. "
@@ -1292,9 +1408,10 @@ def describe_extract(result: Fields, expect: Expect = Expect()) -> Iterator[str]
         yield "warning: the extract is consistent, but without --trust, anyone could have made it up"
     yield "%s: each entry is in the log, unchanged" % proved
     if not leads:
-        yield completeness(result)
+        yield completeness(result, expect)
     if previous := result["previous"]:
-        yield "%s: the log has only grown since the previous extract, at size %d" % (proved, previous["size"])
+        how = "still has the entries of" if "restored" in result else "has only grown since"
+        yield "%s: the log %s the previous extract, at size %d" % (proved, how, previous["size"])
         yield "previous extract: %(kept)d of its entries are in this one" % previous
         if previous["earlier"]:
             yield ("not compared: its other %(earlier)d entries. That this extract starts later is only the exporter's claim: "
@@ -1302,9 +1419,13 @@ def describe_extract(result: Fields, expect: Expect = Expect()) -> Iterator[str]
     for fate in ("redacted", "expired", "lost"):
         if result[fate]:
             yield "%s: %d payloads" % (fate, result[fate])
+    for reason in result.get("erasure_reasons", []):
+        yield "the provider gave this reason for an erasure: " + json.dumps(reason[:200])
     if result["withheld"]:
         yield "warning: %(withheld)d payloads are marked as withheld. Anyone can add that mark, and only period reports use it" % result
-    if result["unexplained"]:
+    if result["unexplained"] and "no_content" not in result:
+        yield "absent, but older than the period that you expect: %d payloads" % len(result["unexplained"])
+    elif result["unexplained"]:
         yield ("unexplained: the payloads of entries %s are absent. They may have expired by a sweep that you may not see, "
                "or someone may have removed them" % ", ".join(map(str, result["unexplained"])))
 
@@ -1361,6 +1482,29 @@ def time_argument(value: str) -> str:
     raise argparse.ArgumentTypeError("%r is not a date such as 2026-05-01, or a time such as 2026-05-01T12:00:00Z" % value)
 
 
+def period_seconds(text: str) -> Optional[float]:
+    if text == "forever":
+        return float("inf")
+    units = {name: length for short, word, length in PERIOD_UNITS for name in (short, word, word + "s")}
+    parts = re.findall(r"([0-9]+) *([a-z]+)", text)
+    if not re.fullmatch(r"([0-9]{1,9} *[a-z]+ *)+", text) or any(unit not in units for _, unit in parts):
+        return None
+    return sum(int(number) * units[unit] for number, unit in parts)
+
+
+def kept_argument(value: str) -> list[tuple[str, float]]:
+    items = []
+    for item in value.split(","):
+        kinds, has_kinds, words = item.rpartition("=")
+        kinds = kinds.strip() if has_kinds else "*"
+        seconds = period_seconds(words.strip().lower())
+        if seconds is None or not re.fullmatch(r"\*|([a-z0-9_-]+\.)+(\*|[a-z0-9_-]+)", kinds):
+            raise argparse.ArgumentTypeError('%r is no period for content: want one such as "13 months", "90d", "5min" or "forever", '
+                                             'or "debug.*=30 days" for some kinds' % item)
+        items.append((kinds, seconds))
+    return items
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("export", nargs="?", help="an export of the whole chain, or an extract (`exonode export`)")
@@ -1374,6 +1518,8 @@ def main() -> int:
     parser.add_argument("--expect-from", metavar="TIME", type=time_argument,
                         help="the start of the expected period (default: the log's start); implies --expect-complete")
     parser.add_argument("--expect-to", metavar="TIME", type=time_argument, help="its end, which is exclusive; implies --expect-complete")
+    parser.add_argument("--expect-kept", metavar="[KIND=]PERIOD", type=kept_argument, action="append", default=[],
+                        help="fail if a younger event lacks its content without a recorded erasure; may be repeated")
     parser.add_argument("--json", action="store_true", help="print what the extract proves as JSON")
     parser.add_argument("--trust", metavar="FILE", help="the trust file (`exonode trust export`)")
     parser.add_argument("--policy", help=argparse.SUPPRESS)  # the former name of --trust
@@ -1383,7 +1529,10 @@ def main() -> int:
     args.policy = args.trust or args.policy
     if not args.export and (args.checkpoint or not args.receipt):
         parser.error("give an export, or only --receipt")
-    expect = Expect(args.expect_workspace or "", args.expect_complete, args.expect_from or "", args.expect_to or "")
+    kept = tuple(itertools.chain(*args.expect_kept))
+    if len(dict(kept)) < len(kept):
+        parser.error("--expect-kept has two periods for the same kinds")
+    expect = Expect(args.expect_workspace or "", args.expect_complete, args.expect_from or "", args.expect_to or "", kept)
     if any(expect) and not args.policy:
         parser.error("the --expect flags need --trust: without a trust file, nothing is proven")
     if expect.end and expect.end <= expect.start:

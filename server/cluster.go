@@ -3,10 +3,12 @@ package server
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
 
@@ -35,6 +37,10 @@ func (s *service) status(ctx context.Context, ask bool) (Status, error) {
 	if why := api.AsError(s.node.Ready()); why != nil {
 		status.Ready = false
 		status.NotReady = why.Message
+	}
+	if v := s.node.visibility(ctx); v.rights != nil && !v.oversees("") {
+		hidden := func(w nodeapi.WorkspaceLoad) bool { return !v.covers(chain.Filter{Workspace: w.Workspace}) }
+		status.Busiest = slices.DeleteFunc(status.Busiest, hidden)
 	}
 	if s.node.limited(ctx) {
 		status = nodeapi.ForFailover(status)

@@ -101,7 +101,7 @@ func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
 		}
 		items = append(items, more...)
 	}
-	outcomes, err := s.record(ctx, from, items, false)
+	outcomes, err := s.record(ctx, from, items, false, s.rates)
 	if err != nil {
 		return err
 	}

@@ -200,7 +200,7 @@ func (s *service) deliver(ctx context.Context, hook *Hook, h http.Header, body [
 	if err != nil {
 		return nil, err
 	}
-	return s.record(ctx, from, items, true)
+	return s.record(ctx, from, items, true, nil) // without the rate, since some senders never retry
 }
 
 // sender returns the principal of a request to a hook without a signature.

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/intake"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 const (
@@ -79,8 +80,8 @@ type outcome struct {
 	unreadable *api.Error
 }
 
-// record submits a request's records in order. If keep is set, those that can't be read are recorded too.
-func (s *service) record(ctx context.Context, from *intake.Source, items []*intake.Item, keep bool) ([]outcome, error) {
+// record submits a request's records in order. If keep is set, those that can't be read are recorded too. limit may be nil.
+func (s *service) record(ctx context.Context, from *intake.Source, items []*intake.Item, keep bool, limit *rates) ([]outcome, error) {
 	outcomes := make([]outcome, len(items))
 	older := sync.OnceValue(func() bool { return mapsAsBefore(from, s.node.View().Rules()) })
 	var r round
@@ -118,10 +119,11 @@ func (s *service) record(ctx context.Context, from *intake.Source, items []*inta
 	// Each round submits what the answers of the previous one call for. An item takes at most five.
 	for first := true; len(r.events) > 0; first = false {
 		sent := r
-		acks, err := s.submitAll(ctx, sent.events)
+		acks, err := s.submitAtRate(ctx, sent.events, limit)
 		if err != nil {
 			return nil, err
 		}
+		limit = nil // a sender repeats its whole request, so the rate must not stop it halfway
 		r = round{}
 		for n, ack := range acks {
 			i := sent.items[n]
@@ -224,12 +226,27 @@ func (s *service) payload(ctx context.Context, sequence uint64) []byte {
 	return bytes.Clone(envelope.Payload)
 }
 
+// submitAtRate is submitAll for events that count towards their workspaces' rate.
+func (s *service) submitAtRate(ctx context.Context, events []chain.Event, limit *rates) ([]Ack, error) {
+	sub := submission{count: len(events), events: events}
+	if err := sub.admit(ctx, limit); err != nil {
+		return nil, err
+	}
+	acks, err := s.submitAll(ctx, sub.events)
+	if err != nil {
+		return nil, err
+	}
+	return sub.merge(acks)
+}
+
 // submitAll submits events in order, in parts that fit the node's queue. A sender retries a request unchanged, so
 // one that exceeds the whole queue would otherwise never succeed.
 func (s *service) submitAll(ctx context.Context, events []chain.Event) (acks []Ack, err error) {
+	line := lineAfter(nodeapi.Line{}, events)
 	for size := maxEvents; len(events) > 0; {
 		part := events[:min(size, len(events))]
-		sub, err := submit(ctx, s.node, len(part), func(i int, e *chain.Event) error { *e = part[i]; return nil })
+		sub := submission{count: len(part), events: part}
+		err := sub.submit(ctx, s.node, line)
 		if api.CodeOf(err) == api.QueueFull && len(part) > 1 {
 			size = len(part) / 2
 			continue

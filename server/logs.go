@@ -112,7 +112,7 @@ func (s *service) exportLogs(ctx context.Context, req *otlp.Request, workspace s
 		}
 		items = append(items, more...)
 	}
-	outcomes, err := s.record(ctx, from, items, true)
+	outcomes, err := s.record(ctx, from, items, true, s.rates)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/exonode/exonode/api"
 )
@@ -125,6 +126,25 @@ func (w *statusWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 
 // Unwrap supports http.ResponseController.
 func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// metricsHandler serves /metrics. Metrics name destinations, as the status does, so private ones need the same rights.
+func (s *service) metricsHandler() http.Handler {
+	next := promhttp.HandlerFor(s.cfg.Registry, promhttp.HandlerOpts{})
+	if !s.cfg.PrivateMetrics {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, err := s.authorized(r, needs["GET /v1/status"], true)
+		if err == nil {
+			err = s.node.unlimited(ctx, "the metrics")
+		}
+		if err != nil {
+			Refuse(w, r, err)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
 
 // scrapeTimeout is the time limit for reading the node's status during a scrape.
 const scrapeTimeout = 2 * time.Second

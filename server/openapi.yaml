@@ -51,6 +51,10 @@ paths:
         - {$ref: '#/components/parameters/DefaultWorkspace'}
         - {$ref: '#/components/parameters/WorkspaceHeader'}
         - {$ref: '#/components/parameters/Mapping'}
+        - name: Exonode-Partial
+          in: header
+          description: With `true`, a node refuses only the events above their workspace's rate, and not the whole batch.
+          schema: {type: string}
         - name: Prefer
           in: header
           description: >-
@@ -1287,6 +1291,7 @@ paths:
       operationId: getMetrics
       tags: [monitoring]
       summary: Get the node's metrics
+      description: With `--private-metrics`, this requires a token that has a role without a scope.
       security: []
       responses:
         "200":
@@ -1295,6 +1300,7 @@ paths:
             text/plain:
               schema: {type: string}
               example: "exonode_ready 1\n"
+        "401": {$ref: '#/components/responses/Unauthenticated'}
         "403": {$ref: '#/components/responses/Forbidden'}
 
   /v1/debug:
@@ -1789,7 +1795,7 @@ components:
           type: string
           description: |
             Tells errors with the same code apart: credential_missing, credential_unknown, credential_expired, not_approver,
-            not_requester, event_erased, event_refused, event_sealed, node_stale, rehearsal or not_utf8.
+            not_requester, event_erased, event_refused, event_sealed, node_stale, rehearsal, workspace_rate or not_utf8.
             docs/API.md explains them. Later versions may add more.
         message: {type: string}
         hint: {type: string, description: What to do about it.}

@@ -12,7 +12,6 @@ import (
 	"connectrpc.com/connect"
 	"connectrpc.com/grpchealth"
 	"connectrpc.com/grpcreflect"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
@@ -21,7 +20,7 @@ import (
 	"github.com/exonode/exonode/server/otlp"
 )
 
-// routes returns the handler of all routes. Health, metrics and the OpenAPI file need no authorization.
+// routes returns the handler of all routes. Health and the OpenAPI file need no authorization, and by default, nor do metrics.
 func (s *Server) routes() http.Handler {
 	refused := new(refusals)
 	received := newBodies()
@@ -46,6 +45,7 @@ func (s *Server) routes() http.Handler {
 	options := upTo(s.cfg.MaxRequest)
 	rpc := &service{Server: s, node: &guarded{Node: s.cfg.Node, access: s.cfg.Access, tracer: s.cfg.Tracer}, watchers: newWatchers(s.cfg.Node, &s.readers)}
 	rpc.bodies = received
+	rpc.rates = newRates(&s.cfg)
 	rpc.node.presence = present
 	rpc.checking = make(turn, 1)
 	rpc.trying = make(turn, 1)
@@ -82,7 +82,7 @@ func (s *Server) routes() http.Handler {
 
 	probes := &healthChecker{node: s.cfg.Node, rehearsal: s.cfg.Rehearsal}
 	public.Handle(grpchealth.NewHandler(probes))
-	public.Handle("GET /metrics", promhttp.HandlerFor(s.cfg.Registry, promhttp.HandlerOpts{}))
+	public.Handle("GET /metrics", rpc.metricsHandler())
 	public.Handle("GET /livez", probe(func(context.Context) error { return nil }))
 	public.Handle("GET /readyz", probes.readyz())
 	public.Handle("GET /openapi.json", rpc.plain(getOpenAPIJSON))
@@ -106,6 +106,7 @@ type service struct {
 	// watchers wakes watches for new entries.
 	watchers *watchers
 	bodies   *bodies
+	rates    *rates
 	// One caller at a time may check a policy, try one, or count a histogram. Each can keep a processor busy.
 	checking, trying, counting turn
 	// forecasting admits the passes over the index that count what expires.

@@ -76,6 +76,8 @@ type Config struct {
 	// PublicLog serves checkpoints and tiles without authorization, as other transparency logs do. They
 	// contain the headers of all entries, but no payloads.
 	PublicLog bool
+	// PrivateMetrics serves /metrics only to callers who may see the whole status.
+	PrivateMetrics bool
 	// Hooks are the webhooks under /v1/hooks/, by name.
 	Hooks map[string]Hook
 	// HookFile, if not nil, replaces Hooks.
@@ -89,6 +91,8 @@ type Config struct {
 	// Log can be nil.
 	Log *slog.Logger
 
+	// WorkspaceRate is the most events per second that the server accepts for one workspace. 0 is unlimited.
+	WorkspaceRate int
 	// MaxRequest is in bytes. 0 is DefaultMaxRequest.
 	MaxRequest int
 	// RequestTimeout is the time limit of requests without a deadline, except streams. 0 is 30 seconds.
@@ -119,7 +123,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Node == nil {
 		return nil, errors.New("server: config without a node")
 	}
-	if cfg.MaxRequest < 0 || cfg.RequestTimeout < 0 || cfg.Connections < 0 {
+	if cfg.MaxRequest < 0 || cfg.RequestTimeout < 0 || cfg.Connections < 0 || cfg.WorkspaceRate < 0 {
 		return nil, errors.New("server: negative limit in config")
 	}
 	if cfg.Registry == nil {
@@ -149,6 +153,9 @@ func New(cfg Config) (*Server, error) {
 	}
 	s.forked = s.watchFork()
 	handler := moving(s.withConsole(repeatMark(delayed(s.foreignPages(sized(s.routes()))))), stallTimeout)
+	if cfg.WorkspaceRate > 0 {
+		handler = notingPartial(handler)
+	}
 	if cfg.Wrap != nil {
 		handler = cfg.Wrap(handler)
 	}

@@ -67,12 +67,15 @@
  * @property {{first: number, last: number} | null} unbroken  The range from which nothing was left out.
  * @property {{workspace?: string, from?: string, to: string} | null} proven  The commit times from which nothing was left out.
  * @property {boolean} [tallied]  Set if tallies prove those times.
- * @property {string} completeness  One sentence that says so, or "" without tallies or a policy.
+ * @property {string} completeness  A text that says so, after what is missing, or "" without tallies or a policy.
  * @property {number} redacted
  * @property {number} expired
  * @property {number} lost
  * @property {number} withheld  Entries with that mark, which explains nothing.
  * @property {number[]} unexplained  The entries whose payload is absent without an explanation.
+ * @property {{events: number, newest: number, time: string, age_seconds: number}} [no_content]
+ * @property {string[]} [erasure_reasons]
+ * @property {true} [restored]  The log was restored or recovered, so events may have been lost.
  * @property {{size: number, kept: number, earlier: number} | null} previous
  * @property {string[]} [views]  Each entry and explanation in its readable form, as JSON.
  *
@@ -81,6 +84,7 @@
  * @property {boolean} [complete]  That no entry is missing. Both times imply this.
  * @property {Date | string} [from]  A commit time: a date in UTC, or RFC 3339. The default is the log's start.
  * @property {Date | string} [to]  The period's end, which is exclusive.
+ * @property {string} [kept]  For how long events must have their content: "13 months, debug.*=30 days".
  *
  * @typedef {object} State  What a Follower trusts. It can be stored as JSON.
  * @property {string} note  The newest accepted checkpoint.

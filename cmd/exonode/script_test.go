@@ -162,12 +162,16 @@ func (s *scriptNodes) stopAll() {
 // startNode implements `node NAME CLUSTER [SEED | tls CERT KEY]`. It starts a node with data
 // directory NAME, and returns once the node serves. It sets NAME_api and NAME_peer to the node's
 // addresses, and EXONODE_ADDR to the API of the first node. Without a seed, the node forms a
-// cluster alone.
+// cluster alone. If MANY_CUSTOMERS is set, it has private metrics, and a rate of one event per second.
 func startNode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: node NAME CLUSTER [SEED | tls CERT KEY]")
 	}
 	cfg := scriptConfig(ts, args[0], args[1])
+	if ts.Getenv("MANY_CUSTOMERS") != "" {
+		cfg.API.PrivateMetrics = true
+		cfg.API.WorkspaceRate = 1
+	}
 	switch len(args) {
 	case 3:
 		cfg.Discovery = node.Discovery{Seeds: args[2:]}
@@ -574,9 +578,14 @@ func awaitEntry(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// saveMetrics implements `metrics FILE`. It saves the metrics of the first node.
+// saveMetrics implements `metrics FILE [TOKEN_FILE]`. It saves the metrics of the first node.
 func saveMetrics(ts *testscript.TestScript, _ bool, args []string) {
-	res, err := http.Get("http://" + ts.Getenv("EXONODE_ADDR") + "/metrics")
+	req, err := http.NewRequest(http.MethodGet, "http://"+ts.Getenv("EXONODE_ADDR")+"/metrics", nil)
+	ts.Check(err)
+	if len(args) > 1 {
+		req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(ts.ReadFile(args[1])))
+	}
+	res, err := http.DefaultClient.Do(req)
 	ts.Check(err)
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)

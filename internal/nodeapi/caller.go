@@ -17,6 +17,8 @@ type Caller struct {
 	Token Secret `json:"-"`
 	// Via is the node that forwarded the request to the leader, as its connection identifies it.
 	Via string `json:"-"`
+	// Line is where the caller's events wait. Only Writer.Submit reads it.
+	Line Line `json:"-"`
 }
 
 // Secret is a caller's credential: the text of a token, or the client certificate (DER) of its TLS

@@ -80,6 +80,14 @@ type Status struct {
 	// Backups has the last backup to each location, newest first. BackupMissing is set if there is none, but should be.
 	Backups       []Backup `json:"-"`
 	BackupMissing bool     `json:"-"`
+	// Busiest has the workspaces with the most recent events, most first. AskMembers sets it.
+	Busiest []WorkspaceLoad `json:"-"`
+}
+
+// WorkspaceLoad is a workspace's number of events in about the last minute. Members send it to each other as JSON.
+type WorkspaceLoad struct {
+	Workspace string
+	Events    uint64
 }
 
 // Backup is a reported backup. Its message in exonode.proto explains the fields.
@@ -120,6 +128,7 @@ type Destination struct {
 	// TooLarge counts the entries that exceeded max-size under these settings. They would fit NeededSize.
 	TooLarge, NeededSize uint64
 	FramingUnset         bool
+	AllWorkspaces        bool
 	// Skipped counts the entries whose content or size the receiver refused, over the same time. LastSkipped describes the last.
 	Skipped     uint64
 	LastSkipped string
@@ -278,10 +287,13 @@ func StatusToProto(s Status) *exonodev1.StatusResponse {
 	}
 	for _, d := range s.Destinations {
 		p.Destinations = append(p.Destinations, &exonodev1.Destination{
-			Name: d.Name, Target: d.Target, Settings: d.Settings,
+			Name: d.Name, Target: d.Target, Settings: d.Settings, AllWorkspaces: d.AllWorkspaces,
 			Sending: d.Sending, NextSequence: d.Next, Behind: d.Behind, Lag: durationpb.New(d.Lag), Problem: d.Problem,
 			TooLarge: d.TooLarge, NeededSize: d.NeededSize, FramingUnset: d.FramingUnset, Skipped: d.Skipped, LastSkipped: d.LastSkipped,
 		})
+	}
+	for _, w := range s.Busiest {
+		p.BusiestWorkspaces = append(p.BusiestWorkspaces, &exonodev1.WorkspaceLoad{Workspace: w.Workspace, Events: w.Events})
 	}
 	if f := s.WebhookFailure; f != nil {
 		p.WebhookFailure = &exonodev1.WebhookFailure{Origin: f.Origin, Cause: f.Cause, Remedy: f.Remedy, Duration: durationpb.New(f.Duration)}

@@ -9,10 +9,18 @@ import (
 // Writer submits events.
 type Writer interface {
 	// Submit checks events, queues them in order, and returns without waiting for consensus. Events of
-	// consecutive calls commit in order, unless they are retried. The caller must not change events
-	// afterwards. If the queue is full, the error is api.QueueFull. An event that is refused gets its error
+	// consecutive calls with the same Caller.Line commit in order, unless they are retried. The caller must not change
+	// events afterwards. If the queue is full, the error is api.QueueFull. An event that is refused gets its error
 	// in its Ack, and doesn't affect the rest.
 	Submit(ctx context.Context, caller Caller, events []chain.Event) (Pending, error)
+}
+
+// Line identifies events that keep their order in a node's queue. Lines take turns. The zero value is a line too.
+type Line struct {
+	// Workspace is set for the line that all senders of that one workspace share.
+	Workspace string
+	// Number is random, and identifies a sender of several workspaces.
+	Number uint64
 }
 
 // Pending is the result of a Submit.

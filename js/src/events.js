@@ -10,7 +10,7 @@ import { encode } from "./json.js";
 import { checkInteger, label, timeText } from "./options.js";
 import { chooseWorkspace } from "./workspaces.js";
 
-/** @typedef {{id: string, text: string}} Encoded */
+/** @typedef {{id: string, workspace: string, text: string}} Encoded */
 
 export const eventOptions = ["id", "actor", "actorType", "subject", "time", "causes", "workspace", "attributes"];
 
@@ -47,7 +47,7 @@ export function encodeEvent(event, client) {
 	} else {
 		attributes.data = event.data;
 	}
-	return { id, text: encode({ ...attributes, ...members }, "event", -1) };
+	return { id, workspace: members.workspace, text: encode({ ...attributes, ...members }, "event", -1) };
 }
 
 /** @param {unknown} value @param {string} name @param {(value: unknown, name: string) => string} convert */

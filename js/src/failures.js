@@ -59,6 +59,14 @@ export function failureOf({ status, headers }, body) {
 	return failure;
 }
 
+/**
+ * Reports whether a node has asked to wait, since the event's workspace exceeds its rate.
+ * @param {unknown} error @returns {error is Unavailable & {reason: "workspace_rate"}}
+ */
+export function isAboveRate(error) {
+	return error instanceof Unavailable && error.reason === "workspace_rate";
+}
+
 /** @param {number} status @param {string} body */
 function foreignFailure(status, body) {
 	if (status === 413) return errorOf({ code: "too_large", message: "the request is too large for a proxy" });

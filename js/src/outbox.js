@@ -2,6 +2,7 @@
 // Drains an outbox. A row is removed only after its event is recorded.
 
 /** @import * as api from "../types/index.js" */
+/** @import { Encoded } from "./events.js" */
 /** @import { Writer } from "./writer.js" */
 
 import { EncodingError, ExonodeError, Queued } from "./errors.js";
@@ -12,12 +13,20 @@ import { abortable, backoff, pause } from "./waiting.js";
 import { outside } from "./workspaces.js";
 
 const rowsPerRead = 500;
+/** The least that a workspace waits for its rate. Nodes allow a second's events at once, so this costs it nothing. */
+const minRestMs = 500;
+/** How often to look for other rows while only resting workspaces have any. */
+const restingPollMs = 250;
 
 /** @template Key */
 export class Drainer {
 	#outbox;
 	#writer;
 	#workspace;
+	/** @type {Map<string, number>} The workspaces above their rate, and until when they rest. */
+	#resting = new Map();
+	/** @type {Set<string>} The rows that the last delivery has removed or postponed. */
+	#settled = new Set();
 
 	/** @param {api.Outbox<Key>} outbox @param {Writer} writer @param {string | undefined} workspace  The client's limit. */
 	constructor(outbox, writer, workspace) {
@@ -51,32 +60,45 @@ export class Drainer {
 	 */
 	async drain(options, onPostponed) {
 		let delivered = 0;
-		let previous = new Set();
+		this.#settled.clear();
 		for (;;) {
 			options.signal?.throwIfAborted();
-			const rows = await abortable(this.#outbox.due(rowsPerRead), options.signal);
-			if (rows.length === 0) return delivered;
-			const current = rows.map((row) => `${String(row.key)} ${row.event}`);
-			if (current.every((row) => previous.has(row)))
+			const resting = this.#stillResting();
+			const rows = await abortable(this.#outbox.due(rowsPerRead, resting), options.signal);
+			if (rows.length === 0 && resting.length === 0) return delivered;
+			if (rows.length > 0 && rows.every((row) => this.#settled.has(rowName(row.key, row.event))))
 				throw new TypeError("the outbox's due returns rows that were just removed or postponed");
-			previous = new Set(current);
-			delivered += await this.#deliver(rows, options, onPostponed);
+			this.#settled.clear();
+			const all = rows.map((row) => ({ key: row.key, text: row.event, ...this.#inspect(row.event) }));
+			const events = all.filter((event) => !this.#resting.has(event.workspace)); // an outbox may ignore that list
+			if (events.length === 0) await pause(restingPollMs, options.signal);
+			else delivered += await this.#deliver(events, options, onPostponed);
 		}
 	}
 
+	#stillResting() {
+		for (const [workspace, until] of this.#resting) {
+			if (until <= performance.now()) this.#resting.delete(workspace);
+		}
+		return [...this.#resting.keys()];
+	}
+
 	/**
-	 * @param {readonly {key: Key, event: string}[]} rows @param {api.CallOptions} options
+	 * @param {(Encoded & {key: Key, fault?: ExonodeError})[]} events @param {api.CallOptions} options
 	 * @param {(error: ExonodeError) => unknown} onPostponed
 	 */
-	async #deliver(rows, options, onPostponed) {
-		const events = rows.map((row) => ({ key: row.key, text: row.event, ...this.#inspect(row.event) }));
+	async #deliver(events, options, onPostponed) {
 		const sendable = events.filter((event) => !event.fault);
-		const { results, failure } = await this.#writer.write(sendable, options);
+		/** @type {Map<string, number>} */
+		const aboveRate = new Map();
+		const { results, failure } = await this.#writer.write(sendable, options, aboveRate);
+		for (const [workspace, waitMs] of aboveRate) this.#resting.set(workspace, performance.now() + Math.max(waitMs, minRestMs));
 		// After a crash here, the events are sent again, and the cluster recognises their IDs.
 		const keys = events.filter((event) => isDelivered(results.get(event))).map((event) => event.key);
 		if (keys.length > 0) await abortable(this.#outbox.remove(keys), options.signal);
 		for (const event of events) {
 			const result = event.fault ?? results.get(event);
+			if (result) this.#settled.add(rowName(event.key, event.text));
 			if (!(result instanceof ExonodeError) || isDelivered(result)) continue;
 			await abortable(this.#outbox.postpone(event.key, result), options.signal);
 			onPostponed(result);
@@ -85,16 +107,22 @@ export class Drainer {
 		return keys.length;
 	}
 
-	/** @param {unknown} text @returns {{id: string, fault?: ExonodeError}} */
+	/** @param {unknown} text @returns {{id: string, workspace: string, fault?: ExonodeError}} */
 	#inspect(text) {
 		const { id, workspace } = decodeObject(typeof text === "string" ? text : "");
 		if (typeof id !== "string") {
-			return { id: "", fault: new EncodingError("a row's event is not a text from prepare: keep it in a column for text, not JSON") };
+			const fault = new EncodingError("a row's event is not a text from prepare: keep it in a column for text, not JSON");
+			return { id: "", workspace: "", fault };
 		}
 		// Postponing another workspace's row would hide it from the client that may deliver it.
 		if (this.#workspace !== undefined && workspace !== this.#workspace) throw outside(this.#workspace);
-		return { id };
+		return { id, workspace: String(workspace ?? "default") };
 	}
+}
+
+/** @param {unknown} key @param {string} text */
+function rowName(key, text) {
+	return `${String(key)} ${text}`;
 }
 
 /**

@@ -5,9 +5,18 @@
 
 import { checkNames } from "./options.js";
 
+/** A row's workspace. Its member is the last of that name in a text from prepare; the payload may have others. */
+const workspace = `split_part(reverse(split_part(reverse(event), reverse('"workspace":"'), 1)), '"', 1) COLLATE "C"`;
+
+/** Taking turns reads every row. Beyond cheapMs, it is followed by a pause that is restFactor times as long. */
+const cheapMs = 25;
+const restFactor = 4;
+
 export class PostgresOutbox {
 	#pool;
 	#table;
+	/** When due may next let the workspaces take turns. */
+	#nextTurnsAt = 0;
 
 	/** @param {api.Queryable} pool @param {{table?: string | undefined}} options */
 	constructor(pool, options = {}) {
@@ -46,13 +55,28 @@ export class PostgresOutbox {
 	/**
 	 * Keeps no position, since a transaction with a lower ID may commit later. New rows come first: if retrying the refused
 	 * ones takes over a minute, some of those are always due.
-	 * @param {number} limit
+	 * @param {number} limit @param {readonly string[]} except
 	 */
-	async due(limit) {
-		const query = `WITH fresh AS (SELECT * FROM ${this.#table} WHERE retry_at IS NULL ORDER BY id LIMIT $1),
-			refused AS (SELECT * FROM ${this.#table} WHERE retry_at <= now() ORDER BY retry_at, id LIMIT $1 - (SELECT count(*) FROM fresh))
-			SELECT id::text AS key, event FROM (TABLE fresh UNION ALL TABLE refused) AS due ORDER BY id`;
-		const { rows } = await this.#pool.query(query, [limit]);
+	async due(limit, except = []) {
+		const began = performance.now();
+		if (began < this.#nextTurnsAt) return this.#first("id", limit, except);
+		const rows = await this.#first(`row_number() OVER (PARTITION BY ${workspace} ORDER BY id), id`, limit, except);
+		const took = performance.now() - began;
+		this.#nextTurnsAt = performance.now() + restFactor * (took - cheapMs);
+		return rows;
+	}
+
+	/**
+	 * Returns the first due rows, oldest first.
+	 * @param {string} order  Chooses among the new rows. It must keep the order within each workspace.
+	 * @param {number} limit @param {readonly string[]} except
+	 */
+	async #first(order, limit, except) {
+		const wanted = `($2::text = '' OR ${workspace} <> ALL (string_to_array($2, '"')))`;
+		const query = `WITH fresh AS (SELECT id FROM ${this.#table} WHERE retry_at IS NULL AND ${wanted} ORDER BY ${order} LIMIT $1),
+			refused AS (SELECT id FROM ${this.#table} WHERE retry_at <= now() AND ${wanted} ORDER BY retry_at, id LIMIT $1 - (SELECT count(*) FROM fresh))
+			SELECT id::text AS key, event FROM ${this.#table} WHERE id = ANY (ARRAY (TABLE fresh UNION ALL TABLE refused)) ORDER BY id`;
+		const { rows } = await this.#pool.query(query, [limit, except.join('"')]);
 		return /** @type {{key: string, event: string}[]} */ (rows);
 	}
 

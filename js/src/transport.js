@@ -9,7 +9,7 @@ import * as https from "node:https";
 import { clearTimeout, setTimeout } from "node:timers";
 import { Unauthorized, Unavailable } from "./errors.js";
 import { delayedType, Exchange } from "./exchange.js";
-import { Misdirected } from "./failures.js";
+import { isAboveRate, Misdirected } from "./failures.js";
 import { checkDuration } from "./options.js";
 import { abortable, backoff, onAbort, pause, Slots } from "./waiting.js";
 
@@ -47,7 +47,7 @@ export class Transport {
 	#plain = new http.Agent({ keepAlive: true, timeout: 30_000 });
 	#secure = new https.Agent({ keepAlive: true, timeout: 30_000 });
 	/** A burst of writes must not open a connection for each. */
-	writes = new Slots(64);
+	#writes = new Slots(64);
 
 	/** @param {Settings} settings */
 	constructor(settings) {
@@ -84,9 +84,10 @@ export class Transport {
 	/**
 	 * Repeats an attempt until it ends with anything but Unavailable, or the time is over. That includes the wait for a slot.
 	 * @template T
-	 * @param {Attempt<T>} attempt @param {api.CallOptions} options @param {Slots} [slots]
+	 * @param {Attempt<T>} attempt @param {api.CallOptions} options
+	 * @param {string} [line]  For a write, the line in which it waits for a slot.
 	 */
-	async retry(attempt, { signal, timeoutMs = this.timeoutMs }, slots) {
+	async retry(attempt, { signal, timeoutMs = this.timeoutMs }, line) {
 		checkDuration(timeoutMs, "timeoutMs");
 		/** @type {Map<Address, Unavailable>} */
 		const failures = new Map();
@@ -95,10 +96,26 @@ export class Transport {
 		const timer = setTimeout(() => call.abort(this.#unavailable(`the cluster is unavailable after ${timeoutMs} ms`, failures)), timeoutMs);
 		const task = () => this.#rounds(attempt, call.signal, timeoutMs, failures);
 		try {
-			return await abortable(slots ? slots.run(task) : task(), call.signal);
+			return await abortable(line === undefined ? task() : this.#atRate(task, line, call.signal), call.signal);
 		} finally {
 			clearTimeout(timer);
 			forget();
+		}
+	}
+
+	/**
+	 * Runs a write in a slot. While its workspace is above the rate, it waits without one.
+	 * @template T
+	 * @param {() => Promise<T>} task @param {string} line @param {AbortSignal} signal
+	 */
+	async #atRate(task, line, signal) {
+		for (let refusals = 0; ; refusals++) {
+			try {
+				return await this.#writes.run(task, line);
+			} catch (error) {
+				if (!isAboveRate(error) || signal.aborted) throw error;
+				await pause(Math.max(backoff(refusals, 2000), error.retryAfterMs), signal);
+			}
 		}
 	}
 
@@ -116,8 +133,9 @@ export class Transport {
 					return await this.#withToken((token) => this.#attempt(attempt, node, token, silence, signal), signal);
 				} catch (error) {
 					if (!(error instanceof Unavailable)) throw error;
-					this.leave(node); // also after an abort, or callers with short deadlines would stay on a frozen node
 					failures.set(node, error);
+					if (isAboveRate(error)) throw error; // the node works, so other workspaces stay there
+					this.leave(node); // also after an abort, or callers with short deadlines would stay on a frozen node
 				}
 			}
 			const errors = [...failures.values()];

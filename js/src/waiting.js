@@ -44,21 +44,21 @@ export function backoff(failures, longest) {
 	return (Math.min(50 * 2 ** failures, longest) * (1 + Math.random())) / 2;
 }
 
-/** Limits how many tasks run at once. The others wait in order. */
+/** Limits how many tasks run at once. The others wait in lines, which take turns. */
 export class Slots {
 	#free;
-	/** @type {Set<(value?: unknown) => void>} */
-	#waiting = new Set();
+	/** @type {Map<string, Set<(value?: unknown) => void>>} In the order of their next turns. None is empty. */
+	#lines = new Map();
 
 	/** @param {number} count */
 	constructor(count) {
 		this.#free = count;
 	}
 
-	/** @template T @param {() => Promise<T>} task */
-	async run(task) {
+	/** @template T @param {() => Promise<T>} task @param {string} name  The task's line. */
+	async run(task, name) {
 		if (this.#free > 0) this.#free--;
-		else await new Promise((resolve) => this.#waiting.add(resolve));
+		else await this.#wait(name);
 		try {
 			return await task();
 		} finally {
@@ -66,13 +66,23 @@ export class Slots {
 		}
 	}
 
+	/** @param {string} name */
+	#wait(name) {
+		const line = this.#lines.get(name) ?? new Set();
+		this.#lines.set(name, line);
+		return new Promise((resolve) => line.add(resolve));
+	}
+
 	#release() {
-		const [next] = this.#waiting;
-		if (!next) {
-			this.#free++;
-			return;
+		for (const [name, line] of this.#lines) {
+			for (const next of line) {
+				line.delete(next);
+				this.#lines.delete(name);
+				if (line.size > 0) this.#lines.set(name, line);
+				next();
+				return;
+			}
 		}
-		this.#waiting.delete(next);
-		next();
+		this.#free++;
 	}
 }

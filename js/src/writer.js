@@ -7,9 +7,16 @@
 /** @import { Send, Transport } from "./transport.js" */
 
 import { ExonodeError, Refused, Unavailable } from "./errors.js";
-import { errorOf, Misdirected, notify, warn } from "./failures.js";
+import { errorOf, isAboveRate, Misdirected, notify, warn } from "./failures.js";
 
 /** @typedef {Map<Encoded, api.Ack | ExonodeError>} Results */
+
+/**
+ * @typedef {object} Job  One call of write.
+ * @property {Results} results
+ * @property {api.CallOptions} options
+ * @property {Map<string, number> | undefined} aboveRate  The milliseconds that each such workspace must wait.
+ */
 
 const batchEvents = 1000;
 /** Stays below the default limit of nginx. */
@@ -34,13 +41,15 @@ export class Writer {
 	 * Returns each event's own result. A failure that concerns no single event, such as an outage, ends the work:
 	 * the remaining events then have no result.
 	 * @param {Encoded[]} events @param {api.CallOptions} options
+	 * @param {Job["aboveRate"]} [aboveRate]  With this, the call doesn't wait for a workspace's rate. It adds the workspace
+	 * here, and leaves its remaining events without a result.
 	 * @returns {Promise<{results: Results, failure?: ExonodeError}>}
 	 */
-	async write(events, options) {
+	async write(events, options, aboveRate) {
 		/** @type {Results} */
 		const results = new Map();
 		try {
-			for (const batch of batches(events)) await this.#writeBatch(batch, results, options);
+			for (const batch of batches(events)) await this.#writeBatch(batch, { results, options, aboveRate });
 			return { results };
 		} catch (failure) {
 			if (failure instanceof ExonodeError) return { results, failure };
@@ -50,12 +59,17 @@ export class Writer {
 
 	/**
 	 * If a batch is refused for its content or size, this halves it until it has found the events at fault.
-	 * @param {Encoded[]} batch @param {Results} results @param {api.CallOptions} options
+	 * @param {Encoded[]} batch @param {Job} job
 	 */
-	async #writeBatch(batch, results, options) {
-		const remaining = () => batch.filter((event) => !results.has(event));
+	async #writeBatch(batch, job) {
+		const { results, options, aboveRate } = job;
+		const isOpen = (/** @type {Encoded} */ event) => !results.has(event);
+		const allowed = batch.filter((event) => !aboveRate?.has(event.workspace));
+		const remaining = () => allowed.filter(isOpen);
+		const [first] = allowed;
+		if (!first) return;
 		try {
-			await this.#transport.retry((send, node) => this.#post(send, node.name, remaining(), results), options, this.#transport.writes);
+			await this.#transport.retry((send, node) => this.#post(send, node.name, remaining(), job), options, first.workspace);
 		} catch (error) {
 			if (!(error instanceof Refused && ["too_large", "malformed"].includes(error.code))) throw error;
 			const events = remaining();
@@ -64,25 +78,27 @@ export class Writer {
 				return;
 			}
 			const half = events.length >> 1;
-			await this.#writeBatch(events.slice(0, half), results, options);
-			await this.#writeBatch(events.slice(half), results, options);
+			await this.#writeBatch(events.slice(0, half), job);
+			await this.#writeBatch(events.slice(half), job);
 		}
 	}
 
-	/** @param {Send} send @param {string} address @param {Encoded[]} events @param {Results} results */
-	async #post(send, address, events, results) {
+	/** @param {Send} send @param {string} address @param {Encoded[]} events @param {Job} job */
+	async #post(send, address, events, { results, aboveRate }) {
 		const body = `[${events.map((event) => event.text).join(",")}]`;
 		const size = Buffer.byteLength(body);
 		// A node may close the connection before the client can read its refusal.
 		if (size > maxBody) throw errorOf({ code: "too_large", message: `the request has ${size} bytes; the limit is ${maxBody}` });
-		const answer = await send({ path: "/v1/events", body, headers: { "content-type": "application/cloudevents-batch+json" } });
+		const headers = { "content-type": "application/cloudevents-batch+json", ...(aboveRate && { "exonode-partial": "true" }) };
+		const answer = await send({ path: "/v1/events", body, headers });
 		/** @type {wire.Result[]} */
 		const said = (await answer.json("results")).results;
 		if (said?.length !== events.length) throw new Misdirected(`it answered ${events.length} events with ${said?.length} results`);
 		let transient;
 		for (const [i, event] of events.entries()) {
 			const result = resultOf(event.id, Object(said[i]));
-			if (result instanceof Unavailable) transient = result;
+			if (aboveRate && isAboveRate(result)) aboveRate.set(event.workspace, result.retryAfterMs);
+			else if (result instanceof Unavailable) transient = result;
 			else results.set(event, result);
 		}
 		this.#noteHistory(String(answer.headers["exonode-history"] ?? ""), address);

@@ -5,8 +5,11 @@ import type { ExonodeError } from "./errors.js";
  * The methods need no locks: if two processes deliver the same row, the cluster records it once. They may get a key whose row is gone.
  */
 export interface Outbox<Key = unknown> {
-	/** Returns up to `limit` committed rows, oldest first, without those that are postponed. Each text must be unchanged. */
-	due(limit: number): Promise<readonly { key: Key; event: string }[]>;
+	/**
+	 * Returns up to `limit` committed rows, oldest first, without those that are postponed. Each text must be unchanged.
+	 * To be fair, return the oldest rows of each workspace, and leave out the workspaces in `except`, which exceed their rate.
+	 */
+	due(limit: number, except?: readonly string[]): Promise<readonly { key: Key; event: string }[]>;
 	/** Deletes rows whose events are recorded. */
 	remove(keys: Key[]): Promise<unknown>;
 	/** Keeps a row whose event was refused, and hides it from `due` for a while. */
@@ -44,7 +47,7 @@ export class PostgresOutbox implements Outbox<string> {
 	/** Saves a text from `Client.prepare`. Pass the connection that has your open transaction, not the pool. */
 	add(transaction: Queryable, event: string): Promise<void>;
 	backlog(): Promise<Backlog>;
-	due(limit: number): Promise<{ key: string; event: string }[]>;
+	due(limit: number, except?: readonly string[]): Promise<{ key: string; event: string }[]>;
 	remove(keys: string[]): Promise<void>;
 	postpone(key: string, error: ExonodeError): Promise<void>;
 }

@@ -38,7 +38,7 @@ export interface Receipt extends Checkpoint {
 export interface Extract extends Checkpoint {
 	/** Plain sentences that say what is proven, and what isn't. Show them to the user. */
 	summary: string[];
-	/** The sentence that says up to when a workspace's log is complete, or "" if the extract wasn't made with `complete`. */
+	/** What is missing, if anything, and up to when a workspace's log is complete. It is "" if the extract wasn't made with `complete`. */
 	completeness: string;
 	/** The period from which nothing was left out, if there is one. Without `from`, it begins with the log. */
 	proven: { workspace?: string; from?: string; to: string } | null;
@@ -52,6 +52,12 @@ export interface Extract extends Checkpoint {
 	lost: number;
 	/** The entries whose payload is absent without an explanation. */
 	unexplained: number[];
+	/** The events without content or a recorded erasure, except those for which `expect.kept` has a period. */
+	no_content?: { events: number; newest: number; time: string; age_seconds: number };
+	/** The first ten reasons that the provider gave for erasures. */
+	erasure_reasons?: string[];
+	/** The log was restored or recovered, so events may have been lost. */
+	restored?: true;
 	previous: { size: number; kept: number; earlier: number } | null;
 	/** With the option `views`, each entry and explanation as JSON. */
 	views?: string[] | undefined;
@@ -66,6 +72,8 @@ export interface Expect {
 	/** That no entry is missing that the cluster recorded in this period. The default start is that of the log. */
 	from?: Date | string;
 	to?: Date | string;
+	/** For how long events must have their content, unless an erasure is recorded: "13 months, debug.*=30 days". */
+	kept?: string;
 }
 
 export interface VerifyOptions {

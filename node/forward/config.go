@@ -53,7 +53,8 @@ type Destination struct {
 	// overhead is the part of max-size that the sink needs for itself.
 	overhead int
 	// framingUnset marks syslog with the default framing, which some receivers drop in silence.
-	framingUnset bool
+	framingUnset  bool
+	allWorkspaces bool
 	// variant is a further part of Settings, which tells destinations with the same target apart.
 	variant string
 	// written has all settings, including secret ones.
@@ -66,6 +67,12 @@ type Destination struct {
 	unready error
 }
 
+// AllWorkspaces reports whether the destination's filter names no workspace.
+func (d *Destination) AllWorkspaces() bool { return d.allWorkspaces }
+
+// Unready returns why the destination's headers file was unusable when it was loaded, or nil.
+func (d *Destination) Unready() error { return d.unready }
+
 // common are the settings of all destinations. sinks has those of each kind, which its first setting selects.
 var (
 	common = []string{"filter", "payloads", "max-size", "batch"}
@@ -73,9 +80,9 @@ var (
 		settings []string
 		open     func(*Destination, *settings) error
 	}{
-		{[]string{"syslog", "framing", "ca", "cert", "key"}, (*Destination).toSyslog},
+		{[]string{"syslog", "framing", "fingerprint", "ca", "cert", "key"}, (*Destination).toSyslog},
 		{[]string{"webhook", "secret-file"}, (*Destination).toWebhook},
-		{[]string{"http", "format", "headers-file", "ca", "cert", "key"}, (*Destination).toHTTP},
+		{[]string{"http", "format", "time", "headers-file", "fingerprint", "ca", "cert", "key"}, (*Destination).toHTTP},
 		{[]string{"directory"}, (*Destination).toDirectory},
 		{[]string{"bucket", "max-age"}, (*Destination).toBucket},
 	}
@@ -208,6 +215,7 @@ func (d *Destination) configure(s *settings) (err error) {
 	if d.selection, err = server.Select(s.filter); err != nil {
 		return fmt.Errorf("filter: %w", err)
 	}
+	d.allWorkspaces = d.selection.Filter().Workspace == ""
 	var payloads *bool
 	if yaml.Unmarshal([]byte(cmp.Or(s.values["payloads"], "true")), &payloads) != nil || payloads == nil {
 		return errors.New("payloads: want true or false")
@@ -288,8 +296,8 @@ func (d *Destination) toSyslog(s *settings) error {
 		if secure, err = s.tls(); err != nil {
 			return err
 		}
-	} else if s.values["ca"]+s.values["cert"]+s.values["key"] != "" {
-		return errors.New("ca, cert and key need an address with tls://")
+	} else if s.setsTLS() {
+		return errors.New("fingerprint, ca, cert and key need an address with tls://")
 	}
 	frames := cmp.Or(framing(s.values["framing"]), byOctets)
 	if frames != byOctets && frames != byLines {
@@ -304,25 +312,4 @@ func (d *Destination) toSyslog(s *settings) error {
 		d.sink = &secureSyslog{address: address, cluster: s.cluster, framing: frames, files: secure}
 	}
 	return nil
-}
-
-func (s *settings) tls() (*certfile.Client, error) {
-	c := certfile.NewClient()
-	if s.values["ca"] != "" {
-		if err := c.LoadAuthorities(s.files, s.path("ca")); err != nil {
-			return nil, fmt.Errorf("ca: %w", err)
-		}
-	}
-	cert := s.values["cert"]
-	key := s.values["key"]
-	switch {
-	case cert == "" && key == "":
-	case cert == "" || key == "":
-		return nil, errors.New("cert and key go together: set both")
-	default:
-		if err := c.LoadPair(s.files, s.path("cert"), s.path("key")); err != nil {
-			return nil, fmt.Errorf("cert and key: %w", err)
-		}
-	}
-	return c, nil
 }

@@ -19,6 +19,7 @@ const maxSkips = 100
 // halves the request until it finds the entry that causes it.
 type httpSink struct {
 	protocol *protocol
+	dating   dating
 	// post makes one request. An answer other than full success is a *refusal.
 	post func(ctx context.Context, body []byte) error
 	// most is the maximum number of entries in the next request.
@@ -41,7 +42,7 @@ func (h *httpSink) send(ctx context.Context, batch []message) error {
 // sendFirst sends the messages that fit one request. It returns how many are delivered or skipped, which is 0 if the
 // next request must be smaller.
 func (h *httpSink) sendFirst(ctx context.Context, batch []message) (done int, _ error) {
-	body, n := h.protocol.body(batch[:min(len(batch), h.most)])
+	body, n := h.protocol.body(batch[:min(len(batch), h.most)], h.dating)
 	err := h.post(ctx, body)
 	refused, answered := errors.AsType[*refusal](err)
 	switch {
@@ -88,10 +89,10 @@ func (h *httpSink) sendStandIn(ctx context.Context, m *message) (err error) {
 			return err
 		}
 	}
-	return fmt.Errorf("%w, even without the entry's content; check the URL and the format, or exclude the entry with filter", err)
+	return fmt.Errorf("%w, even without the entry's content; %s", err, h.adviceOnStandIn(m, err))
 }
 
 func (h *httpSink) sendAlone(ctx context.Context, m message) error {
-	body, _ := h.protocol.body([]message{m})
+	body, _ := h.protocol.body([]message{m}, h.dating)
 	return h.post(ctx, body)
 }

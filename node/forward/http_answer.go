@@ -24,7 +24,9 @@ type refusal struct {
 	webhook.RefusedError
 	// content is set if the content or size of an entry may be the cause.
 	content bool
-	detail  string
+	// blamesTime is set if the answer says that a record is too old or too new.
+	blamesTime bool
+	detail     string
 }
 
 func (r *refusal) Error() string {
@@ -42,7 +44,11 @@ func refusesContent(err error) bool {
 }
 
 func (a *answer) refusal(detail string) *refusal {
-	return &refusal{RefusedError: webhook.RefusedError{Status: a.status, RetryAfter: a.retryAfter}, detail: detail}
+	return &refusal{
+		RefusedError: webhook.RefusedError{Status: a.status, RetryAfter: a.retryAfter},
+		blamesTime:   blamesTime.Match(a.body),
+		detail:       detail,
+	}
 }
 
 // judgeStatus applies the rules that all formats share.

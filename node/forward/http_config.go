@@ -25,6 +25,10 @@ func (d *Destination) toHTTP(s *settings) error {
 	if u.Path == "" || u.Path == "/" {
 		u.Path = p.path
 	}
+	dates, err := s.dating(p)
+	if err != nil {
+		return err
+	}
 	to := &endpoint{url: u.String(), protocol: p}
 	if to.tls, err = s.tls(); err != nil {
 		return err
@@ -42,8 +46,11 @@ func (d *Destination) toHTTP(s *settings) error {
 	}
 	d.bulk = true
 	d.variant = s.values["format"] + u.Path
+	if dates != byCommit { // otherwise, builds without this setting get the same digest
+		d.variant += " " + string(dates)
+	}
 	d.Target = u.Scheme + "://" + u.Host
-	d.sink = &httpSink{protocol: p, post: to.post, most: requestEntries}
+	d.sink = &httpSink{protocol: p, dating: dates, post: to.post, most: requestEntries}
 	return nil
 }
 
@@ -69,8 +76,8 @@ func (s *settings) url() (*url.URL, error) {
 	if u.User != nil {
 		return nil, errors.New("http: move the user and password to headers-file, as `Authorization: Basic BASE64`")
 	}
-	if u.Scheme == "http" && s.values["ca"]+s.values["cert"]+s.values["key"] != "" {
-		return nil, errors.New("ca, cert and key need a URL with https://")
+	if u.Scheme == "http" && s.setsTLS() {
+		return nil, errors.New("fingerprint, ca, cert and key need a URL with https://")
 	}
 	return u, nil
 }

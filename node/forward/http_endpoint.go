@@ -47,7 +47,7 @@ func (e *endpoint) post(ctx context.Context, body []byte) error {
 		return errors.New("the receiver didn't answer in time")
 	}
 	if err != nil {
-		return err
+		return withTrustAdvice(err)
 	}
 	if r := e.protocol.judge(a); r != nil {
 		return r

@@ -37,6 +37,11 @@ func TestHTTPSettings(t *testing.T) {
 		{"http: 127.0.0.1/SECRET, format: json, filter: {}", "", "want a URL"},
 		{"http: 'http://a:SECRET@127.0.0.1', format: json, filter: {}", "", "move the user"},
 		{valid + ", ca: h", "", "need a URL with https://"},
+		{valid + ", fingerprint: ab", "", "need a URL with https://"},
+		{"http: 'https://127.0.0.1', format: json, filter: {}, fingerprint: ab", "", "SHA-256"},
+		{"http: 'https://127.0.0.1', format: json, filter: {}, fingerprint: ab, ca: h", "", "either ca or fingerprint"},
+		{valid + ", time: event", "", "for the formats splunk and otlp"},
+		{"http: 'http://127.0.0.1', format: otlp, filter: {}, time: now", "", "commit, event or delivery"},
 		{valid + ", headers: {Key: SECRET}", "", "put them in a file"},
 		{valid + ", headers-file: 'Key: SECRET'", "", "want the path"},
 		{withFile, "\n", "no header"},
@@ -98,7 +103,7 @@ func TestHTTPAnswers(t *testing.T) {
 func TestLargestEntryFitsARequest(t *testing.T) {
 	m := message{time: time.Now().UnixNano(), json: bytes.Repeat([]byte("1"), requestBytes-wrapping)}
 	for name, p := range protocols {
-		if body, n := p.body([]message{m, m}); n != 1 || len(body) > requestBytes {
+		if body, n := p.body([]message{m, m}, byCommit); n != 1 || len(body) > requestBytes {
 			t.Errorf("%s: %d entries in %d bytes", name, n, len(body))
 		}
 	}
@@ -107,7 +112,7 @@ func TestLargestEntryFitsARequest(t *testing.T) {
 func TestDatadogGetsTheEntryUnchanged(t *testing.T) {
 	text, err := line(map[string]string{"note": "\"ü\" \\ \n \x00 \u2028"})
 	must(t, err)
-	body, _ := protocols["datadog"].body([]message{{json: text}, {json: text}})
+	body, _ := protocols["datadog"].body([]message{{json: text}, {json: text}}, byCommit)
 	var logs []struct{ Message string }
 	must(t, json.Unmarshal(body, &logs))
 	if len(logs) != 2 || logs[1].Message != string(text) {

@@ -17,7 +17,7 @@ type message struct {
 	chain           chain.ID
 	epoch, sequence uint64
 	hash            chain.Hash
-	time            int64
+	time, eventTime int64
 	decision        chain.Decision // 0 without a verdict
 	// json is one line without its line break. It starts with the field "sequence".
 	json []byte
@@ -93,7 +93,7 @@ type stub struct {
 // no entry can hold up the following ones.
 func (f format) message(e *chain.Entry, expired bool, lost uint64) message {
 	h := &e.Header
-	m := message{chain: h.ChainID, epoch: h.Epoch, sequence: h.Sequence, hash: e.Hash, time: h.Time}
+	m := message{chain: h.ChainID, epoch: h.Epoch, sequence: h.Sequence, hash: e.Hash, time: h.Time, eventTime: h.EventTime()}
 	if h.Verdict != nil {
 		m.decision = h.Verdict.Decision
 	}

@@ -25,6 +25,6 @@ func (s *secureSyslog) send(ctx context.Context, batch []message) error {
 			s.sink = newSyslog(s.address, cmp.Or(cfg, &tls.Config{MinVersion: tls.VersionTLS12}), s.cluster, s.framing)
 			s.cfg = cfg
 		}
-		return s.sink.send(ctx, batch)
+		return withTrustAdvice(s.sink.send(ctx, batch))
 	})
 }

@@ -54,6 +54,7 @@ func (s *stream) replace(d *Destination) {
 		s.state.Target = d.Target
 		s.state.Settings = d.Settings
 		s.state.FramingUnset = d.framingUnset
+		s.state.AllWorkspaces = d.allWorkspaces
 	}
 	close(s.replaced)
 	s.to = d

@@ -6,3 +6,5 @@ import "github.com/exonode/exonode/fsm"
 func NotComparable(view *fsm.View, kind string) error {
 	return ackOf(view, new(fsm.Proposal), &fsm.Result{Status: fsm.NotComparable, Kind: kind}).Err
 }
+
+const SharedEvents = sharedEvents

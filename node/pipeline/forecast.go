@@ -21,8 +21,8 @@ type outlook struct {
 }
 
 // drain waits until nothing is in flight if the outlook was wrong: an expected event turned out
-// to be in the chain already. The events that came back as stale are then at the front of the
-// queue, without such events between them, and are evaluated against the applied state. So each
+// to be in the chain already. The events that came back as stale are then at the front of their
+// lines, without such events between them, and are evaluated against the applied state. So each
 // event is evaluated a few times at most, whatever else arrives. The caller holds a slot.
 func (p *Pipeline) drain() {
 	if !p.outlook.wrong.Load() {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -18,16 +19,18 @@ import (
 // effect.
 var ErrNotLeading = errors.New("this node is not the leader")
 
-// forwarding is the current run of groups to one leader. See turnstile.
+// forwarding is a forwarder's current run of groups to one leader. See turnstile.
 type forwarding struct {
-	at place // of the next group
+	way way
+	at  place // of the next group
 	// ctx is the context of the run's calls. The first group that fails ends it for the others.
 	// They would otherwise wait for that group at the leader, or overtake it.
 	ctx context.Context
 	end context.CancelFunc
 }
 
-func (f *forwarding) init() {
+func (f *forwarding) init(w way) {
+	f.way = w
 	f.at = place{forwarder: rand.Uint64(), run: readsReasons}
 	f.ctx, f.end = context.WithCancel(context.Background())
 	f.end() // the first group begins a run
@@ -46,11 +49,41 @@ func (f *forwarding) next(role *roleState) place {
 	return at
 }
 
-// forward takes a group from the queue and sends it to the leader. It returns false if there was
-// nothing to send. Otherwise it calls done after the response. Urgent events are sent separately,
-// since the leader accepts a group as a whole or not at all.
-func (p *Pipeline) forward(role *roleState, done func()) bool {
-	items := markSent(p.queue.take(p.cfg.Limits.CommandBytes, func(a, b *item) bool { return a.urgent == b.urgent }))
+// forwardNext sends the leader a group by each forwarder that has room, and reports whether it took any from the queue.
+func (p *Pipeline) forwardNext(role *roleState) bool {
+	slots := p.slots
+	if len(slots) == cap(slots) && p.queue.hasUrgent() {
+		// The groups in flight may be waiting in the leader's queue, where this one overtakes them.
+		slots = p.urgentSlots
+	}
+	tookExpress := p.forwardBy(role, &p.express, p.expressSlots)
+	tookMain := p.forwardBy(role, &p.main, slots)
+	return tookExpress || tookMain
+}
+
+// forwardBy is forwardNext for one forwarder. Urgent events are sent separately, since the leader accepts a group as a
+// whole or not at all.
+func (p *Pipeline) forwardBy(role *roleState, f *forwarding, slots chan struct{}) bool {
+	if len(slots) == cap(slots) {
+		return false
+	}
+	limit := amount{math.MaxInt, p.cfg.Limits.CommandBytes}
+	g := p.queue.take(demand{f.way, limit, func(a, b *item) bool { return a.urgent == b.urgent }})
+	if len(g.items) == 0 {
+		return false
+	}
+	slots <- struct{}{} // only the dispatcher takes slots
+	done := func() { p.release(g, slots) }
+	if !p.forward(role, f, g.items, done) {
+		done()
+	}
+	return true
+}
+
+// forward sends items to the leader. It returns false if there was nothing to send. Otherwise it calls done after the
+// response.
+func (p *Pipeline) forward(role *roleState, f *forwarding, items []*item, done func()) bool {
+	items = markSent(items)
 	items = failBound(items)
 	if len(items) == 0 {
 		return false
@@ -76,7 +109,6 @@ func (p *Pipeline) forward(role *roleState, done func()) bool {
 		}
 		return false
 	}
-	f := &p.forwarding
 	f.next(role).put(request)
 	run := f.ctx
 	end := f.end
@@ -184,7 +216,7 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 	}
 	var pending *Pending
 	var pushErr error
-	if err := p.turns.pass(ctx, peer, at, func() { pending, pushErr = p.accept(peer, batch.Events, callerTokens) }); err != nil {
+	if err := p.turns.pass(ctx, peer, at, func() { pending, pushErr = p.accept(peer, at, batch.Events, callerTokens) }); err != nil {
 		return nil, err
 	}
 	if pushErr != nil {
@@ -208,8 +240,10 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 // is in workspace system, names the peer as its principal, and is of a kind that any node may
 // write. If this node stops leading, the peer forwards the events again: the next leader would
 // not take this node's word for them.
-func (p *Pipeline) accept(peer string, events []fsm.Proposal, callerTokens []nodeapi.Secret) (*Pending, error) {
+func (p *Pipeline) accept(peer string, at place, events []fsm.Proposal, callerTokens []nodeapi.Secret) (*Pending, error) {
 	return p.enqueue(context.Background(), itemsOf(events), origin{
+		sender:    nodeapi.Line{Number: at.forwarder},
+		forwarded: true,
 		internal: func(e *fsm.Proposal) bool {
 			return e.Workspace == SystemWorkspace && e.Principal == fsm.NodePrincipal(peer) && gates.ActOf(e.Workspace, e.Kind).By&gates.AnyNode != 0
 		},

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
@@ -27,6 +26,11 @@ type item struct {
 	size     int
 	ticket   uint64 // order of arrival
 	state    atomic.Int32
+	// sender selects the item's line. inReserve is set if the queue was full when the item arrived.
+	sender    nodeapi.Line
+	inReserve bool
+	// forwarded: a peer has accepted the item into its own queue.
+	forwarded bool
 	// bound: only this node may propose the item, so it fails if this node is not the leader. A
 	// peer forwarded it, or it is a system event that only the leader writes.
 	bound bool
@@ -59,10 +63,12 @@ type item struct {
 // rank returns the item's rank in the queue. Higher ranks go first.
 func (it *item) rank() int {
 	if it.urgent {
-		return chain.MaxPriority + 1
+		return urgentRank
 	}
 	return int(it.proposal.Priority)
 }
+
+func (it *item) amount() amount { return amount{1, it.size} }
 
 // finish records the item's outcome. Later calls have no effect. If the item is uncertain, an error
 // that names no entry becomes UnknownOutcome: an earlier attempt may have committed the event,

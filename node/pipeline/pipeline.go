@@ -3,7 +3,6 @@ package pipeline
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"log/slog"
 	"sync"
@@ -106,13 +105,13 @@ type Config struct {
 // Limits bound memory and latency. The comments give the defaults for zero fields.
 type Limits struct {
 	// QueueEvents and QueueBytes bound the queue, without emergencies: 65,536 and 64 MiB. An empty queue
-	// accepts any request.
+	// accepts any request. A full one has a reserve for short lines.
 	QueueEvents, QueueBytes int
 	// CommandBytes is the size of a full command or forwarded group: 128 KiB. With Config.LargeCommands, a long queue
 	// makes commands up to four times as large.
 	CommandBytes int
 	// InFlight is how many commands, or forwarded groups, are in flight at once: 4. One or two
-	// starve the disk or the network. As many extra groups may be forwarded if they are urgent.
+	// starve the disk or the network. As many extra groups may be forwarded if they are urgent, and as many for quiet lines.
 	InFlight int
 	// Payload is the maximum size of a payload in bytes: 1 MiB.
 	Payload int
@@ -153,6 +152,7 @@ type Pipeline struct {
 	retries retries
 	stats   Stats
 	shadows shadows
+	loads   loads
 
 	// ctx ends with Run's context.
 	ctx    context.Context
@@ -163,6 +163,8 @@ type Pipeline struct {
 	slots    chan struct{}
 	// urgentSlots has extra slots for urgent events, in case the leader holds up all other groups.
 	urgentSlots chan struct{}
+	// expressSlots has those of the express forwarder.
+	expressSlots chan struct{}
 
 	mu     sync.Mutex // guards resume, and changes of role
 	resume time.Time  // nothing is sent before this time, after a failure
@@ -171,9 +173,9 @@ type Pipeline struct {
 	outlook outlook
 	// encoding is the memory that encode reuses. Only the dispatcher uses it.
 	encoding []fsm.Proposal
-	// forwarding numbers the groups that are sent to one leader. Only the dispatcher uses it.
-	forwarding forwarding
-	wg         sync.WaitGroup // forwarded groups in flight
+	// main and express send groups to the leader. Only the dispatcher uses them.
+	main, express forwarding
+	wg            sync.WaitGroup // forwarded groups in flight
 }
 
 // roleState is a role, with the state that belongs to it.
@@ -204,16 +206,18 @@ func New(cfg Config) *Pipeline {
 	}
 	p := &Pipeline{
 		cfg:      cfg,
-		queue:    newQueue(cfg.Limits.QueueEvents, cfg.Limits.QueueBytes),
+		queue:    newQueue(cfg.Limits),
 		commands: make(chan command, cfg.Limits.InFlight),
 		slots:    make(chan struct{}, cfg.Limits.InFlight),
 
-		urgentSlots: make(chan struct{}, cfg.Limits.InFlight),
+		expressSlots: make(chan struct{}, cfg.Limits.InFlight),
+		urgentSlots:  make(chan struct{}, cfg.Limits.InFlight),
 	}
 	p.retries.lanes = make(map[uint64]*lane)
 	p.reads.init()
 	p.turns.init()
-	p.forwarding.init()
+	p.main.init(byMain)
+	p.express.init(byExpress)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	calls, end := context.WithCancel(p.ctx)
 	p.role.Store(&roleState{calls: calls, end: end, lost: time.Now()})
@@ -289,6 +293,7 @@ func (p *Pipeline) Submit(ctx context.Context, caller nodeapi.Caller, events []c
 		items[i].proposal = Proposed(caller, &events[i])
 	}
 	return p.enqueue(ctx, items, origin{
+		sender:   caller.Line,
 		internal: func(*fsm.Proposal) bool { return false },
 		vouch:    p.recheckToken(caller),
 	})
@@ -304,6 +309,7 @@ func (p *Pipeline) SubmitActs(proposals []fsm.Proposal) (nodeapi.Pending, error)
 // SubmitActsContext is like SubmitActs. ctx limits the wait for earlier entries that an act needs.
 func (p *Pipeline) SubmitActsContext(ctx context.Context, proposals []fsm.Proposal) (nodeapi.Pending, error) {
 	return p.enqueue(ctx, itemsOf(proposals), origin{
+		sender:   ownLine,
 		internal: func(*fsm.Proposal) bool { return true },
 		bound: func(e *fsm.Proposal) bool {
 			return e.Principal != fsm.NodePrincipal(p.cfg.NodeID) || gates.ActOf(SystemWorkspace, e.Kind).By&gates.AnyNode == 0
@@ -321,6 +327,8 @@ func itemsOf(proposals []fsm.Proposal) []item {
 
 // origin describes where proposals come from.
 type origin struct {
+	sender    nodeapi.Line
+	forwarded bool
 	// internal reports whether a node wrote the event.
 	internal func(*fsm.Proposal) bool
 	// bound reports whether the event must not be forwarded. If it is nil, all events may be.
@@ -356,6 +364,8 @@ func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pen
 		it := &pending.items[i]
 		it.pending = pending
 		it.index = i
+		it.sender = from.sender
+		it.forwarded = from.forwarded
 		it.internal = from.internal(&it.proposal)
 		it.bound = from.bound != nil && from.bound(&it.proposal)
 		if from.vouch != nil {
@@ -388,197 +398,4 @@ func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pen
 		return nil, err
 	}
 	return pending, nil
-}
-
-// Run carries events until ctx ends. Then events that were never sent fail with api.NotReady.
-// Events with an unknown outcome fail with api.UnknownOutcome, once raft has finished with them.
-// The caller stops raft after Run has returned, or while it returns.
-func (p *Pipeline) Run(ctx context.Context) error {
-	defer context.AfterFunc(ctx, p.cancel)()
-	var reaper sync.WaitGroup
-	reaper.Go(p.reap)
-	reaper.Go(func() { p.runReads(ctx) })
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		if wait := p.dispatch(); wait > 0 {
-			timer.Reset(wait)
-		}
-		select {
-		case <-ctx.Done():
-			p.stop(&reaper)
-			return nil
-		case <-p.queue.wake:
-		case <-timer.C:
-		}
-	}
-}
-
-func (p *Pipeline) stop(reaper *sync.WaitGroup) {
-	p.cancel() // AfterFunc may not have run yet
-	fail := func() {
-		for _, it := range p.queue.close() {
-			it.fail(stopError(it))
-		}
-	}
-	fail()
-	p.wg.Wait()
-	close(p.commands)
-	reaper.Wait()
-	fail() // items that came back from attempts that failed meanwhile
-	p.retries.stop()
-}
-
-func stopError(it *item) *api.Error {
-	if it.uncertain {
-		return errStoppingUnknown
-	}
-	return errStopping
-}
-
-// dispatch sends what can be sent now. It returns how long to wait before it should be called
-// again without a notification. 0 means forever.
-func (p *Pipeline) dispatch() time.Duration {
-	for {
-		role := p.role.Load()
-		if !role.Leading {
-			for _, it := range p.queue.takeBound() {
-				it.fail(errNotLeading)
-			}
-		}
-		if wait := p.pauseLeft(); wait > 0 {
-			return wait
-		}
-		if p.queue.len() == 0 {
-			return 0
-		}
-		if !role.Leading && role.Leader == "" {
-			return p.failIfLeaderless(role)
-		}
-		slots := p.slots
-		if len(slots) == cap(slots) && !role.Leading && p.queue.hasUrgent() {
-			// The groups in flight may be waiting in the leader's queue, where this one overtakes
-			// them.
-			slots = p.urgentSlots
-		}
-		select {
-		case slots <- struct{}{}:
-		default:
-			return 0 // release notifies the queue when a slot is free
-		}
-		var sentAny bool
-		if role.Leading {
-			sentAny = p.propose()
-		} else {
-			sentAny = p.forward(role, func() { p.release(slots) })
-		}
-		if !sentAny {
-			p.release(slots)
-		}
-	}
-}
-
-// failIfLeaderless fails the queued events if no leader has been known for too long. Otherwise
-// it returns the time left until then.
-func (p *Pipeline) failIfLeaderless(role *roleState) time.Duration {
-	if wait := p.cfg.Limits.Leaderless - time.Since(role.lost); wait > 0 {
-		return wait
-	}
-	for _, it := range p.queue.takeUnsent() {
-		it.fail(p.noLeader())
-	}
-	return 0
-}
-
-// Leaderless returns how long no leader has been known if that exceeds Limits.Leaderless, and
-// otherwise 0.
-func (p *Pipeline) Leaderless() time.Duration {
-	role := p.role.Load()
-	if role.lost.IsZero() {
-		return 0
-	}
-	if since := time.Since(role.lost); since >= p.cfg.Limits.Leaderless {
-		return since
-	}
-	return 0
-}
-
-// noLeader returns why an event was never sent: there is no leader, this node was elected but
-// can't lead, or it has not found its cluster yet.
-func (p *Pipeline) noLeader() *api.Error {
-	role := p.role.Load()
-	switch {
-	case role.Unfit != "":
-		return errUnfit(role.Unfit)
-	case !role.known:
-		return errNotReady
-	}
-	return errNoLeader
-}
-
-// release frees one of the slots.
-func (p *Pipeline) release(slots chan struct{}) {
-	<-slots
-	p.queue.notify()
-}
-
-// pauseLeft returns how long the dispatcher must still wait after a failure.
-func (p *Pipeline) pauseLeft() time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.resume.IsZero() {
-		return 0
-	}
-	return max(0, time.Until(p.resume))
-}
-
-// startPause delays the next attempt.
-func (p *Pipeline) startPause() {
-	p.mu.Lock()
-	p.resume = time.Now().Add(pause)
-	p.mu.Unlock()
-}
-
-// retry returns items to the queue after a failed attempt, and delays the next attempt.
-func (p *Pipeline) retry(items []*item, uncertain bool) {
-	p.startPause()
-	p.requeue(items, uncertain)
-}
-
-// requeue returns items to the queue, except those that no caller waits for. uncertain means that
-// the outcome of the attempt is unknown.
-func (p *Pipeline) requeue(items []*item, uncertain bool) {
-	live := items[:0]
-	for _, it := range items {
-		it.uncertain = it.uncertain || uncertain
-		if it.abandoned.Load() || !it.uncertain && !it.state.CompareAndSwap(sent, queued) {
-			continue
-		}
-		live = append(live, it)
-	}
-	p.stats.Retries.Add(uint64(len(live)))
-	p.queue.restore(live)
-	p.queue.notify()
-}
-
-// markSent marks taken items as sent, and drops the cancelled ones.
-func markSent(items []*item) []*item {
-	live := items[:0]
-	for _, it := range items {
-		if it.uncertain || it.state.CompareAndSwap(queued, sent) {
-			live = append(live, it)
-		}
-	}
-	return live
-}
-
-// salt gives a random salt to each event that has none. A retry keeps it.
-func salt(items []*item) {
-	salts := make([]byte, len(items)*chain.SaltSize)
-	rand.Read(salts) // never fails: crypto/rand ends the program instead
-	for i, it := range items {
-		if it.proposal.Salt == nil {
-			it.proposal.Salt = (*[chain.SaltSize]byte)(salts[i*chain.SaltSize:])
-		}
-	}
 }

@@ -3,6 +3,7 @@ package pipeline
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,8 @@ import (
 
 // command is a command that was passed to raft.
 type command struct {
+	// taken is what left the queue, and items are those that passed their evaluation.
+	taken  group
 	items  []*item
 	future Future
 	// reads wait for the chain's size after this command.
@@ -28,17 +31,30 @@ type command struct {
 	proposed time.Time
 }
 
-// propose takes a group from the queue, evaluates it and hands it to raft. It returns false if
+// proposeNext takes a group from the queue, and proposes it. It returns false if no slot is free.
+func (p *Pipeline) proposeNext() bool {
+	select {
+	case p.slots <- struct{}{}:
+	default:
+		return false
+	}
+	p.drain()
+	g := p.queue.take(demand{toRaft, p.commandLimit(), together})
+	if !p.propose(g) {
+		p.release(g, p.slots)
+	}
+	return true
+}
+
+// propose evaluates a group and hands it to raft. It returns false if
 // there was nothing to send. The caller holds a slot, which the reaper frees.
 //
 // An event that changes the governance revision, or that was approved, travels alone or with
 // others of its kind. Nothing is in flight when it is finally evaluated, and nothing is evaluated
 // until it is applied. So a leader's verdicts are stale only if another leader came in between,
 // or if rules counted an event that turned out to be in the chain already.
-func (p *Pipeline) propose() bool {
-	p.drain()
-	items := p.queue.take(p.commandBytes(), together)
-	items = markSent(items)
+func (p *Pipeline) propose(g group) bool {
+	items := markSent(g.items)
 	if len(items) == 0 {
 		return false
 	}
@@ -80,7 +96,7 @@ func (p *Pipeline) propose() bool {
 		}
 		return false
 	}
-	c := command{items: items, revision: view.Revision(), reads: p.reads.takeAll(), proposed: time.Now()}
+	c := command{taken: g, items: items, revision: view.Revision(), reads: p.reads.takeAll(), proposed: time.Now()}
 	c.future = p.cfg.Log.Apply(encoded, enqueueTimeout)
 	p.stats.Commands.Add(1)
 	p.stats.Events.Add(uint64(len(items)))
@@ -98,7 +114,18 @@ const impossibleCause = 1 << 62
 // maxGrowth is how many times Limits.CommandBytes a large command may have. Raft's cache on every node grows with it.
 const maxGrowth = 4
 
-// commandBytes returns the limit for the next command. A large one leaves enough in the queue to fill every slot with
+// sharedEvents limits a command while quiet lines share the leader with busy ones. They must wait for all commands in flight.
+const sharedEvents = 96
+
+// commandLimit returns the limit for the next command.
+func (p *Pipeline) commandLimit() amount {
+	if p.queue.shared() {
+		return amount{sharedEvents, p.cfg.Limits.CommandBytes}
+	}
+	return amount{math.MaxInt, p.commandBytes()}
+}
+
+// commandBytes returns the size of the next command. A large one leaves enough in the queue to fill every slot with
 // a usual command. Growing sooner slows down writers that each wait for their answer.
 func (p *Pipeline) commandBytes() int {
 	usual := p.cfg.Limits.CommandBytes
@@ -223,7 +250,7 @@ func (p *Pipeline) evaluate(view *fsm.Forecast, items []*item, now int64) []*ite
 func (p *Pipeline) reap() {
 	for c := range p.commands {
 		p.awaitCommit(c)
-		p.release(p.slots)
+		p.release(c.taken, p.slots)
 	}
 }
 
@@ -256,6 +283,7 @@ func (p *Pipeline) answer(c command, result *fsm.BatchResult) {
 	for _, r := range c.reads {
 		r.finish(result.Head.Size, nil)
 	}
+	p.loads.count(c.items, result.Results)
 	var stale []*item
 	view := p.cfg.View()
 	policy := view.Gates().Policy()

@@ -3,33 +3,59 @@ package pipeline
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // maxUrgent is the maximum number of urgent items in the queue, in addition to all others. There
 // are at most gates.MaxReviews emergencies at a time, each for one event.
 const maxUrgent = 64
 
-// queue holds items, ordered by rank and then by ticket.
+// urgentRank is the rank of urgent items. That of other items is their priority.
+const urgentRank = chain.MaxPriority + 1
+
+// minReserve is the reserve of a small queue.
+var minReserve = amount{events: 256, bytes: 4 << 20}
+
+// queue holds items in lines. turns.go takes them out.
 type queue struct {
-	maxItems, maxBytes int
+	// limit is for all lines together. Beyond it, short lines may use reserve. Above quietLimit, a line is busy.
+	limit, reserve, quietLimit amount
 	// wake contains one element if there are new items.
 	wake chan struct{}
 
-	mu     sync.Mutex // guards the fields below
-	items  []*item    // from head on
-	head   int
-	bytes  int // of all items that aren't urgent
-	ticket uint64
-	closed bool
+	mu    sync.Mutex // guards the fields below, and the lines
+	lines map[lineKey]*line
+	// rounds has the lines with queued items, by rank and in the order of their next turns.
+	rounds [urgentRank + 1][]*line
+	// ordinary counts all items that aren't urgent. inReserve counts those of them that use the reserve.
+	ordinary, inReserve amount
+	ticket              uint64
+	closed              bool
 	// bound and urgent are the numbers of such items. abandoned is at least the number of items
 	// that callers abandoned since the last call of dropAbandoned.
 	bound, urgent, abandoned int
+
+	busyLines int
+	// busyAt has the times at which lines were last busy. The old ones were last removed at prunedAt.
+	busyAt   map[lineKey]time.Time
+	prunedAt time.Time
+	// sharedAt is when a quiet line last had events beside a busy one.
+	sharedAt time.Time
 }
 
-func newQueue(maxItems, maxBytes int) *queue {
-	return &queue{maxItems: maxItems, maxBytes: maxBytes, wake: make(chan struct{}, 1)}
+func newQueue(l Limits) *queue {
+	return &queue{
+		limit:      amount{l.QueueEvents, l.QueueBytes},
+		reserve:    amount{max(l.QueueEvents/4, minReserve.events), max(l.QueueBytes/4, minReserve.bytes)},
+		quietLimit: amount{busyEvents, l.CommandBytes},
+		wake:       make(chan struct{}, 1),
+		lines:      make(map[lineKey]*line),
+		busyAt:     make(map[lineKey]time.Time),
+	}
 }
 
 func (q *queue) notify() {
@@ -39,23 +65,19 @@ func (q *queue) notify() {
 	}
 }
 
-// push appends all items or none.
+// push appends all items or none. They have the same sender.
 func (q *queue) push(items []*item) error {
-	size := 0
-	urgent := 0
-	for _, it := range items {
-		if it.urgent {
-			urgent++
-			continue
-		}
-		size += it.size
-	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	switch {
-	case q.closed:
+	if q.closed {
 		return errStopping
-	case q.full(len(items)-urgent, size, urgent):
+	}
+	fits, inReserve := q.room(items)
+	if !fits && q.abandoned > 0 {
+		q.dropAbandoned()
+		fits, inReserve = q.room(items)
+	}
+	if !fits {
 		return &api.Error{
 			Code:             api.QueueFull,
 			Message:          "the node's queue is full; nothing in this request was written",
@@ -63,122 +85,111 @@ func (q *queue) push(items []*item) error {
 			RetryAfterMillis: 100,
 		}
 	}
+	var l *line
 	for _, it := range items {
 		q.ticket++
 		it.ticket = q.ticket
-		q.insert(it)
+		it.inReserve = inReserve
+		if l == nil || l.key.rank != it.rank() {
+			l = q.lineOf(it)
+		}
+		q.add(l, it)
 	}
 	q.notify()
 	return nil
 }
 
-// full reports whether new items would exceed a limit. items and bytes exclude urgent items, which
-// have their own limit. It removes abandoned items to make room. The caller holds q.mu.
+// room reports whether new items fit, and whether they need the reserve. Urgent items have their own limit.
 //
 // An empty queue has room for any request. Otherwise one that exceeds the whole queue would be retried for ever.
-func (q *queue) full(items, bytes, urgent int) bool {
-	over := func() bool {
-		queued := len(q.items) - q.head - q.urgent
-		exceeds := queued+items > q.maxItems || q.bytes+bytes > q.maxBytes
-		ordinaryFull := items > 0 && queued > 0 && exceeds
-		urgentFull := urgent > 0 && q.urgent+urgent > maxUrgent
-		return ordinaryFull || urgentFull
+func (q *queue) room(items []*item) (fits, inReserve bool) {
+	var added amount
+	for _, it := range items {
+		if !it.urgent {
+			added = added.plus(it.amount())
+		}
 	}
-	if q.abandoned > 0 && over() {
-		q.dropAbandoned()
+	if urgent := len(items) - added.events; urgent > 0 && q.urgent+urgent > maxUrgent {
+		return false, false
 	}
-	return over()
+	if added.events == 0 || q.ordinary.events == 0 || q.ordinary.plus(added).within(q.limit) {
+		return true, false
+	}
+	if items[0].forwarded { // a peer has few groups in flight, and its next group would overtake a refused one
+		return true, false
+	}
+	held := q.heldBy(items[0].sender)
+	wanted := held.plus(added)
+	fillsQueue := held.events > 0 && !wanted.within(q.limit.half())
+	leavesRoom := wanted.within(q.reserve.minus(q.inReserve).half())
+	return leavesRoom && !fillsQueue, true
 }
 
-// entered and left update the totals for an item. The caller holds q.mu.
-func (q *queue) entered(it *item) { q.account(it, 1) }
-func (q *queue) left(it *item)    { q.account(it, -1) }
+// heldBy returns a sender's queued items, without urgent ones.
+func (q *queue) heldBy(sender nodeapi.Line) (held amount) {
+	for rank := range urgentRank {
+		if l := q.lines[lineKey{sender, rank}]; l != nil {
+			held = held.plus(l.queued)
+		}
+	}
+	return held
+}
 
-func (q *queue) account(it *item, n int) {
+// lineOf returns an item's line, and creates it if necessary.
+func (q *queue) lineOf(it *item) *line {
+	key := lineKey{it.sender, it.rank()}
+	l := q.lines[key]
+	if l == nil {
+		l = &line{key: key}
+		q.lines[key] = l
+	}
+	return l
+}
+
+// add appends an item to its line.
+func (q *queue) add(l *line, it *item) {
+	if len(l.items) == 0 {
+		q.rounds[l.key.rank] = append(q.rounds[l.key.rank], l)
+	}
+	l.items = append(l.items, it)
+	q.account(l, it, 1)
+	q.review(l)
+}
+
+// account updates the totals. n is 1 for an item that enters, and -1 for one that leaves.
+func (q *queue) account(l *line, it *item, n int) {
+	change := amount{n, n * it.size}
+	l.queued = l.queued.plus(change)
 	if it.urgent {
 		q.urgent += n
 	} else {
-		q.bytes += n * it.size
+		q.ordinary = q.ordinary.plus(change)
+	}
+	if it.inReserve {
+		q.inReserve = q.inReserve.plus(change)
 	}
 	if it.bound {
 		q.bound += n
 	}
 }
 
-// insert puts an item before the items of lower rank, or at the end.
-func (q *queue) insert(it *item) {
-	q.entered(it)
-	if n := len(q.items); n == q.head || q.items[n-1].rank() >= it.rank() {
-		q.items = append(q.items, it)
-		return
-	}
-	at := q.head
-	for at < len(q.items) && q.items[at].rank() >= it.rank() {
-		at++
-	}
-	q.items = slices.Insert(q.items, at, it)
-}
-
-// restore returns items to their original places.
+// restore returns items to their places in their lines.
 func (q *queue) restore(items []*item) {
 	if len(items) == 0 {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	rest := append(items, q.items[q.head:]...)
-	slices.SortStableFunc(rest, func(a, b *item) int {
-		if a.rank() != b.rank() {
-			return b.rank() - a.rank()
-		}
-		switch {
-		case a.ticket < b.ticket:
-			return -1
-		case a.ticket > b.ticket:
-			return 1
-		}
-		return 0
-	})
+	changed := make(map[*line]bool)
 	for _, it := range items {
-		q.entered(it)
+		l := q.lineOf(it)
+		q.add(l, it)
+		changed[l] = true
 	}
-	q.items = rest
-	q.head = 0
+	for l := range changed {
+		l.sort()
+	}
 	q.notify()
-}
-
-// take removes items from the front: at least one, and more while they have at most maxBytes and
-// may go together with the first.
-func (q *queue) take(maxBytes int, together func(first, next *item) bool) []*item {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	size := 0
-	n := 0
-	for q.head+n < len(q.items) {
-		it := q.items[q.head+n]
-		if n > 0 && (size+it.size > maxBytes || !together(q.items[q.head], it)) {
-			break
-		}
-		size += it.size
-		n++
-	}
-	if n == 0 {
-		return nil
-	}
-	taken := slices.Clone(q.items[q.head : q.head+n])
-	clear(q.items[q.head : q.head+n])
-	q.head += n
-	for _, it := range taken {
-		q.left(it)
-	}
-	if q.head == len(q.items) {
-		q.items = q.items[:0]
-		q.head = 0
-	} else if q.head > 1024 && q.head > len(q.items)/2 {
-		q.items = slices.Delete(q.items, 0, q.head)
-		q.head = 0
-	}
-	return taken
 }
 
 // forget records that callers abandoned n items. They are removed once there are many, so that a
@@ -187,7 +198,7 @@ func (q *queue) forget(n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.abandoned += n
-	if 4*q.abandoned >= len(q.items)-q.head {
+	if 4*q.abandoned >= q.ordinary.events+q.urgent {
 		q.dropAbandoned()
 	}
 }
@@ -200,18 +211,20 @@ func (q *queue) dropAbandoned() {
 
 // remove removes and returns the items that match. The caller holds q.mu.
 func (q *queue) remove(match func(*item) bool) (removed []*item) {
-	rest := q.items[:0]
-	for _, it := range q.items[q.head:] {
-		if match(it) {
-			q.left(it)
-			removed = append(removed, it)
-			continue
+	for rank, round := range q.rounds {
+		for _, l := range round {
+			l.items = slices.DeleteFunc(l.items, func(it *item) bool {
+				if !match(it) {
+					return false
+				}
+				q.account(l, it, -1)
+				removed = append(removed, it)
+				return true
+			})
+			q.review(l)
 		}
-		rest = append(rest, it)
+		q.rounds[rank] = slices.DeleteFunc(round, func(l *line) bool { return len(l.items) == 0 })
 	}
-	clear(q.items[len(rest):])
-	q.items = rest
-	q.head = 0
 	return removed
 }
 
@@ -242,14 +255,14 @@ func (q *queue) hasUrgent() bool {
 func (q *queue) len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.items) - q.head
+	return q.ordinary.events + q.urgent
 }
 
 // size returns the bytes of all items that aren't urgent.
 func (q *queue) size() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.bytes
+	return q.ordinary.bytes
 }
 
 // close refuses further items and returns the remaining ones.
@@ -257,12 +270,5 @@ func (q *queue) close() []*item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
-	left := q.items[q.head:]
-	q.items = nil
-	q.head = 0
-	q.bytes = 0
-	q.bound = 0
-	q.urgent = 0
-	q.abandoned = 0
-	return left
+	return q.remove(func(*item) bool { return true })
 }

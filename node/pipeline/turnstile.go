@@ -16,7 +16,7 @@ import (
 // once a later run is seen, since its predecessor may never arrive.
 type turnstile struct {
 	mu sync.Mutex // guards peers and its contents
-	// peers has the newest forwarders of each node. A restart creates a new forwarder.
+	// peers has the newest forwarders of each node. A restart creates new ones.
 	peers map[string][]*turns
 }
 
@@ -33,8 +33,8 @@ type turns struct {
 }
 
 // keepForwarders is how many forwarders of one node are remembered. A node has
-// one at a time, but calls from before a restart may still be in flight.
-const keepForwarders = 4
+// two at a time, but calls from before a restart may still be in flight.
+const keepForwarders = 8
 
 // errSuperseded refuses a group of a run that its forwarder has abandoned. The
 // group had no effect, and the forwarder no longer waits for the answer.

@@ -266,6 +266,9 @@ class Transport:
                     # The last attempt has little time, and its timeout says less than an earlier failure.
                     if not (node in failed and isinstance(error, socket.timeout)):
                         failed[node] = error
+                    if isinstance(error, Error) and error.reason == "workspace_rate":
+                        first += i  # the node works, so wait for it
+                        break
                     self.leave(node)
             if all(_diagnosis(error)[1] for error in failed.values()):
                 raise _unavailable("no address leads to a node", failed)

@@ -97,6 +97,12 @@ class Retries(Case):
         self.assertEqual([(type(r), r.id, r.sequence) for r in copied.results],
                          [(exonode.Ack, "x", 7), (exonode.Ack, "y", 7), (exonode.Denied, "z", 3)])
 
+    def test_a_workspace_above_its_rate_stays_at_its_node(self) -> None:
+        first, seen = self.serve(in_turn(error(429, "queue_full", reason="workspace_rate")))
+        second, elsewhere = self.serve(in_turn())
+        exonode.Client(f"{first},{second}").submit("a.b", {"n": 1})
+        self.assertEqual((len(seen), len(elsewhere)), (2, 0))
+
     def test_an_error_has_its_reason(self) -> None:
         address, _ = self.serve(lambda _: error(401, "unauthorized", reason="credential_expired"))
         with self.assertRaises(exonode.Unauthorized) as raised:

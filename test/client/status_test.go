@@ -37,6 +37,8 @@ func TestStatusReachesClient(t *testing.T) {
 	for _, path := range []string{
 		// These stay in the node.
 		".Chain", ".Joined", ".Destinations.Sent", ".Destinations.Shortened", ".Destinations.Refused", ".Destinations.Failures",
+		// The command status reads these from the message.
+		".Busiest.Workspace", ".Busiest.Events",
 		// Package api/health reads these from the message.
 		".SnapshotProblem", ".Open", ".UnusableFiles", ".Destinations.FramingUnset", ".IncompatibleBuilds", ".OtherWarning",
 		".Members.Behind", ".Members.Crashes", ".OtherWarningCode", ".BlockingLoss.Description", ".BlockingLoss.ReadableFrom",

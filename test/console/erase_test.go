@@ -148,3 +148,21 @@ func TestDownloadExtract(t *testing.T) {
 	o.p.click("Download extract")
 	o.p.sees("The download didn't work", "the archive is down")
 }
+
+func TestDownloadCompleteExtract(t *testing.T) {
+	t.Parallel()
+	o := openShop(t, reviewedPolicy, "auditor", "overview")
+	o.submitViews("shop", 8)
+	o.p.sees("Busiest", "shop: 8 events")
+	o.p.looks("overview-busiest")
+	o.p.show("events?workspace=shop&subject=customer/7")
+	o.p.sees("Complete extract")
+	file := filepath.Join(t.TempDir(), "extract.jsonl")
+	must(t, os.WriteFile(file, []byte(o.p.download("Download complete extract")), 0o600))
+	o.run("auditor", "trust", "export", "--out", file+".trust")
+	out := o.run("auditor", "verify", "--file", file, "--trust", file+".trust", "--expect-workspace=shop", "--expect-complete", "--expect-kept=1y")
+	if !strings.HasPrefix(out, "This extract is complete") || !strings.Contains(out, "8 entries") {
+		t.Errorf("verify says: %s", out)
+	}
+	o.p.looks("events-complete-extract")
+}

@@ -57,6 +57,9 @@ func TestExtracts(t *testing.T) {
 		} else if c.Error == "" && (json.Unmarshal([]byte(a.Said), &got) != nil || !reflect.DeepEqual(got, c.Result)) {
 			t.Errorf("%s: %s\nwant %v", c.Name, a.Said, c.Result)
 		}
+		if strings.HasPrefix(c.Name, "epochs") && !strings.Contains(a.Said, "restored") {
+			t.Errorf("%s: the restore isn't named: %s", c.Name, a.Said)
+		}
 		if result, valid := c.Result.(map[string]any); valid && c.Bytes == nil {
 			var packed bytes.Buffer
 			w := gzip.NewWriter(&packed)
@@ -68,17 +71,31 @@ func TestExtracts(t *testing.T) {
 			}
 			said := run(packed.String(), trust, c.Previous, flags...).Said
 			claimsPeriod := strings.Contains(fmt.Sprint(result["selection"]), "time_")
-			rest := strings.TrimPrefix(said, "proved: no entry of the period that you expect is missing\n")
+			first, _, _ := strings.Cut(said, "\n")
+			for words, want := range map[string]bool{
+				"no content":          result["no_content"] != nil,
+				"provider has erased": result["redacted"] != 0.0,
+				"may have been lost":  result["restored"] == true,
+			} {
+				if strings.Contains(first, words) != want {
+					t.Errorf("%s: want %q in the first line: %v\n%s", c.Name, words, want, said)
+				}
+			}
+			rest := said
+			if strings.HasPrefix(first, "missing: ") {
+				rest = said[len(first)+1:]
+			}
+			rest = strings.TrimPrefix(rest, "proved: no entry of the period that you expect is missing\n")
 			if strings.HasPrefix(rest, "not proved: that the claimed period is complete") != claimsPeriod {
 				t.Errorf("%s: want the first line to be about a period: %v\n%s", c.Name, claimsPeriod, said)
 			}
 			for words, want := range map[string]bool{
 				"\nproved: each entry is in the log": c.Trust != "",
 				"\nproved: nothing was left out":     c.Trust != "" && result["unbroken"] != nil && !claimsPeriod,
-				"\nproved: the log has only grown":   c.Trust != "" && c.Previous != "",
+				"\nproved: the log has only grown":   c.Trust != "" && c.Previous != "" && result["restored"] == nil,
 				"\nnot compared: ":                   c.Previous != "" && result["previous"].(map[string]any)["earlier"] != 0.0,
 				"match the filter text":              strings.Contains(fmt.Sprint(result["selection"]), "text:"),
-				"\nunexplained: ":                    len(result["unexplained"].([]any)) > 0,
+				"\nunexplained: ":                    len(result["unexplained"].([]any)) > 0 && result["no_content"] != nil,
 				"proved: the extract is complete":    c.Trust != "" && result["tallied"] == true,
 			} {
 				if strings.Contains(said, words) != want {

@@ -378,7 +378,9 @@ func (l *life) append(e chain.Event) (server.Ack, error) { return l.appendWithin
 
 func (l *life) appendWithin(limit time.Duration, e chain.Event) (ack server.Ack, err error) {
 	err = l.call(limit, func(ctx context.Context) error {
-		pending, err := l.node.Submit(ctx, l.m.c.caller(theSubmitter), []chain.Event{e})
+		sender := l.m.c.caller(theSubmitter)
+		sender.Line.Workspace = e.Source // so that the clients take turns
+		pending, err := l.node.Submit(ctx, sender, []chain.Event{e})
 		if err != nil {
 			return err
 		}

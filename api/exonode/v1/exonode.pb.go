@@ -3568,8 +3568,10 @@ type StatusResponse struct {
 	Backups []*Backup `protobuf:"bytes,37,rep,name=backups,proto3" json:"backups,omitempty"`
 	// Set if there is none, and the cluster is neither for development nor a rehearsal.
 	BackupMissing bool `protobuf:"varint,38,opt,name=backup_missing,json=backupMissing,proto3" json:"backup_missing,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The three workspaces with the most recent events, as far as the caller may see them. It is set only with ask_members.
+	BusiestWorkspaces []*WorkspaceLoad `protobuf:"bytes,39,rep,name=busiest_workspaces,json=busiestWorkspaces,proto3" json:"busiest_workspaces,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -3868,10 +3870,72 @@ func (x *StatusResponse) GetBackupMissing() bool {
 	return false
 }
 
+func (x *StatusResponse) GetBusiestWorkspaces() []*WorkspaceLoad {
+	if x != nil {
+		return x.BusiestWorkspaces
+	}
+	return nil
+}
+
+// WorkspaceLoad is a workspace's recent activity.
+type WorkspaceLoad struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its name.
+	Workspace string `protobuf:"bytes,1,opt,name=workspace,proto3" json:"workspace,omitempty"`
+	// The number of events that the current leader has committed for it in about the last minute.
+	Events        uint64 `protobuf:"varint,2,opt,name=events,proto3" json:"events,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkspaceLoad) Reset() {
+	*x = WorkspaceLoad{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkspaceLoad) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkspaceLoad) ProtoMessage() {}
+
+func (x *WorkspaceLoad) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkspaceLoad.ProtoReflect.Descriptor instead.
+func (*WorkspaceLoad) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *WorkspaceLoad) GetWorkspace() string {
+	if x != nil {
+		return x.Workspace
+	}
+	return ""
+}
+
+func (x *WorkspaceLoad) GetEvents() uint64 {
+	if x != nil {
+		return x.Events
+	}
+	return 0
+}
+
 // Backup is a backup as its writer has reported it. The cluster hasn't checked it.
 type Backup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where a following backup writes; empty for other backups.
+	// The directory or bucket of a following backup; empty for other backups.
 	Location string `protobuf:"bytes,1,opt,name=location,proto3" json:"location,omitempty"`
 	// How long ago the backup was last up to date.
 	Age *durationpb.Duration `protobuf:"bytes,2,opt,name=age,proto3" json:"age,omitempty"`
@@ -3887,7 +3951,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +3963,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +3976,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Backup) GetLocation() string {
@@ -3965,7 +4029,7 @@ type TimeJump struct {
 
 func (x *TimeJump) Reset() {
 	*x = TimeJump{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3977,7 +4041,7 @@ func (x *TimeJump) String() string {
 func (*TimeJump) ProtoMessage() {}
 
 func (x *TimeJump) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3990,7 +4054,7 @@ func (x *TimeJump) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeJump.ProtoReflect.Descriptor instead.
 func (*TimeJump) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TimeJump) GetSequence() uint64 {
@@ -4035,7 +4099,7 @@ type UnreadableSource struct {
 
 func (x *UnreadableSource) Reset() {
 	*x = UnreadableSource{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4047,7 +4111,7 @@ func (x *UnreadableSource) String() string {
 func (*UnreadableSource) ProtoMessage() {}
 
 func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4060,7 +4124,7 @@ func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableSource.ProtoReflect.Descriptor instead.
 func (*UnreadableSource) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *UnreadableSource) GetWorkspace() string {
@@ -4122,7 +4186,7 @@ type WebhookFailure struct {
 
 func (x *WebhookFailure) Reset() {
 	*x = WebhookFailure{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4134,7 +4198,7 @@ func (x *WebhookFailure) String() string {
 func (*WebhookFailure) ProtoMessage() {}
 
 func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4147,7 +4211,7 @@ func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookFailure.ProtoReflect.Descriptor instead.
 func (*WebhookFailure) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *WebhookFailure) GetOrigin() string {
@@ -4244,7 +4308,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4256,7 +4320,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4269,7 +4333,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *StorageStatus) GetAt() *timestamppb.Timestamp {
@@ -4476,7 +4540,7 @@ type NodeRefusal struct {
 
 func (x *NodeRefusal) Reset() {
 	*x = NodeRefusal{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4488,7 +4552,7 @@ func (x *NodeRefusal) String() string {
 func (*NodeRefusal) ProtoMessage() {}
 
 func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4501,7 +4565,7 @@ func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRefusal.ProtoReflect.Descriptor instead.
 func (*NodeRefusal) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *NodeRefusal) GetNodeId() string {
@@ -4546,7 +4610,7 @@ type NodeBar struct {
 
 func (x *NodeBar) Reset() {
 	*x = NodeBar{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4558,7 +4622,7 @@ func (x *NodeBar) String() string {
 func (*NodeBar) ProtoMessage() {}
 
 func (x *NodeBar) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4571,7 +4635,7 @@ func (x *NodeBar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBar.ProtoReflect.Descriptor instead.
 func (*NodeBar) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *NodeBar) GetAccuser() string {
@@ -4629,7 +4693,7 @@ type ChainSplit struct {
 
 func (x *ChainSplit) Reset() {
 	*x = ChainSplit{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4641,7 +4705,7 @@ func (x *ChainSplit) String() string {
 func (*ChainSplit) ProtoMessage() {}
 
 func (x *ChainSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4654,7 +4718,7 @@ func (x *ChainSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChainSplit.ProtoReflect.Descriptor instead.
 func (*ChainSplit) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ChainSplit) GetSequence() uint64 {
@@ -4684,7 +4748,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4696,7 +4760,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4709,7 +4773,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LogPosition) GetTerm() uint64 {
@@ -4743,7 +4807,7 @@ type NodeCopy struct {
 
 func (x *NodeCopy) Reset() {
 	*x = NodeCopy{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4755,7 +4819,7 @@ func (x *NodeCopy) String() string {
 func (*NodeCopy) ProtoMessage() {}
 
 func (x *NodeCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4768,7 +4832,7 @@ func (x *NodeCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCopy.ProtoReflect.Descriptor instead.
 func (*NodeCopy) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *NodeCopy) GetNodeId() string {
@@ -4824,7 +4888,7 @@ type DiskUsage struct {
 
 func (x *DiskUsage) Reset() {
 	*x = DiskUsage{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4836,7 +4900,7 @@ func (x *DiskUsage) String() string {
 func (*DiskUsage) ProtoMessage() {}
 
 func (x *DiskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4849,7 +4913,7 @@ func (x *DiskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsage.ProtoReflect.Descriptor instead.
 func (*DiskUsage) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DiskUsage) GetPlain() *Tier {
@@ -4921,7 +4985,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4933,7 +4997,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4946,7 +5010,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Tier) GetEntries() uint64 {
@@ -4977,7 +5041,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4989,7 +5053,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5002,7 +5066,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Growth) GetBytesPerDay() int64 {
@@ -5038,7 +5102,7 @@ type ArchiveStatus struct {
 
 func (x *ArchiveStatus) Reset() {
 	*x = ArchiveStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5050,7 +5114,7 @@ func (x *ArchiveStatus) String() string {
 func (*ArchiveStatus) ProtoMessage() {}
 
 func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5063,7 +5127,7 @@ func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveStatus.ProtoReflect.Descriptor instead.
 func (*ArchiveStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ArchiveStatus) GetLocation() string {
@@ -5118,7 +5182,7 @@ type RefillArchiveRequest struct {
 
 func (x *RefillArchiveRequest) Reset() {
 	*x = RefillArchiveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5130,7 +5194,7 @@ func (x *RefillArchiveRequest) String() string {
 func (*RefillArchiveRequest) ProtoMessage() {}
 
 func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5143,7 +5207,7 @@ func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveRequest.ProtoReflect.Descriptor instead.
 func (*RefillArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RefillArchiveRequest) GetRestoreErased() bool {
@@ -5189,7 +5253,7 @@ type RefillArchiveResponse struct {
 
 func (x *RefillArchiveResponse) Reset() {
 	*x = RefillArchiveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5201,7 +5265,7 @@ func (x *RefillArchiveResponse) String() string {
 func (*RefillArchiveResponse) ProtoMessage() {}
 
 func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5214,7 +5278,7 @@ func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveResponse.ProtoReflect.Descriptor instead.
 func (*RefillArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RefillArchiveResponse) GetEntries() uint64 {
@@ -5257,7 +5321,7 @@ type ArchiveFault struct {
 
 func (x *ArchiveFault) Reset() {
 	*x = ArchiveFault{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5269,7 +5333,7 @@ func (x *ArchiveFault) String() string {
 func (*ArchiveFault) ProtoMessage() {}
 
 func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5282,7 +5346,7 @@ func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveFault.ProtoReflect.Descriptor instead.
 func (*ArchiveFault) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ArchiveFault) GetFirst() uint64 {
@@ -5335,7 +5399,7 @@ type ArchiveProblem struct {
 
 func (x *ArchiveProblem) Reset() {
 	*x = ArchiveProblem{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5347,7 +5411,7 @@ func (x *ArchiveProblem) String() string {
 func (*ArchiveProblem) ProtoMessage() {}
 
 func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5360,7 +5424,7 @@ func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
 func (*ArchiveProblem) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ArchiveProblem) GetKind() string {
@@ -5406,14 +5470,16 @@ type Destination struct {
 	// The number of entries that this node skipped, since the receiver refused their content or size. It counts like too_large.
 	Skipped uint64 `protobuf:"varint,12,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	// The last of them, and the receiver's answer.
-	LastSkipped   string `protobuf:"bytes,13,opt,name=last_skipped,json=lastSkipped,proto3" json:"last_skipped,omitempty"`
+	LastSkipped string `protobuf:"bytes,13,opt,name=last_skipped,json=lastSkipped,proto3" json:"last_skipped,omitempty"`
+	// Its filter names no workspace. Older nodes never set this.
+	AllWorkspaces bool `protobuf:"varint,14,opt,name=all_workspaces,json=allWorkspaces,proto3" json:"all_workspaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5425,7 +5491,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5438,7 +5504,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Destination) GetName() string {
@@ -5532,6 +5598,13 @@ func (x *Destination) GetLastSkipped() string {
 	return ""
 }
 
+func (x *Destination) GetAllWorkspaces() bool {
+	if x != nil {
+		return x.AllWorkspaces
+	}
+	return false
+}
+
 // A node that is joining the cluster, or can't fetch the entries that it lacks.
 type Joiner struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5553,7 +5626,7 @@ type Joiner struct {
 
 func (x *Joiner) Reset() {
 	*x = Joiner{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5565,7 +5638,7 @@ func (x *Joiner) String() string {
 func (*Joiner) ProtoMessage() {}
 
 func (x *Joiner) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5578,7 +5651,7 @@ func (x *Joiner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Joiner.ProtoReflect.Descriptor instead.
 func (*Joiner) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Joiner) GetNodeId() string {
@@ -5636,7 +5709,7 @@ type BlockingLoss struct {
 
 func (x *BlockingLoss) Reset() {
 	*x = BlockingLoss{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5648,7 +5721,7 @@ func (x *BlockingLoss) String() string {
 func (*BlockingLoss) ProtoMessage() {}
 
 func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5661,7 +5734,7 @@ func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockingLoss.ProtoReflect.Descriptor instead.
 func (*BlockingLoss) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *BlockingLoss) GetDescription() string {
@@ -5691,7 +5764,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5703,7 +5776,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5716,7 +5789,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -5757,7 +5830,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5769,7 +5842,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5782,7 +5855,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -5847,7 +5920,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5859,7 +5932,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5872,7 +5945,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -5934,7 +6007,7 @@ type Member struct {
 	Crashes uint64 `protobuf:"varint,20,opt,name=crashes,proto3" json:"crashes,omitempty"`
 	// It is a standby: a non-voter that only an operator promotes.
 	Standby bool `protobuf:"varint,21,opt,name=standby,proto3" json:"standby,omitempty"`
-	// What a standby lacks; unset if the leader doesn't know. Other nodes set it only with ask_members.
+	// A standby's lag; unset if the leader doesn't know. Other nodes set it only with ask_members.
 	Lacks         *StandbyLag `protobuf:"bytes,22,opt,name=lacks,proto3" json:"lacks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5942,7 +6015,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5954,7 +6027,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5967,7 +6040,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Member) GetNodeId() string {
@@ -6137,7 +6210,7 @@ type StandbyLag struct {
 
 func (x *StandbyLag) Reset() {
 	*x = StandbyLag{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6149,7 +6222,7 @@ func (x *StandbyLag) String() string {
 func (*StandbyLag) ProtoMessage() {}
 
 func (x *StandbyLag) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6162,7 +6235,7 @@ func (x *StandbyLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyLag.ProtoReflect.Descriptor instead.
 func (*StandbyLag) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StandbyLag) GetEntries() uint64 {
@@ -6188,7 +6261,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6200,7 +6273,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6213,7 +6286,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -6227,7 +6300,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6239,7 +6312,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6252,7 +6325,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -6273,7 +6346,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6285,7 +6358,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6298,7 +6371,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -6317,7 +6390,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6329,7 +6402,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6342,7 +6415,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -6356,7 +6429,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6368,7 +6441,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6381,7 +6454,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -6400,7 +6473,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6412,7 +6485,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6425,7 +6498,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -6439,7 +6512,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6451,7 +6524,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6464,7 +6537,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -6483,7 +6556,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6495,7 +6568,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6508,7 +6581,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
 }
 
 // PromoteRequest asks to make a standby a voter.
@@ -6522,7 +6595,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6534,7 +6607,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6547,7 +6620,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *PromoteRequest) GetNodeId() string {
@@ -6566,7 +6639,7 @@ type PromoteResponse struct {
 
 func (x *PromoteResponse) Reset() {
 	*x = PromoteResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6578,7 +6651,7 @@ func (x *PromoteResponse) String() string {
 func (*PromoteResponse) ProtoMessage() {}
 
 func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6591,7 +6664,7 @@ func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteResponse.ProtoReflect.Descriptor instead.
 func (*PromoteResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -6603,7 +6676,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6615,7 +6688,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6628,7 +6701,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -6642,7 +6715,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6654,7 +6727,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6667,7 +6740,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -6688,7 +6761,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6700,7 +6773,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6713,7 +6786,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -6735,7 +6808,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6747,7 +6820,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6760,7 +6833,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -6793,7 +6866,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6805,7 +6878,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6818,7 +6891,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Kind) GetName() string {
@@ -6881,7 +6954,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6893,7 +6966,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6906,7 +6979,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -6929,7 +7002,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6941,7 +7014,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6954,7 +7027,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -6983,7 +7056,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6995,7 +7068,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7008,7 +7081,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -7029,7 +7102,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7041,7 +7114,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7054,7 +7127,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -7077,7 +7150,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7089,7 +7162,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7102,7 +7175,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -7130,7 +7203,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7142,7 +7215,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7155,7 +7228,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -7420,7 +7493,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\xae\r\n" +
+	"askMembers\"\xf8\r\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -7463,10 +7536,14 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\rblocking_loss\x18# \x01(\v2\x18.exonode.v1.BlockingLossR\fblockingLoss\x12\x18\n" +
 	"\alimited\x18\x1f \x01(\bR\alimited\x12,\n" +
 	"\abackups\x18% \x03(\v2\x12.exonode.v1.BackupR\abackups\x12%\n" +
-	"\x0ebackup_missing\x18& \x01(\bR\rbackupMissing\x1aE\n" +
+	"\x0ebackup_missing\x18& \x01(\bR\rbackupMissing\x12H\n" +
+	"\x12busiest_workspaces\x18' \x03(\v2\x19.exonode.v1.WorkspaceLoadR\x11busiestWorkspaces\x1aE\n" +
 	"\x17IncompatibleBuildsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb6\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"E\n" +
+	"\rWorkspaceLoad\x12\x1c\n" +
+	"\tworkspace\x18\x01 \x01(\tR\tworkspace\x12\x16\n" +
+	"\x06events\x18\x02 \x01(\x04R\x06events\"\xb6\x01\n" +
 	"\x06Backup\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x12+\n" +
 	"\x03age\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12/\n" +
@@ -7592,7 +7669,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x05local\x18\x05 \x01(\bR\x05local\"8\n" +
 	"\x0eArchiveProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\x93\x03\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\xba\x03\n" +
 	"\vDestination\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1a\n" +
@@ -7608,7 +7685,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"neededSize\x12#\n" +
 	"\rframing_unset\x18\v \x01(\bR\fframingUnset\x12\x18\n" +
 	"\askipped\x18\f \x01(\x04R\askipped\x12!\n" +
-	"\flast_skipped\x18\r \x01(\tR\vlastSkipped\"\x96\x01\n" +
+	"\flast_skipped\x18\r \x01(\tR\vlastSkipped\x12%\n" +
+	"\x0eall_workspaces\x18\x0e \x01(\bR\rallWorkspaces\"\x96\x01\n" +
 	"\x06Joiner\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
@@ -7784,7 +7862,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -7830,63 +7908,64 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*GetTrustPolicyResponse)(nil),      // 41: exonode.v1.GetTrustPolicyResponse
 	(*StatusRequest)(nil),               // 42: exonode.v1.StatusRequest
 	(*StatusResponse)(nil),              // 43: exonode.v1.StatusResponse
-	(*Backup)(nil),                      // 44: exonode.v1.Backup
-	(*TimeJump)(nil),                    // 45: exonode.v1.TimeJump
-	(*UnreadableSource)(nil),            // 46: exonode.v1.UnreadableSource
-	(*WebhookFailure)(nil),              // 47: exonode.v1.WebhookFailure
-	(*StorageStatus)(nil),               // 48: exonode.v1.StorageStatus
-	(*NodeRefusal)(nil),                 // 49: exonode.v1.NodeRefusal
-	(*NodeBar)(nil),                     // 50: exonode.v1.NodeBar
-	(*ChainSplit)(nil),                  // 51: exonode.v1.ChainSplit
-	(*LogPosition)(nil),                 // 52: exonode.v1.LogPosition
-	(*NodeCopy)(nil),                    // 53: exonode.v1.NodeCopy
-	(*DiskUsage)(nil),                   // 54: exonode.v1.DiskUsage
-	(*Tier)(nil),                        // 55: exonode.v1.Tier
-	(*Growth)(nil),                      // 56: exonode.v1.Growth
-	(*ArchiveStatus)(nil),               // 57: exonode.v1.ArchiveStatus
-	(*RefillArchiveRequest)(nil),        // 58: exonode.v1.RefillArchiveRequest
-	(*RefillArchiveResponse)(nil),       // 59: exonode.v1.RefillArchiveResponse
-	(*ArchiveFault)(nil),                // 60: exonode.v1.ArchiveFault
-	(*ArchiveProblem)(nil),              // 61: exonode.v1.ArchiveProblem
-	(*Destination)(nil),                 // 62: exonode.v1.Destination
-	(*Joiner)(nil),                      // 63: exonode.v1.Joiner
-	(*BlockingLoss)(nil),                // 64: exonode.v1.BlockingLoss
-	(*ForgottenToken)(nil),              // 65: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 66: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 67: exonode.v1.Progress
-	(*Member)(nil),                      // 68: exonode.v1.Member
-	(*StandbyLag)(nil),                  // 69: exonode.v1.StandbyLag
-	(*MembersRequest)(nil),              // 70: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 71: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 72: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 73: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 74: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 75: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 76: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 77: exonode.v1.TransferResponse
-	(*PromoteRequest)(nil),              // 78: exonode.v1.PromoteRequest
-	(*PromoteResponse)(nil),             // 79: exonode.v1.PromoteResponse
-	(*RotateLogKeyRequest)(nil),         // 80: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 81: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 82: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 83: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 84: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 85: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 86: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 87: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 88: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 89: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 90: exonode.v1.RetireKindResponse
-	nil,                                 // 91: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 92: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 93: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 94: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 95: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 96: google.protobuf.Duration
+	(*WorkspaceLoad)(nil),               // 44: exonode.v1.WorkspaceLoad
+	(*Backup)(nil),                      // 45: exonode.v1.Backup
+	(*TimeJump)(nil),                    // 46: exonode.v1.TimeJump
+	(*UnreadableSource)(nil),            // 47: exonode.v1.UnreadableSource
+	(*WebhookFailure)(nil),              // 48: exonode.v1.WebhookFailure
+	(*StorageStatus)(nil),               // 49: exonode.v1.StorageStatus
+	(*NodeRefusal)(nil),                 // 50: exonode.v1.NodeRefusal
+	(*NodeBar)(nil),                     // 51: exonode.v1.NodeBar
+	(*ChainSplit)(nil),                  // 52: exonode.v1.ChainSplit
+	(*LogPosition)(nil),                 // 53: exonode.v1.LogPosition
+	(*NodeCopy)(nil),                    // 54: exonode.v1.NodeCopy
+	(*DiskUsage)(nil),                   // 55: exonode.v1.DiskUsage
+	(*Tier)(nil),                        // 56: exonode.v1.Tier
+	(*Growth)(nil),                      // 57: exonode.v1.Growth
+	(*ArchiveStatus)(nil),               // 58: exonode.v1.ArchiveStatus
+	(*RefillArchiveRequest)(nil),        // 59: exonode.v1.RefillArchiveRequest
+	(*RefillArchiveResponse)(nil),       // 60: exonode.v1.RefillArchiveResponse
+	(*ArchiveFault)(nil),                // 61: exonode.v1.ArchiveFault
+	(*ArchiveProblem)(nil),              // 62: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 63: exonode.v1.Destination
+	(*Joiner)(nil),                      // 64: exonode.v1.Joiner
+	(*BlockingLoss)(nil),                // 65: exonode.v1.BlockingLoss
+	(*ForgottenToken)(nil),              // 66: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 67: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 68: exonode.v1.Progress
+	(*Member)(nil),                      // 69: exonode.v1.Member
+	(*StandbyLag)(nil),                  // 70: exonode.v1.StandbyLag
+	(*MembersRequest)(nil),              // 71: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 72: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 73: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 74: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 75: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 76: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 77: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 78: exonode.v1.TransferResponse
+	(*PromoteRequest)(nil),              // 79: exonode.v1.PromoteRequest
+	(*PromoteResponse)(nil),             // 80: exonode.v1.PromoteResponse
+	(*RotateLogKeyRequest)(nil),         // 81: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 82: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 83: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 84: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 85: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 86: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 87: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 88: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 89: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 90: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 91: exonode.v1.RetireKindResponse
+	nil,                                 // 92: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 93: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 94: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 95: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 96: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 97: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	91,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	92,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -7898,7 +7977,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	95,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	96,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -7912,17 +7991,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	95,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	95,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	95,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	95,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	96,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	96,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	96,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	96,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	96,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	97,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -7930,116 +8009,117 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	67,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	95,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	68,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	66,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	96,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	65,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	46,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
-	62,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
-	48,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
-	47,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
-	45,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	92,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	63,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
-	64,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
-	44,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
-	96,  // 60: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
-	96,  // 61: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
-	95,  // 62: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	95,  // 63: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	96,  // 64: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	95,  // 65: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	95,  // 66: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	67,  // 67: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	95,  // 68: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	95,  // 69: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	95,  // 70: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	96,  // 71: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	54,  // 72: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	53,  // 73: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
-	49,  // 74: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
-	50,  // 75: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
-	95,  // 76: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
-	51,  // 77: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
-	52,  // 78: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
-	55,  // 79: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	55,  // 80: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	55,  // 81: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	56,  // 82: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	57,  // 83: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	61,  // 84: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	60,  // 85: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
-	17,  // 86: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
-	60,  // 87: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
-	96,  // 88: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	95,  // 89: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	93,  // 90: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	94,  // 91: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 92: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	96,  // 93: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	48,  // 94: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	96,  // 95: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
-	69,  // 96: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
-	68,  // 97: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	48,  // 98: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	84,  // 99: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	84,  // 100: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 101: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 102: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 103: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 104: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 105: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 106: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 107: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 108: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 109: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 110: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 111: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 112: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 113: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 114: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	70,  // 115: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	72,  // 116: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	74,  // 117: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	76,  // 118: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	78,  // 119: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
-	80,  // 120: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	82,  // 121: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	58,  // 122: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	85,  // 123: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	87,  // 124: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	89,  // 125: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 126: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 127: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 128: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 129: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 130: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 131: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 132: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 133: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 134: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 135: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 136: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 137: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 138: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	71,  // 139: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	73,  // 140: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	75,  // 141: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	77,  // 142: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	79,  // 143: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
-	81,  // 144: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	83,  // 145: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	59,  // 146: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	86,  // 147: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	88,  // 148: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	90,  // 149: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	126, // [126:150] is the sub-list for method output_type
-	102, // [102:126] is the sub-list for method input_type
-	102, // [102:102] is the sub-list for extension type_name
-	102, // [102:102] is the sub-list for extension extendee
-	0,   // [0:102] is the sub-list for field type_name
+	68,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	96,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	69,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	67,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	97,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	66,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	47,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
+	63,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	49,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
+	48,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
+	46,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
+	93,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	64,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
+	65,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
+	45,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
+	44,  // 60: exonode.v1.StatusResponse.busiest_workspaces:type_name -> exonode.v1.WorkspaceLoad
+	97,  // 61: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
+	97,  // 62: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
+	96,  // 63: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	96,  // 64: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	97,  // 65: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	96,  // 66: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	96,  // 67: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	68,  // 68: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	96,  // 69: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	96,  // 70: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	96,  // 71: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	97,  // 72: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	55,  // 73: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	54,  // 74: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
+	50,  // 75: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
+	51,  // 76: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
+	96,  // 77: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
+	52,  // 78: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
+	53,  // 79: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
+	56,  // 80: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	56,  // 81: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	56,  // 82: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	57,  // 83: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	58,  // 84: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	62,  // 85: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	61,  // 86: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	17,  // 87: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
+	61,  // 88: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
+	97,  // 89: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	96,  // 90: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	94,  // 91: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	95,  // 92: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 93: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	97,  // 94: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	49,  // 95: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	97,  // 96: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
+	70,  // 97: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
+	69,  // 98: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	49,  // 99: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	85,  // 100: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	85,  // 101: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 102: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 103: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 104: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 105: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 106: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 107: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 108: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 109: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 110: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 111: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 112: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 113: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 114: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 115: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	71,  // 116: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	73,  // 117: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	75,  // 118: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	77,  // 119: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	79,  // 120: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
+	81,  // 121: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	83,  // 122: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	59,  // 123: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	86,  // 124: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	88,  // 125: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	90,  // 126: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 127: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 128: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 129: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 130: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 131: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 132: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 133: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 134: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 135: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 136: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 137: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 138: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 139: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	72,  // 140: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	74,  // 141: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	76,  // 142: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	78,  // 143: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	80,  // 144: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
+	82,  // 145: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	84,  // 146: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	60,  // 147: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	87,  // 148: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	89,  // 149: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	91,  // 150: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	127, // [127:151] is the sub-list for method output_type
+	103, // [103:127] is the sub-list for method input_type
+	103, // [103:103] is the sub-list for extension type_name
+	103, // [103:103] is the sub-list for extension extendee
+	0,   // [0:103] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -8062,7 +8142,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   90,
+			NumMessages:   91,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

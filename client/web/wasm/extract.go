@@ -73,6 +73,9 @@ func parseExpect(text string) (x extract.Expect, err error) {
 		case "workspace":
 			x.Workspace = word
 			valid = word != ""
+		case "kept":
+			x.Kept = word
+			valid = word != ""
 		case "complete":
 			x.Complete, valid = value.(bool)
 		case "from":
@@ -81,7 +84,7 @@ func parseExpect(text string) (x extract.Expect, err error) {
 			x.To, valid = parseTime(word)
 		}
 		if !valid {
-			return x, fmt.Errorf("%q is unknown or invalid: want workspace (a name), complete (a boolean), from or to (a date, or RFC 3339)", name)
+			return x, fmt.Errorf("%q is unknown or invalid: want workspace (a name), complete (a boolean), kept (a period), from or to (a date, or RFC 3339)", name)
 		}
 	}
 	return x, x.Check()

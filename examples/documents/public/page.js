@@ -153,8 +153,8 @@ async function verify() {
 async function verdictOn(extract, trust, previous) {
 	/** @type {typeof import("exonode/verify")} */
 	const { verifyExtract, InvalidExtract } = await import(`${location.origin}/exonode/src/verify.js`);
-	// Without this, another customer's extract would pass, and so would one that leaves events out.
-	const expect = { workspace: overview.workspace, complete: true };
+	// Without this, another customer's extract would pass, and so would one that is over an hour old, or lacks events or their content.
+	const expect = { workspace: overview.workspace, to: new Date(Date.now() - 3_600_000), kept: "13 months" };
 	try {
 		// This blocks the page. For more than a few thousand entries, call it in a Web Worker.
 		const { completeness, summary } = await verifyExtract(extract, trust, { expect, previous });

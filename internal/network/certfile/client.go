@@ -1,6 +1,7 @@
 package certfile
 
 import (
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"net/http"
@@ -17,6 +18,8 @@ import (
 type Client struct {
 	pair  *reread.File[*tls.Certificate]
 	roots *reread.File[*x509.CertPool]
+	// pinned is the digest of the only certificate to trust, or nil.
+	pinned *[sha256.Size]byte
 
 	mu      sync.Mutex // guards configs
 	configs map[parts]*tls.Config
@@ -59,7 +62,7 @@ func (c *Client) LoadAuthorities(set *reread.Set, path string) error {
 func (c *Client) Config() *tls.Config { return c.config(parts{c.pair.Value(), c.roots.Value()}) }
 
 func (c *Client) config(p parts) *tls.Config {
-	if p == (parts{}) {
+	if p == (parts{}) && c.pinned == nil {
 		return nil
 	}
 	c.mu.Lock()
@@ -72,6 +75,10 @@ func (c *Client) config(p parts) *tls.Config {
 		cfg := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: p.roots}
 		if p.pair != nil { // with Certificates, package tls might withhold it
 			cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return p.pair, nil }
+		}
+		if c.pinned != nil {
+			cfg.InsecureSkipVerify = true // of names and issuers, which a pinned certificate needn't have
+			cfg.VerifyConnection = c.verifyPinned
 		}
 		c.configs[p] = cfg
 	}

@@ -2,6 +2,7 @@ package extract
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 
 	"github.com/exonode/exonode/chain"
@@ -17,7 +18,11 @@ type Absent struct {
 	Withheld uint64 `json:"withheld"`
 	// Unexplained lists the entries whose absent payloads nothing explains, in ascending order. It isn't nil.
 	Unexplained []uint64 `json:"unexplained"`
+	// ErasureReasons has the first distinct reasons of the redactions that Redacted counts.
+	ErasureReasons []string `json:"erasure_reasons,omitempty"`
 }
+
+const maxReasons = 10
 
 // absences follows an extract's entries. Unlike [chain.Absences], it goes on after an unexplained payload. It keeps 24 bytes per
 // absent payload.
@@ -38,7 +43,7 @@ type absence struct {
 
 func (a *absences) add(e *Entry) error {
 	if target, ok := e.Redacts(); ok {
-		a.markRedacted(target)
+		a.markRedacted(target, e.Envelope.Payload)
 	}
 	recorded, err := e.Losses()
 	if err != nil {
@@ -64,11 +69,19 @@ func (a *absences) add(e *Entry) error {
 }
 
 // markRedacted explains an absent payload by its redaction, unless the payload was lost first.
-func (a *absences) markRedacted(target uint64) {
+func (a *absences) markRedacted(target uint64, redaction []byte) {
 	i, found := slices.BinarySearchFunc(a.list, target, func(x absence, seq uint64) int { return cmp.Compare(x.sequence, seq) })
 	_, lost := a.losses.Of(target, false)
-	if found && !lost {
-		a.list[i].event = nil
+	if !found || lost || a.list[i].event == nil {
+		return
+	}
+	a.list[i].event = nil
+	var members map[string]any
+	_ = json.Unmarshal(redaction, &members) // the target has been read from it
+	reason, _ := members["reason"].(string)
+	reasons := a.counts.ErasureReasons
+	if reason != "" && len(reasons) < maxReasons && !slices.Contains(reasons, reason) {
+		a.counts.ErasureReasons = append(reasons, reason)
 	}
 }
 

@@ -16,6 +16,8 @@ const CompleteFormat = "exonode-extract/2"
 const (
 	maxPath    = 64
 	maxTallies = 3
+	// A ledger's first epoch is a multiple of epochsPerLedger.
+	epochsPerLedger = 10_000
 )
 
 // Complete has a workspace's counts at the two ends of an extract's selection.
@@ -62,11 +64,18 @@ type census struct {
 	selection *Selection
 	tallies   []tallyEntry
 	entries   uint64
+	// firstEpoch is that of the extract's first entry.
+	firstEpoch *uint64
+	// restored is set by finish if an epoch has begun since the extract's start.
+	restored bool
 }
 
 // add takes an entry that a Reader has compared with the filter.
 func (c *census) add(e *Entry) error {
 	h := &e.Header
+	if c.firstEpoch == nil {
+		c.firstEpoch = new(h.Epoch)
+	}
 	if tally.Is(h) {
 		return c.addTally(h)
 	}
@@ -109,6 +118,8 @@ func (c *census) finish(origin string) (*Span, error) {
 		before = c.Start.Count
 	}
 	last := c.tallies[len(c.tallies)-1]
+	inLaterEpoch := last.epoch%epochsPerLedger != 0
+	c.restored = last.epoch > *c.firstEpoch || c.Start == nil && inLaterEpoch
 	switch {
 	case before > c.End.Count || span.From >= span.To:
 		return nil, fmt.Errorf("%w: its tallies enclose no period", ErrEntry)
@@ -133,14 +144,21 @@ func (c *census) find(size uint64, count *Count) (tallyEntry, error) {
 	return tallyEntry{}, fmt.Errorf("%w: no tally confirms its count of the workspace %q before entry %d", chain.ErrProof, workspace, size)
 }
 
-// Completeness says in one sentence how far tallies prove that the extract is complete. It is "" unless they do.
+// Completeness says how far tallies prove that the extract is complete, after any caveat. It is "" unless they do.
 func (r *Result) Completeness() string {
 	if !r.Tallied || !r.Trusted {
 		return ""
 	}
-	return fmt.Sprintf("This extract is complete: it has every event of the workspace %q that the log holds %v, with %s absent "+
-		"without an explanation; denials and requests for approval aren't covered.",
-		r.Proven.Workspace, r.Proven, plural.Of(len(r.Unexplained), "payload"))
+	opening := "This extract is complete"
+	if caveat := r.caveat(); caveat != "" {
+		opening = caveat + " Apart from that, this extract is complete"
+	}
+	content := plural.Of(len(r.Unexplained), "payload") + " absent without an explanation"
+	if r.met.Kept != "" && r.NoContent.Events == 0 {
+		content = "its content for as long as you expect"
+	}
+	return fmt.Sprintf("%s: it has every event of the workspace %q that the log holds %v, with %s; "+
+		"denials and requests for approval aren't covered.", opening, r.Proven.Workspace, r.Proven, content)
 }
 
 // stillTrusted says on whom a complete extract rests.

@@ -19,6 +19,8 @@ type Expect struct {
 	// with the log. Without To, it may end at any time.
 	From *time.Time `json:"from,omitempty"`
 	To   *time.Time `json:"to,omitempty"`
+	// Kept says for how long events must have their content, unless an erasure is recorded: "13 months, debug.*=30 days".
+	Kept string `json:"kept,omitempty"`
 }
 
 // Span is a period of commit times from which an extract has every entry. Its times sort as texts.
@@ -55,12 +57,13 @@ func spanTime(t *time.Time) string {
 	return t.UTC().Format("2006-01-02T15:04:05.000000000Z")
 }
 
-// Check refuses a period that ends before it starts.
+// Check refuses a period that ends before it starts, and a malformed Kept.
 func (x Expect) Check() error {
 	if x.From != nil && x.To != nil && !x.From.Before(*x.To) {
 		return errors.New("the expected period must end after its start; the end is exclusive, so a day ends at the next date")
 	}
-	return nil
+	_, err := parseKept(x.Kept)
+	return err
 }
 
 // unmet says why a valid extract isn't the expected one, or returns "".
@@ -76,6 +79,8 @@ func (x Expect) unmet(r *Result) string {
 		return fmt.Sprintf("it isn't limited to the workspace %q", x.Workspace)
 	case x.Workspace != "" && workspace != x.Workspace:
 		return fmt.Sprintf("it is of the workspace %q, and not of %q", workspace, x.Workspace)
+	case r.early.Events > 0:
+		return r.early.describe(" within the period that you expect")
 	case !complete:
 		return ""
 	case r.Proven == nil:

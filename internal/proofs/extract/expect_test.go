@@ -20,7 +20,7 @@ func allCases() (all []optionCase) {
 		// Allowing a later start must not excuse the other faults.
 		all = append(all, optionCase{c, Options{AllowLaterStart: c.want == "previous"}})
 	}
-	return slices.Concat(all, expectCases(), laterStartCases(), completeCases())
+	return slices.Concat(all, expectCases(), laterStartCases(), completeCases(), contentCases())
 }
 
 // timeOf returns the time of entry n, plus some nanoseconds.

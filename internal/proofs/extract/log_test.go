@@ -34,6 +34,8 @@ type testLog struct {
 	reads   int
 	// epoch is that of new entries. Unless it is 0, the origin ends with it.
 	epoch uint64
+	// signed is the time of cosignatures, in Unix seconds.
+	signed uint64
 	// complete is for the next extract.
 	complete *Complete
 }
@@ -138,7 +140,7 @@ func (l *testLog) note(size uint64) *checkpoint.Note {
 	seed := max(1, byte(l.epoch))
 	n := &checkpoint.Note{Checkpoint: checkpoint.Checkpoint{Origin: originOf(seed), Size: size, Root: must(chain.RootAt(size, l.tiles()))}}
 	for _, s := range signers(seed) {
-		n.Add(must(s.Sign(&n.Checkpoint, 1)))
+		n.Add(must(s.Sign(&n.Checkpoint, max(l.signed, 1))))
 	}
 	return n
 }

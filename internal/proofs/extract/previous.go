@@ -141,5 +141,8 @@ func (c *comparison) finish(r *Reader, mayStartLater bool) (*Continued, error) {
 		c.result.Size = was.Size
 		return &c.result, nil
 	}
+	if otherEpoch(was.Origin, is.Origin) {
+		problem += "; the two are from different epochs: " + restoredWarning
+	}
 	return nil, fmt.Errorf("%w: %s", kind, problem)
 }

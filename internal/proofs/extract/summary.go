@@ -24,6 +24,9 @@ func (s *Selection) String() string {
 // Summary says in plain sentences what the extract proves, and what it doesn't.
 func (r *Result) Summary() (lines []string) {
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	if caveat := r.caveat(); caveat != "" && r.Completeness() == "" {
+		say("%s", caveat)
+	}
 	if r.Unbroken != nil && r.met.To != nil {
 		say("No entry of the period that you expect is missing.")
 	}
@@ -57,22 +60,7 @@ func (r *Result) Summary() (lines []string) {
 	if r.Selection.Partial {
 		say("The exporter may not read every entry that could match.")
 	}
-	for _, class := range []struct {
-		count uint64
-		text  string
-	}{
-		{r.Redacted, "was erased on request (redacted)"},
-		{r.Expired, "was erased at the end of its retention period (expired)"},
-		{r.Lost, "is lost, as the ledger records"},
-	} {
-		if class.count > 0 {
-			say("The content of %s %s.", plural.Of(class.count, "entry"), class.text)
-		}
-	}
-	if n := len(r.Unexplained); n > 0 {
-		say("The content of %s is absent and unexplained: %s. It may have expired, or someone may have removed it.",
-			plural.Of(n, "entry"), shortList(r.Unexplained))
-	}
+	lines = append(lines, r.contentLines()...)
 	if r.Withheld > 0 {
 		say("The file marks %s as withheld. Anyone can add that mark, and only period reports use it.", plural.Of(r.Withheld, "entry"))
 	}
@@ -81,6 +69,8 @@ func (r *Result) Summary() (lines []string) {
 		say("The log has only grown since the previous extract. But this one leaves out %s of that one, which could not be compared. "+
 			"That it starts later is only the exporter's claim: unless you asked for that, someone may have removed entries.",
 			plural.Of(p.Earlier, "entry"))
+	case p != nil && r.Restored:
+		say("No entry of the previous extract has disappeared. Events that were recorded after it may have been lost.")
 	case p != nil:
 		say("The log has only grown since the previous extract, and no entry of that extract has disappeared.")
 	case r.End.Previous != nil:

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
+	"slices"
+	"time"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
@@ -42,6 +45,10 @@ type Result struct {
 	// Tallied is set if tallies prove that period.
 	Tallied bool `json:"tallied,omitempty"`
 	Absent
+	// NoContent describes the events without content or an erasure, except those for which Expect.Kept has a period.
+	NoContent NoContent `json:"no_content,omitzero"`
+	// Restored is set if a new epoch has begun since the previous extract, or else since the start of a complete one.
+	Restored bool `json:"restored,omitempty"`
 	// Previous is set if Options.Previous is.
 	Previous *Continued `json:"previous"`
 
@@ -50,6 +57,8 @@ type Result struct {
 
 	// met is the caller's expectation.
 	met Expect
+	// early describes the events that lack their content within the expected period.
+	early NoContent
 }
 
 // Range includes both its ends.
@@ -60,6 +69,10 @@ type Range struct {
 
 // Verify reads an extract to its end, and checks all that docs/FORMAT.md requires.
 func Verify(in io.Reader, opts Options) (*Result, error) {
+	periods, err := parseKept(opts.Expect.Kept)
+	if err != nil {
+		return nil, err
+	}
 	r, err := NewReader(in)
 	if err != nil {
 		return nil, err
@@ -100,7 +113,7 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 	if opts.Trust != nil {
 		out.By, err = opts.Trust.Verify(r.End.Note)
 		if errors.Is(err, checkpoint.ErrQuorum) {
-			return nil, fmt.Errorf("%w; if the cluster's keys or nodes have changed, use the trust file from the time of this extract", err)
+			return nil, fmt.Errorf("%w; %s", err, adviceOnTrust(opts.Trust, out.Origin))
 		}
 		if err != nil {
 			return nil, err
@@ -112,12 +125,27 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 		if out.Previous, err = previous.finish(r, mayStartLater); err != nil {
 			return nil, err
 		}
+		out.Restored = otherEpoch(previous.old.End.Note.Checkpoint.Origin, out.Origin)
 	}
+	out.early, out.NoContent = t.absent.judge(periods, signedAt(&out.By, t.newest, time.Now()))
 	if problem := opts.Expect.unmet(out); problem != "" {
 		return nil, fmt.Errorf("%w: %s", ErrExpected, problem)
 	}
 	out.met = opts.Expect
 	return out, nil
+}
+
+// otherEpoch reports whether two origins are those of one log in different epochs.
+func otherEpoch(a, b string) bool { return a != b && path.Dir(a) == path.Dir(b) }
+
+// adviceOnTrust says why a trust file may not fit a checkpoint.
+func adviceOnTrust(trust *checkpoint.Policy, origin string) string {
+	known := slices.ContainsFunc(trust.Logs, func(l checkpoint.PolicyLog) bool { return l.Key.Name == origin })
+	related := slices.ContainsFunc(trust.Logs, func(l checkpoint.PolicyLog) bool { return otherEpoch(l.Key.Name, origin) })
+	if related && !known {
+		return "the trust file is from another epoch: " + restoredWarning + "; ask the provider what happened, and for the trust file from the time of this extract"
+	}
+	return "if the cluster's keys or nodes have changed, use the trust file from the time of this extract"
 }
 
 // review compares the entries with the exporter's claims.
@@ -132,11 +160,14 @@ type review struct {
 	firstTime, lastTime int64
 	// tail is the first entry after the newest gap.
 	tail uint64
+	// newest is the latest commit time of any entry.
+	newest int64
 }
 
 func (t *review) add(e *Entry) error {
 	seq := e.Header.Sequence
 	s := &t.result.Selection
+	t.newest = max(t.newest, e.Header.Time)
 	if len(e.Gap) > 0 {
 		t.tail = seq
 	}
@@ -190,6 +221,7 @@ func (t *review) finish(end *End, views bool) (err error) {
 	if t.census != nil {
 		out.Tallied = true
 		out.Proven, err = t.census.finish(c.Origin)
+		out.Restored = t.census.restored
 	}
 	return err
 }

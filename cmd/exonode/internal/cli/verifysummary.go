@@ -41,7 +41,7 @@ func (v *Verification) summary() string {
 			"This check doesn't show " + limits
 	}
 	if v.Redacted > 0 {
-		text += fmt.Sprintf("The content of %s was erased on request (redacted), so it could not be checked.\n", plural.Of(v.Redacted, "entry"))
+		text += fmt.Sprintf("The content of %s was erased by an operator (redacted), so it could not be checked.\n", plural.Of(v.Redacted, "entry"))
 	}
 	if v.Expired > 0 {
 		text += fmt.Sprintf("The content of %s was erased at the end of its retention period (expired), so it could not be checked.\n", plural.Of(v.Expired, "entry"))

@@ -1,22 +1,18 @@
 // The Events view: a search, a histogram, a live list, and the chosen entry. Its address is #events/SEQUENCE?FILTER.
 
-import { ApiError, stream } from "../api.js";
-import { download, h, patch, visible } from "../dom.js";
-import { csvHeader, csvLine, pages, readers } from "../entries.js";
-import { list as inWords, number } from "../format.js";
+import { h, patch, visible } from "../dom.js";
+import { readers } from "../entries.js";
+import { list as inWords } from "../format.js";
 import { hasFullRole, hasRole, workspaces } from "../session.js";
-import { doubts, failure, loading, narrowed, notAllowed, state } from "../states.js";
+import { narrowed, notAllowed } from "../states.js";
 import { showEntry } from "./events-entry.js";
 import { anyOf, browses, filterForm, parameters, selection } from "./events-filter.js";
 import { histogram } from "./events-histogram.js";
 import { entryList } from "./events-list.js";
 import { clockOf, period, periodChoices } from "./events-period.js";
+import { completeQuery, saveAll } from "./events-save.js";
 import { eraseDialog } from "./records-erase.js";
 import { holdDialog } from "./records-hold.js";
-
-/** The limits of a download, which the browser builds in memory. */
-const maxEntries = 100_000;
-const maxBytes = 200e6;
 
 /** @type {import("../app.js").Show} */
 export function show(root, route, signal) {
@@ -38,11 +34,24 @@ export function show(root, route, signal) {
 	/** @type {HTMLButtonElement} */
 	const pause = h("button", { type: "button", onclick: () => setPaused(pause.textContent === "Pause") });
 	const [times, chart, note, saving] = ["period", "histogram", "scope", "saving"].map((name) => h("div", { class: name }));
-	const save = (/** @type {"csv" | "jsonl" | "extract"} */ format) => () => {
+	const save = (/** @type {"csv" | "jsonl" | "extract"} */ format) => () => saveAs(format, asked);
+	/** @param {"csv" | "jsonl" | "extract"} format @param {Record<string, string>} query */
+	function saveAs(format, query) {
 		saveEnd.abort();
 		saveEnd = new AbortController();
-		saveAll(saving, asked, format, saveEnd);
-	};
+		saveAll(saving, query, format, saveEnd);
+	}
+	const complete = h(
+		"button",
+		{
+			class: "save",
+			type: "button",
+			"aria-label": "Download complete extract",
+			title: "All events of this workspace, with a proof that none is missing",
+			onclick: () => saveAs("extract", completeQuery(asked)),
+		},
+		"Complete extract",
+	);
 	const buttons = [
 		pause,
 		h("button", { class: "save", type: "button", "aria-label": "Download all as CSV", onclick: save("csv") }, "CSV"),
@@ -58,6 +67,7 @@ export function show(root, route, signal) {
 			},
 			"Extract",
 		),
+		complete,
 		hasFullRole("operator", "judge") &&
 			h("button", { class: "rare", type: "button", onclick: () => holdDialog(selection(asked)) }, "Hold…"),
 		hasFullRole("operator") &&
@@ -96,6 +106,7 @@ export function show(root, route, signal) {
 			fields.set((filter = to.query));
 			periodChoices(times, filter, change, fields.edit);
 			asked = parameters(filter);
+			complete.hidden = !asked.workspace || asked.workspace === "system";
 			setPaused(false);
 			chartEnd.abort();
 			chartEnd = new AbortController();
@@ -190,74 +201,4 @@ function omitted(search) {
 			link("Show those for this kind", { kind: "governance.*", text: `"kind":"${kind.replace(/\*$|$/, (star) => (star ? "" : '"'))}` }),
 		)
 	);
-}
-
-/**
- * Downloads all entries that match a filter, oldest first. It saves nothing unless the file is complete.
- * @param {HTMLElement} progress @param {Record<string, string>} filter @param {"csv" | "jsonl" | "extract"} format @param {AbortController} end
- */
-async function saveAll(progress, filter, format, end) {
-	const close = (/** @type {string} */ label) => h("button", { type: "button", onclick: () => (end.abort(), patch(progress)) }, label);
-	const parts = format === "csv" ? [csvHeader] : [];
-	let [entries, bytes] = [0, 0];
-	let left = 0;
-	try {
-		if (format === "extract") {
-			const report = (/** @type {number} */ size) =>
-				patch(progress, loading(`Collecting the extract: ${number(Math.round(size / 1e6))} MB so far`), close("Stop"));
-			report(0);
-			download("extract.jsonl", ...(await stream("/v1/extract", filter, end.signal, (response) => readExtract(response, report))));
-			return patch(
-				progress,
-				h("p", null, "Anyone can check the extract offline, with ", h("code", null, "exonode verify --file extract.jsonl"), "."),
-				close("Close"),
-			);
-		}
-		for await (const { texts, scanned, total, notice, undecided } of pages({ ...filter, limit: 1000 }, end.signal)) {
-			const part = texts.map(format === "csv" ? csvLine : (text) => `${text}\n`).join("");
-			parts.push(part);
-			left += undecided;
-			[entries, bytes] = [entries + texts.length, bytes + part.length];
-			if (entries > maxEntries || bytes > maxBytes) {
-				return patch(
-					progress,
-					state(
-						"Too many entries match",
-						`A download has at most ${number(maxEntries)} entries and ${maxBytes / 1e6} MB. Narrow the search, or use exonode list.`,
-					),
-					close("Close"),
-				);
-			}
-			patch(progress, loading(`Collecting entries: ${number(entries)} so far`, scanned, total, notice), close("Stop"));
-		}
-		download(`entries.${format}`, ...parts);
-		patch(progress, left > 0 && [doubts({ undecided: left }), close("Close")]);
-	} catch (error) {
-		if (!end.signal.aborted) patch(progress, failure(error, "The download didn't work"), close("Close"));
-	}
-}
-
-/**
- * Returns the parts of an extract. If the node fails, it sends its error as the last line, and breaks the connection.
- * @param {Response} response @param {(size: number) => void} report
- */
-async function readExtract(response, report) {
-	const reader = /** @type {ReadableStream} */ (response.body).getReader();
-	const parts = [];
-	for (let size = 0; size <= maxBytes; report(size)) {
-		const chunk = await reader.read().catch(() => null);
-		if (chunk?.done) return parts;
-		if (!chunk) {
-			const last = /^{"error":(.*)}\n$/m.exec(await new Blob(parts.slice(-2)).text());
-			const {
-				code = "interrupted",
-				message = "The connection broke before the extract was complete",
-				hint = "try again",
-			} = JSON.parse(last?.[1] ?? "{}");
-			throw new ApiError(code, message, hint);
-		}
-		parts.push(chunk.value);
-		size += chunk.value.length;
-	}
-	throw new ApiError("too_large", `A download has at most ${maxBytes / 1e6} MB`, "narrow the search, or use `exonode export`");
 }

@@ -77,7 +77,7 @@ export function show(root, _, signal) {
 		patch(error);
 		patch(top, headline(health), problems(health));
 		patch(table, nodeTable(nodes, status));
-		patch(facts, finality(status, nodes));
+		patch(facts, finality(status, nodes), busiest(status));
 		patch(space, disks(nodes));
 		redraw();
 	}
@@ -276,6 +276,16 @@ function finality({ checkpoint: c }, nodes) {
 			nodes.map((n) => n.storage && h("div", null, `${visible(n.name)}: ${scrubbed(n.storage)}`)),
 		),
 	);
+}
+
+/** @param {Status} status */
+function busiest({ busiestWorkspaces }) {
+	if (!busiestWorkspaces) return null;
+	const rows = busiestWorkspaces.map(({ workspace, events }) => {
+		const link = h("a", { href: `#events?${new URLSearchParams({ workspace })}` }, visible(workspace));
+		return h("div", null, link, `: ${plural(events, "event")}`);
+	});
+	return h("dl", { class: "facts" }, h("dt", null, "Busiest"), h("dd", null, rows, h("small", null, "in the last minute")));
 }
 
 /** @param {Storage} storage */

@@ -1,6 +1,8 @@
 package audit
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +15,7 @@ import (
 type expectFlags struct {
 	workspace, from, to string
 	complete            bool
+	kept                []string
 }
 
 // register adds the flags that extracts and reports share.
@@ -25,7 +28,10 @@ func (f *expectFlags) register(cmd *cobra.Command) {
 
 // read returns the expectation. trustFile is the value of --trust.
 func (f *expectFlags) read(trustFile string) (x extract.Expect, err error) {
-	x = extract.Expect{Workspace: f.workspace, Complete: f.complete}
+	x = extract.Expect{Workspace: f.workspace, Complete: f.complete, Kept: strings.Join(f.kept, ",")}
+	if slices.Contains(f.kept, "") {
+		return x, cli.Usagef("--expect-kept is empty: give it a period, or omit it")
+	}
 	if x.From, err = expectedTime("--expect-from", f.from); err != nil {
 		return x, err
 	}

@@ -58,6 +58,10 @@ The exporter chooses an extract's workspace and period. State what you asked for
 times. Without --expect-from, a complete extract must start with the log. Without
 --expect-workspace, it must have all workspaces.
 
+An exporter can also remove events' content. State for how long it must be kept, as in
+--expect-kept "13 months" --expect-kept "debug.*=30 days". An event's age runs from its
+commit to the extract's checkpoint. A recorded erasure passes, and the output counts it.
+
 A long run shows its progress on standard error. Without a terminal, it prints a line now
 and then, except with -o json.
 
@@ -155,6 +159,7 @@ link.`,
 	cmd.Flags().BoolVar(&fullCoverage, "full-coverage", false, "fail unless a checkpoint that satisfies the trust file covers all entries")
 	cmd.Flags().BoolVar(&laterStart, "allow-later-start", false, "accept an extract that claims to start after entries of --previous, and lacks them")
 	cmd.Flags().StringVar(&expect.workspace, "expect-workspace", "", "fail unless the extract is of this `workspace`")
+	cmd.Flags().StringArrayVar(&expect.kept, "expect-kept", nil, "fail if an event younger than this `period` lacks its content without a recorded erasure; repeat it as KIND=PERIOD for some kinds")
 	expect.register(cmd)
 	return cmd
 }

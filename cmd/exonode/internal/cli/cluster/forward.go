@@ -24,11 +24,14 @@ type destinationView struct {
 	NeededSize uint64 `json:"needed_max_size,omitempty"`
 	// Skipped counts the entries that the receiver refused, on all nodes.
 	Skipped uint64 `json:"skipped_entries,omitempty"`
+	// AllWorkspaces is set if the filter names no workspace.
+	AllWorkspaces bool `json:"all_workspaces,omitempty"`
 }
 
 func newDestinationViews(all []client.Destination, nodes map[string]*client.Status) (views []destinationView) {
 	for _, d := range all {
 		v := destinationView{Name: d.Name, Target: d.Target, Sending: d.Sending, Next: d.Next, Behind: d.Behind, Lag: d.Lag.Seconds(), Problem: d.Problem}
+		v.AllWorkspaces = d.AllWorkspaces
 		for _, n := range nodes {
 			for _, o := range n.Destinations {
 				if o.Name == d.Name && o.Settings == d.Settings {
@@ -58,4 +61,7 @@ func (v *destinationView) print(p *cli.Page) {
 		state += fmt.Sprintf("; %s refused and skipped", plural.Of(v.Skipped, "entry"))
 	}
 	p.Printf("forward  %s to %s: %s\n", v.Name, v.Target, state)
+	if v.AllWorkspaces {
+		p.Printf("         %s gets the entries of all workspaces\n", v.Name)
+	}
 }

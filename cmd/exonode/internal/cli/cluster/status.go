@@ -47,6 +47,7 @@ type clusterView struct {
 	Docket       *docketView       `json:"waiting,omitempty"`
 	Destinations []destinationView `json:"destinations,omitempty"`
 	Backups      []reportedBackup  `json:"backups,omitempty"`
+	Busiest      []busyWorkspace   `json:"busiest_workspaces,omitempty"`
 	// Clusters is set if the addresses reach several clusters, and has each one's own view. Health then says that, and
 	// the other fields are those of the first cluster.
 	Clusters []*clusterView `json:"clusters,omitempty"`
@@ -314,6 +315,7 @@ func newClusterView(all []answer) *clusterView {
 	}
 	v.Destinations = newDestinationViews(cmp.Or(own[best.Leader], best).Destinations, own)
 	v.Backups = reportedBackups(shown.Answer.Status)
+	v.Busiest = busiestWorkspaces(shown.Answer.Status)
 	if s.CatchUp != nil {
 		v.CatchUp = &catchUpView{s.CatchUp.Have, s.CatchUp.Want}
 	}
@@ -423,6 +425,7 @@ func (v *clusterView) printDetails(p *cli.Page) {
 	v.printRules(p)
 	v.printStorage(p)
 	v.printIndex(p)
+	v.printBusiest(p)
 	v.printBackups(p)
 	for _, m := range v.Members {
 		if m.Standby {

@@ -36,6 +36,9 @@ It warns if no redaction could complete in the archive, if a lifecycle rule woul
 the archive or make it unreadable, and if --local-window relies on an archive that keeps
 no old versions.
 
+It names the destinations of --forward that get all workspaces, and warns if a headers
+file is missing or invalid.
+
 The command lists the nodes that it finds through --seeds and --mdns, and connects to
 each. If it finds none, it names the likely cause. With --mdns and --bootstrap-expect,
 finding none is fine, because this may be the cluster's first node. That check then fails
@@ -83,6 +86,7 @@ func (f *serveFlags) preflight(ctx context.Context, a *cli.App, exposed []string
 	for _, text := range exposed {
 		found = append(found, preflight.Warning("secrets", "let only the node's user access the file", "%s", text))
 	}
+	found = append(found, preflight.Destinations(cfg.Forward)...)
 	if f.pair != nil {
 		found = append(found, preflight.Certificate(f.pair.Certificate().Leaf, f.advertise, time.Now()))
 	}

@@ -47,7 +47,8 @@ type serveFlags struct {
 	standby, holdRules, noRepair   bool
 	rehearsal                      bool
 	scrubInterval                  time.Duration
-	publicLog                      bool
+	publicLog, privateMetrics      bool
+	workspaceRate                  int
 	kubernetesAccount              string
 	logBackend, timing             string
 	writeTimeout                   time.Duration
@@ -194,6 +195,7 @@ func (f *serveFlags) register(cmd *cobra.Command) {
 	flags.DurationVar(&f.scrubInterval, "scrub-interval", 7*24*time.Hour, "time between the background passes that check all files")
 	flags.StringVar(&f.kubernetesAccount, "kubernetes-account", "", "`directory` with a service account's token and ca.crt; the node uses them to fetch Kubernetes' signing keys when a pod signs in")
 	flags.BoolVar(&f.publicLog, "public-log", false, "serve checkpoints and tiles without a token; they contain all headers, but no payloads")
+	flags.BoolVar(&f.privateMetrics, "private-metrics", false, "serve /metrics only to a token that has a role without a scope; metrics name each destination")
 	flags.StringVar(&f.withoutToken, "without-token", "", "treat calls without a token as coming from this `principal`; works only on loopback, and is meant for development")
 	flags.StringVar(&f.logBackend, "raft-log", "", "storage for Raft's log: wal or boltdb (default: the one that the data directory already uses, or wal)")
 	flags.StringVar(&f.timing, "timing", "lan", "Raft's timeouts: lan, or loopback if all nodes run on one machine")
@@ -213,8 +215,9 @@ func (f *serveFlags) register(cmd *cobra.Command) {
 	f.forward.register(flags)
 	f.tiers.register(flags)
 	hooksFlag(flags, &f.hooks)
-	flags.IntVar(&f.queueEvents, "queue-events", 1<<16, "maximum number of events queued on this node")
-	flags.IntVar(&f.queueBytes, "queue-bytes", 64<<20, "maximum bytes of events queued on this node")
+	flags.IntVar(&f.workspaceRate, "workspace-rate", 0, "maximum `events` per second that this node accepts for one workspace; above it, senders wait or retry (default: unlimited)")
+	flags.IntVar(&f.queueEvents, "queue-events", 1<<16, "number of events at which this node's queue is full")
+	flags.IntVar(&f.queueBytes, "queue-bytes", 64<<20, "bytes of events at which this node's queue is full")
 	flags.IntVar(&f.maxPayload, "max-payload", 1<<20, "maximum bytes of an event's payload; the same on all nodes")
 	flags.StringVar(&f.logLevel, "log-level", "info", "log level: debug, info, warn or error")
 	flags.StringVar(&f.logFormat, "log-format", "text", "log format: text or json")
@@ -357,6 +360,8 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 		Logger:       logger,
 		Fatal:        fatal(logger, os.Exit),
 	}
+	cfg.API.PrivateMetrics = f.privateMetrics
+	cfg.API.WorkspaceRate = f.workspaceRate
 	cfg.MemoryLimit = hostinfo.MemoryLimit()
 	cfg.LargeCommands = hostinfo.AmpleMemory(cfg.MemoryLimit)
 	if !f.exitWithStdin { // the nodes of local clusters and the lab are meant to be temporary
