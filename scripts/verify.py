@@ -1271,14 +1271,13 @@ def check_signatures(note: Note, policy: Policy) -> list[int]:
         raise Bad("%s; if the cluster's keys or nodes have changed, use the trust file from the time of this extract" % bad)
 
 
-def restored(new: Extract, old: Optional[Extract]) -> bool:
-    """Reports whether an epoch has begun since the previous extract, or else since the start of a complete one."""
-    if old:
-        return other_epoch(old.note.origin, new.note.origin)
-    if not new.complete:
+def restored(extract: Extract) -> bool:
+    """Reports whether the extract itself shows that an epoch has begun since its start."""
+    digits = extract.note.origin.rpartition("/")[2]
+    if not extract.epochs or not re.fullmatch("[0-9]{1,20}", digits):
         return False
-    last = new.tallies[-1][1]
-    return last > min(new.epochs) or "start" not in new.complete and last % 10000 != 0
+    starts_with_log = bool(extract.complete) and "start" not in extract.complete
+    return int(digits) > min(extract.epochs) or starts_with_log and int(digits) % 10000 != 0
 
 
 def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optional[str],
@@ -1301,7 +1300,9 @@ def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optiona
     }
     if new.complete:
         result.update(proven=tallied_span(new), tallied=True)
-    if restored(new, old):
+    if new.complete and new.entries and False in new.views:
+        result["no_views"] = True
+    if restored(new) or old and other_epoch(old.note.origin, new.note.origin):
         result["restored"] = True
     check_expected(result, expect)
     result.update(check_content(new, expect, signed_at(new, cosigned)))
@@ -1321,7 +1322,7 @@ def continued(old: Extract, new: Extract, may_start_later: bool) -> Fields:
     try:
         return compare_extracts(old, new, may_start_later)
     except Bad as bad:
-        if restored(new, old):
+        if other_epoch(old.note.origin, new.note.origin):
             raise Bad("%s; the two are from different epochs: %s" % (bad, RESTORED))
         raise
 
@@ -1359,6 +1360,8 @@ def caveats(result: Fields) -> Iterator[str]:
         yield no_content_text(result["no_content"])
     if result["redacted"]:
         yield "the provider has erased the content of " + number_of(result["redacted"], "event")
+    if "no_views" in result:
+        yield "someone has removed the events' readable form"
     if "restored" in result:
         yield RESTORED
 

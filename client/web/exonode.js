@@ -75,6 +75,7 @@
  * @property {number[]} unexplained  The entries whose payload is absent without an explanation.
  * @property {{events: number, newest: number, time: string, age_seconds: number}} [no_content]
  * @property {string[]} [erasure_reasons]
+ * @property {true} [no_views]
  * @property {true} [restored]  The log was restored or recovered, so events may have been lost.
  * @property {{size: number, kept: number, earlier: number} | null} previous
  * @property {string[]} [views]  Each entry and explanation in its readable form, as JSON.

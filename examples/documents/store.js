@@ -35,9 +35,21 @@ export class Store {
 		sync(dirname(this.#file));
 	}
 
-	/** @param {number} limit */
-	async due(limit) {
-		const rows = this.data.outbox.filter(({ retryAt = 0 }) => retryAt <= Date.now());
+	/**
+	 * Customers take turns, so that one's import doesn't hold up the others.
+	 * @param {number} limit @param {readonly string[]} except  The workspaces that exceed their rate.
+	 */
+	async due(limit, except = []) {
+		const turns = new Map();
+		const rows = [];
+		for (const { event, retryAt = 0 } of this.data.outbox) {
+			const { workspace } = JSON.parse(event);
+			if (retryAt > Date.now() || except.includes(workspace)) continue;
+			const turn = (turns.get(workspace) ?? 0) + 1;
+			turns.set(workspace, turn);
+			rows.push({ event, turn });
+		}
+		rows.sort((a, b) => a.turn - b.turn);
 		return rows.slice(0, limit).map(({ event }) => ({ key: event, event }));
 	}
 

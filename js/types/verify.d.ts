@@ -58,6 +58,8 @@ export interface Extract extends Checkpoint {
 	erasure_reasons?: string[];
 	/** The log was restored or recovered, so events may have been lost. */
 	restored?: true;
+	/** Someone has removed the events' readable form from a complete extract. The option `views` still gives it. */
+	no_views?: true;
 	previous: { size: number; kept: number; earlier: number } | null;
 	/** With the option `views`, each entry and explanation as JSON. */
 	views?: string[] | undefined;

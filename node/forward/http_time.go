@@ -35,7 +35,7 @@ func (d dating) of(m *message) int64 {
 	case d == byDelivery:
 		return time.Now().UnixNano()
 	case d == byEvent && m.eventTime > 0:
-		return m.eventTime
+		return min(m.eventTime, m.time) // a date in the future would hold up all later entries
 	}
 	return m.time
 }
@@ -50,6 +50,9 @@ const oldEntry = time.Hour
 func (h *httpSink) adviceOnStandIn(m *message, err error) string {
 	const general = "check the URL and the format, or exclude the entry with filter"
 	remedy := "leave out old entries with the filter time_from"
+	if h.dating == byEvent {
+		remedy = "leave out old events with the filter event_time_from"
+	}
 	if h.protocol.dated {
 		remedy = "set `time: delivery` to send all entries with the current time, or " + remedy
 	}

@@ -24,6 +24,8 @@ func TestReceiverRefusesOldEntries(t *testing.T) {
 		{"commit", time.Minute, month, "", "delivered, 1m0s old"},
 		{"event", 0, time.Hour, "", "delivered, 1h0m0s old"},
 		{"event", time.Minute, 500 * month, "", "delivered, 1m0s old"}, // before 1970
+		{"event", time.Minute, -month, "", "delivered, 1m0s old"},
+		{"event", 0, month, "too old", "with the filter event_time_from"},
 		{"delivery", month, month, "", "delivered, 0s old"},
 	} {
 		d, err := httpDestination(t, t.TempDir(), "http: 'http://127.0.0.1', format: splunk, filter: {}, time: "+tc.setting, "")

@@ -23,7 +23,7 @@ import (
 
 const rowPayload = `{"row":1,"text":"an imported record of an ordinary length, with a few words in it"}`
 
-func rowOf(workspace string) chain.Event {
+func importedRow(workspace string) chain.Event {
 	return chain.Event{Workspace: workspace, Source: "bench", ID: rand.Text(), Kind: "app.row", Payload: []byte(rowPayload)}
 }
 
@@ -31,7 +31,7 @@ func rowOf(workspace string) chain.Event {
 func pumpRows(ctx context.Context, c benched, count int, workspace func() string) error {
 	_, err := c.Pump(ctx, func(yield func(chain.Event, error) bool) {
 		for range count {
-			if !yield(rowOf(workspace()), nil) {
+			if !yield(importedRow(workspace()), nil) {
 				return
 			}
 		}
@@ -83,7 +83,7 @@ func BenchmarkQuietWriter(b *testing.B) {
 		{"leader", []int{0, 1, 2}, func() error { return postRow(web, own[0].addr, "quiet") }},
 		{"follower", []int{0, 1, 2}, func() error { return postRow(web, own[1].addr, "quiet") }},
 		{"shared-client", []int{1, 1, 1}, func() error {
-			_, err := own[1].Append(b.Context(), rowOf("quiet"))
+			_, err := own[1].Append(b.Context(), importedRow("quiet"))
 			return err
 		}},
 	} {
@@ -148,7 +148,7 @@ func BenchmarkCostOfTurns(b *testing.B) {
 	}{
 		{"streams", 3, 1, func(c benched, workspace func() string) error { return pumpRows(b.Context(), c, 8000, workspace) }},
 		{"calls", 1024, 15, func(c benched, workspace func() string) error {
-			_, err := c.Append(b.Context(), rowOf(workspace()))
+			_, err := c.Append(b.Context(), importedRow(workspace()))
 			return err
 		}},
 		{"requests", 64, 50, func(c benched, workspace func() string) error { return postRow(web, c.addr, workspace()) }},

@@ -16,8 +16,6 @@ const CompleteFormat = "exonode-extract/2"
 const (
 	maxPath    = 64
 	maxTallies = 3
-	// A ledger's first epoch is a multiple of epochsPerLedger.
-	epochsPerLedger = 10_000
 )
 
 // Complete has a workspace's counts at the two ends of an extract's selection.
@@ -64,18 +62,11 @@ type census struct {
 	selection *Selection
 	tallies   []tallyEntry
 	entries   uint64
-	// firstEpoch is that of the extract's first entry.
-	firstEpoch *uint64
-	// restored is set by finish if an epoch has begun since the extract's start.
-	restored bool
 }
 
 // add takes an entry that a Reader has compared with the filter.
 func (c *census) add(e *Entry) error {
 	h := &e.Header
-	if c.firstEpoch == nil {
-		c.firstEpoch = new(h.Epoch)
-	}
 	if tally.Is(h) {
 		return c.addTally(h)
 	}
@@ -118,8 +109,6 @@ func (c *census) finish(origin string) (*Span, error) {
 		before = c.Start.Count
 	}
 	last := c.tallies[len(c.tallies)-1]
-	inLaterEpoch := last.epoch%epochsPerLedger != 0
-	c.restored = last.epoch > *c.firstEpoch || c.Start == nil && inLaterEpoch
 	switch {
 	case before > c.End.Count || span.From >= span.To:
 		return nil, fmt.Errorf("%w: its tallies enclose no period", ErrEntry)

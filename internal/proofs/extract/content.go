@@ -87,9 +87,6 @@ func (a *absences) judge(periods keptFor, signed time.Time) (early, unstated NoC
 	return early, unstated
 }
 
-// restoredWarning is said of an extract, and of errors, if the log has begun a new epoch.
-const restoredWarning = "the log was restored or recovered, so events may have been lost"
-
 // caveat returns one sentence with everything that the reader doesn't get, although the extract is valid. It may be "".
 func (r *Result) caveat() string {
 	var clauses []string
@@ -98,6 +95,9 @@ func (r *Result) caveat() string {
 	}
 	if r.Redacted > 0 {
 		clauses = append(clauses, "the provider has erased the content of "+plural.Of(r.Redacted, "event"))
+	}
+	if r.NoViews {
+		clauses = append(clauses, "someone has removed the events' readable form")
 	}
 	if r.Restored {
 		clauses = append(clauses, restoredWarning)

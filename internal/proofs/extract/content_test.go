@@ -2,6 +2,7 @@ package extract
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -41,7 +42,10 @@ func contentCases() (all []optionCase) {
 	tallied.begin(5, "")
 	tallied.record() // 16
 	after := tallied.extract(where(0, 5, "workspace", "acme"), tallied.head.Size, size, "1 3 4 7x 16x")
+	bare := file{regexp.MustCompile(`,"entry":.*`).ReplaceAllString(before.String(), "}")}
 	return append(all,
+		optionCase{testCase: testCase{"content: no readable form", bare, nil, firstEpoch, "3+2 redacted 1"}},
+		optionCase{testCase: testCase{"epochs: both after the restore", after, after, firstEpoch + 1, "3+2 previous 17: 3 kept, 0 earlier"}},
 		optionCase{testCase: testCase{"content: a reason", before, nil, firstEpoch, "3+2 redacted 1"}},
 		optionCase{testCase: testCase{"epochs: an old previous extract", after, before, firstEpoch + 1, "3+2 previous 15: 3 kept, 0 earlier"}},
 		optionCase{testCase: testCase{"epochs: swapped extracts", before, after, firstEpoch, "previous"}},
@@ -72,7 +76,11 @@ func TestFirstSentenceNamesWhatIsMissing(t *testing.T) {
 		}
 		absent := r.Expired+r.Lost > 0 || len(r.Unexplained) > 0
 		hasPeriod := opts.Expect.Kept != "" && !strings.Contains(c.name, "no period")
-		for words, want := range map[string]bool{"no content": absent && !hasPeriod, "provider has erased": r.Redacted > 0} {
+		for words, want := range map[string]bool{
+			"no content":          absent && !hasPeriod,
+			"provider has erased": r.Redacted > 0,
+			"readable form":       c.name == "content: no readable form",
+		} {
 			if strings.Contains(first, words) != want {
 				t.Errorf("%s: want %q to be said: %t: %s", c.name, words, want, first)
 			}

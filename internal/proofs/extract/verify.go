@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
-	"slices"
 	"time"
 
 	"github.com/exonode/exonode/chain"
@@ -47,8 +45,10 @@ type Result struct {
 	Absent
 	// NoContent describes the events without content or an erasure, except those for which Expect.Kept has a period.
 	NoContent NoContent `json:"no_content,omitzero"`
-	// Restored is set if a new epoch has begun since the previous extract, or else since the start of a complete one.
+	// Restored is set if a new epoch is known to have begun since the extract's start, or since the previous extract.
 	Restored bool `json:"restored,omitempty"`
+	// NoViews is set if the entries of a complete extract lack their readable form.
+	NoViews bool `json:"no_views,omitempty"`
 	// Previous is set if Options.Previous is.
 	Previous *Continued `json:"previous"`
 
@@ -125,7 +125,7 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 		if out.Previous, err = previous.finish(r, mayStartLater); err != nil {
 			return nil, err
 		}
-		out.Restored = otherEpoch(previous.old.End.Note.Checkpoint.Origin, out.Origin)
+		out.Restored = out.Restored || otherEpoch(previous.old.End.Note.Checkpoint.Origin, out.Origin)
 	}
 	out.early, out.NoContent = t.absent.judge(periods, signedAt(&out.By, t.newest, time.Now()))
 	if problem := opts.Expect.unmet(out); problem != "" {
@@ -133,19 +133,6 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 	}
 	out.met = opts.Expect
 	return out, nil
-}
-
-// otherEpoch reports whether two origins are those of one log in different epochs.
-func otherEpoch(a, b string) bool { return a != b && path.Dir(a) == path.Dir(b) }
-
-// adviceOnTrust says why a trust file may not fit a checkpoint.
-func adviceOnTrust(trust *checkpoint.Policy, origin string) string {
-	known := slices.ContainsFunc(trust.Logs, func(l checkpoint.PolicyLog) bool { return l.Key.Name == origin })
-	related := slices.ContainsFunc(trust.Logs, func(l checkpoint.PolicyLog) bool { return otherEpoch(l.Key.Name, origin) })
-	if related && !known {
-		return "the trust file is from another epoch: " + restoredWarning + "; ask the provider what happened, and for the trust file from the time of this extract"
-	}
-	return "if the cluster's keys or nodes have changed, use the trust file from the time of this extract"
 }
 
 // review compares the entries with the exporter's claims.
@@ -162,11 +149,16 @@ type review struct {
 	tail uint64
 	// newest is the latest commit time of any entry.
 	newest int64
+	// firstEpoch is that of the first entry, or nil.
+	firstEpoch *uint64
 }
 
 func (t *review) add(e *Entry) error {
 	seq := e.Header.Sequence
 	s := &t.result.Selection
+	if t.firstEpoch == nil {
+		t.firstEpoch = new(e.Header.Epoch)
+	}
 	t.newest = max(t.newest, e.Header.Time)
 	if len(e.Gap) > 0 {
 		t.tail = seq
@@ -202,6 +194,7 @@ func (t *review) finish(end *End, views bool) (err error) {
 	out.Size = c.Size
 	out.Root = c.Root
 	out.End = end
+	out.Restored = t.restored(c.Origin)
 	out.Absent = t.absent.result()
 	if len(s.Filter) == 0 && !s.Partial && t.count != s.To-s.From {
 		return fmt.Errorf("%w: it claims to have all of the entries %d to %d, but lacks %d", ErrEntry, s.From, s.To-1, s.To-s.From-t.count)
@@ -221,7 +214,7 @@ func (t *review) finish(end *End, views bool) (err error) {
 	if t.census != nil {
 		out.Tallied = true
 		out.Proven, err = t.census.finish(c.Origin)
-		out.Restored = t.census.restored
+		out.NoViews = out.Entries > 0 && !views
 	}
 	return err
 }

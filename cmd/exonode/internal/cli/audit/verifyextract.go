@@ -94,7 +94,7 @@ func printExtract(p *cli.Page, r *extract.Result) {
 	} else if r.Explanations > 0 {
 		p.Printf(", and %d to explain absent payloads", r.Explanations)
 	}
-	if n := len(r.Unexplained); n > 0 {
+	if n := len(r.Unexplained); n > 0 && r.NoContent.Events > 0 {
 		p.Printf("; %s unexplained", plural.Of(n, "absent payload"))
 	}
 	p.Printf("\n  selection  %s (as the exporter says)\n", cli.Visible(r.Selection.String()))
