@@ -115,7 +115,7 @@ const impossibleCause = 1 << 62
 const maxGrowth = 4
 
 // sharedEvents limits a command while quiet lines share the leader with busy ones. They must wait for all commands in flight.
-const sharedEvents = 96
+const sharedEvents = 64
 
 // commandLimit returns the limit for the next command.
 func (p *Pipeline) commandLimit() amount {
