@@ -14,7 +14,7 @@ import (
 // Append submits one event, and returns once a quorum has it on disk. It fills in an empty ID with
 // a new one (see Ack.Key), and an empty Workspace or Source from Config. If a node or the network
 // fails, it retries at other addresses with the same ID until ctx ends. If ctx has no deadline, it
-// retries for Config.RetryFor.
+// retries for Config.RetryFor. Only ctx limits a wait for the workspace's rate.
 //
 // The error is an [*IncompleteError] if the call ended without an answer. Check for it first, since
 // it may wrap a node's last error. Otherwise it is an [*api.Error]: the cluster refused the event,

@@ -45,7 +45,7 @@ type Config struct {
 	Workspace, Source string
 	// Consistency is the level of reads, unless Client.At sets another.
 	Consistency Consistency
-	// Spread keeps one stream per address instead of a single one, and sends each event on the
+	// Spread opens each stream to every address instead of a single one, and sends each event on the
 	// stream with the fewest pending events. This spreads the load of a busy process among the
 	// nodes. With or without it, the events of two concurrent Appends may commit in any order.
 	Spread bool

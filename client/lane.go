@@ -186,8 +186,8 @@ func (l *lane) run() {
 		if api.ReasonOf(err) == api.Rehearsal { // reads about these events, as for their checkpoint, must move on too
 			l.c.current.CompareAndSwap(uint32(at), uint32((at+1)%n))
 		}
+		l.c.writing.CompareAndSwap(uint32(at), uint32((at+1)%n))
 		at = (at + 1) % n
-		l.c.writing.Store(uint32(at))
 		if waiting == 0 {
 			continue
 		}

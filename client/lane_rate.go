@@ -21,6 +21,7 @@ func (l *lane) noteRate(refusal error) {
 	l.progress++
 	l.quiet = time.Now()
 	l.failure = refusal
+	l.failing = time.Time{}
 }
 
 // awaitRate pauses after a node has ended a stream because of the rate. The node has answered all events that it accepted.

@@ -1372,7 +1372,7 @@ def completeness(result: Fields, expect: Expect) -> str:
     if "tallied" in result and result["trusted"]:
         content = "%d payloads absent without an explanation" % len(result["unexplained"])
         if expect.kept and "no_content" not in result:
-            content = "its content for as long as you expect"
+            content = "its content for as long as you expect, apart from erasures"
         return ("proved: the extract is complete. It has every event of the workspace %s that the log holds %s, with %s; "
                 "denials and requests for approval aren't covered" % (quoted(span["workspace"]), span_text(span), content))
     if "tallied" in result:
@@ -1475,14 +1475,17 @@ def workspace_argument(value: str) -> str:
 
 
 def time_argument(value: str) -> str:
-    """Returns a date in UTC, or a time in RFC 3339, as TIME."""
+    """Returns a date in UTC, a time in RFC 3339, or an age such as 1h, as TIME."""
+    if age := re.fullmatch("([0-9]{1,4})([smhd])", value):
+        seconds = int(age[1]) * {"s": 1, "m": 60, "h": 3600, "d": DAY}[age[2]]
+        return timestamp(time.time_ns() - seconds * 10**9)
     match = re.fullmatch(r"(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?(?:Z|([+-]\d\d:\d\d)))?", value.upper(), re.ASCII)
     with contextlib.suppress(OverflowError, ValueError):
         if match:
             day, clock, fraction, zone = match.groups("")
             moment = datetime.datetime.fromisoformat("%sT%s%s" % (day, clock or "00:00:00", zone or "+00:00"))
             return "%.19s.%sZ" % (moment.astimezone(datetime.timezone.utc).isoformat(), fraction.ljust(9, "0"))
-    raise argparse.ArgumentTypeError("%r is not a date such as 2026-05-01, or a time such as 2026-05-01T12:00:00Z" % value)
+    raise argparse.ArgumentTypeError("%r is not a date such as 2026-05-01, a time such as 2026-05-01T12:00:00Z, or an age such as 1h" % value)
 
 
 def period_seconds(text: str) -> Optional[float]:

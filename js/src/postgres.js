@@ -60,10 +60,15 @@ export class PostgresOutbox {
 	async due(limit, except = []) {
 		const began = performance.now();
 		if (began < this.#nextTurnsAt) return this.#first("id", limit, except);
-		const rows = await this.#first(`row_number() OVER (PARTITION BY ${workspace} ORDER BY id), id`, limit, except);
-		const took = performance.now() - began;
-		this.#nextTurnsAt = performance.now() + restFactor * (took - cheapMs);
-		return rows;
+		try {
+			return await this.#first(`row_number() OVER (PARTITION BY ${workspace} ORDER BY id), id`, limit, except);
+		} catch {
+			// A large table may exceed the pool's time limit. Any other error recurs here.
+			return await this.#first("id", limit, except);
+		} finally {
+			const took = performance.now() - began;
+			this.#nextTurnsAt = performance.now() + restFactor * (took - cheapMs);
+		}
 	}
 
 	/**

@@ -43,8 +43,8 @@ type queue struct {
 	// busyAt has the times at which lines were last busy. The old ones were last removed at prunedAt.
 	busyAt   map[lineKey]time.Time
 	prunedAt time.Time
-	// sharedAt is when a quiet line last had events beside a busy one.
-	sharedAt time.Time
+	// sharedAt is when a quiet line last had events beside a busy one. That has recurred since sharedSince.
+	sharedAt, sharedSince time.Time
 }
 
 func newQueue(l Limits) *queue {

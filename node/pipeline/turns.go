@@ -124,7 +124,7 @@ func (q *queue) done(g group) {
 	for _, t := range g.turns {
 		l := t.line
 		if q.busyLines > 0 && !t.internal && q.isQuiet(l) {
-			q.sharedAt = time.Now()
+			q.noteShared()
 		}
 		l.flying = l.flying.minus(t.size)
 		q.review(l)
@@ -136,11 +136,22 @@ func (q *queue) isQuiet(l *line) bool {
 	return !l.busy && time.Since(q.busyAt[l.key]) > recently
 }
 
-// shared reports whether a quiet line has recently had events beside a busy one.
+// noteShared notes that a quiet line has had events beside a busy one.
+func (q *queue) noteShared() {
+	now := time.Now()
+	if now.Sub(q.sharedAt) > recently {
+		q.sharedSince = now
+	}
+	q.sharedAt = now
+}
+
+// shared reports whether quiet lines are likely to have more events soon. An importer's first events look quiet too, so a
+// single moment counts only for a second.
 func (q *queue) shared() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return time.Since(q.sharedAt) <= recently
+	lasted := q.sharedAt.Sub(q.sharedSince)
+	return time.Since(q.sharedAt) <= min(time.Second+lasted, recently)
 }
 
 // review notes whether a line is busy after a change, and forgets it if it is empty.

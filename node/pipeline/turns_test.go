@@ -120,13 +120,19 @@ func TestCommandsShrinkOnlyForQuietLines(t *testing.T) {
 				t.Errorf("%s, a command has %d events", when, n)
 			}
 		}
-		c.send(c.leader, "busy", 3000)
+		c.send(c.leader, "busy", 5000)
 		c.send(c.leader, "brief", 150)
 		expect("with two importers", false)
 		expect("after one has finished", false)
 		c.send(c.leader, "quiet", 1)
 		expect("with a quiet writer", true)
-		time.Sleep(11 * time.Second)
+		time.Sleep(5 * time.Second)
+		expect("after its only event", false)
+		c.send(c.leader, "quiet", 1)
+		expect("after its second event", true)
+		time.Sleep(5 * time.Second)
+		expect("when its third is due", true)
+		time.Sleep(6 * time.Second)
 		expect("after it has left", false)
 	})
 }

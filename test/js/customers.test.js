@@ -48,6 +48,14 @@ test("workspaces take turns in an outbox, and keep their order", async (t) => {
 	assert.deepEqual(await numbers(log, "b"), range(700));
 });
 
+test("an outbox drains although taking turns exceeds the database's time limit", async (t) => {
+	const log = await startWithRate(t, 0);
+	await fill(log, "slow", { a: 3 });
+	/** @type {import("exonode").Queryable["query"]} */
+	const query = (text, values) => (text.includes("row_number") ? Promise.reject(new Error("timeout")) : pool.query(text, values));
+	assert.equal((await log.drain(new PostgresOutbox({ query }, { table: "slow" }))).delivered, 3);
+});
+
 for (const fair of [true, false]) {
 	const count = fair ? 700 : 400; // with 700, the quiet row is beyond the first read of the oldest rows
 	test(`above its rate, a workspace's rows wait in order, in an outbox that ${fair ? "leaves them out" : "returns them"}`, async (t) => {

@@ -72,7 +72,8 @@ async function readExtract(response, report) {
 		parts.push(chunk.value);
 		size += chunk.value.length;
 	}
-	throw new ApiError("too_large", `A download has at most ${maxBytes / 1e6} MB`, "narrow the search, or use `exonode export`");
+	const hint = "choose a shorter period by the time of recording, or use `exonode export`";
+	throw new ApiError("too_large", `A download has at most ${maxBytes / 1e6} MB`, hint);
 }
 
 /**
