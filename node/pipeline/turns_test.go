@@ -162,6 +162,22 @@ func TestFullQueueRefusesThoseWhoFillIt(t *testing.T) {
 	}
 }
 
+// A line's first event waits at the leader, behind others of the main forwarder. Then an import begins.
+func TestExpressDoesNotOvertakeItsOwnLine(t *testing.T) {
+	withCustomers(t, pipeline.Limits{CommandBytes: 4 << 10}, func(t *testing.T, c *customers) {
+		c.send(c.leader, "busy", 300)
+		c.send(c.follower, "a", 15)
+		c.send(c.follower, "b", 15)
+		first := c.send(c.follower, "quiet", 1)
+		c.send(c.follower, "busy", 300)
+		second := c.send(c.follower, "quiet", 1)
+		c.finish()
+		if sequences := slices.Concat(c.answered(first), c.answered(second)); !slices.IsSorted(sequences) {
+			t.Errorf("the sequences are %v", sequences)
+		}
+	})
+}
+
 // Lines become busy and quiet at random, and so change between a follower's forwarders.
 func TestLinesKeepTheirOrder(t *testing.T) {
 	for seed := range uint64(4) {
