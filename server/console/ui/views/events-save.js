@@ -101,7 +101,8 @@ function howToCheck({ complete, time_from, time_to }) {
 	return h(
 		"p",
 		null,
-		`The extract has all of the workspace's events ${period}, whatever your other filters. To check it offline, fill in what you expect: `,
+		`The extract has all of the workspace's events ${period}, whatever your other filters. To check it offline, fill in what you expect:`,
+		h("br"),
 		h("code", null, `${verify} --trust FILE --expect-workspace NAME${start} --expect-to END --expect-kept PERIOD`),
 	);
 }

@@ -281,11 +281,11 @@ function finality({ checkpoint: c }, nodes) {
 /** @param {Status} status */
 function busiest({ busiestWorkspaces }) {
 	if (!busiestWorkspaces) return null;
-	const rows = busiestWorkspaces.map(({ workspace, events }) => {
+	const rows = busiestWorkspaces.map(({ workspace, events }, i) => {
 		const link = h("a", { href: `#events?${new URLSearchParams({ workspace })}` }, visible(workspace));
-		return h("div", null, link, `: ${plural(events, "event")}`);
+		return h("div", null, link, `: ${plural(events, "event")}`, i === 0 && h("small", null, "in the last minute"));
 	});
-	return h("dl", { class: "facts" }, h("dt", null, "Busiest"), h("dd", null, rows, h("small", null, "in the last minute")));
+	return h("dl", { class: "facts" }, h("dt", null, "Busiest"), h("dd", null, rows));
 }
 
 /** @param {Storage} storage */
