@@ -2829,15 +2829,15 @@ components:
         cpu_seconds: {type: [number, "null"], minimum: 0, maximum: 20, description: The duration of the CPU profile. 0 omits it.}
       additionalProperties: false
     BackupReport:
-      type: object
+      description: Any other value than an object counts as an empty report.
       properties:
-        entries: {type: integer, format: int64, minimum: 0, description: The number of entries in the backup.}
-        epoch: {type: integer, format: int64, minimum: 0, description: The epoch of the last one.}
-        age_seconds: {type: number, minimum: 0, maximum: 31622400, description: How long ago the chain had those entries.}
-        location: {type: string, maxLength: 1000, description: Where a following backup writes.}
-        every_seconds: {type: number, minimum: 0, maximum: 31622400, description: The interval at which further reports are due.}
-        problem: {type: string, description: Why old series are not deleted or checked.}
-        ended: {type: boolean, description: No more backups will go to the location.}
+        entries: {type: [integer, "null"], format: int64, minimum: 0, maximum: 1000000000000000, description: The number of entries in the backup.}
+        epoch: {type: [integer, "null"], format: int64, minimum: 0, maximum: 1000000000000000, description: The epoch of the last one.}
+        age_seconds: {type: [number, "null"], minimum: 0, maximum: 31622400, description: How long ago the chain had those entries.}
+        location: {type: [string, "null"], maxLength: 1000, description: The directory or bucket of a following backup.}
+        every_seconds: {type: [number, "null"], minimum: 0, maximum: 31622400, description: The interval at which further reports are due.}
+        problem: {type: [string, "null"], description: Why old series are not deleted or checked.}
+        ended: {type: [boolean, "null"], description: No more backups will go to the location.}
     LogLevelRequest:
       type: object
       required: [level]
