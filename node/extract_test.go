@@ -79,10 +79,10 @@ func TestExtractWhileChainChanges(t *testing.T) {
 			for _, seq := range []uint64{second, first} {
 				serve("root", "POST", "/exonode.v1.RedactionService/Redact", fmt.Sprintf(`{"sequences":[%d],"reason":"test"}`, seq), nil)
 			}
-		}, "3 2 {2 0 0 0 []}")
+		}, "3 2 {2 0 0 0 [] [test]}")
 		fourth := submit(4)
-		check("root", func() { <-time.After(5 * time.Minute) }, "4 3 {2 2 0 0 []}")
-		check("ann", nil, fmt.Sprintf("4 2 {2 0 0 0 [%d %d]}", third, fourth))
+		check("root", func() { <-time.After(5 * time.Minute) }, "4 3 {2 2 0 0 [] [test]}")
+		check("ann", nil, fmt.Sprintf("4 2 {2 0 0 0 [%d %d] [test]}", third, fourth))
 
 		text := serve("ann", "GET", "/v1/extract?workspace=default", "", func() {
 			serve("root", "POST", "/exonode.v1.AccessService/Revoke", `{"principal":"ann","role":"reader","scope":"workspace=default"}`, nil)

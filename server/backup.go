@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -17,7 +18,6 @@ import (
 // Limits on the report of a backup.
 const (
 	maxBackupText    = 1000
-	maxBackupCount   = 1e15
 	maxBackupSeconds = 366 * 24 * 3600
 )
 
@@ -46,29 +46,23 @@ func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// parseBackupReport ignores a body that is no JSON object, as release 0.3.0 does. But it refuses broken JSON, which
-// may be a damaged report.
+// parseBackupReport ignores a body that is no JSON object, as release 0.3.0 does, unless its content type is JSON.
 func parseBackupReport(body []byte, contentType string) (r api.BackupReport, _ error) {
 	body = bytes.TrimLeft(body, "\uFEFF \t\r\n")
 	claimsJSON := len(body) > 0 && strings.HasPrefix(contentType, "application/json")
-	if claimsJSON && !json.Valid(body) {
-		return r, errors.New("the body is not valid JSON")
-	}
-	if !bytes.HasPrefix(body, []byte("{")) {
+	switch isObject := bytes.HasPrefix(body, []byte("{")); {
+	case !isObject && claimsJSON:
+		return r, errors.New("want a JSON object")
+	case !isObject:
 		return r, nil
 	}
-	var written struct { // a whole number may be written as 38.0
+	var written struct {
 		api.BackupReport
-		Entries float64 `json:"entries"`
-		Epoch   float64 `json:"epoch"`
+		Entries wholeNumber `json:"entries"`
+		Epoch   wholeNumber `json:"epoch"`
 	}
 	if err := json.Unmarshal(body, &written); err != nil {
 		return r, err
-	}
-	for _, n := range []float64{written.Entries, written.Epoch} {
-		if n < 0 || n > maxBackupCount || n != math.Trunc(n) {
-			return r, errors.New("entries and epoch: want a whole number from 0 to 10^15")
-		}
 	}
 	r = written.BackupReport
 	r.Entries = uint64(written.Entries)
@@ -81,4 +75,24 @@ func parseBackupReport(body []byte, contentType string) (r api.BackupReport, _ e
 	}
 	r.Problem = fmt.Sprintf("%.*s", maxBackupText, r.Problem)
 	return r, nil
+}
+
+// wholeNumber is below 2^63. JSON may write it as 38 or as 38.0.
+type wholeNumber uint64
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (w *wholeNumber) UnmarshalJSON(text []byte) error {
+	if string(text) == "null" {
+		return nil
+	}
+	if exact, err := strconv.ParseUint(string(text), 10, 63); err == nil {
+		*w = wholeNumber(exact)
+		return nil
+	}
+	n, err := strconv.ParseFloat(string(text), 64)
+	if err != nil || n < 0 || n >= 1<<63 || n != math.Trunc(n) {
+		return errors.New("entries and epoch: want a whole number from 0, and below 2^63")
+	}
+	*w = wholeNumber(n)
+	return nil
 }

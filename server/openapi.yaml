@@ -1291,7 +1291,7 @@ paths:
       operationId: getMetrics
       tags: [monitoring]
       summary: Get the node's metrics
-      description: With `--private-metrics`, this requires a token that has a role without a scope.
+      description: If the operator has made the metrics private, this requires a token that has a role without a scope.
       security: []
       responses:
         "200":
@@ -2829,10 +2829,10 @@ components:
         cpu_seconds: {type: [number, "null"], minimum: 0, maximum: 20, description: The duration of the CPU profile. 0 omits it.}
       additionalProperties: false
     BackupReport:
-      description: Any other value than an object counts as an empty report.
+      type: object
       properties:
-        entries: {type: [integer, "null"], format: int64, minimum: 0, maximum: 1000000000000000, description: The number of entries in the backup.}
-        epoch: {type: [integer, "null"], format: int64, minimum: 0, maximum: 1000000000000000, description: The epoch of the last one.}
+        entries: {type: [integer, "null"], format: int64, minimum: 0, description: The number of entries in the backup.}
+        epoch: {type: [integer, "null"], format: int64, minimum: 0, description: The epoch of the last one.}
         age_seconds: {type: [number, "null"], minimum: 0, maximum: 31622400, description: How long ago the chain had those entries.}
         location: {type: [string, "null"], maxLength: 1000, description: The directory or bucket of a following backup.}
         every_seconds: {type: [number, "null"], minimum: 0, maximum: 31622400, description: The interval at which further reports are due.}
