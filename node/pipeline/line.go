@@ -21,9 +21,6 @@ type lineKey struct {
 	rank int
 }
 
-// ownLine has the events that nodes write, and approved ones.
-var ownLine = nodeapi.Line{Workspace: SystemWorkspace}
-
 // line has items that keep their order. It exists while any of them is queued or in flight. queue.mu guards it.
 type line struct {
 	key            lineKey

@@ -26,7 +26,8 @@ type item struct {
 	size     int
 	ticket   uint64 // order of arrival
 	state    atomic.Int32
-	// sender selects the item's line. inReserve is set if the queue was full when the item arrived.
+	// sender selects the item's line. A node's own events share the zero one with callers that name none.
+	// inReserve is set if the queue was full when the item arrived.
 	sender    nodeapi.Line
 	inReserve bool
 	// forwarded: a peer has accepted the item into its own queue.

@@ -309,7 +309,6 @@ func (p *Pipeline) SubmitActs(proposals []fsm.Proposal) (nodeapi.Pending, error)
 // SubmitActsContext is like SubmitActs. ctx limits the wait for earlier entries that an act needs.
 func (p *Pipeline) SubmitActsContext(ctx context.Context, proposals []fsm.Proposal) (nodeapi.Pending, error) {
 	return p.enqueue(ctx, itemsOf(proposals), origin{
-		sender:   ownLine,
 		internal: func(*fsm.Proposal) bool { return true },
 		bound: func(e *fsm.Proposal) bool {
 			return e.Principal != fsm.NodePrincipal(p.cfg.NodeID) || gates.ActOf(SystemWorkspace, e.Kind).By&gates.AnyNode == 0

@@ -62,7 +62,6 @@ func (p *Pipeline) itemFor(request uint64, proposal fsm.Proposal, target redacte
 	it.request = request
 	it.internal = true
 	it.bound = true
-	it.sender = ownLine
 	it.size = fsm.ProposalSize(&it.proposal) + target.size()
 	return it
 }
