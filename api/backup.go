@@ -12,6 +12,8 @@ type BackupReport struct {
 	Location     string  `json:"location,omitempty"`
 	EverySeconds float64 `json:"every_seconds,omitempty"`
 	Problem      string  `json:"problem,omitempty"`
+	// KeepSeconds is the period after which a following backup deletes what it has written, or 0 if it never does.
+	KeepSeconds float64 `json:"keep_seconds,omitempty"`
 	// Ended means that no more backups will go to Location. Such a report counts as no backup.
 	Ended bool `json:"ended,omitempty"`
 }

@@ -1,6 +1,9 @@
 package api
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 const (
 	// ErasuresPath is the route that erases a selection, and lists erasures. With "/" and the number of an erasure or of its
@@ -41,6 +44,17 @@ const (
 // Erasure describes the entries of an erasure or a selection, with the requests and calls that have copies of their payloads.
 // While an erasure runs, Kinds, Stays and Left are empty.
 type Erasure struct {
+	// Verdict is nil for a refused request, for a preview that has entries to erase or none at all, and from older nodes.
+	Verdict *ErasureVerdict `json:"verdict,omitempty"`
+	// Remainders says what is left, or will be, in words that name no person, hold or machine.
+	Remainders []ErasureRemainder `json:"remainders,omitempty"`
+	// Search is zero if the entries were named, or if an older node began the erasure.
+	Search ErasureSearch `json:"search,omitzero"`
+	// NearMisses are spellings that the filter person doesn't match, but that may mean the same person. Only a preview has them.
+	NearMisses []string `json:"near_misses,omitempty"`
+	// NameWarning is set if the reason, which is permanent, has a part of a searched name.
+	NameWarning string `json:"name_warning,omitempty"`
+
 	State ErasureState `json:"state"`
 	// Request is the request for approval, and Sequence the chain.erase entry. Each is 0 if there is none.
 	Request  uint64 `json:"request,omitempty"`
@@ -85,6 +99,9 @@ type Erasure struct {
 	Redacted time.Time `json:"redacted,omitzero"`
 }
 
+// Number returns the number by which people know the erasure: that of its request, if it had one. It is 0 if there is none.
+func (e *Erasure) Number() uint64 { return cmp.Or(e.Request, e.Sequence) }
+
 // ErasureKind counts the entries of one workspace and kind. If the caller may not read them, it has only Count.
 type ErasureKind struct {
 	Workspace string `json:"workspace,omitempty"`
@@ -93,6 +110,11 @@ type ErasureKind struct {
 	// First and Last are the times of the oldest and the newest entry.
 	First time.Time `json:"first,omitzero"`
 	Last  time.Time `json:"last,omitzero"`
+	// FirstHappened and LastHappened are the earliest and the latest of the events' own times. Only erasures have them.
+	FirstHappened time.Time `json:"first_happened,omitzero"`
+	LastHappened  time.Time `json:"last_happened,omitzero"`
+	// Erased counts the entries that are redacted.
+	Erased int `json:"erased,omitempty"`
 }
 
 // ErasureNote says something about some entries. Its text is for people.
@@ -110,9 +132,11 @@ type ErasureList struct {
 	Next uint64 `json:"next,omitempty"`
 }
 
-// ErasureSummary is what a node knows of an erasure without reading its entries.
+// ErasureSummary is an erasure in a list.
 type ErasureSummary struct {
-	State ErasureState `json:"state"`
+	// Verdict is nil if it would have taken long. The report on the erasure then has it.
+	Verdict *ErasureVerdict `json:"verdict,omitempty"`
+	State   ErasureState    `json:"state"`
 	// Request is the request for approval, and Sequence the chain.erase entry. Each is 0 if there is none.
 	Request  uint64 `json:"request,omitempty"`
 	Sequence uint64 `json:"sequence,omitempty"`

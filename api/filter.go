@@ -78,9 +78,12 @@ func (d FilterField) protoField(message protoreflect.Message) protoreflect.Field
 	return message.Descriptor().Fields().ByName(protoreflect.Name(d.Name))
 }
 
-// SearchVersion is the search_version in a node's pages and heartbeats. Nodes that send none ignore the filter person, know
+// SearchVersion is the first search_version in nodes' pages and heartbeats. Nodes that send none ignore the filter person, know
 // fewer spellings of a text, and don't count undecided entries.
 const SearchVersion = 1
+
+// SearchVersionOthers is the search_version of nodes that also apply the filter others.
+const SearchVersionOthers = 2
 
 // The trailers of an extract. UndecidedTrailer has the number of entries that the filters couldn't decide. Each HintTrailer
 // has a hint, escaped as in a URL's path.

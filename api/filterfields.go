@@ -107,6 +107,11 @@ var filterFields = []FilterField{
 		Help:  "entries with this whole `ID` or name in their actor, subject or payload; repeat it to match any of several",
 		value: func(f *chain.Filter) any { return &f.Person },
 	},
+	{
+		Name: "others", Flag: "others",
+		Help:  "with --person, a `choice` for the entries whose subject is someone or something else: omit, or only",
+		value: func(f *chain.Filter) any { return &f.Others },
+	},
 }
 
 // FilterFields describes all fields of a filter.

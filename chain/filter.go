@@ -38,6 +38,8 @@ type Filter struct {
 	// Person has IDs, names or email addresses, separated by newlines. An entry matches if its actor, subject or
 	// payload has one of them, whole. A node's API applies it; Match ignores it.
 	Person string
+	// Others narrows Person. "omit" leaves out the entries whose subject is someone or something else, and "only" selects them.
+	Others string
 }
 
 // ReadsPayloads reports whether the filter has a field that Match ignores, because it depends on the payload.

@@ -25,8 +25,11 @@ func (r Reader) noteDoubts(undecided uint64, hints []string) {
 	}
 }
 
-// checkSearchVersion returns an error if a node has ignored the filter's person. If it may only have found less, that is a doubt.
+// checkSearchVersion returns an error if a node has ignored person or others. If it may only have found less, that is a doubt.
 func (r Reader) checkSearchVersion(f *chain.Filter, version uint32, address string) error {
+	if f.Others != "" && version < api.SearchVersionOthers {
+		return errTooOld(address, "others")
+	}
 	if version > 0 || !f.ReadsPayloads() {
 		return nil
 	}

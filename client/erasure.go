@@ -29,3 +29,8 @@ func (c *Client) Erase(ctx context.Context, r api.ErasureRequest) (api.Erasure, 
 func (c *Client) Erasure(ctx context.Context, sequence uint64) (api.Erasure, error) {
 	return postAs[api.Erasure](ctx, c, lengthy, fmt.Sprintf("%s/%d", api.ErasuresPath, sequence), nil)
 }
+
+// ErasureConfirmation returns a printable page for the person who asked for an erasure. It names no person, hold or machine.
+func (c *Client) ErasureConfirmation(ctx context.Context, number uint64) (api.ErasureConfirmation, error) {
+	return postAs[api.ErasureConfirmation](ctx, c, lengthy, fmt.Sprintf("%s/%d/confirmation", api.ErasuresPath, number), nil)
+}

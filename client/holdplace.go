@@ -35,6 +35,9 @@ type PlacedHold struct {
 	// Hints point out filters that were probably not meant. Notes say what the hold keeps. Both are for people.
 	Hints []string `json:"hints,omitempty"`
 	Notes []string `json:"notes,omitempty"`
+	// NearMisses and NameWarning are as in api.Erasure.
+	NearMisses  []string `json:"near_misses,omitempty"`
+	NameWarning string   `json:"name_warning,omitempty"`
 }
 
 // PlaceHold places a legal hold on any selection. If that has only the filters of a Hold, the hold covers later entries too.
@@ -59,15 +62,17 @@ func (c *Client) placeHold(ctx context.Context, r HoldRequest, preview bool) (Pl
 		return PlacedHold{ID: r.ID}, err
 	}
 	return PlacedHold{
-		ID:        r.ID,
-		Sequence:  res.GetSequence(),
-		Covers:    coverageOf(res.GetCoverage()),
-		Listed:    res.GetListed(),
-		Added:     res.GetAdded(),
-		Gone:      res.GetGone(),
-		Undecided: res.GetUndecided(),
-		Hints:     res.GetHints(),
-		Notes:     res.GetNotes(),
+		ID:          r.ID,
+		Sequence:    res.GetSequence(),
+		Covers:      coverageOf(res.GetCoverage()),
+		Listed:      res.GetListed(),
+		Added:       res.GetAdded(),
+		Gone:        res.GetGone(),
+		Undecided:   res.GetUndecided(),
+		Hints:       res.GetHints(),
+		Notes:       res.GetNotes(),
+		NearMisses:  res.GetNearMisses(),
+		NameWarning: res.GetNameWarning(),
 	}, nil
 }
 

@@ -15,11 +15,12 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/fields"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/records/erasures"
 	"github.com/exonode/exonode/membership"
 )
 
-// This file names the copies of erased payloads that the cluster has made or sent, and can't reach. The result goes to
-// the person whose data it was, so it has no secret and no filter. If a source of the list fails, the list says so.
+// This file names the copies of erased payloads that the cluster has made or sent, and can't reach. The result may be
+// passed on, so it has no secret and no filter. If a source of the list fails, the list says so.
 
 // methodKeeps is the call that asks a member what it keeps besides its ledger. It takes the first erased sequence.
 const methodKeeps = "keeps"
@@ -30,6 +31,9 @@ const copySearchTime = 5 * time.Second
 // keptCopies is a member's answer.
 type keptCopies struct {
 	Archive string `json:"archive,omitempty"`
+	// AbortsUploads is false in 0.3.0. Unfinished says why the archive may have unfinished uploads anyway.
+	AbortsUploads bool   `json:"aborts_uploads,omitempty"`
+	Unfinished    string `json:"unfinished,omitempty"`
 	// Aside describes state that the member has set aside, if that may have the entries.
 	Aside string `json:"aside,omitempty"`
 	// Backup is when a backup was last reported, as far as the member knows.
@@ -40,6 +44,7 @@ type keptCopies struct {
 func (o *operator) keptCopiesHere(_ context.Context, first uint64) (k keptCopies, _ error) {
 	if a := o.store.ledger.ArchiveUsage(); a != nil {
 		k.Archive = a.Location
+		k.AbortsUploads = true
 	}
 	k.Backup = o.backups.Last()
 	k.Aside = o.store.dir.AsideWith(first)
@@ -80,7 +85,7 @@ func (o *operator) FindCopies(ctx context.Context, first, last uint64, members [
 	s.addFormerArchives(archives)
 	s.addBackups(ctx, lastBackup)
 	if s.incomplete {
-		s.add("other former nodes, destinations and archives: the chain's records of them can't all be read now, so ask again later")
+		s.leave(erasures.Unchecked, "other former nodes, destinations and archives: the chain's records of them can't all be read now, so ask again later")
 	}
 	return s.Copies
 }
@@ -105,14 +110,28 @@ func (s *copySearch) add(format string, args ...any) {
 	}
 }
 
+// leave is like add, for a place that counts as something left.
+func (s *copySearch) leave(r erasures.Remainder, format string, args ...any) {
+	s.add(format, args...)
+	if !slices.Contains(s.Outside, string(r)) {
+		s.Outside = append(s.Outside, string(r))
+	}
+}
+
 // addMember adds what a member has answered. failure is set if it hasn't.
 func (s *copySearch) addMember(m nodeapi.MemberPurge, kept keptCopies, failure error) {
 	name := cmp.Or(m.Name, m.NodeID)
 	if failure != nil {
-		s.add("any state that %s has set aside, and any archive that only it uses: it doesn't answer, or runs an older build", name)
+		s.leave(erasures.Unchecked, "any state that %s has set aside, and any archive that only it uses: it doesn't answer, or runs an older build", name)
+	}
+	if strings.HasPrefix(kept.Archive, "s3://") && !kept.AbortsUploads {
+		kept.Unfinished = name + " runs an older build, which doesn't abort them"
+	}
+	if kept.Unfinished != "" {
+		s.leave(erasures.Uploads, "unfinished uploads in the archive at %s: %s", kept.Archive, kept.Unfinished)
 	}
 	if kept.Aside != "" {
-		s.add("the previous state that %s has set aside in %s", name, kept.Aside)
+		s.leave(erasures.Disks, "the previous state that %s has set aside in %s", name, kept.Aside)
 	}
 	if kept.Archive != "" {
 		s.archive(kept.Archive, name, m)
@@ -124,7 +143,7 @@ func (s *copySearch) addFormerArchives(recorded []string) {
 	for _, location := range recorded {
 		inUse := slices.ContainsFunc(s.Archives, func(a nodeapi.ArchivePurge) bool { return a.Location == location })
 		if !inUse {
-			s.add("the archive at %s, which no node that answers uses any more", location)
+			s.leave(erasures.Disks, "the archive at %s, which no node that answers uses any more", location)
 		}
 	}
 	if len(recorded) > 0 || len(s.Archives) > 0 {
@@ -139,8 +158,21 @@ func (s *copySearch) addBackups(ctx context.Context, lastBackup time.Time) {
 	}
 	h, err := s.store.header(ctx, s.first)
 	if err != nil || h.Time < lastBackup.UnixNano() {
-		s.add("backups: the cluster keeps no list of them, but one was reported at %s", lastBackup.UTC().Format(time.RFC3339))
+		s.add("backups: the last one was reported at %s", lastBackup.UTC().Format(time.RFC3339))
 	}
+	if err == nil && !s.seriesMayStay(ctx) {
+		s.BackupsKeep = s.backups.Period(time.Unix(0, h.Time))
+	}
+}
+
+// seriesMayStay reports whether a following backup may keep an old series as evidence, beyond its period.
+func (s *copySearch) seriesMayStay(ctx context.Context) bool {
+	for _, kind := range []string{catalog.KindChainRecover, catalog.KindChainLoss} {
+		for range s.acts(ctx, kind, s.first, s.store.head().Size) {
+			return true
+		}
+	}
+	return s.incomplete
 }
 
 // archive notes a member's progress with its archive. The archive is done once all members that use it are.
@@ -204,20 +236,20 @@ func (s *copySearch) formerNodes(ctx context.Context) {
 	name := func(id, recorded string) string { return s.nodeTitle(ctx, id, recorded, size) }
 	for _, m := range s.acts(ctx, catalog.KindClusterPeerRemove, from, size) {
 		s.nodes[m.Text("node_id")] = true
-		s.add("the disk of %s, which was removed from the cluster", name(m.Text("node_id"), m.Text("name")))
+		s.leave(erasures.Disks, "the disk of %s, which was removed from the cluster", name(m.Text("node_id"), m.Text("name")))
 	}
 	for _, m := range s.acts(ctx, catalog.KindClusterPeerState, from, size) {
 		if m.Text("to") == string(membership.PeerReplaced) {
-			s.add("the previous disk of %s, which came back with an empty one", name(m.Text("node_id"), ""))
+			s.leave(erasures.Disks, "the previous disk of %s, which came back with an empty one", name(m.Text("node_id"), ""))
 		}
 	}
 	for _, m := range s.acts(ctx, catalog.KindClusterCopy, s.first, size) {
-		s.add("a copy of the disk of %s, which was started at %s", name(m.Text("node_id"), ""), m.Text("copy_addr"))
+		s.leave(erasures.Disks, "a copy of the disk of %s, which was started at %s", name(m.Text("node_id"), ""), m.Text("copy_addr"))
 	}
 	for seq, m := range s.acts(ctx, catalog.KindChainRecover, s.first, size) {
 		for _, id := range fields.Texts[string](m, "lost_peers") {
 			s.nodes[id] = true
-			s.add("the disk of %s, which the recovery at entry %d gave up", name(id, ""), seq)
+			s.leave(erasures.Disks, "the disk of %s, which the recovery at entry %d gave up", name(id, ""), seq)
 		}
 		if m.Has("founder") {
 			s.restored = true
@@ -226,7 +258,7 @@ func (s *copySearch) formerNodes(ctx context.Context) {
 	}
 	for _, m := range s.memberList("") {
 		if m.Suffrage == "none" && !s.nodes[m.NodeID] && !s.store.view().Removed(m.NodeID) {
-			s.add("the disk of %s, which isn't a member, but may have fetched entries in order to join", name(m.NodeID, m.Name))
+			s.leave(erasures.Disks, "the disk of %s, which isn't a member, but may have fetched entries in order to join", name(m.NodeID, m.Name))
 		}
 	}
 }
@@ -249,9 +281,9 @@ func (s *copySearch) configurations(ctx context.Context) (archives []string) {
 		may, confirmed := s.forwarder.ReceivedErased(ctx, name, settings, s.first, s.last, s.store.view().Gates().HadErasableNames())
 		switch {
 		case may && confirmed:
-			s.add("the destination %s at %s, to which the entries were forwarded", name, target)
+			s.leave(erasures.Forwarded, "the destination %s at %s, to which the entries were forwarded", name, target)
 		case may || s.restored:
-			s.add("the destination %s at %s, if it got entries that it has not confirmed", name, target)
+			s.leave(erasures.Forwarded, "the destination %s at %s, if it got entries that it has not confirmed", name, target)
 		}
 	}
 	return archives

@@ -1403,7 +1403,7 @@ def describe_extract(result: Fields, expect: Expect = Expect()) -> Iterator[str]
     yield ("extract: %(entries)d entries of chain %(chain)s, and %(explanations)d that are tallies or explain absent payloads; "
            "log %(origin)s, size %(size)d, root %(root)s" % result)
     yield "the exporter claims to have selected: %s" % quoted(result["selection"])
-    for name in ("person", "text", "where"):
+    for name in ("person", "others", "text", "where"):
         if name in result["selection"].get("filter", {}):
             yield "not checked: whether the entries match the filter %s" % name
     proved = "proved" if result["trusted"] else "not proved"

@@ -178,10 +178,11 @@ var needs = map[string]need{
 	"POST /v1/policy/try":                reads,
 	"GET /v1/entries/{sequence}/verdict": anybody, // for readers of the entry, and approvers of a pending request
 
-	eraseRoute:    operates,
-	previewRoute:  operates,
-	erasureRoute:  anybody, // for readers of its entry, and approvers of its request
-	erasuresRoute: {roles: gates.SystemReaders(), everywhere: true},
+	eraseRoute:        operates,
+	previewRoute:      operates,
+	erasureRoute:      anybody, // for readers of its entry, and approvers of its request
+	confirmationRoute: anybody, // likewise
+	erasuresRoute:     {roles: gates.SystemReaders(), everywhere: true},
 
 	deletionRoute:       anybody, // for those who may propose or decide the change, or read all entries
 	retentionRoute:      anybody,

@@ -73,6 +73,9 @@ func parseBackupReport(body []byte, contentType string) (r api.BackupReport, _ e
 	if min(r.AgeSeconds, r.EverySeconds) < 0 || max(r.AgeSeconds, r.EverySeconds) > maxBackupSeconds {
 		return r, fmt.Errorf("age_seconds and every_seconds: want 0 to %d", maxBackupSeconds)
 	}
+	if r.KeepSeconds < 0 {
+		return r, errors.New("keep_seconds: want 0 or more")
+	}
 	r.Problem = fmt.Sprintf("%.*s", maxBackupText, r.Problem)
 	return r, nil
 }

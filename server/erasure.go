@@ -9,13 +9,15 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/records/erasures"
 )
 
 // The plain routes of erasures. They have no time limit, since they read every entry concerned.
 const (
-	eraseRoute   = "POST " + api.ErasuresPath
-	previewRoute = "POST " + api.ErasurePreviewPath
-	erasureRoute = "GET " + api.ErasuresPath + "/{sequence}"
+	eraseRoute        = "POST " + api.ErasuresPath
+	previewRoute      = "POST " + api.ErasurePreviewPath
+	erasureRoute      = "GET " + api.ErasuresPath + "/{sequence}"
+	confirmationRoute = erasureRoute + "/confirmation"
 )
 
 // erasuresRoute lists erasuresPerPage erasures at a time.
@@ -75,6 +77,8 @@ func (s *service) postErasure(w http.ResponseWriter, r *http.Request) error {
 	if len(req.Selection) == 0 { // the caller may read all entries of a selection
 		s.node.visibility(r.Context()).hideKinds(&e)
 	}
+	e.NameWarning = erasures.NameWarning(req.Selection, "", req.Reason)
+	s.judge(r.Context(), &e)
 	writeJSON(w, http.StatusOK, e)
 	return nil
 }
@@ -123,22 +127,26 @@ func (s *service) getErasures(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return whilePresent(r.Context(), s.node.presence, "", func(ctx context.Context) (api.ErasureList, error) {
-		return node.Erasures(ctx, to, erasuresPerPage)
+		list, err := node.Erasures(ctx, to, erasuresPerPage)
+		s.judgeAll(ctx, list.Erasures)
+		return list, err
 	})
 }
 
-// getErasure reports on an erasure, for callers who may read its entry or see its request.
-func (s *service) getErasure(r *http.Request) (any, error) {
+func (s *service) getErasure(r *http.Request) (any, error) { return s.reportErasure(r) }
+
+// reportErasure reports on an erasure, for callers who may read its entry or see its request.
+func (s *service) reportErasure(r *http.Request) (api.Erasure, error) {
 	seq, err := pathSequence(r)
 	if err != nil {
-		return nil, err
+		return api.Erasure{}, err
 	}
 	if err := newQuery(r).done(); err != nil {
-		return nil, err
+		return api.Erasure{}, err
 	}
 	node, err := s.erasures()
 	if err != nil {
-		return nil, err
+		return api.Erasure{}, err
 	}
 	return whilePresent(r.Context(), s.node.presence, "", func(ctx context.Context) (api.Erasure, error) {
 		if _, err := await(ctx, s.node, nil); err != nil {
@@ -156,10 +164,14 @@ func (s *service) getErasure(r *http.Request) (any, error) {
 			return api.Erasure{}, err
 		}
 		e, err := node.Erasure(ctx, seq)
+		if err != nil {
+			return e, err
+		}
+		s.judge(ctx, &e)
 		if !pending || !v.decides(&request) { // approvers must see what they sign
 			v.hideKinds(&e)
 		}
-		return e, err
+		return e, nil
 	})
 }
 
@@ -170,6 +182,7 @@ func (v visibility) hideKinds(e *api.Erasure) {
 		shown := v.covers(chain.Filter{Workspace: k.Workspace, Kind: k.Kind})
 		if !shown {
 			hidden.Count += k.Count
+			hidden.Erased += k.Erased
 		}
 		return !shown
 	})

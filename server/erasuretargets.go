@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/internal/records/erasures"
 	"github.com/exonode/exonode/internal/records/seqlist"
 	"github.com/exonode/exonode/internal/search/spelling"
 	"github.com/exonode/exonode/internal/seek"
@@ -71,6 +71,7 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 	t.Size = size
 	t.Searched = search.readsPayloads()
 	t.ByName = cmp.Or(search.filter.Actor, search.filter.Subject, search.filter.Person) != ""
+	search.people = newPeopleSeen(search.person)
 	found, err := s.selected(v.fix(ctx), search, sequences{min(from, to), to}, t.Searched)
 	if err != nil {
 		return t, err
@@ -79,6 +80,8 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 	t.Sequences = found.matches
 	t.Undecided = int(found.doubts.undecided)
 	t.Hints = found.doubts.hints
+	t.Names = erasures.SearchedNames(req.Selection)
+	search.people.addTo(&t)
 	return t, nil
 }
 
@@ -231,9 +234,6 @@ func (s *search) examineEvent(ctx context.Context, r *chain.Record) (facts.Findi
 	return s.examineAs(ctx, r, &h)
 }
 
-// quoted matches the texts in a condition.
-var quoted = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
-
 // repeats reports whether a reason contains an erasable text that a filter searches for. It ignores short texts and numbers,
 // which may be there by chance.
 func (s *service) repeats(reason string, f *chain.Filter) bool {
@@ -245,9 +245,6 @@ func (s *service) repeats(reason string, f *chain.Filter) bool {
 	if person, err := spelling.NewPerson(values); err == nil && person.In([]byte(reason)) != spelling.Absent {
 		return true
 	}
-	texts := []string{f.Text}
-	for _, m := range quoted.FindAllStringSubmatch(f.Where, -1) {
-		texts = append(texts, m[1]+m[2])
-	}
+	texts := append(erasures.QuotedTexts(f.Where), f.Text)
 	return slices.ContainsFunc(texts, func(text string) bool { return len(text) > 4 && spelling.NewText(text).In([]byte(reason)) })
 }

@@ -12,6 +12,7 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/records/erasures"
 	"github.com/exonode/exonode/internal/records/holds"
 )
 
@@ -45,7 +46,12 @@ func (s *service) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest
 			Hint: "name a case or a ticket instead",
 		}
 	}
-	return s.placeListed(ctx, req, sequences{from, to})
+	resp, err := s.placeListed(ctx, req, sequences{from, to})
+	if err != nil {
+		return nil, err
+	}
+	resp.NameWarning = erasures.NameWarning(req.GetSelection(), req.GetId(), req.GetReason())
+	return resp, nil
 }
 
 // placeStanding places or previews a hold that records its filter.
@@ -178,13 +184,14 @@ func (l *heldSelection) withDoubts(e *api.Error) error {
 
 func (l *heldSelection) response() *exonodev1.PlaceHoldResponse {
 	resp := &exonodev1.PlaceHoldResponse{
-		Sequence:  l.Sequence,
-		Listed:    true,
-		Coverage:  &exonodev1.HoldCoverage{Entries: uint64(l.Listed), Exact: true},
-		Added:     uint64(l.Added),
-		Gone:      uint64(l.Gone + l.Overtaken),
-		Undecided: uint64(l.targets.Undecided),
-		Hints:     l.targets.Hints,
+		Sequence:   l.Sequence,
+		Listed:     true,
+		Coverage:   &exonodev1.HoldCoverage{Entries: uint64(l.Listed), Exact: true},
+		Added:      uint64(l.Added),
+		Gone:       uint64(l.Gone + l.Overtaken),
+		Undecided:  uint64(l.targets.Undecided),
+		Hints:      l.targets.Hints,
+		NearMisses: l.targets.NearMisses,
 		Notes: []string{
 			"the hold lists the entries that match now; the chain records their numbers, not the filters",
 			"it doesn't cover later entries: to add them, give the selection again",

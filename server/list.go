@@ -70,7 +70,7 @@ func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 		Notice:        p.notice(began, list.rest(at).size()),
 		Undecided:     p.doubts.undecided,
 		Hints:         p.doubts.hints,
-		SearchVersion: api.SearchVersion,
+		SearchVersion: api.SearchVersionOthers,
 	}
 	if p.rest.size() > 0 {
 		at.next = p.position()

@@ -495,6 +495,28 @@ paths:
         "429": {$ref: '#/components/responses/Busy'}
         5XX: {$ref: '#/components/responses/Unavailable'}
 
+  /v1/erasures/{sequence}/confirmation:
+    get:
+      operationId: getErasureConfirmation
+      tags: [erasures]
+      summary: Get a printable page for the person who asked for an erasure
+      description: For callers who may read its entry, or decide its request. The page names no person, hold or machine.
+      parameters:
+        - {name: sequence, in: path, required: true, description: "The erasure, or its request.", schema: {$ref: '#/components/schemas/Position'}}
+      responses:
+        "200":
+          description: The page.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ErasureConfirmation'}
+        "400": {$ref: '#/components/responses/BadRequest'}
+        "401": {$ref: '#/components/responses/Unauthenticated'}
+        "403": {$ref: '#/components/responses/Forbidden'}
+        "404": {$ref: '#/components/responses/NotFound'}
+        "412": {$ref: '#/components/responses/PreconditionFailed'}
+        "429": {$ref: '#/components/responses/Busy'}
+        5XX: {$ref: '#/components/responses/Unavailable'}
+
   /v1/entries:
     get:
       operationId: listEntries
@@ -520,6 +542,7 @@ paths:
         - {$ref: '#/components/parameters/FilterText'}
         - {$ref: '#/components/parameters/FilterWhere'}
         - {$ref: '#/components/parameters/FilterPerson'}
+        - {$ref: '#/components/parameters/FilterOthers'}
         - {$ref: '#/components/parameters/UserEvents'}
         - {name: from, in: query, allowEmptyValue: true, description: The first sequence., schema: {$ref: '#/components/schemas/Position'}}
         - {name: to, in: query, allowEmptyValue: true, description: The sequence after the last one. 0 is the end of the chain., schema: {$ref: '#/components/schemas/Position'}}
@@ -636,6 +659,7 @@ paths:
         - {$ref: '#/components/parameters/FilterText'}
         - {$ref: '#/components/parameters/FilterWhere'}
         - {$ref: '#/components/parameters/FilterPerson'}
+        - {$ref: '#/components/parameters/FilterOthers'}
         - {$ref: '#/components/parameters/UserEvents'}
         - {$ref: '#/components/parameters/Consistency'}
         - {$ref: '#/components/parameters/AtLeast'}
@@ -728,6 +752,7 @@ paths:
         - {$ref: '#/components/parameters/FilterText'}
         - {$ref: '#/components/parameters/FilterWhere'}
         - {$ref: '#/components/parameters/FilterPerson'}
+        - {$ref: '#/components/parameters/FilterOthers'}
         - {$ref: '#/components/parameters/UserEvents'}
         - {name: from, in: query, allowEmptyValue: true, description: The first sequence., schema: {$ref: '#/components/schemas/Position'}}
         - {name: to, in: query, allowEmptyValue: true, description: The sequence after the last one. 0 is the end of the chain., schema: {$ref: '#/components/schemas/Position'}}
@@ -856,6 +881,7 @@ paths:
         - {$ref: '#/components/parameters/FilterText'}
         - {$ref: '#/components/parameters/FilterWhere'}
         - {$ref: '#/components/parameters/FilterPerson'}
+        - {$ref: '#/components/parameters/FilterOthers'}
         - {$ref: '#/components/parameters/UserEvents'}
         - {name: from, in: query, allowEmptyValue: true, description: "The first sequence. Without it, the node sends only new entries.", schema: {$ref: '#/components/schemas/Position'}, example: 0}
         - name: consistency
@@ -1624,6 +1650,11 @@ components:
       description: A condition on a JSON payload. docs/API.md has the operators.
       schema: {type: string}
       example: data.pid > 100
+    FilterOthers:
+      name: others
+      in: query
+      description: With `person`, `omit` leaves out the entries whose subject is someone or something else, and `only` selects them.
+      schema: {type: string}
     FilterPerson:
       name: person
       in: query
@@ -2006,6 +2037,11 @@ components:
       type: object
       required: [state, chain_size, entries, erased, to_erase, kinds, stays, left]
       properties:
+        verdict: {$ref: '#/components/schemas/ErasureVerdict'}
+        remainders: {type: array, items: {$ref: '#/components/schemas/ErasureRemainder'}, description: "What is left, or will be."}
+        search: {$ref: '#/components/schemas/ErasureSearch'}
+        near_misses: {type: array, items: {type: string}, description: "In a preview, similar spellings that `person` doesn't match."}
+        name_warning: {type: string, description: Set if the reason has a part of a searched name.}
         state: {type: string, enum: [preview, waiting, refused, running, done], description: "After `done`, nodes may still be deleting bytes."}
         request: {$ref: '#/components/schemas/Count', description: The request for approval.}
         sequence: {$ref: '#/components/schemas/Count', description: The `chain.erase` entry.}
@@ -2040,6 +2076,7 @@ components:
       type: object
       required: [state, reason, time, entries, remaining]
       properties:
+        verdict: {$ref: '#/components/schemas/ErasureVerdict', description: Absent if it would have taken long. The report then has it.}
         state: {type: string, enum: [waiting, running, done]}
         request: {$ref: '#/components/schemas/Count', description: The request for approval.}
         sequence: {$ref: '#/components/schemas/Count', description: The `chain.erase` entry.}
@@ -2062,6 +2099,41 @@ components:
         count: {$ref: '#/components/schemas/Count'}
         first: {$ref: '#/components/schemas/Time'}
         last: {$ref: '#/components/schemas/Time'}
+        first_happened: {$ref: '#/components/schemas/Time', description: The earliest of the events' own times.}
+        last_happened: {$ref: '#/components/schemas/Time'}
+        erased: {$ref: '#/components/schemas/Count'}
+    ErasureVerdict:
+      type: object
+      description: What an erasure has achieved so far. A refused request has none, and nor has a preview with entries to erase.
+      required: [outcome, title, summary]
+      properties:
+        outcome: {type: string, enum: [pending, done, something_left]}
+        title: {type: string}
+        summary: {type: string}
+        deleted: {$ref: '#/components/schemas/Time', description: When the last member had deleted the payloads.}
+        backups_until: {$ref: '#/components/schemas/Time', description: "When the last reported backup with the payloads is due for deletion, if that is known."}
+        backups: {type: string}
+    ErasureRemainder:
+      type: object
+      required: [code, text]
+      properties:
+        code: {type: string, description: RECORDS.md lists the codes.}
+        count: {$ref: '#/components/schemas/Count'}
+        text: {type: string}
+    ErasureSearch:
+      type: object
+      description: What the search for the entries found out.
+      properties:
+        others: {$ref: '#/components/schemas/Count', description: The entries to erase whose subject isn't the searched person.}
+        other_subjects: {$ref: '#/components/schemas/Count', description: Their different subjects.}
+        omitted: {$ref: '#/components/schemas/Count', description: The entries that the filter `others` left out.}
+        undecided: {$ref: '#/components/schemas/Count'}
+        in_headers: {$ref: '#/components/schemas/Count', description: "The entries with a part of a searched name in their ID, source or extensions."}
+    ErasureConfirmation:
+      type: object
+      required: [html]
+      properties:
+        html: {type: string, description: A whole page that loads nothing else.}
     ErasureNote:
       type: object
       required: [text, count, sequences]
@@ -2836,6 +2908,7 @@ components:
         age_seconds: {type: [number, "null"], minimum: 0, maximum: 31622400, description: How long ago the chain had those entries.}
         location: {type: [string, "null"], maxLength: 1000, description: The directory or bucket of a following backup.}
         every_seconds: {type: [number, "null"], minimum: 0, maximum: 31622400, description: The interval at which further reports are due.}
+        keep_seconds: {type: [number, "null"], minimum: 0, description: "The period after which backups are deleted, or 0 for never."}
         problem: {type: [string, "null"], description: Why old series are not deleted or checked.}
         ended: {type: [boolean, "null"], description: No more backups will go to the location.}
     LogLevelRequest:

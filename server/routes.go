@@ -159,10 +159,11 @@ func (s *service) webRoutes() map[string]webRoute {
 		permitsRoute: asJSON(s.getPermits),
 		outcomeRoute: s.postOutcome,
 
-		eraseRoute:    s.postErasure,
-		previewRoute:  s.postErasure,
-		erasureRoute:  asJSON(s.getErasure),
-		erasuresRoute: asJSON(s.getErasures),
+		eraseRoute:        s.postErasure,
+		previewRoute:      s.postErasure,
+		erasureRoute:      asJSON(s.getErasure),
+		confirmationRoute: asJSON(s.getConfirmation),
+		erasuresRoute:     asJSON(s.getErasures),
 
 		"GET /v1/policy":                     asJSON(s.getPolicy),
 		"POST /v1/policy/check":              asJSON(s.postPolicyCheck),

@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"strings"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -21,6 +20,7 @@ type search struct {
 	text      *spelling.Text   // may be nil
 	person    *spelling.Person // may be nil
 	where     *facts.Condition // may be nil
+	people    *peopleSeen      // is set only in the search for an erasure or a hold
 	usersOnly bool             // only users' events match
 }
 
@@ -34,10 +34,8 @@ func searchFrom(p *exonodev1.Filter) (*search, error) {
 	if f.Text != "" {
 		s.text = spelling.NewText(f.Text)
 	}
-	if f.Person != "" {
-		if s.person, err = spelling.NewPerson(strings.Split(f.Person, "\n")); err != nil {
-			return nil, &api.Error{Code: api.BadField, Field: "person", Message: "person: " + err.Error(), Hint: "give an ID, a name or an email address"}
-		}
+	if s.person, err = personIn(&f); err != nil {
+		return nil, err
 	}
 	if f.Where != "" {
 		if s.where, err = facts.ParseSearch(f.Where); err != nil {
@@ -54,14 +52,6 @@ var (
 	isMatch = facts.Finding{Answer: facts.Yes}
 	noMatch = facts.Finding{Answer: facts.No}
 )
-
-// personFindings says what each way to name a person means for a search.
-var personFindings = [...]facts.Finding{
-	spelling.Absent: noMatch,
-	spelling.Part:   {Answer: facts.No, Hint: "person leaves out entries that have the value only within a longer ID or name: to see those too, search by text"},
-	spelling.Unsure: {Answer: facts.Unknown, Hint: "undecided entries have the person's name, but don't show where words begin or end: search them by text"},
-	spelling.Whole:  isMatch,
-}
 
 // matches reports whether an entry is known to satisfy the search.
 func (s *search) matches(ctx context.Context, r *chain.Record) (bool, error) {
@@ -108,10 +98,15 @@ func (s *search) examineAs(ctx context.Context, r *chain.Record, h *chain.Header
 		payloads = append(payloads, e.Payload)
 	}
 	person := s.findPerson(h, payloads)
-	if person == noMatch {
+	near := s.people.nearMisses(person, h, payloads)
+	if person == noMatch && len(near) == 0 {
 		return noMatch, nil
 	}
 	content, err := s.findContent(ctx, h, payloads)
+	if content.Answer == facts.Yes {
+		s.people.note(h, person, near)
+		return person, err
+	}
 	if person.Answer < content.Answer {
 		return person, err
 	}
@@ -121,23 +116,6 @@ func (s *search) examineAs(ctx context.Context, r *chain.Record, h *chain.Header
 // readsHeader reports whether findPerson or findContent needs the header.
 func (s *search) readsHeader() bool {
 	return s.person != nil || s.where != nil && s.where.ReadsHeader()
-}
-
-// findPerson applies the filter person.
-func (s *search) findPerson(h *chain.Header, payloads [][]byte) facts.Finding {
-	if s.person == nil {
-		return isMatch
-	}
-	best := max(s.person.In([]byte(h.Actor())), s.person.In([]byte(h.OperationSubject())))
-	for _, x := range h.Extensions {
-		if text, ok := x.Value.(string); ok && x.Name == "subject" { // a CloudEvent's subject that doesn't fit its field
-			best = max(best, s.person.In([]byte(text)))
-		}
-	}
-	for _, payload := range payloads {
-		best = max(best, s.person.In(payload))
-	}
-	return personFindings[best]
 }
 
 // findContent applies the filters text and where. One payload must satisfy both.

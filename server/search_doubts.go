@@ -17,6 +17,8 @@ const maxHints = 8
 type doubts struct {
 	undecided uint64
 	hints     []string
+	// others counts the matches of a person whose subject is someone or something else.
+	others uint64
 }
 
 // note takes the finding for an entry. Call it once per entry.
@@ -24,13 +26,16 @@ func (d *doubts) note(found facts.Finding) {
 	if found.Answer == facts.Unknown {
 		d.undecided++
 	}
+	if found == aboutOther {
+		d.others++
+	}
 	d.hint(found.Hint)
 }
 
 // hint adds the hints that are new.
 func (d *doubts) hint(hints ...string) {
 	for _, hint := range hints {
-		if hint != "" && len(d.hints) < maxHints && !slices.Contains(d.hints, hint) {
+		if hint != "" && hint != countedHint && len(d.hints) < maxHints && !slices.Contains(d.hints, hint) {
 			d.hints = append(d.hints, hint)
 		}
 	}

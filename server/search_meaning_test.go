@@ -168,7 +168,7 @@ func TestWatchWithDoubts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer watch.Close()
-	if !watch.Receive() || watch.Msg().GetSearchVersion() != api.SearchVersion {
+	if !watch.Receive() || watch.Msg().GetSearchVersion() != api.SearchVersionOthers {
 		t.Fatal(watch.Msg(), watch.Err())
 	}
 	if !watch.Receive() || watch.Msg().GetUndecided() != 1 || len(watch.Msg().GetEntries()) != 1 {

@@ -293,7 +293,7 @@ func (w *watch) heartbeat(ctx context.Context) error {
 	w.rights = v.describe(w.search.filter)
 	return w.message(&exonodev1.WatchResponse{
 		NextSequence: w.next, Head: nodeapi.HeadToProto(head), Searches: true, Partial: !v.covers(w.search.filter), Rights: w.rights,
-		SearchVersion: api.SearchVersion,
+		SearchVersion: api.SearchVersionOthers,
 	})
 }
 

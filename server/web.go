@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,13 +16,16 @@ import (
 // webRoute is a plain HTTP route, which accepts CloudEvents or returns JSON.
 //
 // It answers a request, or returns an error for the caller to write. A POST request has no
-// deadline: the route sets one after it has read the body, which may take long. A watch or an extract has none either.
+// deadline: the route sets one after it has read the body, which may take long.
 type webRoute func(w http.ResponseWriter, r *http.Request) error
+
+// unhurriedRoutes are the GET routes without a deadline.
+var unhurriedRoutes = []string{watchRoute, erasureRoute, confirmationRoute, extractRoute}
 
 // plain returns the handler of a route.
 func (s *service) plain(route webRoute) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodPost && r.Pattern != watchRoute && r.Pattern != erasureRoute && r.Pattern != extractRoute {
+		if r.Method != http.MethodPost && !slices.Contains(unhurriedRoutes, r.Pattern) {
 			ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 			defer cancel()
 			r = r.WithContext(ctx)

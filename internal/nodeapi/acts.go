@@ -86,6 +86,7 @@ type ErasureHistory interface {
 
 // BlockedErasure is an erasure that had to leave some entries.
 type BlockedErasure struct {
+	// Sequence is that of its request, if it had one.
 	Sequence uint64
 	Entries  int
 }
@@ -104,9 +105,15 @@ type Targets struct {
 	Searched bool
 	// ByName is set if they were selected by actor, subject or person. Entries whose names are erased are then missing.
 	ByName bool
-	// Undecided and Hints are those of api.Erasure.
-	Undecided int
-	Hints     []string
+	// Names are the searched values that may name a person.
+	Names []string
+	// Others has the subjects of the entries that are about someone or something other than the searched person.
+	Others map[uint64]string
+	// These are as in api.Erasure and api.ErasureSearch.
+	Undecided, Omitted int
+	Hints, NearMisses  []string
+	// Recorded is set instead of all these for the entries of an earlier erasure.
+	Recorded *api.ErasureSearch
 }
 
 // Losses is a node that records losses. Like Calls, it isn't part of Acts.

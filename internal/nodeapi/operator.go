@@ -66,6 +66,10 @@ type Copies struct {
 	Archives []ArchivePurge
 	// OutOfReach describes the copies that the cluster can't delete.
 	OutOfReach []string
+	// Outside has the codes of the remainders among them.
+	Outside []string
+	// BackupsKeep is how long backups keep a deleted payload, or 0 if that is unknown.
+	BackupsKeep time.Duration
 }
 
 // ArchivePurge is the progress of an erasure in an archive.

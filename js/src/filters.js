@@ -20,6 +20,7 @@ const filters = {
 	text: ["text", label],
 	where: ["where", label],
 	person: ["person", lines],
+	others: ["others", label],
 	timeFrom: ["time_from", timeText],
 	timeTo: ["time_to", timeText],
 	eventTimeFrom: ["event_time_from", timeText],

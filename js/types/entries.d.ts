@@ -83,6 +83,8 @@ export interface Filters<Kind = string> {
 	where?: string | undefined;
 	/** A person's IDs and names, which match in the actor, the subject and the payload. */
 	person?: string | readonly string[] | undefined;
+	/** With `person`: omit the entries whose subject is someone or something else, or get only those. */
+	others?: "omit" | "only" | undefined;
 	/** When the cluster recorded the event. */
 	timeFrom?: Date | string | undefined;
 	timeTo?: Date | string | undefined;

@@ -47,6 +47,11 @@ func (a *Acts) plan(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targe
 	if err != nil {
 		return nil, err
 	}
+	repeated := s.Erased > 0 && len(s.free) == 0
+	if repeated && s.ErasableNames && of.ByName { // the entries that no longer match may be the last to leave the disks
+		s.LastRedaction, err = a.newestRedaction(ctx, s.LastRedaction)
+		return s, err
+	}
 	_, _, err = formatLists(s.free, s.kept)
 	return s, err
 }
@@ -65,7 +70,7 @@ func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targ
 			Hint:    "a hold was released, or a request has ended; check the selection again",
 		}
 	case len(s.free) > 0:
-		seq, err := a.begin(ctx, caller, s.free, s.kept, reason)
+		seq, err := a.begin(ctx, caller, s.free, s.kept, reason, s.Search)
 		if err != nil {
 			return api.Erasure{}, err
 		}
@@ -78,10 +83,7 @@ func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targ
 		return a.Erasure(ctx, s.erasures[len(s.erasures)-1])
 	case s.Erased > 0:
 		s.State = api.ErasureDone
-		if s.ErasableNames && of.ByName { // the entries that no longer match may be the last to leave the disks
-			s.LastRedaction, err = a.newestRedaction(ctx, s.LastRedaction)
-		}
-		return s.Erasure, err
+		return s.Erasure, nil
 	case s.obstacle != nil:
 		return api.Erasure{}, a.refuse(caller, catalog.ChainErase{}, "", obstacleError(s.obstacle))
 	}
@@ -120,7 +122,7 @@ func formatLists(free, kept []uint64) (entries, others string, _ error) {
 }
 
 // begin commits an erasure, and returns its sequence. The error is api.Escalated if it needs approval.
-func (a *Acts) begin(ctx context.Context, caller nodeapi.Caller, free, kept []uint64, reason string) (uint64, error) {
+func (a *Acts) begin(ctx context.Context, caller nodeapi.Caller, free, kept []uint64, reason string, search api.ErasureSearch) (uint64, error) {
 	entries, others, err := formatLists(free, kept)
 	if err != nil {
 		return 0, err
@@ -152,9 +154,8 @@ func (a *Acts) begin(ctx context.Context, caller nodeapi.Caller, free, kept []ui
 		}
 		id = fmt.Sprintf("erase/%x/after/%d", sum[:16], slot.Sequence)
 	}
-	ack, err := a.seal(ctx, caller, sourceRedaction, nodeapi.Act{
-		ID: id, Payload: catalog.ChainErase{Reason: reason, Count: int64(len(free)), Entries: entries, Kept: others},
-	})
+	payload := erasePayload{catalog.ChainErase{Reason: reason, Count: int64(len(free)), Entries: entries, Kept: others}, search}
+	ack, err := a.seal(ctx, caller, sourceRedaction, nodeapi.Act{ID: id, Kind: catalog.KindChainErase, Payload: payload})
 	switch api.CodeOf(err) {
 	case api.Escalated:
 		request := api.AsError(err).Sequence

@@ -1,6 +1,7 @@
 package acts
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -36,7 +37,7 @@ func (r *recordedErasure) targets() nodeapi.Targets {
 	listed = slices.AppendSeq(listed, r.kept.All())
 	slices.Sort(listed)
 	// Only a search in payloads leaves entries of the cluster's own in kept.
-	return nodeapi.Targets{Sequences: listed, Searched: true}
+	return nodeapi.Targets{Sequences: listed, Searched: true, Recorded: &r.search}
 }
 
 // aftermath tells an erasure's own work from what has happened to its entries since. api.Erasure explains the fields.
@@ -76,6 +77,8 @@ func (a *Acts) RestOf(ctx context.Context, seq uint64) (nodeapi.Targets, error) 
 		return nodeapi.Targets{}, errorAt(seq, api.Precondition, fmt.Sprintf("request %d has erased nothing, so it has no rest", seq),
 			fmt.Sprintf("`exonode request show %d` says what became of it", seq))
 	}
+	r.search.Others = 0 // these counted the entries that it erased
+	r.search.OtherSubjects = 0
 	return r.targets(), nil
 }
 
@@ -115,7 +118,7 @@ func (a *Acts) BlockedErasures(ctx context.Context, held func(*chain.Entry) bool
 		if err != nil {
 			return nil, err
 		}
-		b := nodeapi.BlockedErasure{Sequence: record.Sequence}
+		b := nodeapi.BlockedErasure{Sequence: cmp.Or(r.request, record.Sequence)}
 		err = a.eachTarget(ctx, view, nil, left, func(t *target) error {
 			if t.redaction == 0 && held(t.entry) {
 				b.Entries++

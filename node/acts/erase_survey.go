@@ -3,7 +3,6 @@ package acts
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,7 +16,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/internal/records/erasures"
 	"github.com/exonode/exonode/internal/records/seqlist"
 )
 
@@ -137,55 +136,6 @@ func (a *Acts) pendingErasures(ctx context.Context, view *fsm.View) (map[uint64]
 	return lists, nil
 }
 
-// recordedErasure is the payload of a chain.erase, with its request if it had one.
-type recordedErasure struct {
-	reason        string
-	entries, kept seqlist.List
-	key           chain.Key
-	request       uint64
-	// time is that of the entry that was read.
-	time time.Time
-}
-
-// recordedErasure reads an erasure from its entry, or from its request.
-func (a *Acts) recordedErasure(ctx context.Context, seq uint64) (r recordedErasure, _ error) {
-	e, err := a.entry(ctx, seq)
-	if err != nil {
-		return r, err
-	}
-	event, _ := about.SubmittedIn(&e) // an unknown event is no erasure
-	if about.IsDenial(&e.Header) || event.Workspace != catalog.SystemWorkspace || event.Kind != catalog.KindChainErase {
-		return r, errorAt(seq, api.NotFound, fmt.Sprintf("entry %d is neither an erasure nor the request for one", seq),
-			"`exonode list --kind chain.erase` shows the erasures; for the redaction of one entry, repeat its command to see the result")
-	}
-	payload := e.Envelope.Payload
-	r.key = e.Header.Key()
-	r.time = time.Unix(0, e.Header.Time).UTC()
-	if about.IsRequest(&e.Header) {
-		p, err := fsm.Requested(&e.Record)
-		if err != nil {
-			return r, errorAt(seq, api.Precondition, fmt.Sprintf("the erasure of request %d can't be read: %v", seq, err), "")
-		}
-		payload = p.Payload
-		r.key = p.Key()
-		r.request = seq
-	} else if e.Header.Verdict != nil {
-		r.request = e.Header.Verdict.Request
-	}
-	var asked catalog.ChainErase
-	if err := json.Unmarshal(payload, &asked); err != nil {
-		return r, fmt.Errorf("payload of entry %d: %w", seq, err)
-	}
-	r.reason = asked.Reason
-	var entriesErr, keptErr error
-	r.entries, entriesErr = seqlist.Parse(asked.Entries, seq)
-	r.kept, keptErr = seqlist.Parse(asked.Kept, seq)
-	if err := cmp.Or(entriesErr, keptErr); err != nil {
-		return r, fmt.Errorf("payload of entry %d: %w", seq, err)
-	}
-	return r, nil
-}
-
 // survey sums up targets.
 type survey struct {
 	api.Erasure
@@ -208,6 +158,7 @@ func (a *Acts) survey(ctx context.Context, view *fsm.View, of nodeapi.Targets, c
 	}
 	s := &survey{kinds: map[[2]string]*api.ErasureKind{}, stays: notes{}, left: notes{}, retained: newRetained(view.Gates())}
 	s.ErasableNames = view.Gates().HadErasableNames()
+	remainders := a.newRemainders(of)
 	err = a.eachTarget(ctx, view, pending, of.Sequences, func(t *target) error {
 		covered := covers(t)
 		if s.ErasableNames && keepsNames(&t.entry.Header) {
@@ -225,6 +176,7 @@ func (a *Acts) survey(ctx context.Context, view *fsm.View, of nodeapi.Targets, c
 			s.left.add("a permit keeps the command and data that people approved", permit)
 		}
 		s.add(t, covered)
+		remainders.add(ctx, t, covered)
 		return err
 	})
 	if err != nil {
@@ -237,6 +189,8 @@ func (a *Acts) survey(ctx context.Context, view *fsm.View, of nodeapi.Targets, c
 	s.Hints = of.Hints
 	s.Stays = s.stays.sorted()
 	s.Left = s.left.sorted()
+	s.NearMisses = of.NearMisses
+	remainders.addTo(&s.Erasure)
 	s.Retained = s.retained.notes()
 	s.Kinds = []api.ErasureKind{}
 	for _, k := range s.kinds {
@@ -251,19 +205,15 @@ func (a *Acts) survey(ctx context.Context, view *fsm.View, of nodeapi.Targets, c
 func (s *survey) add(t *target, covered bool) {
 	h := &t.entry.Header
 	seq := t.sequence()
-	at := time.Unix(0, h.Time).UTC()
 	key := [2]string{h.Workspace, h.Kind}
 	k := s.kinds[key]
 	if k == nil {
-		k = &api.ErasureKind{Workspace: h.Workspace, Kind: h.Kind, First: at, Last: at}
+		k = &api.ErasureKind{Workspace: h.Workspace, Kind: h.Kind}
 		s.kinds[key] = k
 	}
 	k.Count++
-	if at.Before(k.First) {
-		k.First = at
-	} else if at.After(k.Last) {
-		k.Last = at
-	}
+	erasures.Widen(&k.First, &k.Last, time.Unix(0, h.Time).UTC())
+	erasures.Widen(&k.FirstHappened, &k.LastHappened, time.Unix(0, h.EventTime()).UTC())
 	if text := stays(h, t.decisions); text != "" {
 		s.stays.add(text, seq)
 	}
@@ -272,6 +222,7 @@ func (s *survey) add(t *target, covered bool) {
 	switch {
 	case t.redaction != 0:
 		s.Erased++
+		k.Erased++
 		s.FirstErased = min(cmp.Or(s.FirstErased, seq), seq)
 		s.LastRedaction = max(s.LastRedaction, t.redaction)
 		return
@@ -285,7 +236,7 @@ func (s *survey) add(t *target, covered bool) {
 		why = fmt.Sprintf("its redaction waits for approval in request %d", t.request)
 	case t.erasure != 0:
 		s.erasures = insertSorted(s.erasures, t.erasure)
-		why = fmt.Sprintf("erasure %d is about to redact it", t.erasure)
+		why = fmt.Sprintf("the erasure in entry %d is about to redact it", t.erasure)
 	case t.obstacle != nil:
 		s.obstacle = cmp.Or(s.obstacle, t.obstacle)
 		why = obstacleText(t.obstacle)

@@ -54,7 +54,7 @@ func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64,
 	fitsErasure := len(todo) > 1 && view.Rules() >= gates.ErasureRules && len(reason) <= gates.MaxErasureReason
 	switch {
 	case fitsErasure && !a.policyCheck(view, caller, reason).oneByOne(todo):
-		erasure, err = a.begin(ctx, caller, free, nil, reason)
+		erasure, err = a.begin(ctx, caller, free, nil, reason, api.ErasureSearch{})
 	case len(todo) > 0:
 		err = a.redactEach(ctx, caller, todo, len(reason))
 	case len(waiting) > 0:

@@ -163,7 +163,7 @@ class Client:
 
         start, stop: sequences, as in range.
         filters: workspace, source, principal, actor, subject, kind, id_prefix, verdict, cause, text, where, person,
-            time_from, time_to, event_time_from and event_time_to, as in docs/API.md. person also takes a list.
+            others, time_from, time_to, event_time_from and event_time_to, as in docs/API.md. person also takes a list.
         """
         parameters: dict[str, Filter] = {"from": start, "to": stop, "reverse": "true" if reverse else None, **filters}
         return Listing(self._transport, self._parse_float, parameters, 0 if stop == 0 else limit)  # to=0 has no end

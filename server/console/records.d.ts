@@ -36,6 +36,7 @@ declare namespace v1 {
 		added?: string;
 		hints?: string[];
 		notes?: string[];
+		nearMisses?: string[];
 	}
 
 	/** A retention period. payloads are due now, and later counts the others that will expire. */
@@ -55,6 +56,8 @@ declare namespace v1 {
 		count: number;
 		first?: string;
 		last?: string;
+		first_happened?: string;
+		last_happened?: string;
 	}
 
 	/** The body of POST /v1/erasures. */
@@ -97,8 +100,17 @@ declare namespace v1 {
 		holds?: string[];
 	}
 
+	interface ErasureVerdict {
+		outcome: "pending" | "done" | "something_left";
+		title: string;
+		summary: string;
+		deleted?: string;
+		backups?: string;
+	}
+
 	/** An element of GET /v1/erasures. */
 	interface ErasureSummary {
+		verdict?: ErasureVerdict;
 		state: "waiting" | "refused" | "running" | "done";
 		request?: number;
 		sequence?: number;

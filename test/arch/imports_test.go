@@ -91,7 +91,7 @@ var may = map[string][]string{
 	"internal/cluster/rejoin":   {"internal/cluster/runs", "internal/storage/datadir"},
 	"internal/storage/datadir":  {"node/checkpoints", "node/raftstore", "ledger", "outbox", "internal/files/secretdir"}, // see also TestDataDirIsOffline
 	"internal/cluster/runs":     {"gates", "transport", "internal/helpers/wait"},
-	"node/acts":                 {"node/pipeline", "internal/records/calls", "internal/storage/losses", "transport", "internal/network/idtoken", "internal/helpers/wait"},
+	"node/acts":                 {"node/pipeline", "internal/records/erasures", "internal/records/calls", "internal/storage/losses", "transport", "internal/network/idtoken", "internal/helpers/wait"},
 	"node/checkpoints":          {"node/signing", "internal/nodeapi", "internal/network/outbound", "internal/proofs/verifier", "transport", "faults", "internal/helpers/wait"},
 	"node/clocks":               {"internal/helpers/wait"},
 	"node/forward":              {"node/webhook", "server", "internal/bucket", "internal/network/certfile"}, // it selects entries as a search does
@@ -104,9 +104,10 @@ var may = map[string][]string{
 	"node/internal/backedup":    {"node/shared", "internal/nodeapi"},
 	"node/tokenuse":             {"node/shared", "internal/nodeapi"},
 	"node/webhook":              {"catalog", "node/shared", "chain", "internal/helpers/backoff", "internal/network/httpanswer", "internal/network/outbound", "internal/reread", "internal/wording"},
-	"server":                    {"api/health", "internal/records/calls", "internal/proofs/extract", "internal/records/forecast", "internal/intake", "internal/storage/losses", "internal/nodeapi", "internal/network/conns", "internal/network/framed", "internal/network/httpgzip", "internal/helpers/latency", "internal/helpers/logdedup", "internal/search/spelling", "internal/wording"},
+	"server":                    {"api/health", "internal/records/erasures", "internal/records/calls", "internal/proofs/extract", "internal/records/forecast", "internal/intake", "internal/storage/losses", "internal/nodeapi", "internal/network/conns", "internal/network/framed", "internal/network/httpgzip", "internal/helpers/latency", "internal/helpers/logdedup", "internal/search/spelling", "internal/wording"},
 	"internal/records/forecast": {"internal/storage/losses", "internal/seek"},
 	"internal/storage/losses":   {"internal/storage/lastcopy"},
+	"internal/records/erasures": {"api", "internal/records/about", "internal/search/spelling"},
 	"internal/records/calls":    {"api", "fsm"},
 	"internal/nodeapi":          {"api", "fsm", "internal/seek"},
 	"internal/proofs/verifier":  {"api", "fsm", "internal/proofs/extract", "internal/files/outfile"},

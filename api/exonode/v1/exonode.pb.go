@@ -2121,7 +2121,11 @@ type Filter struct {
 	// IDs, names or email addresses, separated by newlines. The actor, subject or
 	// payload must have one of them, whole. A node ignores this field unless its
 	// responses have a search_version.
-	Person        string `protobuf:"bytes,16,opt,name=person,proto3" json:"person,omitempty"`
+	Person string `protobuf:"bytes,16,opt,name=person,proto3" json:"person,omitempty"`
+	// With person: "omit" leaves out the entries whose subject is someone or
+	// something else, and "only" selects them. A node ignores this field unless
+	// its search_version is at least 2.
+	Others        string `protobuf:"bytes,17,opt,name=others,proto3" json:"others,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2264,6 +2268,13 @@ func (x *Filter) GetActor() string {
 func (x *Filter) GetPerson() string {
 	if x != nil {
 		return x.Person
+	}
+	return ""
+}
+
+func (x *Filter) GetOthers() string {
+	if x != nil {
+		return x.Others
 	}
 	return ""
 }
@@ -7384,7 +7395,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x04form\x18\x05 \x01(\x0e2\x15.exonode.v1.EntryFormR\x04form\"h\n" +
 	"\x0eLookupResponse\x12-\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x17.exonode.v1.LookupStateR\x05state\x12'\n" +
-	"\x05entry\x18\x02 \x01(\v2\x11.exonode.v1.EntryR\x05entry\"\xb0\x04\n" +
+	"\x05entry\x18\x02 \x01(\v2\x11.exonode.v1.EntryR\x05entry\"\xc8\x04\n" +
 	"\x06Filter\x12\x1c\n" +
 	"\tworkspace\x18\x01 \x01(\tR\tworkspace\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -7402,7 +7413,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x04text\x18\r \x01(\tR\x04text\x12\x14\n" +
 	"\x05where\x18\x0e \x01(\tR\x05where\x12\x14\n" +
 	"\x05actor\x18\x0f \x01(\tR\x05actor\x12\x16\n" +
-	"\x06person\x18\x10 \x01(\tR\x06personB\b\n" +
+	"\x06person\x18\x10 \x01(\tR\x06person\x12\x16\n" +
+	"\x06others\x18\x11 \x01(\tR\x06othersB\b\n" +
 	"\x06_cause\"\xbb\x02\n" +
 	"\vListRequest\x12*\n" +
 	"\x06filter\x18\x01 \x01(\v2\x12.exonode.v1.FilterR\x06filter\x12#\n" +

@@ -864,7 +864,11 @@ type PlaceHoldResponse struct {
 	// Remarks on filters that were probably not meant, in words.
 	Hints []string `protobuf:"bytes,7,rep,name=hints,proto3" json:"hints,omitempty"`
 	// What the hold does and doesn't keep, in words.
-	Notes         []string `protobuf:"bytes,8,rep,name=notes,proto3" json:"notes,omitempty"`
+	Notes []string `protobuf:"bytes,8,rep,name=notes,proto3" json:"notes,omitempty"`
+	// Spellings that the filter person doesn't match, but that may mean the same person.
+	NearMisses []string `protobuf:"bytes,9,rep,name=near_misses,json=nearMisses,proto3" json:"near_misses,omitempty"`
+	// Set if the ID or the reason, which are permanent, has a part of a searched name.
+	NameWarning   string `protobuf:"bytes,10,opt,name=name_warning,json=nameWarning,proto3" json:"name_warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -953,6 +957,20 @@ func (x *PlaceHoldResponse) GetNotes() []string {
 		return x.Notes
 	}
 	return nil
+}
+
+func (x *PlaceHoldResponse) GetNearMisses() []string {
+	if x != nil {
+		return x.NearMisses
+	}
+	return nil
+}
+
+func (x *PlaceHoldResponse) GetNameWarning() string {
+	if x != nil {
+		return x.NameWarning
+	}
+	return ""
 }
 
 // ReleaseHoldRequest names the hold to end, and why.
@@ -1505,7 +1523,7 @@ const file_exonode_v1_redaction_proto_rawDesc = "" +
 	"\apreview\x18\x04 \x01(\bR\apreview\x1a<\n" +
 	"\x0eSelectionEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf1\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb5\x02\n" +
 	"\x11PlaceHoldResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x16\n" +
 	"\x06listed\x18\x02 \x01(\bR\x06listed\x124\n" +
@@ -1514,7 +1532,11 @@ const file_exonode_v1_redaction_proto_rawDesc = "" +
 	"\x04gone\x18\x05 \x01(\x04R\x04gone\x12\x1c\n" +
 	"\tundecided\x18\x06 \x01(\x04R\tundecided\x12\x14\n" +
 	"\x05hints\x18\a \x03(\tR\x05hints\x12\x14\n" +
-	"\x05notes\x18\b \x03(\tR\x05notes\"<\n" +
+	"\x05notes\x18\b \x03(\tR\x05notes\x12\x1f\n" +
+	"\vnear_misses\x18\t \x03(\tR\n" +
+	"nearMisses\x12!\n" +
+	"\fname_warning\x18\n" +
+	" \x01(\tR\vnameWarning\"<\n" +
 	"\x12ReleaseHoldRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"1\n" +

@@ -52,7 +52,7 @@ func (r *Result) Summary() (lines []string) {
 	if !leads {
 		say("%s", r.completeness())
 	}
-	for _, name := range []string{"person", "text", "where"} {
+	for _, name := range []string{"person", "others", "text", "where"} {
 		if _, claimed := r.Selection.Filter[name]; claimed {
 			say("This check doesn't show whether the entries match the filter %s.", name)
 		}

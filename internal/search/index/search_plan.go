@@ -33,6 +33,7 @@ func (r Reader) Search(q seek.Query) (*Search, error) {
 	q.Filter.Text = ""
 	q.Filter.Where = ""
 	q.Filter.Person = ""
+	q.Filter.Others = ""
 	if q.Filter.Kind == "*" {
 		q.Filter.Kind = ""
 	}

@@ -93,6 +93,28 @@ func (t *Tracker) Last() (last time.Time) {
 	return last
 }
 
+// maxKeep is the longest period from which a date is worked out.
+const maxKeep = 100 * 366 * 24 * time.Hour
+
+// Period returns the longest period for which the reported backups keep a deleted payload that was committed at a time. It
+// returns 0 if there is no backup, or if one of them may keep the payload for ever.
+func (t *Tracker) Period(committed time.Time) (longest time.Duration) {
+	for _, r := range t.Get() {
+		at := time.Unix(0, r.At)
+		follows := r.Location != "" && !r.Ended
+		if !follows && at.Before(committed) {
+			continue
+		}
+		stopped := t.now().Sub(at) > 3*seconds(r.EverySeconds)+time.Hour
+		deletes := r.KeepSeconds > 0 && r.KeepSeconds <= maxKeep.Seconds() && r.Problem == ""
+		if !follows || stopped || !deletes {
+			return 0
+		}
+		longest = max(longest, seconds(r.KeepSeconds))
+	}
+	return longest
+}
+
 // Status returns the backups of a chain, newest first. One from another epoch may have another history, so it is
 // listed only if it should follow the chain, and without its entries.
 func (t *Tracker) Status(epoch uint64) (list []nodeapi.Backup) {

@@ -104,3 +104,28 @@ func TestMergeForgetsOldestLocation(t *testing.T) {
 		}
 	}
 }
+
+func TestPeriod(t *testing.T) {
+	deleting := api.BackupReport{Location: "/a", EverySeconds: 60, KeepSeconds: 3600}
+	for name, c := range map[string]struct {
+		other          api.BackupReport
+		committed, now int64
+		want           time.Duration
+	}{
+		"the longest counts":       {api.BackupReport{Location: "/b", KeepSeconds: 7200}, 50, 100, 2 * time.Hour},
+		"one never deletes":        {api.BackupReport{Location: "/b"}, 50, 100, 0},
+		"one fails to delete":      {api.BackupReport{Location: "/b", KeepSeconds: 60, Problem: "locked"}, 50, 100, 0},
+		"a single backup has it":   {api.BackupReport{}, 50, 100, 0},
+		"a single backup is older": {api.BackupReport{}, 150, 200, time.Hour},
+		"it was ended":             {api.BackupReport{Location: "/a", Ended: true}, 50, 100, 0},
+		"it has stopped":           {deleting, 50, 10_000, 0},
+	} {
+		tracker := Open(config(t), clockAt(100))
+		note(t, tracker, deleting)
+		note(t, tracker, c.other)
+		tracker.now = clockAt(c.now)
+		if got := tracker.Period(time.Unix(c.committed, 0)); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}

@@ -2,7 +2,7 @@
 
 import { ApiError } from "./api.js";
 import { h, icon, patch } from "./dom.js";
-import { failure, loading, state } from "./states.js";
+import { failure, loading, remarks, state } from "./states.js";
 import { refresh } from "./views/inbox-docket.js";
 
 /** @typedef {{body: HTMLElement, signal: AbortSignal, close: () => void}} Dialog  signal ends when its body is discarded. */
@@ -93,6 +93,7 @@ export const tick = (statement) => h("label", { class: "stay" }, h("input", { ty
  * @property {boolean} [deletes]  The reader must confirm that it can't be undone.
  * @property {Child} [fields]  They come before the reason.
  * @property {string} [reason]  A suggestion.
+ * @property {(reason: string) => Promise<string | undefined>} [check]  Returns a warning, which the reader must accept first.
  * @property {(reason: string) => Promise<Child>} run  Returns the result, which replaces the preview.
  * @property {string} later  What happens after approval, such as "The hold ends".
  */
@@ -104,11 +105,13 @@ export const tick = (statement) => h("label", { class: "stay" }, h("input", { ty
 export function confirmation(dialog, change) {
 	const reason = h("input", { autocomplete: "off", required: true, value: change.reason, placeholder: "A ticket, without personal data" });
 	const result = h("div");
+	const warned = h("div", { class: "report", role: "alert", hidden: true });
 	const controls = h(
 		"fieldset",
-		{ class: "confirm" },
+		{ class: "confirm", oninput: forgetWarning },
 		change.fields,
 		field("Reason, which the chain keeps for ever", reason),
+		warned,
 		change.deletes && tick("I understand that this can't be undone"),
 		result,
 		h(
@@ -119,6 +122,13 @@ export function confirmation(dialog, change) {
 		),
 	);
 
+	/** @param {Event} event */
+	function forgetWarning({ target }) {
+		if (/** @type {HTMLInputElement} */ (target).type === "checkbox") return;
+		warned.hidden = true;
+		warned.replaceChildren();
+	}
+
 	async function confirm() {
 		reason.value = reason.value.trim();
 		if (![...controls.querySelectorAll("input")].every((input) => input.reportValidity())) return;
@@ -128,13 +138,21 @@ export function confirmation(dialog, change) {
 		question?.toggleAttribute("inert", true); // an edit would discard the result
 		patch(result, loading("Waiting for the cluster"));
 		try {
+			const warning = warned.hidden && (await change.check?.(reason.value));
+			if (warning) {
+				warned.hidden = false;
+				patch(warned, remarks([warning], "warning"), tick("Record it anyway"));
+				patch(result);
+				return;
+			}
 			fill(dialog, await change.run(reason.value).catch((error) => awaitsApproval(error, change.later)));
 			question?.remove();
 			frame?.querySelector("button")?.focus();
 		} catch (error) {
+			patch(result, failure(error));
+		} finally {
 			controls.disabled = false;
 			question?.removeAttribute("inert");
-			patch(result, failure(error));
 		}
 	}
 	return controls;

@@ -119,6 +119,7 @@ func (f *Follower) round(ctx context.Context) (_ *Series, err error) {
 		Entries:      s.last.End.Size,
 		AgeSeconds:   time.Since(began).Seconds(),
 		EverySeconds: f.Every.Seconds(),
+		KeepSeconds:  f.Keep.Seconds(),
 		Problem:      f.overdue,
 	})
 	if err != nil {

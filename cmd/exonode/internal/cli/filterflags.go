@@ -116,8 +116,8 @@ func (f *FilterFlags) Refused(err error) error {
 	switch {
 	case e == nil || e.Code != api.BadField:
 		return err
-	case lacksPerson(e):
-		return &api.Error{Code: api.Unimplemented, Message: "the node is too old to filter by person", Hint: "upgrade the node, or give only the address of another one"}
+	case lackedFilter(e) != "":
+		return &api.Error{Code: api.Unimplemented, Message: "the node is too old to filter by " + lackedFilter(e), Hint: "upgrade the node, or give only the address of another one"}
 	}
 	return Misuse(CodeUsage, e.Hint, errors.New(e.Message))
 }

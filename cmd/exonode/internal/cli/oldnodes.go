@@ -2,5 +2,12 @@ package cli
 
 import "github.com/exonode/exonode/api"
 
-// lacksPerson reports whether an error is that of a released node, which doesn't know the filter person.
-func lacksPerson(e *api.Error) bool { return e.Message == "query parameter person is unknown" }
+// lackedFilter returns the filter that a released node doesn't know, if that is the cause of an error. Otherwise it returns "".
+func lackedFilter(e *api.Error) string {
+	for _, name := range []string{"person", "others"} {
+		if e.Message == "query parameter "+name+" is unknown" {
+			return name
+		}
+	}
+	return ""
+}

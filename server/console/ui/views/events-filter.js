@@ -41,9 +41,12 @@ export function pasteLines(event) {
  */
 const valueOf = (search, name) => (name === "person" ? search.getAll(name).join("\n") : (search.getAll(name).at(-1) ?? ""));
 
+/** The words for decisions. */
+const verdicts = { permit: "permitted", warn: "warned", escalate: "needed approval", deny: "denied", emergency: "emergency" };
+
 /**
  * The fields. Those with more set are hidden until asked for.
- * @type {{name: string, label: string, more?: boolean, type?: "time" | "choice", example?: string}[]}
+ * @type {{name: string, label: string, more?: boolean, type?: "time", choices?: Record<string, string>, example?: string}[]}
  */
 const fields = [
 	{ name: "kind", label: "Kind", example: "order.refund, or order.* for a prefix" },
@@ -55,7 +58,8 @@ const fields = [
 	{ name: "principal", label: "Sent by", more: true, example: "a principal" },
 	{ name: "source", label: "Source", more: true },
 	{ name: "id_prefix", label: "ID starts with", more: true },
-	{ name: "verdict", label: "Verdict", more: true, type: "choice" },
+	{ name: "verdict", label: "Verdict", more: true, choices: verdicts },
+	{ name: "others", label: "Entries about others", more: true, choices: { omit: "left out", only: "only these" } },
 	{ name: "where", label: "Payload field", more: true, example: 'data.order == "4711"' },
 	{ name: "event_time_from", label: "Happened from", more: true, type: "time" },
 	{ name: "event_time_to", label: "Happened before", more: true, type: "time" },
@@ -119,12 +123,9 @@ export const described = (chosen) =>
 		const field = fields.find((f) => f.name === name);
 		return [
 			field?.label ?? name,
-			field?.type === "time" && localTime(value) ? fullTime(new Date(value)) : visible(name === "person" ? anyOf(value) : value),
+			field?.type === "time" && localTime(value) ? fullTime(new Date(value)) : visible(name === "person" ? anyOf(value) : (field?.choices?.[value] ?? value)),
 		];
 	});
-
-/** The words for decisions. */
-const verdicts = { permit: "permitted", warn: "warned", escalate: "needed approval", deny: "denied", emergency: "emergency" };
 
 /**
  * Converts RFC 3339 to the value of a field, in the reader's zone.
@@ -141,13 +142,13 @@ function localTime(text) {
  */
 export function filterForm(search, buttons) {
 	let filter = new URLSearchParams();
-	const inputs = fields.map(({ name, type, example, more }) =>
-		type === "choice"
+	const inputs = fields.map(({ name, type, choices, example, more }) =>
+		choices
 			? h(
 					"select",
 					{ name },
 					h("option", { value: "" }, "any"),
-					Object.entries(verdicts).map(([value, word]) => h("option", { value }, word)),
+					Object.entries(choices).map(([value, word]) => h("option", { value }, word)),
 				)
 			: h("input", {
 					name,
@@ -188,6 +189,7 @@ export function filterForm(search, buttons) {
 		const text = name === "text" ? value : name === "person" ? personValue(value) : value.trim();
 		text ? changed.set(name, type === "datetime-local" ? new Date(value).toISOString() : text) : changed.delete(name);
 		if (bounds[clockOf(filter)].includes(name)) changed.delete("last");
+		if (name === "person" && !text) changed.delete("others");
 		search(changed);
 	};
 	/**

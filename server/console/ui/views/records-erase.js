@@ -3,10 +3,11 @@
 import { post } from "../api.js";
 import { confirmation, fill, openDialog } from "../dialog.js";
 import { h } from "../dom.js";
-import { followErasure, survey } from "../erasure.js";
+import { folded, particulars, prospect, remainders } from "../erasure.js";
+import { followErasure } from "../erasure-result.js";
 import { number, plural } from "../format.js";
 import { doubts, failure, loading, state } from "../states.js";
-import { askForSelection, selectionFacts } from "./records-selection.js";
+import { askForSelection, nearMisses, selectionFacts, withoutSearch } from "./records-selection.js";
 
 /**
  * Opens the dialog. Without a request, it asks for a selection first.
@@ -34,11 +35,14 @@ async function preview(dialog, { selection, rest_of, reason }) {
 	} catch (error) {
 		return fill(dialog, chosen, failure(error, "These entries can't be erased"));
 	}
+	const again = (/** @type {Record<string, string>} */ changed) => preview(dialog, { selection: changed, reason });
+	const missed = [...doubts(e), selection && nearMisses(dialog, selection, e.near_misses, again)];
 	if (e.entries === 0) {
 		return fill(
 			dialog,
 			chosen,
-			doubts(e),
+			missed,
+			remainders(e),
 			state(
 				"No event matches",
 				"The cluster's own entries are permanent, and a search in payloads doesn't find those that are already erased.",
@@ -52,26 +56,33 @@ async function preview(dialog, { selection, rest_of, reason }) {
 		const started = await post("/v1/erasures", { selection: pinned, rest_of, at_most: e.to_erase, reason }, dialog.signal);
 		return followErasure(started, dialog.signal);
 	}
+
+	/** @param {string} reason */
+	async function check(reason) {
+		if (!selection) return undefined;
+		return (await post("/v1/erasure-preview", { selection: withoutSearch(selection), reason }, dialog.signal, true)).name_warning;
+	}
+	const choices = [
+		h("a", { href: `#events?${new URLSearchParams({ ...selection, others: "only" })}` }, "Show them"),
+		h("button", { type: "button", onclick: () => again({ ...selection, others: "omit" }) }, "Leave them out"),
+	];
+	const share = e.to_erase < e.entries ? `${number(e.to_erase)} of ` : "";
 	fill(
 		dialog,
+		h("h3", { class: "decision" }, `${share}${plural(e.entries, "entry")} to erase`, e.erased > 0 && `, ${number(e.erased)} already erased`),
 		chosen,
-		h(
-			"p",
-			null,
-			plural(e.entries, "entry"),
-			h("span", { class: "of-approvals" }, ", with their requests and calls"),
-			": ",
-			h("b", null, `${number(e.to_erase)} to erase`),
-			e.erased > 0 && `, ${number(e.erased)} already erased`,
-			". Entries that arrive later aren't covered.",
+		missed,
+		prospect(e, choices),
+		folded(
+			h("p", null, h("span", { class: "of-approvals" }, "The count includes requests and calls. "), "Entries that arrive later aren't covered."),
+			particulars(e),
 		),
-		doubts(e),
-		survey(e),
 		e.to_erase > 0 &&
 			confirmation(dialog, {
 				verb: `Erase ${plural(e.to_erase, "payload")}`,
 				deletes: true,
 				reason,
+				check,
 				run,
 				later: "The cluster erases the payloads",
 			}),

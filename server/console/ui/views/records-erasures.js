@@ -1,11 +1,11 @@
 // Lists erasures with their results, and offers to erase what they had to leave.
 
-import { get } from "../api.js";
+import { get, pause } from "../api.js";
 import { offer } from "../deletion.js";
 import { fill, openDialog } from "../dialog.js";
 import { h, patch, visible } from "../dom.js";
-import { followErasure } from "../erasure.js";
-import { entryLink, number, plural, time } from "../format.js";
+import { followErasure, numberOf, verdictLine } from "../erasure-result.js";
+import { number, plural, time } from "../format.js";
 import { failure } from "../states.js";
 import { rowButton, table } from "../table.js";
 
@@ -33,7 +33,8 @@ export async function readErasures(pages, signal) {
  */
 export async function rests(erasures, signal) {
 	const offers = [];
-	for (const { sequence, reason } of erasures.filter((e) => e.state === "done" && e.remaining > 0)) {
+	for (const { reason, ...e } of erasures.filter((e) => e.state === "done" && e.remaining > 0)) {
+		const sequence = numberOf(e);
 		/** @type {import("../erasure.js").Erasure} */
 		const { rest } = await get(`/v1/erasures/${sequence}`, {}, signal);
 		const text = `Erasure ${number(sequence)} (“${reason}”) had to leave ${plural(rest, "payload")}, which can be erased now.`;
@@ -55,28 +56,47 @@ export function restOffers(signal) {
 	return element;
 }
 
-/** @param {v1.ErasureSummary[]} erasures */
-export const erasureTable = (erasures) =>
-	table(
-		["Erasure", "Reason", "Started", "Result", ""],
+/** @param {v1.ErasureSummary[]} erasures @param {AbortSignal} signal */
+export function erasureTable(erasures, signal) {
+	const results = new Map(erasures.map((e) => [e, h("div", null, e.verdict ? verdictLine(e.verdict) : "Checking…")]));
+	followVerdicts(new Map(results), signal).catch(failure);
+	return table(
+		["Erasure", "Result", "Reason", "Started", ""],
 		erasures.map((e) => [
-			entryLink(e.sequence),
+			number(numberOf(e)),
+			results.get(e),
 			visible(e.reason),
 			time(e.time),
-			result(e),
-			rowButton("Show result", `Show the result of erasure ${e.sequence}`, () => resultDialog(e)),
+			rowButton("Show result", `Show the result of erasure ${numberOf(e)}`, () => resultDialog(e)),
 		]),
 	);
+}
 
-/** @param {v1.ErasureSummary} e */
-function result({ state, entries, remaining }) {
-	if (state !== "done") return `erasing ${plural(entries, "payload")}`;
-	if (remaining === 0) return `${plural(entries, "payload")} erased`;
-	return h("b", null, `${number(entries - remaining)} of ${plural(entries, "payload")} erased`);
+/**
+ * Asks for the verdicts that are missing or pending, one at a time, for as long as their cells are shown.
+ * @param {Map<v1.ErasureSummary, HTMLElement>} cells @param {AbortSignal} signal
+ */
+async function followVerdicts(cells, signal) {
+	for (let delay = 250; cells.size > 0; delay = Math.min(2 * delay, 60_000)) {
+		await pause(delay, signal);
+		for (const [e, cell] of cells) {
+			const settled = e.verdict && e.verdict.outcome !== "pending";
+			if (settled || !cell.isConnected) {
+				cells.delete(e);
+				continue;
+			}
+			try {
+				e.verdict = (await get(`/v1/erasures/${e.sequence}`, {}, signal)).verdict;
+				patch(cell, verdictLine(e.verdict));
+			} catch (error) {
+				patch(cell, failure(error, "Unknown"));
+			}
+		}
+	}
 }
 
 /** @param {v1.ErasureSummary} e */
-function resultDialog({ sequence = 0, reason }) {
-	const dialog = openDialog(`Erasure ${number(sequence)}`);
-	fill(dialog, h("p", { class: "selection" }, visible(`Reason: ${reason}`)), followErasure(sequence, dialog.signal));
+function resultDialog(e) {
+	const dialog = openDialog(`Erasure ${number(numberOf(e))}`);
+	fill(dialog, followErasure(numberOf(e), dialog.signal), h("small", null, visible(`Reason: ${e.reason}`)));
 }

@@ -8,7 +8,7 @@ import { entryLink, number, plural, randomId } from "../format.js";
 import { failure, loading, remarks, state } from "../states.js";
 import { entriesDialog } from "./records-entries.js";
 import { restOffers } from "./records-erasures.js";
-import { askForSelection, selectionFacts } from "./records-selection.js";
+import { askForSelection, nearMisses, selectionFacts, withoutSearch } from "./records-selection.js";
 
 /**
  * Returns "30 entries" or "at least 30 entries".
@@ -45,11 +45,13 @@ async function preview(dialog, selection, extended) {
 	} catch (error) {
 		return fill(dialog, chosen, failure(error, "These entries can't be held"));
 	}
+	const missed = nearMisses(dialog, selection, found.nearMisses, (changed) => preview(dialog, changed, extended));
 	if (found.listed && !Number(found.coverage?.entries ?? 0)) {
 		return fill(
 			dialog,
 			chosen,
 			remarks(found.hints ?? [], "warning"),
+			missed,
 			state("There is nothing to hold", "Check the spelling. A hold with these filters covers only the entries that match now."),
 		);
 	}
@@ -71,26 +73,35 @@ async function preview(dialog, selection, extended) {
 			caveats(placed),
 		];
 	}
+
+	/** @param {string} reason */
+	async function check(reason) {
+		if (!found.listed) return undefined;
+		const trial = { id: name.value.trim(), reason, selection: withoutSearch(selection), preview: true };
+		return (await slowRpc("RedactionService/PlaceHold", trial, dialog.signal)).nameWarning;
+	}
 	const changes = !found.listed || Number(found.added ?? 0) > 0;
 	fill(
 		dialog,
 		chosen,
 		h("p", null, h("b", null, `The hold would cover ${covered(found.coverage)}`, extended && `, ${number(found.added)} of them new`, ".")),
-		caveats(found),
+		caveats(found, missed),
 		changes &&
 			confirmation(dialog, {
 				verb: extended ? `Add ${plural(found.added, "entry")}` : "Place the hold",
 				fields: !extended && field("Name of the hold (optional)", name),
 				reason: extended?.reason,
+				check,
 				run,
 				later: "Nothing is held yet. The hold begins",
 			}),
 	);
 }
 
-/** @param {v1.PlacedHold} placed */
-const caveats = ({ coverage, hints = [], notes = [] }) => [
+/** @param {v1.PlacedHold} placed @param {Child} [missed] */
+const caveats = ({ coverage, hints = [], notes = [] }, missed) => [
 	...remarks([coverage?.warning, ...hints], "warning"),
+	missed,
 	...remarks([coverage?.limit, ...notes]),
 ];
 

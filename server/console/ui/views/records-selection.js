@@ -1,7 +1,7 @@
 // Asks for the selection of a hold or an erasure, and shows it.
 
 import { askFirst, field, textInput } from "../dialog.js";
-import { h } from "../dom.js";
+import { h, visible } from "../dom.js";
 import { suggestions } from "../suggest.js";
 import { described, pasteLines, personExample, personValue } from "./events-filter.js";
 
@@ -12,6 +12,29 @@ export function selectionFacts(selection) {
 	const rows = described(selection).map(([label, value]) => [h("dt", null, label), h("dd", null, value)]);
 	return rows.length > 0 ? h("dl", { class: "facts selection" }, rows) : h("p", { class: "selection" }, "All events, in every workspace");
 }
+
+/**
+ * Returns a button for each near miss, which adds it to the selection, and to the dialog's field.
+ * @param {Dialog} dialog @param {Record<string, string>} selection @param {string[] | undefined} spellings
+ * @param {(selection: Record<string, string>) => void} preview
+ */
+export function nearMisses(dialog, selection, spellings, preview) {
+	/** @param {string} spelling */
+	function add(spelling) {
+		const person = `${selection.person}\n${spelling}`;
+		const input = dialog.body.closest("dialog")?.querySelector(".question input");
+		if (input instanceof HTMLInputElement) input.value = person.replaceAll("\n", "; ");
+		preview({ ...selection, person });
+	}
+	const buttons = spellings?.map((s) => h("button", { type: "button", onclick: () => add(s) }, visible(`Add “${s}”`)));
+	return buttons?.length ? h("div", { class: "buttons spellings" }, buttons) : null;
+}
+
+/**
+ * Narrows a selection to the first entry. Its preview checks a reason without the cost of a search.
+ * @param {Record<string, string>} selection
+ */
+export const withoutSearch = (selection) => ({ ...selection, from: "0", to: "1" });
 
 /**
  * Asks for the most common filters.

@@ -64,7 +64,7 @@ export function show(root, _route, signal) {
 		async (draw) => {
 			const found = await readErasures(erasurePages, signal);
 			const rows = [
-				erasureTable(found.erasures) || remarks(["None. An erasure deletes chosen payloads now, such as those of one person."]),
+				erasureTable(found.erasures, signal) || remarks(["None. An erasure deletes chosen payloads now, such as those of one person."]),
 				found.more && h("p", null, h("button", { type: "button", onclick: showOlder }, "Show older erasures")),
 			];
 			draw(rows);

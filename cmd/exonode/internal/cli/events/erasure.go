@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
@@ -20,25 +20,8 @@ type erasing struct {
 	*cli.App
 	client *client.Client
 	wait   time.Duration
-}
-
-// erasureView is the result of an erasure.
-type erasureView struct {
-	Erasure api.Erasure `json:"erasure"`
-	copiesView
-}
-
-// previewView is the preview of an erasure.
-type previewView struct {
-	api.Erasure
-	// Selection has the filters, with their times resolved.
-	Selection map[string]string `json:"selection,omitempty"`
-}
-
-func (v *previewView) print(p *cli.Page) {
-	cli.PrintSelection(p, v.Selection)
-	printPreview(p, &v.Erasure)
-	printList(p, "check the selection", cli.DoubtLines(v.Undecided, v.Hints))
+	// confirmation is the file for the page of the person who asked, or "".
+	confirmation string
 }
 
 // call makes a call that reads every entry concerned, which may take longer than --timeout.
@@ -92,15 +75,16 @@ func (x erasing) erase(ctx context.Context, r api.ErasureRequest, search client.
 	if err != nil {
 		return err
 	}
-	return x.finish(ctx, e)
+	return x.finish(ctx, e, r)
 }
 
 func (x erasing) get(ctx context.Context, seq uint64) (api.Erasure, error) {
 	return x.call(ctx, func(ctx context.Context) (api.Erasure, error) { return x.client.Erasure(ctx, seq) })
 }
 
-// finish waits for an erasure that is running, and for the nodes, and prints the result.
-func (x erasing) finish(ctx context.Context, e api.Erasure) (err error) {
+// finish waits for an erasure that is running, and for the nodes, and prints the result. asked matters only
+// if the entries were erased before, so that the result has no number.
+func (x erasing) finish(ctx context.Context, e api.Erasure, asked api.ErasureRequest) (err error) {
 	waiting, cancel := context.WithTimeout(ctx, x.wait)
 	defer cancel()
 	if e.State == api.ErasureRunning {
@@ -116,7 +100,18 @@ func (x erasing) finish(ctx context.Context, e api.Erasure) (err error) {
 		if err != nil {
 			return err
 		}
+		outdated := e.Verdict != nil && (e.Verdict.Outcome == api.OutcomePending || !v.Complete)
+		if outdated {
+			if err := x.judgeAgain(ctx, &v.Erasure, asked); err != nil {
+				return err
+			}
+		}
 		v.Complete = v.Complete && len(e.Left) == 0
+	}
+	if x.confirmation != "" {
+		if err := x.saveConfirmation(ctx, e.Number()); err != nil {
+			return err
+		}
 	}
 	if err := x.Show(v, v.print); err != nil || v.Complete {
 		return err
@@ -140,7 +135,7 @@ func (x erasing) copies(ctx context.Context, e *api.Erasure) (copiesView, error)
 
 // follow shows the progress of a running erasure until it ends, or waiting does. It returns the latest report.
 func (x erasing) follow(ctx, waiting context.Context, e api.Erasure) (_ api.Erasure, err error) {
-	x.Note("erasure %d is running; the cluster finishes it even if you interrupt this command", e.Sequence)
+	x.Note("erasure %d is running; the cluster finishes it even if you interrupt this command", e.Number())
 	bar := x.NewProgress("redacting", int64(e.Entries), false)
 	defer bar.Done()
 	warned := false
@@ -157,118 +152,29 @@ func (x erasing) follow(ctx, waiting context.Context, e api.Erasure) (_ api.Eras
 	return e, nil
 }
 
-func (v *erasureView) print(p *cli.Page) {
-	e := &v.Erasure
-	switch e.State {
-	case api.ErasureWaiting:
-		p.Printf("request %d waits for approval, or for its waiting period; nothing is erased until then\n", e.Request)
-		printPreview(p, e)
-		return
-	case api.ErasureRefused:
-		p.Printf("request %d has ended without erasing anything; `exonode request show %[1]d` says why\n", e.Request)
-		return
-	case api.ErasureRunning:
-		p.Printf("erasure %d has redacted about %s of %s; `exonode redact --erasure %[1]d` shows the result\n",
-			e.Sequence, plural.Grouped(e.Erased), plural.Long(e.Entries, "entry"))
-		if e.Problem != "" {
-			p.Printf("it waits, since %s\n", cli.Visible(e.Problem))
+// judgeAgain replaces a verdict from before the wait for the nodes.
+func (x erasing) judgeAgain(ctx context.Context, e *api.Erasure, asked api.ErasureRequest) error {
+	now, err := x.call(ctx, func(ctx context.Context) (api.Erasure, error) {
+		if e.Sequence == 0 {
+			return x.client.PreviewErasure(ctx, asked)
 		}
-		return
-	}
-	if e.Sequence != 0 {
-		p.Printf("erasure %d: %q\n", e.Sequence, e.Reason)
-	}
-	p.Printf("erased the payloads of %s of %s\n", plural.Grouped(e.Erased), plural.Long(e.Entries, "entry"))
-	if e.Later > 0 {
-		p.Printf("a later request erased %s of them, and its result has their times\n", plural.Grouped(e.Later))
-	}
-	if !e.Redacted.IsZero() {
-		p.Printf("the last one was redacted at %s\n", wholeSecond(e.Redacted))
-	}
-	cli.PrintErasureKinds(p, e.Kinds)
-	printNames(p, e)
-	printList(p, "not erased", noteLines(e.Left))
-	printList(p, "check the selection", cli.DoubtLines(e.Undecided, nil))
-	if e.Rest > 0 {
-		p.Printf("to erase the rest: exonode redact --rest-of %d --reason TEXT\n", e.Sequence)
-	}
-	if e.Erased > 0 {
-		v.printCopies(p, remains(e))
-	}
-	if e.ErasableNames && e.Sequence != 0 && !v.Complete {
-		p.Printf("erased names match no filter, so check again with: exonode redact --erasure %d\n", e.Sequence)
-	}
+		return x.client.Erasure(ctx, e.Sequence)
+	})
+	e.Verdict = now.Verdict
+	e.Remainders = now.Remainders
+	return err
 }
 
-func printPreview(p *cli.Page, e *api.Erasure) {
-	if e.Entries == 0 {
-		p.Printf("no event matches; check the filters with `exonode list`\n")
-		printUnmatchedNames(p, e)
-		return
+func (x erasing) saveConfirmation(ctx context.Context, number uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, x.Timeout+x.wait)
+	defer cancel()
+	page, err := x.client.ErasureConfirmation(ctx, number)
+	if err != nil {
+		return fmt.Errorf("get the confirmation: %w", err)
 	}
-	p.Printf("%s, with their requests and calls: %s to erase", plural.Long(e.Entries, "entry"), plural.Grouped(e.ToErase))
-	if e.Erased > 0 {
-		p.Printf(", %s already erased", plural.Grouped(e.Erased))
+	if err := outfile.WriteBytes(ctx, x.confirmation, 0o600, []byte(page.HTML)); err != nil {
+		return err
 	}
-	p.Printf("\n")
-	cli.PrintErasureKinds(p, e.Kinds)
-	printNames(p, e)
-	printRetained(p, e)
-	printList(p, "not to be erased now", noteLines(e.Left))
-	printList(p, "stays in the chain", append(remains(e), "your reason, which the readers of each of these entries can see"))
-}
-
-// printNames says what becomes of actors and subjects, if they are erasable.
-func printNames(p *cli.Page, e *api.Erasure) {
-	switch {
-	case e.KeptNames > 0:
-		p.Printf("actors and subjects go with their payloads, except for %s: written without erasable_names, or part of a permit or call\n",
-			plural.Long(e.KeptNames, "entry"))
-	case e.ErasableNames:
-		p.Printf("actors and subjects go with their payloads\n")
-	}
-}
-
-// printUnmatchedNames says why the cluster may have a name although no event matches it.
-func printUnmatchedNames(p *cli.Page, e *api.Erasure) {
-	if e.KeptNames > 0 {
-		p.Printf("the actor or subject stays in %s of the cluster's own, such as permits and older denials\n", plural.Long(e.KeptNames, "entry"))
-	}
-	if e.ErasableNames {
-		p.Printf("erased names match no filter, even while a node still has them: `exonode redact --erasure NUMBER` shows that\n")
-	}
-}
-
-func printRetained(p *cli.Page, e *api.Erasure) {
-	printList(p, "without this erasure", noteLines(e.Retained))
-}
-
-// remains says what the chain keeps of the entries.
-func remains(e *api.Erasure) []string {
-	lines := []string{"of every entry: its workspace, source, ID, kind, times, principal and extensions"}
-	if e.ErasableNames {
-		lines = []string{"of every entry: its workspace, source, ID, kind, times, principal, verdict, payload size, and other extensions"}
-	}
-	lines = append(lines, noteLines(e.Stays)...)
-	if e.Own > 0 {
-		lines = append(lines, plural.Long(e.Own, "entry")+" of the cluster's own, such as denials, which match but have no event's payload")
-	}
-	return lines
-}
-
-func noteLines(notes []api.ErasureNote) (lines []string) {
-	for _, n := range notes {
-		which := plural.Long(n.Count, "entry")
-		if n.Count <= 5 {
-			which += " (" + strings.ReplaceAll(strings.Trim(fmt.Sprint(n.Sequences), "[]"), " ", ", ") + ")"
-		}
-		lines = append(lines, which+": "+n.Text)
-	}
-	return lines
-}
-
-func printList(p *cli.Page, title string, lines []string) {
-	if len(lines) > 0 {
-		p.Printf("%s:\n  %s\n", title, strings.Join(lines, "\n  "))
-	}
+	x.Note("wrote the page for the person who asked to %s", x.confirmation)
+	return nil
 }

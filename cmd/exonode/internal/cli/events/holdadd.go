@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/records/erasures"
 	"github.com/exonode/exonode/internal/records/holds"
 	"github.com/exonode/exonode/internal/wording"
 )
@@ -25,9 +26,9 @@ const holdSearchTime = 10 * time.Minute
 // holding is the command hold add.
 type holding struct {
 	*cli.App
-	filters cli.FilterFlags
-	request client.HoldRequest
-	dryRun  bool
+	filters     cli.FilterFlags
+	request     client.HoldRequest
+	yes, dryRun bool
 }
 
 func addHoldCommand(a *cli.App) *cobra.Command {
@@ -61,6 +62,7 @@ See docs/guides/records.md.`,
 	cmd.Flags().String("from", "", "earliest `time` of the commit (RFC 3339, or an age such as 2h or 7d), or the first sequence")
 	cmd.Flags().String("to", "", "`time` before which the entries were committed, or the sequence before which they end")
 	cmd.Flags().BoolVar(&h.dryRun, "dry-run", false, "only show what the hold would cover")
+	cli.YesFlag(cmd, &h.yes)
 	requireReasonUnless(&h.dryRun, cmd, &h.request.Reason)
 	return cmd
 }
@@ -77,6 +79,9 @@ func (h *holding) run(cmd *cobra.Command, _ []string) error {
 		return err
 	}
 	h.request.Selection = api.Selection(filter, from, to)
+	if err := h.warnOfName(); err != nil {
+		return err
+	}
 	return h.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
 		if err := checkHeld(ctx, c, filter.Kind); err != nil {
 			return err
@@ -92,6 +97,19 @@ func (h *holding) run(cmd *cobra.Command, _ []string) error {
 		}
 		return h.show(&placed)
 	})
+}
+
+// warnOfName warns before a part of a searched name enters the chain. At a terminal, it also asks.
+func (h *holding) warnOfName() error {
+	warning := erasures.NameWarning(h.request.Selection, h.request.ID, h.request.Reason)
+	if warning == "" {
+		return nil
+	}
+	h.Note("warning: %s", warning)
+	if h.dryRun || !cli.IsTerminal(h.Stdin) {
+		return nil
+	}
+	return h.Confirm(h.yes, "Place the hold anyway?")
 }
 
 // holdBound reads --from or --to. It returns a sequence, or stores a time in committed.

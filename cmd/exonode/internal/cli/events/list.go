@@ -89,6 +89,7 @@ You can pass the output of -o json to "exonode submit".`,
 				}
 				entries = listErased(ctx, reader, q, list)
 			}
+			others := newOthersListed(&filter)
 			for e, err := range entries {
 				if err != nil {
 					return f.Refused(err)
@@ -110,6 +111,7 @@ You can pass the output of -o json to "exonode submit".`,
 					}
 					break
 				}
+				others.add(&e.Header)
 				if err := p.print(&e); err != nil {
 					return err
 				}
@@ -131,6 +133,7 @@ You can pass the output of -o json to "exonode submit".`,
 				emptySearch{r.of(c), q, partial, time.Since(began)}.explain(ctx, a)
 			}
 			p.hideProgress()
+			others.note(a)
 			a.NoteDoubts(doubts.Undecided, doubts.Hints)
 			return p.finish()
 		},

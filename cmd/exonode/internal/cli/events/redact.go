@@ -13,11 +13,15 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/files/outfile"
 )
 
 // redactView is the output of redact.
 type redactView struct {
-	Redactions []client.Redaction `json:"redactions"`
+	// Verdict and Remainders are empty if the node is too old to give them.
+	Verdict    *api.ErasureVerdict    `json:"verdict,omitempty"`
+	Remainders []api.ErasureRemainder `json:"remainders,omitempty"`
+	Redactions []client.Redaction     `json:"redactions"`
 	copiesView
 }
 
@@ -30,6 +34,7 @@ type redacting struct {
 	from, to        uint64
 	erasure, restOf uint64
 	reason          string
+	confirmation    string
 	yes, dryRun     bool
 	wait            time.Duration
 }
@@ -57,9 +62,10 @@ The command waits until the nodes have deleted the bytes. A node that is down de
 when it returns. Until then, the exit status is 4. To check again, use --erasure: filters
 no longer find what is erased. If the result has no number, repeat the command.
 
-The status is also 4 if the chain keeps a payload, as under a legal hold. The result
-names the copies that the cluster can't reach, such as backups. After the release of a
-hold, --rest-of erases what an earlier erasure had to leave.
+The result begins with a verdict: pending, done, or done with something left. The status
+is also 4 if a selected payload is left, as under a legal hold. Other remainders, such as
+a name in an ID or a forwarded copy, don't change the status, so read the verdict. After
+the release of a hold, --rest-of erases what an earlier erasure had to leave.
 
 If you redact an event that waits for approval, its request ends. You cannot redact:
 - entries of the workspace system, except those of requests and guarded calls
@@ -71,7 +77,7 @@ See docs/RECORDS.md.`,
 		Example: `  exonode redact --subject customer/7 --dry-run
   exonode redact --subject customer/7 --reason 'erasure request 7'
   exonode redact 42 43 --reason 'a password was logged'
-  exonode redact --erasure 57
+  exonode redact --erasure 57 --confirmation erasure-57.html
   exonode redact --rest-of 57 --reason 'erasure request 7'`,
 		RunE: func(cmd *cobra.Command, args []string) error { return r.run(a, cmd, args) },
 	}
@@ -82,6 +88,7 @@ See docs/RECORDS.md.`,
 	flags.Uint64Var(&r.to, "to", 0, "entries before this `sequence`")
 	flags.BoolVar(&r.dryRun, "dry-run", false, "only show what would be erased")
 	flags.Uint64Var(&r.erasure, "erasure", 0, "only show the result of the erasure, or of the request, with this `number`")
+	flags.StringVar(&r.confirmation, "confirmation", "", "with --erasure, write a printable HTML page for the person who asked to this `file`")
 	flags.Uint64Var(&r.restOf, "rest-of", 0, "the entries left by the erasure, or the request, with this `number`")
 	flags.DurationVar(&r.wait, "wait", 5*time.Minute, "time to wait for the nodes to delete the bytes")
 	cli.YesFlag(cmd, &r.yes)
@@ -110,7 +117,11 @@ func (r *redacting) request(cmd *cobra.Command, args []string) (req api.ErasureR
 		return req, cli.Usagef("--rest-of selects the entries by itself: omit the entries, filters and --erasure")
 	case result && (selects || names || r.dryRun):
 		return req, cli.Usagef("--erasure only shows a result: omit the entries, filters and --dry-run")
+	case result && r.confirmation != "":
+		return req, outfile.CheckWritable(r.confirmation)
 	case result:
+	case r.confirmation != "":
+		return req, cli.Usagef("--confirmation needs --erasure NUMBER: erase first, and then ask for the page")
 	case cmd.Flags().Changed("to") && r.to <= r.from:
 		return req, cli.Usagef("--to %d is not after --from %d", r.to, r.from)
 	case selects && names:
@@ -141,7 +152,7 @@ func (r *redacting) run(a *cli.App, cmd *cobra.Command, args []string) error {
 		if _, err := c.Head(ctx); err != nil { // without a node, fail within --timeout
 			return err
 		}
-		x := erasing{a, c, r.wait}
+		x := erasing{a, c, r.wait, r.confirmation}
 		if !cmd.Flags().Changed("erasure") {
 			filter, _ := r.filters.Filter(time.Now()) // request has checked it
 			search := client.ListQuery{Filter: filter, From: r.from, To: r.to}
@@ -152,7 +163,7 @@ func (r *redacting) run(a *cli.App, cmd *cobra.Command, args []string) error {
 		if err != nil {
 			return err
 		}
-		return x.finish(cmd.Context(), e)
+		return x.finish(cmd.Context(), e, req)
 	})
 }
 
@@ -193,13 +204,23 @@ func redact(ctx context.Context, a *cli.App, cmd *cobra.Command, c *client.Clien
 	if v.copiesView, err = awaitCopies(waiting, a, c, first, newest, kept); err != nil {
 		return err
 	}
+	var judged api.Erasure
+	x := erasing{App: a, client: c, wait: wait}
+	if err := x.judgeAgain(cmd.Context(), &judged, api.ErasureRequest{Sequences: seqs}); err != nil { // an old node can only redact
+		a.Note("there is no verdict: %s", cli.Visible(err.Error()))
+	}
+	v.Verdict = judged.Verdict
+	v.Remainders = judged.Remainders
 	if err := a.Show(v, v.print); err != nil || v.Complete {
 		return err
 	}
 	return cli.WithStatus(cli.ExitPending, cli.ErrSilent)
 }
 
-func (v *redactView) print(p *cli.Page) { v.printCopies(p, staying(v.Redactions)) }
+func (v *redactView) print(p *cli.Page) {
+	printVerdict(p, v.Verdict, v.Remainders)
+	v.printCopies(p, staying(v.Redactions))
+}
 
 // staying says what the chain keeps of redacted events, with one line for all that keep the same.
 func staying(redactions []client.Redaction) (lines []string) {

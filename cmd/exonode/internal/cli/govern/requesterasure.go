@@ -46,6 +46,12 @@ func (v *requestView) survey(ctx context.Context, a *cli.App) {
 // printErasure prints the survey of an erasure and its first entries, and says how to see more.
 func (v *requestView) printErasure(p *cli.Page) {
 	if e := v.Erasure; e != nil {
+		if e.Search.Others > 0 {
+			p.Field("warning", cli.OthersText(e.Search))
+		}
+		for _, r := range e.Remainders {
+			p.Field("left", r.Text)
+		}
 		for _, n := range e.Stays {
 			p.Field("stays", "of "+plural.Long(n.Count, "entry")+": "+n.Text)
 		}

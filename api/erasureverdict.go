@@ -1,0 +1,56 @@
+package api
+
+import "time"
+
+// ErasureOutcome is the state that every view of an erasure begins with.
+type ErasureOutcome string
+
+// The outcomes of an erasure.
+const (
+	OutcomePending       ErasureOutcome = "pending"        // it waits or runs, or a member hasn't confirmed the deletion
+	OutcomeDone          ErasureOutcome = "done"           // all members have confirmed it, and it has no remainder
+	OutcomeSomethingLeft ErasureOutcome = "something_left" // all members have confirmed it, but it has a remainder
+)
+
+// ErasureVerdict says what an erasure has achieved so far. Its texts name no person, hold or machine.
+type ErasureVerdict struct {
+	Outcome ErasureOutcome `json:"outcome"`
+	// Title is the outcome in words, and Summary has the counts.
+	Title   string `json:"title"`
+	Summary string `json:"summary"`
+	// Deleted is when the last member had deleted the payloads. It is zero while the outcome is pending.
+	Deleted time.Time `json:"deleted,omitzero"`
+	// BackupsUntil is when the last reported backup with the payloads is due for deletion, or zero if that is unknown.
+	// Backups says so in words. Both are empty while Deleted is.
+	BackupsUntil time.Time `json:"backups_until,omitzero"`
+	Backups      string    `json:"backups,omitempty"`
+}
+
+// ErasureRemainder is something that an erasure leaves.
+type ErasureRemainder struct {
+	// Code is for programs. docs/RECORDS.md lists the codes, and later releases may add some.
+	Code string `json:"code"`
+	// Count is the number of entries concerned, or 0 if that is unknown.
+	Count int    `json:"count,omitempty"`
+	Text  string `json:"text"`
+}
+
+// ErasureSearch has what only the search for an erasure's entries could find out. The chain records these counts, since
+// it must not record what was searched for.
+type ErasureSearch struct {
+	// Others counts the entries to erase whose subject isn't the searched person, and OtherSubjects their different subjects.
+	Others        int `json:"others,omitempty"`
+	OtherSubjects int `json:"other_subjects,omitempty"`
+	// Omitted counts the entries that name the person, but that the filter others left out.
+	Omitted int `json:"omitted,omitempty"`
+	// Undecided counts the entries that the filters couldn't decide.
+	Undecided int `json:"undecided,omitempty"`
+	// InHeaders counts the entries that have a part of a searched name in their ID, source or extensions.
+	InHeaders int `json:"in_headers,omitempty"`
+}
+
+// ErasureConfirmation is the answer of ErasuresPath/NUMBER/confirmation.
+type ErasureConfirmation struct {
+	// HTML is a printable page for the person who asked for the erasure.
+	HTML string `json:"html"`
+}

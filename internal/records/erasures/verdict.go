@@ -1,0 +1,98 @@
+// Package erasures decides what the product says about an erasure: its verdict, what it leaves, and the page for the person
+// who asked. It does no I/O. Decision 32 has the reasons.
+package erasures
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/helpers/plural"
+)
+
+// Copies is what a node has found out about the copies of erased payloads.
+type Copies struct {
+	// Gone has the time at which each member had deleted the payloads, or zero if it hasn't confirmed that.
+	Gone []time.Time
+	// Outside has the kinds of copy that the cluster can't delete.
+	Outside []Remainder
+	// BackupsKeep is how long backups keep a deleted payload, or 0 if that is unknown.
+	BackupsKeep time.Duration
+}
+
+// backupMargin is the time that a following backup may need to read a newer series back, before it deletes the older one.
+const backupMargin = 24 * time.Hour
+
+const dateFormat = "2 January 2006"
+
+// Redacted reports whether the chain has all redactions that it will get, and at least one. Judge then needs the copies.
+func Redacted(e *api.Erasure) bool {
+	finished := e.State == api.ErasureDone || e.State == api.ErasurePreview && e.ToErase == 0
+	return finished && e.Erased > 0
+}
+
+// Judge sets the verdict of an erasure, and adds the remainders among the copies.
+func Judge(e *api.Erasure, copies Copies) {
+	entries := plural.Long(e.Entries, "entry")
+	switch {
+	case e.State == api.ErasureWaiting:
+		e.Verdict = pending("Nothing is erased yet. The erasure waits for approval, or for its waiting period.")
+	case e.State == api.ErasureRunning:
+		e.Verdict = pending("The erasure of " + entries + " is in progress.")
+	case Redacted(e):
+		judgeCopies(e, copies)
+	case e.State == api.ErasureDone: // a hold came after the request
+		e.Verdict = finished(e)
+	}
+}
+
+func judgeCopies(e *api.Erasure, copies Copies) {
+	for _, r := range copies.Outside {
+		e.Remainders = append(e.Remainders, api.ErasureRemainder{Code: string(r), Text: texts[r]})
+	}
+	var deleted time.Time
+	unconfirmed := 0
+	for _, gone := range copies.Gone {
+		if gone.IsZero() {
+			unconfirmed++
+		}
+		if gone.After(deleted) {
+			deleted = gone
+		}
+	}
+	if unconfirmed > 0 || len(copies.Gone) == 0 {
+		where := "The servers"
+		if unconfirmed > 0 {
+			where = fmt.Sprintf("%d of %s", unconfirmed, plural.Of(len(copies.Gone), "server"))
+		}
+		e.Verdict = pending(fmt.Sprintf("%s may still have the content of %s.", where, plural.Long(e.Erased, "entry")))
+		return
+	}
+	v := finished(e)
+	v.Deleted = deleted.UTC()
+	v.Backups = "Any backup from before the erasure still has the content. The ledger doesn't know until when."
+	if copies.BackupsKeep > 0 {
+		v.BackupsUntil = v.Deleted.Add(copies.BackupsKeep + backupMargin)
+		v.Backups = "The due date for deleting the last known backup with the content is " + v.BackupsUntil.Format(dateFormat) + "."
+	}
+	e.Verdict = v
+}
+
+func pending(summary string) *api.ErasureVerdict {
+	return &api.ErasureVerdict{Outcome: api.OutcomePending, Title: "Pending", Summary: summary}
+}
+
+func finished(e *api.Erasure) *api.ErasureVerdict {
+	which := plural.Long(e.Entries, "entry")
+	if e.Erased < e.Entries {
+		which = plural.Grouped(e.Erased) + " of " + which
+	}
+	summary := "The content of " + which + " is erased from every server."
+	if e.Erased == 0 {
+		summary = "Nothing could be erased."
+	}
+	if len(e.Remainders) > 0 {
+		return &api.ErasureVerdict{Outcome: api.OutcomeSomethingLeft, Title: "Done, with something left", Summary: summary}
+	}
+	return &api.ErasureVerdict{Outcome: api.OutcomeDone, Title: "Done", Summary: summary}
+}

@@ -1,0 +1,73 @@
+package acts
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/internal/records/seqlist"
+)
+
+// erasePayload is the payload of a chain.erase. The fold and earlier releases ignore Search.
+type erasePayload struct {
+	catalog.ChainErase
+	Search api.ErasureSearch `json:"search,omitzero"`
+}
+
+// recordedErasure is the payload of a chain.erase, with its request if it had one.
+type recordedErasure struct {
+	reason        string
+	entries, kept seqlist.List
+	search        api.ErasureSearch
+	key           chain.Key
+	request       uint64
+	// time is that of the entry that was read.
+	time time.Time
+}
+
+// recordedErasure reads an erasure from its entry, or from its request.
+func (a *Acts) recordedErasure(ctx context.Context, seq uint64) (r recordedErasure, _ error) {
+	e, err := a.entry(ctx, seq)
+	if err != nil {
+		return r, err
+	}
+	event, _ := about.SubmittedIn(&e) // an unknown event is no erasure
+	if about.IsDenial(&e.Header) || event.Workspace != catalog.SystemWorkspace || event.Kind != catalog.KindChainErase {
+		return r, errorAt(seq, api.NotFound, fmt.Sprintf("entry %d is neither an erasure nor the request for one", seq),
+			"`exonode list --kind chain.erase` shows the erasures; for the redaction of one entry, repeat its command to see the result")
+	}
+	payload := e.Envelope.Payload
+	r.key = e.Header.Key()
+	r.time = time.Unix(0, e.Header.Time).UTC()
+	if about.IsRequest(&e.Header) {
+		p, err := fsm.Requested(&e.Record)
+		if err != nil {
+			return r, errorAt(seq, api.Precondition, fmt.Sprintf("the erasure of request %d can't be read: %v", seq, err), "")
+		}
+		payload = p.Payload
+		r.key = p.Key()
+		r.request = seq
+	} else if e.Header.Verdict != nil {
+		r.request = e.Header.Verdict.Request
+	}
+	var asked erasePayload
+	if err := json.Unmarshal(payload, &asked); err != nil {
+		return r, fmt.Errorf("payload of entry %d: %w", seq, err)
+	}
+	r.reason = asked.Reason
+	r.search = asked.Search
+	var entriesErr, keptErr error
+	r.entries, entriesErr = seqlist.Parse(asked.Entries, seq)
+	r.kept, keptErr = seqlist.Parse(asked.Kept, seq)
+	if err := cmp.Or(entriesErr, keptErr); err != nil {
+		return r, fmt.Errorf("payload of entry %d: %w", seq, err)
+	}
+	return r, nil
+}

@@ -1,0 +1,121 @@
+package acts
+
+import (
+	"context"
+	"slices"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/search/spelling"
+)
+
+// sampledIDs is how many IDs of a source decide whether an ambiguous one is a digest.
+const sampledIDs = 4
+
+// remainders counts whom an erasure reaches, and what its entries' headers keep.
+type remainders struct {
+	acts *Acts
+	of   nodeapi.Targets
+	// parts are those of the searched names.
+	parts spelling.Parts
+
+	counts   map[erasures.Remainder]int
+	others   int
+	subjects map[string]bool
+	// derives says which sources have digests as IDs.
+	derives map[[2]string]bool
+}
+
+func (a *Acts) newRemainders(of nodeapi.Targets) *remainders {
+	return &remainders{
+		acts: a, of: of, parts: spelling.NewParts(of.Names),
+		counts: map[erasures.Remainder]int{}, subjects: map[string]bool{}, derives: map[[2]string]bool{},
+	}
+}
+
+// add takes a target. covered is set if the erasure is to redact it.
+func (r *remainders) add(ctx context.Context, t *target, covered bool) {
+	h := &t.entry.Header
+	if subject, ok := r.of.Others[h.Sequence]; ok && covered {
+		r.others++
+		r.subjects[subject] = true
+	}
+	event := *h
+	if about.IsRequest(h) { // its own payload keeps the event's ID and source
+		event, _ = about.AsOperation(t.entry)
+	}
+	permanent := h.Permanent()
+	r.count(erasures.Names, erasures.Subject(&permanent) != "" || permanent.Actor() != "" || keepsNames(h))
+	r.count(erasures.Facts, keepsFacts(h) || slices.ContainsFunc(t.decisions, keepsFacts))
+	r.count(erasures.InHeaders, len(r.of.Names) > 0 && erasures.InHeader(r.parts, &event))
+	r.count(erasures.DerivedID, r.hasDerivedID(ctx, &event))
+}
+
+func (r *remainders) count(which erasures.Remainder, applies bool) {
+	if applies {
+		r.counts[which]++
+	}
+}
+
+// keepsFacts reports whether an entry's verdict has values from a payload.
+func keepsFacts(h *chain.Header) bool {
+	if h.Verdict == nil {
+		return false
+	}
+	for _, c := range h.Verdict.Counts {
+		if _, value, ok := c.Fact(); ok && value != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// hasDerivedID reports whether an event's ID may be a digest of its content.
+func (r *remainders) hasDerivedID(ctx context.Context, h *chain.Header) bool {
+	if form := erasures.FormOf(h.Source, h.ID); form != erasures.Ambiguous {
+		return form == erasures.Derived
+	}
+	key := [2]string{h.Workspace, h.Source}
+	if _, known := r.derives[key]; !known {
+		r.derives[key] = r.digestsAmong(ctx, h, 0, h.Sequence) || r.digestsAmong(ctx, h, h.Sequence+1, r.acts.chain.View().Head().Size)
+	}
+	return r.derives[key]
+}
+
+// digestsAmong looks for derived IDs among the entries of h's source that are nearest to it. One that can't be read counts as such.
+func (r *remainders) digestsAmong(ctx context.Context, h *chain.Header, from, to uint64) bool {
+	source := chain.Filter{Workspace: h.Workspace, Source: h.Source}
+	backwards := to <= h.Sequence
+	seen := 0
+	for record, err := range r.acts.chain.Scan(nodeapi.WithBrief(ctx), source, from, to, backwards) {
+		other, decodeErr := chain.DecodeHeader(record.Header)
+		if err != nil || decodeErr != nil || erasures.FormOf(other.Source, other.ID) == erasures.Derived {
+			return true
+		}
+		seen++
+		if seen == sampledIDs {
+			break
+		}
+	}
+	return false
+}
+
+// addTo sets the search and the remainders of an erasure whose other fields are complete.
+func (r *remainders) addTo(e *api.Erasure) {
+	e.Search = api.ErasureSearch{
+		Others: r.others, OtherSubjects: len(r.subjects), Omitted: r.of.Omitted, Undecided: r.of.Undecided, InHeaders: r.counts[erasures.InHeaders],
+	}
+	if r.of.Recorded != nil {
+		e.Search = *r.of.Recorded
+	}
+	r.counts[erasures.Omitted] = e.Search.Omitted
+	r.counts[erasures.Undecided] = e.Search.Undecided
+	r.counts[erasures.InHeaders] = e.Search.InHeaders
+	for _, note := range e.Left {
+		r.counts[erasures.Payloads] += note.Count
+	}
+	e.Remainders = erasures.InChain(r.counts)
+}

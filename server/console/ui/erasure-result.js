@@ -1,0 +1,162 @@
+// Shows the result of an erasure: the node's verdict, the evidence, and which copies are gone.
+
+import { get, getText, pause, rpc } from "./api.js";
+import { download, h, icon, patch, prose, visible } from "./dom.js";
+import { folded, particulars, points, prospect, remainders } from "./erasure.js";
+import { fullTime, number, plural } from "./format.js";
+import { failure, loading } from "./states.js";
+
+/**
+ * @typedef {import("./erasure.js").Erasure} Erasure
+ *
+ * @typedef {object} Purge  GetPurgeResponse.
+ * @property {{nodeId: string, name?: string, answers?: boolean, gone?: string, problem?: string}[]} members
+ * @property {boolean} [searched]
+ * @property {{location: string, done?: boolean, problem?: string}[]} [archives]
+ * @property {string[]} [outOfReach]
+ */
+
+/**
+ * Returns the number by which people know an erasure.
+ * @param {{request?: number, sequence?: number}} e
+ */
+export const numberOf = (e) => e.request ?? e.sequence ?? 0;
+
+/** @type {v1.ErasureVerdict} */
+const noVerdict = { outcome: "pending", title: "Unknown", summary: "The node that answered is too old to give a verdict." };
+
+/** @type {Record<string, "check" | "wait">} */
+const icons = { done: "check", pending: "wait" };
+
+/** @param {v1.ErasureVerdict} verdict */
+export const verdictLine = ({ outcome, title, summary } = noVerdict) =>
+	h("div", { class: "erased", "data-outcome": outcome }, icon(icons[outcome] ?? "warn"), h("b", null, title), h("span", null, summary));
+
+/**
+ * Says which copies of the payloads are gone, and which the cluster can't reach.
+ * @param {Purge} purge
+ */
+function copies({ members, searched, archives = [], outOfReach = [] }) {
+	const pending = (/** @type {string} */ why) => h("b", null, "pending: ", prose(why));
+	return [
+		points("Copies in the cluster", [
+			...members
+				.sort((a, b) => (a.name ?? "").localeCompare(b.name ?? ""))
+				.map((m) => [
+					`node ${visible(m.name || m.nodeId)}: `,
+					m.gone
+						? h("span", null, "deleted by ", fullTime(m.gone))
+						: pending(m.problem || (m.answers ? "in progress" : "the node is down, and will delete them when it returns")),
+				]),
+			...archives.map((a) => [`archive ${visible(a.location)}: `, a.done ? "deleted" : pending(a.problem ?? "")]),
+		]),
+		points("Out of reach", [
+			...outOfReach.map(prose),
+			...(searched ? [] : ["the disks of removed nodes, state that nodes have set aside, and destinations of forwarded entries"]),
+			"backups, exports and copies of a node's disk made before that node deleted the payloads",
+			"audit reports and extracts made before the erasure",
+			"copies that clients keep",
+		]),
+	];
+}
+
+/** @param {Erasure} e  The leader has finished it. */
+function timing({ verdict, later = 0, rest = 0, ...e }) {
+	return h(
+		"p",
+		{ class: "remark" },
+		verdict?.deleted && [e.sequence ? `Erasure ${number(numberOf(e))}` : "It", " was confirmed on ", fullTime(verdict.deleted), ". "],
+		later > 0 && `A later request erased ${number(later)} of the entries. `,
+		rest > 0 && `${number(rest)} more can be erased now, in Records. `,
+		verdict?.backups,
+	);
+}
+
+/**
+ * Returns the buttons that save the page for the person who asked, and the receipt.
+ * @param {Erasure} e @param {AbortSignal} signal
+ */
+function evidence(e, signal) {
+	const problem = h("div");
+	/** @param {string} label @param {string} help @param {string} extension @param {() => Promise<string>} read */
+	function file(label, help, extension, read) {
+		async function onclick() {
+			try {
+				download(`erasure-${numberOf(e)}.${extension}`, await read());
+				patch(problem);
+			} catch (error) {
+				patch(problem, failure(error, "The download didn't work"));
+			}
+		}
+		return h("div", null, h("button", { type: "button", onclick }, label), h("small", null, help));
+	}
+	const page = async () => (await get(`/v1/erasures/${e.sequence}/confirmation`, {}, signal)).html;
+	const receipt = () => getText(`/v1/entries/${e.sequence}/receipt`, { envelope: true }, signal);
+	return h(
+		"div",
+		{ class: "handover" },
+		file("Download confirmation", "A printable page for the person who asked.", "html", page),
+		file("Download receipt", "For your files. It names the operator and the reason.", "tlog-proof", receipt),
+		problem,
+	);
+}
+
+/** @param {Erasure} e */
+const progress = (e) => [
+	h("p", null, `Erasing: about ${number(e.erased)} of ${plural(e.entries, "entry")} so far. The cluster finishes even if you leave this page.`),
+	h("progress", { max: e.entries, value: e.erased, "aria-label": "Progress" }),
+	e.problem ? h("p", null, `It waits, since ${e.problem}`) : null,
+];
+
+/**
+ * Asks which copies are gone. The nodes' times are those of the erasure itself, so a later erasure doesn't move them.
+ * @param {Erasure} e @param {AbortSignal} signal
+ */
+async function purgeOf(e, signal) {
+	/** @type {Purge} */
+	const all = await rpc("RedactionService/GetPurge", { sequence: e.last_redaction, firstErased: e.first_erased }, signal);
+	if (!e.later || !e.own_redaction) return all;
+	/** @type {Purge} */
+	const own = await rpc("RedactionService/GetPurge", { sequence: e.own_redaction }, signal);
+	return { ...all, members: all.members.map((m) => (m.gone && own.members.find((o) => o.nodeId === m.nodeId)) || m) };
+}
+
+/**
+ * Returns an element that describes an erasure, and follows it while it is pending.
+ * @param {number | string | Erasure} which  Its number, or a report on it. @param {AbortSignal} signal
+ */
+export function followErasure(which, signal) {
+	const element = h("div", { class: "report", "data-key": Math.random() }, loading("Reading the entries"));
+	follow(element, which, signal).catch((error) => {
+		element.querySelector(".loading")?.remove();
+		element.append(failure(error, "The state of the erasure didn't load") ?? "");
+	});
+	return element;
+}
+
+/** @param {HTMLElement} element @param {number | string | Erasure} which @param {AbortSignal} signal */
+async function follow(element, which, signal) {
+	const report = (/** @type {unknown} */ sequence) => get(`/v1/erasures/${sequence}`, {}, signal);
+	/** @type {Erasure} */
+	let e = typeof which === "object" ? which : await report(which);
+	while (e.state === "running") {
+		patch(element, verdictLine(e.verdict), progress(e));
+		e = await report(e.sequence); // the node waits before it answers
+	}
+	if (e.state === "refused") return patch(element, h("p", null, "This request erased nothing."));
+	if (e.state !== "done") return patch(element, verdictLine(e.verdict), prospect(e), particulars(e));
+
+	const lead = h("div", { class: "report", role: "status" });
+	const places = h("div", { class: "report" });
+	element.replaceChildren(lead, e.sequence && e.verdict ? evidence(e, signal) : "", folded(particulars(e), places));
+	for (let delay = 500; ; delay = Math.min(2 * delay, 30_000)) {
+		patch(lead, verdictLine(e.verdict), remainders(e), timing(e));
+		if (e.erased === 0) return;
+		const purge = await purgeOf(e, signal);
+		patch(places, copies(purge));
+		if (e.verdict?.outcome !== "pending" || !e.sequence) return;
+		await pause(delay, signal);
+		// A report reads every entry, so a large erasure gets another only once all nodes have finished.
+		if (e.entries <= 5000 || purge.members.every((m) => m.gone)) e = await report(e.sequence);
+	}
+}

@@ -1,0 +1,93 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/records/erasures"
+)
+
+// A verdict reads every entry of its erasure. So a list has only the verdicts that stay within these limits.
+const (
+	maxJudgedInList = 5000
+	judgeListWithin = 3 * time.Second
+)
+
+// judge asks the members about an erasure, and sets its verdict.
+func (s *service) judge(ctx context.Context, e *api.Erasure) {
+	var copies erasures.Copies
+	if erasures.Redacted(e) {
+		copies = s.copiesOf(ctx, e)
+	}
+	erasures.Judge(e, copies)
+}
+
+func (s *service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasures.Copies) {
+	members, err := s.node.Purged(ctx, e.LastRedaction)
+	if err != nil { // without confirmations, the erasure is pending
+		return copies
+	}
+	for _, m := range members {
+		copies.Gone = append(copies.Gone, m.Gone)
+	}
+	finder, ok := s.cfg.Node.(nodeapi.CopyFinder)
+	if !ok {
+		copies.Outside = []erasures.Remainder{erasures.Unchecked}
+		return copies
+	}
+	found := finder.FindCopies(ctx, e.FirstErased, e.LastRedaction, members)
+	for _, code := range found.Outside {
+		copies.Outside = append(copies.Outside, erasures.Remainder(code))
+	}
+	copies.BackupsKeep = found.BackupsKeep
+	return copies
+}
+
+// judgeAll adds verdicts to a page of erasures.
+func (s *service) judgeAll(ctx context.Context, list []api.ErasureSummary) {
+	node, err := s.erasures()
+	if err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerWithin(ctx, judgeListWithin))
+	defer cancel()
+	var wg sync.WaitGroup
+	for i, summary := range list[:min(len(list), 2*erasuresPerPage)] {
+		if summary.Entries > maxJudgedInList {
+			continue
+		}
+		wg.Go(func() {
+			e, err := node.Erasure(ctx, cmp.Or(summary.Sequence, summary.Request))
+			if err != nil { // the report gives the cause
+				return
+			}
+			s.judge(ctx, &e)
+			if ctx.Err() == nil { // or the verdict could differ from the report's
+				list[i].Verdict = e.Verdict
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// getConfirmation returns the page for the person who asked for an erasure.
+func (s *service) getConfirmation(r *http.Request) (any, error) {
+	e, err := s.reportErasure(r)
+	if err != nil {
+		return nil, err
+	}
+	if e.Verdict == nil {
+		return nil, &api.Error{
+			Code: api.Precondition, Message: fmt.Sprintf("request %d has ended without erasing anything, so there is nothing to confirm", e.Request),
+			Hint: fmt.Sprintf("`exonode request show %d` says why", e.Request),
+		}
+	}
+	page, err := erasures.Confirmation(&e, time.Now())
+	return api.ErasureConfirmation{HTML: page}, err
+}
