@@ -52,6 +52,8 @@ type Erasure struct {
 	Search ErasureSearch `json:"search,omitzero"`
 	// NearMisses are spellings that the filter person doesn't match, but that may mean the same person. Only a preview has them.
 	NearMisses []string `json:"near_misses,omitempty"`
+	// CommonSubjects has the most frequent subjects of Search.Others. Only a preview has them.
+	CommonSubjects []string `json:"common_subjects,omitempty"`
 	// NameWarning is set if the reason, which is permanent, has a part of a searched name.
 	NameWarning string `json:"name_warning,omitempty"`
 
@@ -134,7 +136,7 @@ type ErasureList struct {
 
 // ErasureSummary is an erasure in a list.
 type ErasureSummary struct {
-	// Verdict is nil if it would have taken long. The report on the erasure then has it.
+	// Verdict is nil after the first page, and if it would have taken long. The report on the erasure has it.
 	Verdict *ErasureVerdict `json:"verdict,omitempty"`
 	State   ErasureState    `json:"state"`
 	// Request is the request for approval, and Sequence the chain.erase entry. Each is 0 if there is none.

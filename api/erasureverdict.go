@@ -45,6 +45,8 @@ type ErasureSearch struct {
 	Omitted int `json:"omitted,omitempty"`
 	// Undecided counts the entries that the filters couldn't decide.
 	Undecided int `json:"undecided,omitempty"`
+	// NearMisses counts the similar spellings that the search didn't match.
+	NearMisses int `json:"near_misses,omitempty"`
 	// InHeaders counts the entries that have a part of a searched name in their ID, source or extensions.
 	InHeaders int `json:"in_headers,omitempty"`
 }

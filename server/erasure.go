@@ -128,7 +128,9 @@ func (s *service) getErasures(r *http.Request) (any, error) {
 	}
 	return whilePresent(r.Context(), s.node.presence, "", func(ctx context.Context) (api.ErasureList, error) {
 		list, err := node.Erasures(ctx, to, erasuresPerPage)
-		s.judgeAll(ctx, list.Erasures)
+		if to == 0 {
+			s.judgeAll(ctx, list.Erasures)
+		}
 		return list, err
 	})
 }

@@ -2041,6 +2041,7 @@ components:
         remainders: {type: array, items: {$ref: '#/components/schemas/ErasureRemainder'}, description: "What is left, or will be."}
         search: {$ref: '#/components/schemas/ErasureSearch'}
         near_misses: {type: array, items: {type: string}, description: "In a preview, similar spellings that `person` doesn't match."}
+        common_subjects: {type: array, items: {type: string}, description: "In a preview, the most frequent subjects of `search.others`."}
         name_warning: {type: string, description: Set if the reason has a part of a searched name.}
         state: {type: string, enum: [preview, waiting, refused, running, done], description: "After `done`, nodes may still be deleting bytes."}
         request: {$ref: '#/components/schemas/Count', description: The request for approval.}
@@ -2076,7 +2077,7 @@ components:
       type: object
       required: [state, reason, time, entries, remaining]
       properties:
-        verdict: {$ref: '#/components/schemas/ErasureVerdict', description: Absent if it would have taken long. The report then has it.}
+        verdict: {$ref: '#/components/schemas/ErasureVerdict', description: "Absent after the first page, and if it would have taken long. The report has it."}
         state: {type: string, enum: [waiting, running, done]}
         request: {$ref: '#/components/schemas/Count', description: The request for approval.}
         sequence: {$ref: '#/components/schemas/Count', description: The `chain.erase` entry.}
@@ -2128,6 +2129,7 @@ components:
         other_subjects: {$ref: '#/components/schemas/Count', description: Their different subjects.}
         omitted: {$ref: '#/components/schemas/Count', description: The entries that the filter `others` left out.}
         undecided: {$ref: '#/components/schemas/Count'}
+        near_misses: {$ref: '#/components/schemas/Count', description: The similar spellings that weren't matched.}
         in_headers: {$ref: '#/components/schemas/Count', description: "The entries with a part of a searched name in their ID, source or extensions."}
     ErasureConfirmation:
       type: object

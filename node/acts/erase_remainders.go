@@ -1,7 +1,9 @@
 package acts
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/exonode/exonode/api"
@@ -24,7 +26,7 @@ type remainders struct {
 
 	counts   map[erasures.Remainder]int
 	others   int
-	subjects map[string]bool
+	subjects map[string]int
 	// derives says which sources have digests as IDs.
 	derives map[[2]string]bool
 }
@@ -32,7 +34,7 @@ type remainders struct {
 func (a *Acts) newRemainders(of nodeapi.Targets) *remainders {
 	return &remainders{
 		acts: a, of: of, parts: spelling.NewParts(of.Names),
-		counts: map[erasures.Remainder]int{}, subjects: map[string]bool{}, derives: map[[2]string]bool{},
+		counts: map[erasures.Remainder]int{}, subjects: map[string]int{}, derives: map[[2]string]bool{},
 	}
 }
 
@@ -41,7 +43,7 @@ func (r *remainders) add(ctx context.Context, t *target, covered bool) {
 	h := &t.entry.Header
 	if subject, ok := r.of.Others[h.Sequence]; ok && covered {
 		r.others++
-		r.subjects[subject] = true
+		r.subjects[subject]++
 	}
 	event := *h
 	if about.IsRequest(h) { // its own payload keeps the event's ID and source
@@ -106,8 +108,13 @@ func (r *remainders) digestsAmong(ctx context.Context, h *chain.Header, from, to
 // addTo sets the search and the remainders of an erasure whose other fields are complete.
 func (r *remainders) addTo(e *api.Erasure) {
 	e.Search = api.ErasureSearch{
-		Others: r.others, OtherSubjects: len(r.subjects), Omitted: r.of.Omitted, Undecided: r.of.Undecided, InHeaders: r.counts[erasures.InHeaders],
+		Others: r.others, OtherSubjects: len(r.subjects), Omitted: r.of.Omitted, Undecided: r.of.Undecided,
+		NearMisses: len(r.of.NearMisses), InHeaders: r.counts[erasures.InHeaders],
 	}
+	common := slices.SortedFunc(maps.Keys(r.subjects), func(a, b string) int {
+		return cmp.Or(r.subjects[b]-r.subjects[a], cmp.Compare(a, b))
+	})
+	e.CommonSubjects = common[:min(len(common), 3)]
 	if r.of.Recorded != nil {
 		e.Search = *r.of.Recorded
 	}

@@ -31,9 +31,9 @@ const (
 
 // texts are also read by the person who asked, before and after the erasure. %s is a number of entries.
 var texts = map[Remainder]string{
-	Payloads:  "The content of %s stays.",
-	Omitted:   "The erasure leaves out %s in which the person appears.",
-	Undecided: "The erasure leaves out %s that may or may not match the search.",
+	Payloads:  "The content of %s stays, since this erasure isn't allowed to delete it.",
+	Omitted:   "This erasure leaves out %s in which the person appears.",
+	Undecided: "This erasure leaves out %s that may or may not match the search.",
 	Names:     "For %s, the ledger keeps who acted, or whom or what the event was about.",
 	Facts:     "For %s, the ledger keeps values on which an automatic decision was based.",
 	InHeaders: "A part of the searched name or text stays in the ID, source or extensions of %s.",

@@ -91,6 +91,9 @@ func finished(e *api.Erasure) *api.ErasureVerdict {
 	if e.Erased == 0 {
 		summary = "Nothing could be erased."
 	}
+	if e.Later > 0 && !e.Redacted.IsZero() {
+		summary += fmt.Sprintf(" This erasure ran on %s. A later request erased %s of the entries.", e.Redacted.Format(dateFormat), plural.Grouped(e.Later))
+	}
 	if len(e.Remainders) > 0 {
 		return &api.ErasureVerdict{Outcome: api.OutcomeSomethingLeft, Title: "Done, with something left", Summary: summary}
 	}

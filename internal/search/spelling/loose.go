@@ -1,6 +1,7 @@
 package spelling
 
 import (
+	"bytes"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -11,14 +12,13 @@ import (
 // baseLetters says how people type the letters that Unicode doesn't decompose.
 var baseLetters = map[rune]string{'ß': "ss", 'æ': "ae", 'œ': "oe", 'ø': "o", 'ł': "l", 'đ': "d", 'ð': "d", 'þ': "th", 'ħ': "h", 'ς': "σ"}
 
-// loosen returns a text without case and accents. It also drops an e after a, o or u, so that Müller, Mueller
+// loosen returns a text without case and accents. It also drops a letter that may spell an accent, so that Müller, Mueller
 // and Muller are equal. If origins isn't nil, it gets the offset in text of each byte of the result, and then that of the end.
 func loosen(text []byte, origins *[]int) []byte {
 	out := make([]byte, 0, len(text))
 	var previous rune
 	add := func(r rune, at int) {
-		spellsUmlaut := r == 'e' && (previous == 'a' || previous == 'o' || previous == 'u')
-		if spellsUmlaut || isAccent(r) {
+		if isAccent(r) || spellsAccent(previous, r, text[at:]) {
 			return
 		}
 		previous = r
@@ -40,6 +40,17 @@ func loosen(text []byte, origins *[]int) []byte {
 		*origins = append(*origins, len(text))
 	}
 	return out
+}
+
+// spellsAccent reports whether r is the second letter of aa, ae, oe or ue within a word. rest begins with its character.
+func spellsAccent(previous, r rune, rest []byte) bool {
+	pair := r == 'e' && (previous == 'a' || previous == 'o' || previous == 'u') || r == 'a' && previous == 'a'
+	if !pair {
+		return false
+	}
+	_, size := utf8.DecodeRune(rest)
+	next, _ := utf8.DecodeRune(bytes.TrimLeftFunc(rest[size:], isAccent))
+	return unicode.IsLetter(next)
 }
 
 // withoutAccent returns the letters for a character. Combining accents may follow them.

@@ -43,14 +43,25 @@ func (v *value) nearPattern() nearPattern {
 		anchor, _, _ = strings.Cut(local, "+")
 		form = regexp.QuoteMeta(anchor) + `(\+[\pL\d._+=-]{0,64})?@` + regexp.QuoteMeta(domain)
 	case (v.fullName || v.word) && len(parts) > 1 && len(parts) <= maxRotated:
-		anchor = slices.MaxFunc(parts, func(a, b string) int { return len(a) - len(b) })
-		var orders []string
-		for i := range parts {
-			orders = append(orders, strings.Join(slices.Concat(parts[i:], parts[:i]), `[ ,.'_^-]{0,3}`))
-		}
-		form = strings.Join(orders, "|")
+		anchor = parts[0]
+		form = strings.Join(nameForms(parts), "|")
 	}
 	return nearPattern{[]byte(anchor), regexp.MustCompile(form)}
+}
+
+// nameForms returns patterns for a name in other orders, with a middle initial, and with fewer words. Each has the first word.
+func nameForms(parts []string) (forms []string) {
+	const gap = `[ ,.'_^-]{0,3}`
+	for i := range parts {
+		forms = append(forms, strings.Join(slices.Concat(parts[i:], parts[:i]), gap))
+	}
+	first := parts[0]
+	for _, other := range parts[1:] {
+		if !identifiesNoOne(first) && !identifiesNoOne(other) {
+			forms = append(forms, first+`( \pL\.?)? `+other, other+", ?"+first)
+		}
+	}
+	return forms
 }
 
 // In returns the spellings in a text that the person doesn't match. A Person with any one of them matches the text.

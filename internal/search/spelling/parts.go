@@ -9,10 +9,17 @@ import (
 )
 
 // commonWords are parts of names that identify no one.
-var commonWords = strings.Fields("al and bin da de del den der di dr du el for in jr la le mr mrs ms of sr the to van von")
+var commonWords = strings.Fields("al and bin da de del den der di dr du el for in jr la le mr mrs ms of sr the to user van von")
 
 // wordStart matches where a word begins without a separator, as in caseLee or lee2024.
 var wordStart = regexp.MustCompile(`(\p{Ll})(\p{Lu})|(\pL)(\d)|(\d)(\pL)`)
+
+var (
+	// serialForm matches an ID such as user-4217, whose letters are everybody's.
+	serialForm = regexp.MustCompile(`[-_.]\d`)
+	yearForm   = regexp.MustCompile(`^(19|20)\d\d$`)
+	longWord   = regexp.MustCompile(`^\pL{5,}$`)
+)
 
 // Parts finds any part of some names or IDs, such as a surname. It errs towards finding one, so use it only for warnings.
 type Parts struct{ forms []string }
@@ -23,7 +30,7 @@ func NewParts(values []string) Parts {
 	for _, value := range values {
 		for _, part := range partsOf(strings.TrimSpace(value)) {
 			form := spaced(part)
-			if first, _ := utf8.DecodeRuneInString(part); unspacedScript(first) >= 0 {
+			if first, _ := utf8.DecodeRuneInString(part); unspacedScript(first) >= 0 || isLongWord(part) {
 				form = strings.TrimSpace(form)
 			}
 			if strings.TrimSpace(form) != "" {
@@ -45,7 +52,14 @@ func partsOf(value string) []string {
 	}
 	all := words(own)
 	parts = append(parts, strings.Join(all, ""))
-	isSerial := strings.ContainsFunc(own, unicode.IsDigit) && !strings.ContainsAny(value, "@ ") // as is user-4217
+	isSerial := serialForm.MatchString(own) && !strings.ContainsAny(value, "@ ")
+	if !isSerial && !randomWord.MatchString(own) {
+		all = append(all, words(splitWords(own))...)
+	}
+	if strings.Contains(value, "@") && isLongWord(own) { // as is jsmith
+		_, initial := utf8.DecodeRuneInString(own)
+		all = append(all, own[initial:])
+	}
 	for _, word := range all {
 		if !isSerial || strings.ContainsFunc(word, unicode.IsDigit) {
 			parts = append(parts, word)
@@ -57,12 +71,18 @@ func partsOf(value string) []string {
 	return slices.DeleteFunc(parts, identifiesNoOne)
 }
 
+// isLongWord reports whether a part is so long that it also counts within another word, as in Müllers or OBrien.
+func isLongWord(part string) bool { return longWord.MatchString(part) }
+
+// splitWords puts a space at each wordStart.
+func splitWords(text string) string { return wordStart.ReplaceAllString(text, "$1$3$5 $2$4$6") }
+
 func identifiesNoOne(part string) bool {
 	shortest := 2
 	if strings.ContainsFunc(part, unicode.IsDigit) {
 		shortest = 4
 	}
-	return utf8.RuneCountInString(part) < shortest || slices.Contains(commonWords, strings.ToLower(part))
+	return utf8.RuneCountInString(part) < shortest || yearForm.MatchString(part) || slices.Contains(commonWords, strings.ToLower(part))
 }
 
 // spaced returns the loose words of a text, each between spaces.
@@ -79,7 +99,7 @@ func (p Parts) In(text string) bool {
 			continue
 		}
 		meant := randomWord.ReplaceAllString(string(reading), " ")
-		both := whole + spaced(wordStart.ReplaceAllString(meant, "$1$3$5 $2$4$6"))
+		both := whole + spaced(splitWords(meant))
 		if slices.ContainsFunc(p.forms, func(form string) bool { return strings.Contains(both, form) }) {
 			return true
 		}

@@ -2,7 +2,7 @@
 
 import { get, getText, pause, rpc } from "./api.js";
 import { download, h, icon, patch, prose, visible } from "./dom.js";
-import { folded, particulars, points, prospect, remainders } from "./erasure.js";
+import { folded, particulars, points, prospect, remainders, spellingsLeft } from "./erasure.js";
 import { fullTime, number, plural } from "./format.js";
 import { failure, loading } from "./states.js";
 
@@ -61,14 +61,15 @@ function copies({ members, searched, archives = [], outOfReach = [] }) {
 }
 
 /** @param {Erasure} e  The leader has finished it. */
-function timing({ verdict, later = 0, rest = 0, ...e }) {
+function timing({ verdict, rest = 0, ...e }) {
 	return h(
 		"p",
 		{ class: "remark" },
 		verdict?.deleted && [e.sequence ? `Erasure ${number(numberOf(e))}` : "It", " was confirmed on ", fullTime(verdict.deleted), ". "],
-		later > 0 && `A later request erased ${number(later)} of the entries. `,
 		rest > 0 && `${number(rest)} more can be erased now, in Records. `,
 		verdict?.backups,
+		" ",
+		spellingsLeft(e),
 	);
 }
 

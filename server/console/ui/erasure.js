@@ -1,6 +1,6 @@
 // Describes the entries of an erasure, and what it leaves of them.
 
-import { h, prose } from "./dom.js";
+import { h, prose, visible } from "./dom.js";
 import { entryLink, number, plural, time } from "./format.js";
 
 /**
@@ -10,7 +10,8 @@ import { entryLink, number, plural, time } from "./format.js";
  * @property {"preview" | "waiting" | "refused" | "running" | "done"} state
  * @property {v1.ErasureVerdict} [verdict]
  * @property {{code: string, text: string}[]} [remainders]
- * @property {{others?: number, other_subjects?: number}} [search]
+ * @property {{others?: number, other_subjects?: number, near_misses?: number}} [search]
+ * @property {string[]} [common_subjects]
  * @property {string[]} [near_misses]
  * @property {number} [request]
  * @property {number} [sequence]
@@ -141,6 +142,10 @@ export const remainders = (e) =>
 			e.left.map(noteText),
 	);
 
+/** @param {Pick<Erasure, "search">} e */
+export const spellingsLeft = ({ search }) =>
+	search?.near_misses ? `The search left out ${plural(search.near_misses, "similar spelling")}, which may mean the same person.` : null;
+
 /** @param {Child[]} content */
 export const folded = (...content) => h("details", null, h("summary", null, "Details"), h("div", { class: "report" }, ...content));
 
@@ -150,9 +155,11 @@ export const folded = (...content) => h("details", null, h("summary", null, "Det
  */
 export function prospect(e, choices) {
 	const { others = 0, other_subjects } = e.search ?? {};
+	const examples = e.common_subjects && visible(` Most often: ${e.common_subjects.join(", ")}. If that is this person, add it to the search.`);
 	const whose = `This includes ${plural(others, "entry")} about someone or something else`;
 	return [
-		others > 0 && h("div", { class: "offer warning" }, h("p", null, h("b", null, whose), ` (${plural(other_subjects, "other subject")}).`), choices),
+		others > 0 && h("div", { class: "offer warning" }, h("p", null, h("b", null, whose), ` (${plural(other_subjects, "other subject")}).`, examples), choices),
+		e.state === "waiting" && spellingsLeft(e) && h("p", null, spellingsLeft(e)),
 		remainders(e),
 		points("Without this erasure", (e.retained ?? []).map(noteText)),
 	];

@@ -34,3 +34,8 @@ func PrintErasureKinds(p *Page, kinds []api.ErasureKind) {
 func OthersText(s api.ErasureSearch) string {
 	return "this includes " + plural.Long(s.Others, "entry") + " about someone or something else (" + plural.Long(s.OtherSubjects, "other subject") + ")"
 }
+
+// NearMissesText says how many similar spellings a search by person has left out.
+func NearMissesText(s api.ErasureSearch) string {
+	return "the search left out " + plural.Long(s.NearMisses, "similar spelling") + ", which may mean the same person"
+}

@@ -79,14 +79,17 @@ export function erasureTable(erasures, signal) {
 async function followVerdicts(cells, signal) {
 	for (let delay = 250; cells.size > 0; delay = Math.min(2 * delay, 60_000)) {
 		await pause(delay, signal);
-		for (const [e, cell] of cells) {
+		let stalled = false; // while a node is down, all erasures are pending, so one question is enough
+		for (const [e, cell] of [...cells].reverse()) {
 			const settled = e.verdict && e.verdict.outcome !== "pending";
 			if (settled || !cell.isConnected) {
 				cells.delete(e);
 				continue;
 			}
+			if (stalled && e.verdict) continue;
 			try {
 				e.verdict = (await get(`/v1/erasures/${e.sequence}`, {}, signal)).verdict;
+				stalled = e.verdict?.outcome === "pending";
 				patch(cell, verdictLine(e.verdict));
 			} catch (error) {
 				patch(cell, failure(error, "Unknown"));

@@ -102,9 +102,10 @@ func (x erasing) finish(ctx context.Context, e api.Erasure, asked api.ErasureReq
 		}
 		outdated := e.Verdict != nil && (e.Verdict.Outcome == api.OutcomePending || !v.Complete)
 		if outdated {
-			if err := x.judgeAgain(ctx, &v.Erasure, asked); err != nil {
-				return err
-			}
+			x.judgeAgain(ctx, &v.Erasure, asked)
+		}
+		if verdict := v.Erasure.Verdict; verdict != nil { // it is the later answer
+			v.Complete = verdict.Outcome != api.OutcomePending
 		}
 		v.Complete = v.Complete && len(e.Left) == 0
 	}
@@ -152,8 +153,8 @@ func (x erasing) follow(ctx, waiting context.Context, e api.Erasure) (_ api.Eras
 	return e, nil
 }
 
-// judgeAgain replaces a verdict from before the wait for the nodes.
-func (x erasing) judgeAgain(ctx context.Context, e *api.Erasure, asked api.ErasureRequest) error {
+// judgeAgain replaces a verdict from before the wait for the nodes. If that fails, as with an old node, there is none.
+func (x erasing) judgeAgain(ctx context.Context, e *api.Erasure, asked api.ErasureRequest) {
 	now, err := x.call(ctx, func(ctx context.Context) (api.Erasure, error) {
 		if e.Sequence == 0 {
 			return x.client.PreviewErasure(ctx, asked)
@@ -162,7 +163,9 @@ func (x erasing) judgeAgain(ctx context.Context, e *api.Erasure, asked api.Erasu
 	})
 	e.Verdict = now.Verdict
 	e.Remainders = now.Remainders
-	return err
+	if err != nil {
+		x.Note("there is no verdict: %s", cli.Visible(err.Error()))
+	}
 }
 
 func (x erasing) saveConfirmation(ctx context.Context, number uint64) error {

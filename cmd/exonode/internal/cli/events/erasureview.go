@@ -68,6 +68,9 @@ func (v *erasureView) print(p *cli.Page) {
 	printNames(p, e)
 	printList(p, "not erased", noteLines(e.Left))
 	printList(p, "check the selection", cli.DoubtLines(e.Undecided, nil))
+	if e.Search.NearMisses > 0 {
+		p.Printf("%s\n", cli.NearMissesText(e.Search))
+	}
 	if e.Rest > 0 {
 		p.Printf("to erase the rest: exonode redact --rest-of %d --reason TEXT\n", e.Number())
 	}
@@ -86,6 +89,7 @@ func (v *erasureView) print(p *cli.Page) {
 func printPreview(p *cli.Page, e *api.Erasure) {
 	if e.Entries == 0 {
 		p.Printf("no event matches; check the filters with `exonode list`\n")
+		printList(p, "left out", remainderLines(e.Remainders))
 		printUnmatchedNames(p, e)
 		return
 	}
@@ -96,6 +100,9 @@ func printPreview(p *cli.Page, e *api.Erasure) {
 	p.Printf("\n")
 	if e.Search.Others > 0 {
 		p.Printf("warning: %s\n  %s\n", cli.OthersText(e.Search), othersAdvice)
+	}
+	if len(e.CommonSubjects) > 0 {
+		p.Printf("  most often: %s; if that is this person, add it with --person\n", cli.Visible(strings.Join(e.CommonSubjects, ", ")))
 	}
 	printList(p, "something will be left", remainderLines(e.Remainders))
 	cli.PrintErasureKinds(p, e.Kinds)

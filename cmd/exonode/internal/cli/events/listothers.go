@@ -35,6 +35,6 @@ func (o *othersListed) add(h *chain.Header) {
 func (o *othersListed) note(a *cli.App) {
 	if o.entries > 0 {
 		counts := api.ErasureSearch{Others: o.entries, OtherSubjects: len(o.subjects)}
-		a.Note("%s; --others omit leaves those out, and --others only shows them", cli.OthersText(counts))
+		a.Note("%s; check them with --others only, since a subject may be the person's own ID; --others omit leaves them out", cli.OthersText(counts))
 	}
 }

@@ -206,9 +206,7 @@ func redact(ctx context.Context, a *cli.App, cmd *cobra.Command, c *client.Clien
 	}
 	var judged api.Erasure
 	x := erasing{App: a, client: c, wait: wait}
-	if err := x.judgeAgain(cmd.Context(), &judged, api.ErasureRequest{Sequences: seqs}); err != nil { // an old node can only redact
-		a.Note("there is no verdict: %s", cli.Visible(err.Error()))
-	}
+	x.judgeAgain(cmd.Context(), &judged, api.ErasureRequest{Sequences: seqs})
 	v.Verdict = judged.Verdict
 	v.Remainders = judged.Remainders
 	if err := a.Show(v, v.print); err != nil || v.Complete {

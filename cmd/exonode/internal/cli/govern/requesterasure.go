@@ -49,6 +49,9 @@ func (v *requestView) printErasure(p *cli.Page) {
 		if e.Search.Others > 0 {
 			p.Field("warning", cli.OthersText(e.Search))
 		}
+		if e.Search.NearMisses > 0 {
+			p.Field("warning", cli.NearMissesText(e.Search))
+		}
 		for _, r := range e.Remainders {
 			p.Field("left", r.Text)
 		}
