@@ -77,8 +77,9 @@ func (s *Store) eraseAgain() error {
 // redacting tells the background work about new redactions.
 func (s *Store) redacting(redacted erasure.Set) {
 	closed := s.files.Closed()
+	listing := s.archiver.Load().Status().Listing
 	for p := range redacted {
-		if p.Sequence < closed || s.erasures.Redacted().Has(p) {
+		if p.Sequence < closed || s.erasures.Redacted().Has(p) || listing.Begun(p.Sequence) {
 			s.erasures.NoteRedaction()
 			return
 		}

@@ -35,6 +35,9 @@ type memoryBucket struct {
 	delay time.Duration
 	// tags has the tags that don't follow from the content, as after silent damage.
 	tags map[string]string
+	// uploads are unfinished. With exactUploads, only their own names find them, as on MinIO.
+	uploads      []bucket.Upload
+	exactUploads bool
 	// requests counts each page of a listing too.
 	requests atomic.Int64
 }
@@ -66,7 +69,7 @@ func (m *memoryBucket) do(op, name string, request func(versions []string) error
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.objects[name] == nil && op != "put" && op != "list" {
+	if m.objects[name] == nil && !slices.Contains([]string{"put", "list", "uploads", "abort"}, op) {
 		return fs.ErrNotExist
 	}
 	return request(m.objects[name])
@@ -140,6 +143,25 @@ func (m *memoryBucket) DropOldVersions(_ context.Context, name string) error {
 			return errors.New("a version is locked")
 		}
 		m.objects[name] = versions[len(versions)-1:]
+		return nil
+	})
+}
+
+func (m *memoryBucket) Uploads(_ context.Context, name string) (found []bucket.Upload, err error) {
+	err = m.do("uploads", name, func([]string) error {
+		for _, u := range m.uploads {
+			if u.Name == name || !m.exactUploads && strings.HasPrefix(u.Name, name) {
+				found = append(found, u)
+			}
+		}
+		return nil
+	})
+	return found, err
+}
+
+func (m *memoryBucket) Abort(_ context.Context, u bucket.Upload) error {
+	return m.do("abort", u.Name, func([]string) error {
+		m.uploads = slices.DeleteFunc(m.uploads, func(other bucket.Upload) bool { return other == u })
 		return nil
 	})
 }

@@ -41,6 +41,8 @@ type ArchiveUsage struct {
 	Problems []ArchiveProblem
 	// Faults has the entries behind a problem of kind ArchiveObject.
 	Faults []archive.Fault
+	// Unfinished says why unfinished uploads may still have payloads that count as erased. It is "" if there is no such doubt.
+	Unfinished string
 }
 
 // ArchiveProblem describes a fault of the archive. There is at most one of each kind.
@@ -106,7 +108,7 @@ func (s *Store) ArchiveUsage() *ArchiveUsage {
 		return nil
 	}
 	status := s.archiver.Load().Status()
-	u := &ArchiveUsage{Location: s.archive.bucket.String(), Faults: status.Faults}
+	u := &ArchiveUsage{Location: s.archive.bucket.String(), Faults: status.Faults, Unfinished: text(status.Unfinished)}
 	if status.Listing != nil {
 		u.Bytes = status.Listing.Bytes
 	}

@@ -69,3 +69,17 @@ func (b faultyBucket) DropOldVersions(ctx context.Context, name string) error {
 	}
 	return b.Bucket.DropOldVersions(ctx, name)
 }
+
+func (b faultyBucket) Uploads(ctx context.Context, name string) ([]bucket.Upload, error) {
+	if err := b.faults.Request(ctx, false); err != nil {
+		return nil, err
+	}
+	return b.Bucket.Uploads(ctx, name)
+}
+
+func (b faultyBucket) Abort(ctx context.Context, u bucket.Upload) error {
+	if err := b.faults.Request(ctx, false); err != nil {
+		return err
+	}
+	return b.Bucket.Abort(ctx, u)
+}

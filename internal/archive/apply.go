@@ -178,7 +178,11 @@ func (r *round) dropVersions(ctx context.Context, p *pack) error {
 	if err != nil {
 		return fmt.Errorf("old versions of %s may have redacted or expired payloads: %w", name, err)
 	}
-	if err := r.Files.SetTags(p.Range, p.tags); err != nil {
+	tags := p.tags
+	if !r.checkUploads(ctx, name) {
+		tags += unfinishedMark
+	}
+	if err := r.Files.SetTags(p.Range, tags); err != nil {
 		return err
 	}
 	p.state = verified

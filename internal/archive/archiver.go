@@ -88,6 +88,7 @@ type Archiver struct {
 	busy chan struct{}
 	lister
 	checkpoints Judge
+	unfinished  uploadChecks
 	// published is the size of this history's newest checkpoint in the archive. periodSize is the chain's size when the
 	// current period of publishEvery began.
 	published, periodSize uint64
@@ -109,7 +110,9 @@ type Archiver struct {
 }
 
 // New returns an archiver that hasn't asked the bucket yet.
-func New(c Config) *Archiver { return &Archiver{Config: c, busy: make(chan struct{}, 1)} }
+func New(c Config) *Archiver {
+	return &Archiver{Config: c, busy: make(chan struct{}, 1), unfinished: uploadChecks{open: map[string]retryState{}}}
+}
 
 // Evicted returns the number of entries that were evicted since the start. a may be nil.
 func (a *Archiver) Evicted() uint64 {
@@ -180,6 +183,10 @@ func (a *Archiver) round(ctx context.Context) (behind, woken bool) {
 	var err error
 	r.snapshot, err = a.survey(ctx)
 	if err == nil {
+		r.beginUploadChecks(check, a.Store.Marked())
+		err = r.runUploadChecks(ctx) // first, since the other nodes wait for it
+	}
+	if err == nil {
 		outcome, err = r.run(ctx)
 	}
 	a.Store.ForgetErased()
@@ -204,12 +211,16 @@ func (a *Archiver) round(ctx context.Context) (behind, woken bool) {
 			outcome.problems.add(Unavailable, failure)
 		}
 	}
+	awaitsUploads, doubt := a.unfinished.verdict(time.Now())
+	if doubt != nil || !awaitsUploads { // an earlier doubt stands until all checks have passed
+		status.Unfinished = doubt
+	}
 	status.Listing = a.recent
 	status.Tried = true
 	status.Behind = r.behind
 	status.Problems = outcome.problems
 	a.report(&status)
-	if err == nil && outcome.clean {
+	if err == nil && outcome.clean && !awaitsUploads {
 		check.Verified()
 	}
 	return r.behind, woken

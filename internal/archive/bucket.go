@@ -66,8 +66,10 @@ type Listing struct {
 
 // Name returns the name of the pack whose last entry has a hash.
 func (b Bucket) Name(entries segments.Range, last chain.Hash) string {
-	return fmt.Sprintf("%s/segments/%v-%x", b.ChainID, entries, last[:8])
+	return fmt.Sprintf("%s%v-%x", b.packFolder(), entries, last[:8])
 }
+
+func (b Bucket) packFolder() string { return b.ChainID + "/segments/" }
 
 // listTimeout is how long a listing may stall. The bucket's own retries would hide an outage for minutes.
 const listTimeout = 20 * time.Second
@@ -136,13 +138,20 @@ func (b Bucket) read(ctx context.Context, after string, whole bool) (*Listing, e
 }
 
 // With returns a complete pack that has an entry, or nil. l may be nil.
-func (l *Listing) With(seq uint64) *Pack {
+func (l *Listing) With(seq uint64) *Pack { return l.find(seq, (*Pack).hasBothObjects) }
+
+// Begun reports whether the upload of a pack with an entry has begun, but not finished. l may be nil.
+func (l *Listing) Begun(seq uint64) bool {
+	return l.find(seq, func(p *Pack) bool { return p.Payloads.Name == "" }) != nil
+}
+
+func (l *Listing) find(seq uint64, wanted func(*Pack) bool) *Pack {
 	if l == nil {
 		return nil
 	}
 	later := sort.Search(len(l.Packs), func(i int) bool { return l.Packs[i].From > seq })
 	for i := later - 1; i >= 0 && l.Packs[i].From/segments.Length == seq/segments.Length; i-- {
-		if p := &l.Packs[i]; seq < p.To && p.hasBothObjects() {
+		if p := &l.Packs[i]; seq < p.To && wanted(p) {
 			return p
 		}
 	}

@@ -5,8 +5,10 @@
 // The Archiver works in rounds:
 //
 //  1. survey.go lists the bucket and the local files, and gives each pack a state (pack.go).
-//  2. plan.go turns that into actions. It is a pure function, and alone decides whether erasures are done.
+//  2. plan.go turns that into actions. It is a pure function, and decides whether the objects are free of erased payloads.
 //  3. apply.go carries the actions out, which changes the states. The round plans again until nothing new is left.
+//
+// An erasure also waits for the end of unfinished uploads (unfinished.go).
 //
 // Each change first checks that no other history uses the archive (guard.go, checkpoints.go). A failed check of an
 // object, wherever it happened, stops evictions (suspects.go, scrub.go) until the object is right again (refill.go).

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -70,12 +71,17 @@ func (a *Archiver) Refill(ctx context.Context, request Refill) (result Refilled,
 		}
 		source := r.Store.Source(ctx)
 		outOfTime := result.Entries > 0 && time.Since(began) > refillFor
-		if request.Supply != nil && p.Overlaps(request.Supplied) {
+		supplied := request.Supply != nil && p.Overlaps(request.Supplied)
+		if supplied {
 			source = r.Files.Mended(source, p.faults, request.Supply)
 		} else if !r.hasLocally(p.Range) || outOfTime {
 			continue
 		}
 		err := r.replace(ctx, p, source, request.Erased)
+		// The leader aborts uploads after an erasure, which the next draft must include. Supplied entries come only once.
+		if errors.Is(err, bucket.ErrAborted) && !supplied && request.Current(ctx) {
+			err = r.replace(ctx, p, r.Store.Source(ctx), request.Erased)
+		}
 		if isInterruption(err) || ctx.Err() != nil {
 			return result, errors.Join(err, ctx.Err())
 		}

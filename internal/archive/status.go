@@ -18,6 +18,8 @@ type Status struct {
 	// Faults has the entries behind a problem of kind WrongObject. wrong has the ranges of all wrong packs.
 	Faults []Fault
 	wrong  []segments.Range
+	// Unfinished says why unfinished uploads may still have payloads that count as erased, or is nil.
+	Unfinished error
 }
 
 // Status returns the result of the last round. Callers must not change it. a may be nil.
@@ -36,6 +38,9 @@ func (a *Archiver) report(status *Status) {
 		if !before.has(p.Kind) {
 			a.Log.Warn("the archive has a problem; will retry", "archive", a.Bucket.String(), "kind", p.Kind, "error", p.Err)
 		}
+	}
+	if status.Unfinished != nil && a.Status().Unfinished == nil {
+		a.Log.Warn("erasures may miss unfinished uploads in the archive", "archive", a.Bucket.String(), "error", status.Unfinished)
 	}
 	var obstacle error
 	if len(status.Problems) > 0 {

@@ -74,8 +74,14 @@ func bySequence(a, b segments.Place) int { return cmp.Compare(a.Sequence, b.Sequ
 // reportKnownFaults reports the faults that the stubs remember.
 func (a *Archiver) reportKnownFaults() {
 	packs, _ := a.knownPacks(new(Listing)) // the survey meets the same error
+	status := a.Status()
+	if !status.Tried && len(a.unfinished.open) > 0 {
+		status.Unfinished = errUploadsUnchecked
+		a.status.Store(&status)
+	}
 	if i := slices.IndexFunc(packs, func(p *pack) bool { return p.state == wrong }); i >= 0 {
-		a.report(&Status{Problems: []Problem{{WrongObject, fmt.Errorf("%s: %w", packs[i].Name, errWasWrong)}}})
+		problem := Problem{WrongObject, fmt.Errorf("%s: %w", packs[i].Name, errWasWrong)}
+		a.report(&Status{Problems: []Problem{problem}, Unfinished: status.Unfinished})
 	}
 }
 
@@ -98,6 +104,10 @@ func (a *Archiver) knownPacks(listing *Listing) ([]*pack, error) {
 			name = stored.Name
 			p = a.known[name]
 			if p == nil {
+				if tags, marked := strings.CutSuffix(stored.Tags, unfinishedMark); marked {
+					stored.Tags = tags
+					a.unfinished.require(stored.Object(segments.Envelope))
+				}
 				p = rememberedPack(stored)
 			}
 		}

@@ -50,6 +50,12 @@ type Bucket interface {
 	// DropOldVersions deletes those versions, and never the current one. It refuses if the object has been
 	// deleted, since the old versions are then its only copies. Don't Put the same object meanwhile.
 	DropOldVersions(ctx context.Context, name string) error
+	// Uploads lists the unfinished uploads of an object, or of all objects below a name that ends with a slash. MinIO
+	// shows none for such a folder. The error wraps ErrRefused if waiting won't help.
+	Uploads(ctx context.Context, name string) ([]Upload, error)
+	// Abort deletes an unfinished upload. It succeeds if the upload has ended already. If a Put is still writing it, that
+	// fails with ErrAborted. Errors are as for Uploads.
+	Abort(ctx context.Context, u Upload) error
 	// String returns the location, which contains no secret.
 	String() string
 }

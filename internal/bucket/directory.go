@@ -91,7 +91,29 @@ func (d *directory) put(name string, r io.Reader) error {
 		return err
 	}
 	defer temp.Remove()
-	f, err := os.OpenFile(filepath.Join(temp.Path, "object"), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o660)
+	err = d.putThrough(temp.Path, name, r)
+	if err == nil {
+		return nil
+	}
+	if _, statErr := os.Stat(temp.Path); errors.Is(statErr, fs.ErrNotExist) && d.present(context.Background()) == nil {
+		return fmt.Errorf("write %s: %w", d.path(name), ErrAborted)
+	}
+	return err
+}
+
+// putThrough writes an object below a temporary folder, and then moves it into place. The file has the object's name
+// there too, which tells Uploads whose it is.
+func (d *directory) putThrough(temp, name string, r io.Reader) error {
+	file := filepath.Join(temp, filepath.FromSlash(name))
+	root, err := os.OpenRoot(temp) // so that an aborted upload's folder isn't created again
+	if err != nil {
+		return err
+	}
+	err = root.MkdirAll(path.Dir(name), 0o700)
+	if err := errors.Join(err, root.Close()); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o660)
 	if err != nil {
 		return err
 	}

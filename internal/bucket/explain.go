@@ -28,6 +28,8 @@ var (
 	listingVersions = operation{"list the versions of", "s3:ListBucketVersions"}
 	dropping        = operation{"delete old versions of", "s3:DeleteObjectVersion, and on MinIO s3:DeleteObject"}
 	deleting        = operation{"delete", "s3:DeleteObjectVersion or s3:DeleteObject"}
+	listingUploads  = operation{"list the unfinished uploads of", "s3:ListBucketMultipartUploads"}
+	aborting        = operation{"abort an unfinished upload of", "s3:AbortMultipartUpload"}
 	readingRules    = operation{"read the lifecycle rules of", "s3:GetLifecycleConfiguration"}
 )
 
@@ -102,6 +104,8 @@ func (s *S3) hint(op operation, answer minio.ErrorResponse) (string, error) {
 	switch code := answer.Code; {
 	case code == "NoSuchKey" || code == "NoSuchVersion":
 		return "", fs.ErrNotExist
+	case code == minio.NoSuchUpload:
+		return ErrAborted.Error(), ErrAborted
 	case code == "NoSuchBucket":
 		return fmt.Sprintf("it has no bucket %q: create it, or correct the name or the endpoint", s.bucket), nil
 	case code == "InvalidAccessKeyId" || code == "SignatureDoesNotMatch" || code == "Unauthorized" || strings.Contains(code, "Token"):

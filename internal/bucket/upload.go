@@ -104,7 +104,7 @@ func (s *S3) putParts(ctx context.Context, key string, part []byte, rest *parts,
 	})
 }
 
-// abort ends an upload. If that fails, its parts stay invisible until a lifecycle rule removes them.
+// abort ends an upload. If that fails, its parts stay invisible until Abort or a lifecycle rule removes them.
 func (s *S3) abort(ctx context.Context, key, id string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 	defer cancel()

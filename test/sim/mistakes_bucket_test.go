@@ -169,3 +169,12 @@ func (m memoryBucket) OldVersions(ctx context.Context, name string) (n int, err 
 func (m memoryBucket) DropOldVersions(ctx context.Context, name string) error {
 	return m.requestOf(ctx, name, func(o *object) { o.older = nil })
 }
+
+// Uploads finds none, since Put is one request.
+func (m memoryBucket) Uploads(ctx context.Context, _ string) ([]bucket.Upload, error) {
+	return nil, m.request(ctx, func() error { return nil })
+}
+
+func (m memoryBucket) Abort(context.Context, bucket.Upload) error {
+	return errors.New("the archive has no uploads")
+}
