@@ -101,6 +101,7 @@ func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
 		}
 		items = append(items, more...)
 	}
+	s.warnOfMapping(ctx, from)
 	outcomes, err := s.record(ctx, from, items, false, s.rates)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -116,6 +117,10 @@ func (s *service) exportLogs(ctx context.Context, req *otlp.Request, workspace s
 	if err != nil {
 		return nil, err
 	}
+	if slices.ContainsFunc(records, func(r otlp.Result) bool { return r.HashedID }) && !mapsIDs(from) {
+		s.warnOfHashedIDs(ctx, "give each OTLP record a random log.record.uid")
+	}
+	s.warnOfMapping(ctx, from)
 	var first *api.Error
 	var warning string
 	rejected := 0

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 
 	"connectrpc.com/connect"
 	"connectrpc.com/grpchealth"
@@ -115,6 +116,8 @@ type service struct {
 	batches   turn
 	hookLog   logdedup.Filter
 	summaries summaries
+	// hashedIDs has the remedies that warnOfHashedIDs has logged.
+	hashedIDs sync.Map
 }
 
 // muxer is a ServeMux that lists its patterns.

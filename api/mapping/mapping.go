@@ -130,6 +130,13 @@ func (m *Mapping) ReadsFields() bool { return m.reads(".") }
 // ReadsHeaders reports whether the mapping needs an HTTP request.
 func (m *Mapping) ReadsHeaders() bool { return m.reads(headerPrefix) }
 
+// HashesIDs reports whether a delivery's records can get IDs that are hashes of their content. In a delivery, the value
+// place has a hash of the body.
+func (m *Mapping) HashesIDs() bool { return m.id == nil || m.IDReadsDigest() || m.id.reads(place) }
+
+// IDReadsDigest reports whether IDFrom has the value digest.
+func (m *Mapping) IDReadsDigest() bool { return m.id.reads(digest) }
+
 // ReadsSubject reports whether the mapping looks for a subject.
 func (m *Mapping) ReadsSubject() bool { return m.subject != nil }
 

@@ -39,6 +39,8 @@ const (
 type Result struct {
 	Event chain.Event
 	Err   error
+	// HashedID is set if the record has no ID of its own.
+	HashedID bool
 }
 
 // Events converts the records of a request, in order. It returns an error if the request is too large.
@@ -78,7 +80,7 @@ func Convert(req *Request, workspace, unnamed string) ([]Result, error) {
 					named.add(summary(new(chain.Event)), -1)
 					all.add(d, len(results))
 				}
-				results = append(results, Result{e, err})
+				results = append(results, Result{Event: e, Err: err, HashedID: e.ID == ""})
 				size += len(e.Payload)
 				if size > maxPayloads || len(results) > MaxBatch {
 					return nil, &api.Error{

@@ -20,6 +20,8 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
 	"github.com/exonode/exonode/cmd/exonode/internal/enrol"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/intake"
+	"github.com/exonode/exonode/server"
 )
 
 // The values of --via.
@@ -177,8 +179,25 @@ func (s *source) add(ctx context.Context, c *client.Client) error {
 		}
 		return err
 	}
+	if s.hashesIDs(files) && cli.ErasesNames(ctx, c.Reader) {
+		defer s.app.Note("warning: %s: %s", intake.HashedIDs, intake.HashedIDsRemedy)
+	}
 	defer s.warnOfZone(files)
 	return s.show(ctx, c, files)
+}
+
+// hashesIDs reports whether the source's settings derive IDs from content.
+func (s *source) hashesIDs(files *localFiles) bool {
+	hook, _, err := s.settings.Hook(s.Name, files.dir)
+	if err != nil {
+		return false
+	}
+	if s.Via != viaHook {
+		return hook.Mapping.IDReadsDigest()
+	}
+	signature, err := server.NewSignature(s.signature, server.Secret(s.secret))
+	usesSignedID := err == nil && signature.IDHeader() != "" && !s.settings.SetsID(hook, files.dir)
+	return hook.Mapping.HashesIDs() && !usesSignedID
 }
 
 // sender returns what the source needs from the cluster.

@@ -174,8 +174,7 @@ func (f *File) hook(name string, s Settings, used map[secretKey]secret) (server.
 	if err != nil {
 		return h, err
 	}
-	ownID := s.IDFrom != "" || cli.MappingFile(s.Spec, dir) != "" && h.Mapping.File().IDFrom != ""
-	if id := signature.Value().IDHeader(); id != "" && !ownID { // two messages can have the same body
+	if id := signature.Value().IDHeader(); id != "" && !s.SetsID(h, dir) { // two messages can have the same body
 		s.IDFrom = "header:" + id
 		h, _, err = s.Hook(name, dir)
 	}

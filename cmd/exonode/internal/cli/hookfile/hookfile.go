@@ -77,6 +77,11 @@ func (s Settings) Hook(name, dir string) (h server.Hook, signature string, err e
 	return h, cmp.Or(s.Signature, h.Mapping.Signature()), nil
 }
 
+// SetsID reports whether the user has set id-from, which then overrides a signed ID. h is the result of Hook.
+func (s Settings) SetsID(h server.Hook, dir string) bool {
+	return s.IDFrom != "" || cli.MappingFile(s.Spec, dir) != "" && h.Mapping.File().IDFrom != ""
+}
+
 // CheckSecrets returns an error if the hook lacks a file with a secret, or names one in vain. signature is the result
 // of Hook. needsToken is set if the node refuses callers without a token.
 func (s Settings) CheckSecrets(signature string, needsToken bool) error {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/gates"
 )
 
 // askPolicyFor is how long a preview waits for a cluster, which it doesn't need.
@@ -70,10 +69,5 @@ func erasesNames(ctx context.Context, a *cli.App) bool {
 		return false
 	}
 	defer c.Close()
-	inForce, err := c.Policy(ctx)
-	if err != nil {
-		return false
-	}
-	policy, err := gates.DecodePolicy([]byte(inForce.Document))
-	return err == nil && policy.ErasableNames
+	return cli.ErasesNames(ctx, c.Reader)
 }

@@ -62,6 +62,7 @@ type advice struct {
 	eachNote             string    // the note for an input that is one record with many objects
 	yearNote             sync.Once // for the note that the year of times was taken from the file
 	dateNote, misfitNote sync.Once // for the notes of a date that isn't read, and of a setting that doesn't fit a followed log
+	sawHashedID          bool      // see warnOfHashedID
 	refusals             int       // the number of printed refusals
 	hint                 string    // that of the last refusal
 	otherFlag            bool      // a hint advised another flag, so the same command won't do
@@ -253,7 +254,7 @@ func (r *linesRun) submit(ctx context.Context, in *eventInput, grows bool) error
 		return err
 	}
 	records := r.probeLocalKeys(pumping, r.records(remaining, grows))
-	_, err = r.c.Pump(pumping, r.events(records), client.PumpOptions{
+	_, err = r.c.Pump(pumping, r.events(pumping, records), client.PumpOptions{
 		Acked:      func(_ uint64, ack client.Ack, err error) error { return stop(r.acked(ctx, ack, err)) },
 		Checkpoint: func(done uint64) error { return stop(r.checkpoint(done)) },
 	})

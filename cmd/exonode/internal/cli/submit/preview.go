@@ -87,6 +87,9 @@ func preview(ctx context.Context, a *cli.App, flags submitFlags) error {
 	}
 	r.noteExports(ctx)
 	warnOfAddresses(ctx, a, f.first)
+	for i := range f.first {
+		r.warnOfHashedID(ctx, &f.first[i])
+	}
 	if madeUpIDs {
 		a.Note("records without an ID get other IDs in each run, unless you pass --run")
 	}

@@ -21,13 +21,14 @@ import (
 )
 
 // events yields the events of records, and notes where each begins.
-func (r *linesRun) events(records iter.Seq2[inputRecord, error]) iter.Seq2[chain.Event, error] {
+func (r *linesRun) events(ctx context.Context, records iter.Seq2[inputRecord, error]) iter.Seq2[chain.Event, error] {
 	return func(yield func(chain.Event, error) bool) {
 		for h, err := range records {
 			if err != nil {
 				yield(chain.Event{}, err)
 				return
 			}
+			r.warnOfHashedID(ctx, &h)
 			if !r.sendToPump(h, yield) {
 				return
 			}
