@@ -9,7 +9,9 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/health"
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/cluster/standby"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
@@ -65,6 +67,7 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 			s.ExpiryPaused = &jump
 		}
 	}
+	s.Recoveries = openRecoveries(o.store.view().Gates().Reviews())
 	s.Destinations = o.forwarder.Status()
 	s.UnusableFiles = o.unusableFiles()
 	s.Storage = o.condition.status()
@@ -80,6 +83,18 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 	s.Open = o.cfg.Exposed()
 	o.addBackupsTo(&s)
 	return s, nil
+}
+
+// openRecoveries reads no entry, so it never waits for the archive. A review's deadline counts from its chain.recover entry,
+// which is stamped just after the previous entry, unless that was in the future.
+func openRecoveries(reviews []*gates.Review) (list []nodeapi.OpenRecovery) {
+	for _, r := range reviews {
+		if r.Operation == catalog.KindChainRecover {
+			backTo := time.Unix(0, r.Deadline).Add(-gates.RecoveryReviewTime)
+			list = append(list, nodeapi.OpenRecovery{Sequence: r.Sequence, ReviewID: r.ID, BackTo: backTo})
+		}
+	}
+	return list
 }
 
 // memberList combines raft's configuration with gossip.

@@ -82,6 +82,15 @@ type Status struct {
 	BackupMissing bool     `json:"-"`
 	// Busiest has the workspaces with the most recent events, most first. AskMembers sets it.
 	Busiest []WorkspaceLoad `json:"-"`
+	// Recoveries has the restores and recoveries whose reviews are open, oldest first.
+	Recoveries []OpenRecovery `json:"-"`
+}
+
+// OpenRecovery is a restore or a recovery whose review is open. Its message in exonode.proto explains the fields.
+type OpenRecovery struct {
+	Sequence uint64
+	ReviewID string
+	BackTo   time.Time
 }
 
 // WorkspaceLoad is a workspace's number of events in about the last minute. Members send it to each other as JSON.
@@ -294,6 +303,9 @@ func StatusToProto(s Status) *exonodev1.StatusResponse {
 	}
 	for _, w := range s.Busiest {
 		p.BusiestWorkspaces = append(p.BusiestWorkspaces, &exonodev1.WorkspaceLoad{Workspace: w.Workspace, Events: w.Events})
+	}
+	for _, r := range s.Recoveries {
+		p.Recoveries = append(p.Recoveries, &exonodev1.OpenRecovery{Sequence: r.Sequence, ReviewId: r.ReviewID, BackTo: optionalTime(r.BackTo)})
 	}
 	if f := s.WebhookFailure; f != nil {
 		p.WebhookFailure = &exonodev1.WebhookFailure{Origin: f.Origin, Cause: f.Cause, Remedy: f.Remedy, Duration: durationpb.New(f.Duration)}

@@ -38,7 +38,7 @@ func TestStatusReachesClient(t *testing.T) {
 		// These stay in the node.
 		".Chain", ".Joined", ".Destinations.Sent", ".Destinations.Shortened", ".Destinations.Refused", ".Destinations.Failures",
 		// The command status reads these from the message.
-		".Busiest.Workspace", ".Busiest.Events",
+		".Busiest.Workspace", ".Busiest.Events", ".Recoveries.Sequence", ".Recoveries.ReviewID", ".Recoveries.BackTo",
 		// Package api/health reads these from the message.
 		".SnapshotProblem", ".Open", ".UnusableFiles", ".Destinations.FramingUnset", ".IncompatibleBuilds", ".OtherWarning",
 		".Members.Behind", ".Members.Crashes", ".OtherWarningCode", ".BlockingLoss.Description", ".BlockingLoss.ReadableFrom",

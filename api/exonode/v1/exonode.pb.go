@@ -3581,8 +3581,10 @@ type StatusResponse struct {
 	BackupMissing bool `protobuf:"varint,38,opt,name=backup_missing,json=backupMissing,proto3" json:"backup_missing,omitempty"`
 	// The three workspaces with the most recent events, as far as the caller may see them. It is set only with ask_members.
 	BusiestWorkspaces []*WorkspaceLoad `protobuf:"bytes,39,rep,name=busiest_workspaces,json=busiestWorkspaces,proto3" json:"busiest_workspaces,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The restores and recoveries whose reviews are open, oldest first.
+	Recoveries    []*OpenRecovery `protobuf:"bytes,40,rep,name=recoveries,proto3" json:"recoveries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -3888,6 +3890,77 @@ func (x *StatusResponse) GetBusiestWorkspaces() []*WorkspaceLoad {
 	return nil
 }
 
+func (x *StatusResponse) GetRecoveries() []*OpenRecovery {
+	if x != nil {
+		return x.Recoveries
+	}
+	return nil
+}
+
+// OpenRecovery is a restore or a recovery whose review is open.
+type OpenRecovery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its chain.recover entry.
+	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// The ID of its review.
+	ReviewId string `protobuf:"bytes,2,opt,name=review_id,json=reviewId,proto3" json:"review_id,omitempty"`
+	// The time to which the cluster went back. Later erasures, holds and lock-outs may be lost, and must be repeated.
+	BackTo        *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=back_to,json=backTo,proto3" json:"back_to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenRecovery) Reset() {
+	*x = OpenRecovery{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenRecovery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenRecovery) ProtoMessage() {}
+
+func (x *OpenRecovery) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenRecovery.ProtoReflect.Descriptor instead.
+func (*OpenRecovery) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *OpenRecovery) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *OpenRecovery) GetReviewId() string {
+	if x != nil {
+		return x.ReviewId
+	}
+	return ""
+}
+
+func (x *OpenRecovery) GetBackTo() *timestamppb.Timestamp {
+	if x != nil {
+		return x.BackTo
+	}
+	return nil
+}
+
 // WorkspaceLoad is a workspace's recent activity.
 type WorkspaceLoad struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3901,7 +3974,7 @@ type WorkspaceLoad struct {
 
 func (x *WorkspaceLoad) Reset() {
 	*x = WorkspaceLoad{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3913,7 +3986,7 @@ func (x *WorkspaceLoad) String() string {
 func (*WorkspaceLoad) ProtoMessage() {}
 
 func (x *WorkspaceLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3926,7 +3999,7 @@ func (x *WorkspaceLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkspaceLoad.ProtoReflect.Descriptor instead.
 func (*WorkspaceLoad) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WorkspaceLoad) GetWorkspace() string {
@@ -3962,7 +4035,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3974,7 +4047,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3987,7 +4060,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Backup) GetLocation() string {
@@ -4040,7 +4113,7 @@ type TimeJump struct {
 
 func (x *TimeJump) Reset() {
 	*x = TimeJump{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4052,7 +4125,7 @@ func (x *TimeJump) String() string {
 func (*TimeJump) ProtoMessage() {}
 
 func (x *TimeJump) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4065,7 +4138,7 @@ func (x *TimeJump) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeJump.ProtoReflect.Descriptor instead.
 func (*TimeJump) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TimeJump) GetSequence() uint64 {
@@ -4110,7 +4183,7 @@ type UnreadableSource struct {
 
 func (x *UnreadableSource) Reset() {
 	*x = UnreadableSource{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4122,7 +4195,7 @@ func (x *UnreadableSource) String() string {
 func (*UnreadableSource) ProtoMessage() {}
 
 func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4135,7 +4208,7 @@ func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableSource.ProtoReflect.Descriptor instead.
 func (*UnreadableSource) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *UnreadableSource) GetWorkspace() string {
@@ -4197,7 +4270,7 @@ type WebhookFailure struct {
 
 func (x *WebhookFailure) Reset() {
 	*x = WebhookFailure{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4209,7 +4282,7 @@ func (x *WebhookFailure) String() string {
 func (*WebhookFailure) ProtoMessage() {}
 
 func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4222,7 +4295,7 @@ func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookFailure.ProtoReflect.Descriptor instead.
 func (*WebhookFailure) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *WebhookFailure) GetOrigin() string {
@@ -4319,7 +4392,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4331,7 +4404,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4344,7 +4417,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StorageStatus) GetAt() *timestamppb.Timestamp {
@@ -4551,7 +4624,7 @@ type NodeRefusal struct {
 
 func (x *NodeRefusal) Reset() {
 	*x = NodeRefusal{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4563,7 +4636,7 @@ func (x *NodeRefusal) String() string {
 func (*NodeRefusal) ProtoMessage() {}
 
 func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4576,7 +4649,7 @@ func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRefusal.ProtoReflect.Descriptor instead.
 func (*NodeRefusal) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *NodeRefusal) GetNodeId() string {
@@ -4621,7 +4694,7 @@ type NodeBar struct {
 
 func (x *NodeBar) Reset() {
 	*x = NodeBar{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4633,7 +4706,7 @@ func (x *NodeBar) String() string {
 func (*NodeBar) ProtoMessage() {}
 
 func (x *NodeBar) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4646,7 +4719,7 @@ func (x *NodeBar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBar.ProtoReflect.Descriptor instead.
 func (*NodeBar) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NodeBar) GetAccuser() string {
@@ -4704,7 +4777,7 @@ type ChainSplit struct {
 
 func (x *ChainSplit) Reset() {
 	*x = ChainSplit{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4716,7 +4789,7 @@ func (x *ChainSplit) String() string {
 func (*ChainSplit) ProtoMessage() {}
 
 func (x *ChainSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4729,7 +4802,7 @@ func (x *ChainSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChainSplit.ProtoReflect.Descriptor instead.
 func (*ChainSplit) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ChainSplit) GetSequence() uint64 {
@@ -4759,7 +4832,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4771,7 +4844,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4784,7 +4857,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LogPosition) GetTerm() uint64 {
@@ -4818,7 +4891,7 @@ type NodeCopy struct {
 
 func (x *NodeCopy) Reset() {
 	*x = NodeCopy{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4830,7 +4903,7 @@ func (x *NodeCopy) String() string {
 func (*NodeCopy) ProtoMessage() {}
 
 func (x *NodeCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4843,7 +4916,7 @@ func (x *NodeCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCopy.ProtoReflect.Descriptor instead.
 func (*NodeCopy) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *NodeCopy) GetNodeId() string {
@@ -4899,7 +4972,7 @@ type DiskUsage struct {
 
 func (x *DiskUsage) Reset() {
 	*x = DiskUsage{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4911,7 +4984,7 @@ func (x *DiskUsage) String() string {
 func (*DiskUsage) ProtoMessage() {}
 
 func (x *DiskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4924,7 +4997,7 @@ func (x *DiskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsage.ProtoReflect.Descriptor instead.
 func (*DiskUsage) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DiskUsage) GetPlain() *Tier {
@@ -4996,7 +5069,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5008,7 +5081,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5021,7 +5094,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Tier) GetEntries() uint64 {
@@ -5052,7 +5125,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5064,7 +5137,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5077,7 +5150,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Growth) GetBytesPerDay() int64 {
@@ -5113,7 +5186,7 @@ type ArchiveStatus struct {
 
 func (x *ArchiveStatus) Reset() {
 	*x = ArchiveStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5125,7 +5198,7 @@ func (x *ArchiveStatus) String() string {
 func (*ArchiveStatus) ProtoMessage() {}
 
 func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5138,7 +5211,7 @@ func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveStatus.ProtoReflect.Descriptor instead.
 func (*ArchiveStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ArchiveStatus) GetLocation() string {
@@ -5193,7 +5266,7 @@ type RefillArchiveRequest struct {
 
 func (x *RefillArchiveRequest) Reset() {
 	*x = RefillArchiveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5205,7 +5278,7 @@ func (x *RefillArchiveRequest) String() string {
 func (*RefillArchiveRequest) ProtoMessage() {}
 
 func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5218,7 +5291,7 @@ func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveRequest.ProtoReflect.Descriptor instead.
 func (*RefillArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RefillArchiveRequest) GetRestoreErased() bool {
@@ -5264,7 +5337,7 @@ type RefillArchiveResponse struct {
 
 func (x *RefillArchiveResponse) Reset() {
 	*x = RefillArchiveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5276,7 +5349,7 @@ func (x *RefillArchiveResponse) String() string {
 func (*RefillArchiveResponse) ProtoMessage() {}
 
 func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5289,7 +5362,7 @@ func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveResponse.ProtoReflect.Descriptor instead.
 func (*RefillArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RefillArchiveResponse) GetEntries() uint64 {
@@ -5332,7 +5405,7 @@ type ArchiveFault struct {
 
 func (x *ArchiveFault) Reset() {
 	*x = ArchiveFault{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5344,7 +5417,7 @@ func (x *ArchiveFault) String() string {
 func (*ArchiveFault) ProtoMessage() {}
 
 func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5357,7 +5430,7 @@ func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveFault.ProtoReflect.Descriptor instead.
 func (*ArchiveFault) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ArchiveFault) GetFirst() uint64 {
@@ -5410,7 +5483,7 @@ type ArchiveProblem struct {
 
 func (x *ArchiveProblem) Reset() {
 	*x = ArchiveProblem{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5422,7 +5495,7 @@ func (x *ArchiveProblem) String() string {
 func (*ArchiveProblem) ProtoMessage() {}
 
 func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5435,7 +5508,7 @@ func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
 func (*ArchiveProblem) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ArchiveProblem) GetKind() string {
@@ -5490,7 +5563,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5502,7 +5575,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5515,7 +5588,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Destination) GetName() string {
@@ -5637,7 +5710,7 @@ type Joiner struct {
 
 func (x *Joiner) Reset() {
 	*x = Joiner{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5649,7 +5722,7 @@ func (x *Joiner) String() string {
 func (*Joiner) ProtoMessage() {}
 
 func (x *Joiner) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5662,7 +5735,7 @@ func (x *Joiner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Joiner.ProtoReflect.Descriptor instead.
 func (*Joiner) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Joiner) GetNodeId() string {
@@ -5720,7 +5793,7 @@ type BlockingLoss struct {
 
 func (x *BlockingLoss) Reset() {
 	*x = BlockingLoss{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5732,7 +5805,7 @@ func (x *BlockingLoss) String() string {
 func (*BlockingLoss) ProtoMessage() {}
 
 func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5745,7 +5818,7 @@ func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockingLoss.ProtoReflect.Descriptor instead.
 func (*BlockingLoss) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *BlockingLoss) GetDescription() string {
@@ -5775,7 +5848,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5787,7 +5860,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5800,7 +5873,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -5841,7 +5914,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5853,7 +5926,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5866,7 +5939,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -5931,7 +6004,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5943,7 +6016,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5956,7 +6029,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -6026,7 +6099,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6038,7 +6111,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6051,7 +6124,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Member) GetNodeId() string {
@@ -6221,7 +6294,7 @@ type StandbyLag struct {
 
 func (x *StandbyLag) Reset() {
 	*x = StandbyLag{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6233,7 +6306,7 @@ func (x *StandbyLag) String() string {
 func (*StandbyLag) ProtoMessage() {}
 
 func (x *StandbyLag) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6246,7 +6319,7 @@ func (x *StandbyLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyLag.ProtoReflect.Descriptor instead.
 func (*StandbyLag) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StandbyLag) GetEntries() uint64 {
@@ -6272,7 +6345,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6284,7 +6357,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6297,7 +6370,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -6311,7 +6384,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6323,7 +6396,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6336,7 +6409,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -6357,7 +6430,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6369,7 +6442,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6382,7 +6455,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -6401,7 +6474,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6413,7 +6486,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6426,7 +6499,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -6440,7 +6513,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6452,7 +6525,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6465,7 +6538,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -6484,7 +6557,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6496,7 +6569,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6509,7 +6582,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -6523,7 +6596,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6535,7 +6608,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6548,7 +6621,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -6567,7 +6640,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6579,7 +6652,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6592,7 +6665,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
 }
 
 // PromoteRequest asks to make a standby a voter.
@@ -6606,7 +6679,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6618,7 +6691,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6631,7 +6704,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *PromoteRequest) GetNodeId() string {
@@ -6650,7 +6723,7 @@ type PromoteResponse struct {
 
 func (x *PromoteResponse) Reset() {
 	*x = PromoteResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6662,7 +6735,7 @@ func (x *PromoteResponse) String() string {
 func (*PromoteResponse) ProtoMessage() {}
 
 func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6675,7 +6748,7 @@ func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteResponse.ProtoReflect.Descriptor instead.
 func (*PromoteResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -6687,7 +6760,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6699,7 +6772,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6712,7 +6785,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -6726,7 +6799,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6738,7 +6811,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6751,7 +6824,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -6772,7 +6845,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6784,7 +6857,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6797,7 +6870,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -6819,7 +6892,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6831,7 +6904,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6844,7 +6917,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -6877,7 +6950,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6889,7 +6962,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6902,7 +6975,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Kind) GetName() string {
@@ -6965,7 +7038,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6977,7 +7050,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6990,7 +7063,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -7013,7 +7086,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7025,7 +7098,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7038,7 +7111,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -7067,7 +7140,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7079,7 +7152,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7092,7 +7165,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -7113,7 +7186,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7125,7 +7198,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7138,7 +7211,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -7161,7 +7234,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7173,7 +7246,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7186,7 +7259,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -7214,7 +7287,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7226,7 +7299,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7239,7 +7312,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -7505,7 +7578,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\xf8\r\n" +
+	"askMembers\"\xb2\x0e\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -7549,10 +7622,17 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\alimited\x18\x1f \x01(\bR\alimited\x12,\n" +
 	"\abackups\x18% \x03(\v2\x12.exonode.v1.BackupR\abackups\x12%\n" +
 	"\x0ebackup_missing\x18& \x01(\bR\rbackupMissing\x12H\n" +
-	"\x12busiest_workspaces\x18' \x03(\v2\x19.exonode.v1.WorkspaceLoadR\x11busiestWorkspaces\x1aE\n" +
+	"\x12busiest_workspaces\x18' \x03(\v2\x19.exonode.v1.WorkspaceLoadR\x11busiestWorkspaces\x128\n" +
+	"\n" +
+	"recoveries\x18( \x03(\v2\x18.exonode.v1.OpenRecoveryR\n" +
+	"recoveries\x1aE\n" +
 	"\x17IncompatibleBuildsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"E\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +
+	"\fOpenRecovery\x12\x1a\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1b\n" +
+	"\treview_id\x18\x02 \x01(\tR\breviewId\x123\n" +
+	"\aback_to\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06backTo\"E\n" +
 	"\rWorkspaceLoad\x12\x1c\n" +
 	"\tworkspace\x18\x01 \x01(\tR\tworkspace\x12\x16\n" +
 	"\x06events\x18\x02 \x01(\x04R\x06events\"\xb6\x01\n" +
@@ -7874,7 +7954,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -7920,64 +8000,65 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*GetTrustPolicyResponse)(nil),      // 41: exonode.v1.GetTrustPolicyResponse
 	(*StatusRequest)(nil),               // 42: exonode.v1.StatusRequest
 	(*StatusResponse)(nil),              // 43: exonode.v1.StatusResponse
-	(*WorkspaceLoad)(nil),               // 44: exonode.v1.WorkspaceLoad
-	(*Backup)(nil),                      // 45: exonode.v1.Backup
-	(*TimeJump)(nil),                    // 46: exonode.v1.TimeJump
-	(*UnreadableSource)(nil),            // 47: exonode.v1.UnreadableSource
-	(*WebhookFailure)(nil),              // 48: exonode.v1.WebhookFailure
-	(*StorageStatus)(nil),               // 49: exonode.v1.StorageStatus
-	(*NodeRefusal)(nil),                 // 50: exonode.v1.NodeRefusal
-	(*NodeBar)(nil),                     // 51: exonode.v1.NodeBar
-	(*ChainSplit)(nil),                  // 52: exonode.v1.ChainSplit
-	(*LogPosition)(nil),                 // 53: exonode.v1.LogPosition
-	(*NodeCopy)(nil),                    // 54: exonode.v1.NodeCopy
-	(*DiskUsage)(nil),                   // 55: exonode.v1.DiskUsage
-	(*Tier)(nil),                        // 56: exonode.v1.Tier
-	(*Growth)(nil),                      // 57: exonode.v1.Growth
-	(*ArchiveStatus)(nil),               // 58: exonode.v1.ArchiveStatus
-	(*RefillArchiveRequest)(nil),        // 59: exonode.v1.RefillArchiveRequest
-	(*RefillArchiveResponse)(nil),       // 60: exonode.v1.RefillArchiveResponse
-	(*ArchiveFault)(nil),                // 61: exonode.v1.ArchiveFault
-	(*ArchiveProblem)(nil),              // 62: exonode.v1.ArchiveProblem
-	(*Destination)(nil),                 // 63: exonode.v1.Destination
-	(*Joiner)(nil),                      // 64: exonode.v1.Joiner
-	(*BlockingLoss)(nil),                // 65: exonode.v1.BlockingLoss
-	(*ForgottenToken)(nil),              // 66: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 67: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 68: exonode.v1.Progress
-	(*Member)(nil),                      // 69: exonode.v1.Member
-	(*StandbyLag)(nil),                  // 70: exonode.v1.StandbyLag
-	(*MembersRequest)(nil),              // 71: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 72: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 73: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 74: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 75: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 76: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 77: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 78: exonode.v1.TransferResponse
-	(*PromoteRequest)(nil),              // 79: exonode.v1.PromoteRequest
-	(*PromoteResponse)(nil),             // 80: exonode.v1.PromoteResponse
-	(*RotateLogKeyRequest)(nil),         // 81: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 82: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 83: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 84: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 85: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 86: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 87: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 88: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 89: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 90: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 91: exonode.v1.RetireKindResponse
-	nil,                                 // 92: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 93: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 94: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 95: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 96: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 97: google.protobuf.Duration
+	(*OpenRecovery)(nil),                // 44: exonode.v1.OpenRecovery
+	(*WorkspaceLoad)(nil),               // 45: exonode.v1.WorkspaceLoad
+	(*Backup)(nil),                      // 46: exonode.v1.Backup
+	(*TimeJump)(nil),                    // 47: exonode.v1.TimeJump
+	(*UnreadableSource)(nil),            // 48: exonode.v1.UnreadableSource
+	(*WebhookFailure)(nil),              // 49: exonode.v1.WebhookFailure
+	(*StorageStatus)(nil),               // 50: exonode.v1.StorageStatus
+	(*NodeRefusal)(nil),                 // 51: exonode.v1.NodeRefusal
+	(*NodeBar)(nil),                     // 52: exonode.v1.NodeBar
+	(*ChainSplit)(nil),                  // 53: exonode.v1.ChainSplit
+	(*LogPosition)(nil),                 // 54: exonode.v1.LogPosition
+	(*NodeCopy)(nil),                    // 55: exonode.v1.NodeCopy
+	(*DiskUsage)(nil),                   // 56: exonode.v1.DiskUsage
+	(*Tier)(nil),                        // 57: exonode.v1.Tier
+	(*Growth)(nil),                      // 58: exonode.v1.Growth
+	(*ArchiveStatus)(nil),               // 59: exonode.v1.ArchiveStatus
+	(*RefillArchiveRequest)(nil),        // 60: exonode.v1.RefillArchiveRequest
+	(*RefillArchiveResponse)(nil),       // 61: exonode.v1.RefillArchiveResponse
+	(*ArchiveFault)(nil),                // 62: exonode.v1.ArchiveFault
+	(*ArchiveProblem)(nil),              // 63: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 64: exonode.v1.Destination
+	(*Joiner)(nil),                      // 65: exonode.v1.Joiner
+	(*BlockingLoss)(nil),                // 66: exonode.v1.BlockingLoss
+	(*ForgottenToken)(nil),              // 67: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 68: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 69: exonode.v1.Progress
+	(*Member)(nil),                      // 70: exonode.v1.Member
+	(*StandbyLag)(nil),                  // 71: exonode.v1.StandbyLag
+	(*MembersRequest)(nil),              // 72: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 73: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 74: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 75: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 76: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 77: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 78: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 79: exonode.v1.TransferResponse
+	(*PromoteRequest)(nil),              // 80: exonode.v1.PromoteRequest
+	(*PromoteResponse)(nil),             // 81: exonode.v1.PromoteResponse
+	(*RotateLogKeyRequest)(nil),         // 82: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 83: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 84: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 85: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 86: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 87: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 88: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 89: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 90: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 91: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 92: exonode.v1.RetireKindResponse
+	nil,                                 // 93: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 94: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 95: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 96: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 97: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 98: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	92,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	93,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -7989,7 +8070,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	96,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	97,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -8003,17 +8084,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	96,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	96,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	96,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	96,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	97,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	97,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	97,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	97,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	97,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	98,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -8021,117 +8102,119 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	68,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	96,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	69,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	67,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	97,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	66,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	47,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
-	63,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
-	49,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
-	48,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
-	46,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	93,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	64,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
-	65,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
-	45,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
-	44,  // 60: exonode.v1.StatusResponse.busiest_workspaces:type_name -> exonode.v1.WorkspaceLoad
-	97,  // 61: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
-	97,  // 62: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
-	96,  // 63: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	96,  // 64: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	97,  // 65: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	96,  // 66: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	96,  // 67: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	68,  // 68: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	96,  // 69: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	96,  // 70: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	96,  // 71: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	97,  // 72: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	55,  // 73: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	54,  // 74: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
-	50,  // 75: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
-	51,  // 76: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
-	96,  // 77: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
-	52,  // 78: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
-	53,  // 79: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
-	56,  // 80: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	56,  // 81: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	56,  // 82: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	57,  // 83: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	58,  // 84: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	62,  // 85: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	61,  // 86: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
-	17,  // 87: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
-	61,  // 88: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
-	97,  // 89: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	96,  // 90: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	94,  // 91: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	95,  // 92: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 93: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	97,  // 94: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	49,  // 95: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	97,  // 96: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
-	70,  // 97: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
-	69,  // 98: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	49,  // 99: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	85,  // 100: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	85,  // 101: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 102: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 103: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 104: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 105: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 106: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 107: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 108: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 109: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 110: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 111: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 112: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 113: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 114: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 115: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	71,  // 116: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	73,  // 117: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	75,  // 118: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	77,  // 119: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	79,  // 120: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
-	81,  // 121: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	83,  // 122: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	59,  // 123: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	86,  // 124: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	88,  // 125: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	90,  // 126: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 127: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 128: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 129: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 130: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 131: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 132: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 133: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 134: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 135: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 136: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 137: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 138: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 139: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	72,  // 140: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	74,  // 141: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	76,  // 142: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	78,  // 143: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	80,  // 144: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
-	82,  // 145: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	84,  // 146: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	60,  // 147: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	87,  // 148: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	89,  // 149: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	91,  // 150: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	127, // [127:151] is the sub-list for method output_type
-	103, // [103:127] is the sub-list for method input_type
-	103, // [103:103] is the sub-list for extension type_name
-	103, // [103:103] is the sub-list for extension extendee
-	0,   // [0:103] is the sub-list for field type_name
+	69,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	97,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	70,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	68,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	98,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	67,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	48,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
+	64,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	50,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
+	49,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
+	47,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
+	94,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	65,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
+	66,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
+	46,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
+	45,  // 60: exonode.v1.StatusResponse.busiest_workspaces:type_name -> exonode.v1.WorkspaceLoad
+	44,  // 61: exonode.v1.StatusResponse.recoveries:type_name -> exonode.v1.OpenRecovery
+	97,  // 62: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
+	98,  // 63: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
+	98,  // 64: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
+	97,  // 65: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	97,  // 66: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	98,  // 67: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	97,  // 68: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	97,  // 69: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	69,  // 70: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	97,  // 71: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	97,  // 72: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	97,  // 73: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	98,  // 74: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	56,  // 75: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	55,  // 76: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
+	51,  // 77: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
+	52,  // 78: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
+	97,  // 79: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
+	53,  // 80: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
+	54,  // 81: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
+	57,  // 82: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	57,  // 83: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	57,  // 84: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	58,  // 85: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	59,  // 86: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	63,  // 87: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	62,  // 88: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	17,  // 89: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
+	62,  // 90: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
+	98,  // 91: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	97,  // 92: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	95,  // 93: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	96,  // 94: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 95: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	98,  // 96: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	50,  // 97: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	98,  // 98: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
+	71,  // 99: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
+	70,  // 100: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	50,  // 101: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	86,  // 102: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	86,  // 103: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 104: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 105: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 106: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 107: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 108: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 109: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 110: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 111: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 112: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 113: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 114: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 115: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 116: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 117: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	72,  // 118: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	74,  // 119: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	76,  // 120: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	78,  // 121: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	80,  // 122: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
+	82,  // 123: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	84,  // 124: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	60,  // 125: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	87,  // 126: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	89,  // 127: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	91,  // 128: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 129: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 130: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 131: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 132: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 133: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 134: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 135: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 136: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 137: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 138: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 139: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 140: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 141: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	73,  // 142: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	75,  // 143: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	77,  // 144: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	79,  // 145: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	81,  // 146: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
+	83,  // 147: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	85,  // 148: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	61,  // 149: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	88,  // 150: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	90,  // 151: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	92,  // 152: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	129, // [129:153] is the sub-list for method output_type
+	105, // [105:129] is the sub-list for method input_type
+	105, // [105:105] is the sub-list for extension type_name
+	105, // [105:105] is the sub-list for extension extendee
+	0,   // [0:105] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -8154,7 +8237,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   91,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -24,6 +24,7 @@ import { ApiError, request } from "./request.js";
  * @property {{finalSize?: string, finalAt?: string, cosigned?: number, witnessedSize?: string}} [checkpoint]
  * @property {{age: string, entries?: string}[]} [backups]
  * @property {{workspace: string, events: string}[]} [busiestWorkspaces]
+ * @property {{sequence: string, backTo: string}[]} [recoveries]
  *
  * @typedef {object} Me  As in exonode.v1.WhoAmIResponse.
  * @property {{name: string, grants?: {role: string, scope?: string}[], teams?: string[], keys?: {id: string, publicKey: string, revoked?: boolean}[]}} principal

@@ -15,6 +15,7 @@ import { erasureTable, readErasures, rests } from "./records-erasures.js";
 import { covered, extendDialog, heldEntriesDialog, holdDialog, releaseDialog } from "./records-hold.js";
 import { periodDialog, removalDialog, resumeDialog } from "./records-period.js";
 import { failedRequests, requestLine, waitingRequests } from "./records-requests.js";
+import { restoredBanner } from "./records-restored.js";
 
 /** The kinds of the acts that change this view. Counting is costly, so it loads again only after one of them. */
 const acts = [...retentionActs, "chain.erase", "chain.erase.end", "chain.expire", "chain.expire.resume", "chain.loss"];
@@ -101,6 +102,7 @@ export function show(root, _route, signal) {
 			headline,
 			h("p", null, "Expiry and erasure delete an event's payload, unless a hold covers it. The entry's header stays for ever."),
 		),
+		restoredBanner(signal),
 		waiting,
 		...parts.map((p) => p.element),
 		failed.element,

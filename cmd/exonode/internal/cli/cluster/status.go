@@ -48,6 +48,7 @@ type clusterView struct {
 	Destinations []destinationView `json:"destinations,omitempty"`
 	Backups      []reportedBackup  `json:"backups,omitempty"`
 	Busiest      []busyWorkspace   `json:"busiest_workspaces,omitempty"`
+	Recoveries   []openRecovery    `json:"recoveries,omitempty"`
 	// Clusters is set if the addresses reach several clusters, and has each one's own view. Health then says that, and
 	// the other fields are those of the first cluster.
 	Clusters []*clusterView `json:"clusters,omitempty"`
@@ -316,6 +317,7 @@ func newClusterView(all []answer) *clusterView {
 	v.Destinations = newDestinationViews(cmp.Or(own[best.Leader], best).Destinations, own)
 	v.Backups = reportedBackups(shown.Answer.Status)
 	v.Busiest = busiestWorkspaces(shown.Answer.Status)
+	v.Recoveries = openRecoveries(shown.Answer.Status)
 	if s.CatchUp != nil {
 		v.CatchUp = &catchUpView{s.CatchUp.Have, s.CatchUp.Want}
 	}
@@ -378,6 +380,7 @@ func (v *clusterView) print(p *cli.Page) {
 	for _, problem := range v.Health.Problems {
 		printProblem(p, problem)
 	}
+	v.printRecoveries(p)
 	leader := "unknown"
 	for _, m := range v.Members {
 		if v.Leader != "" && m.ID == v.Leader {
