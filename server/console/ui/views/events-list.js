@@ -7,7 +7,7 @@ import { pages } from "../entries.js";
 import { number, plural, sentence } from "../format.js";
 import { session } from "../session.js";
 import { advice, failure, loading, state } from "../states.js";
-import { clockOf } from "./events-period.js";
+import { clockOf, importedHint } from "./events-period.js";
 import { rows } from "./events-row.js";
 
 const pageRows = 100;
@@ -147,6 +147,7 @@ export function entryList(scroller, params, filter, signal, onpause, onpartial) 
 			? state(
 					partial ? "No entry that you may see matches" : "No entry matches",
 					"Fields must match exactly, except names and the payload's text. New matches appear here.",
+					importedHint(params),
 					clear,
 				)
 			: state(partial ? "There are no events that you may see yet" : "There are no events yet", first);

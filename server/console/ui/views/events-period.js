@@ -79,3 +79,21 @@ export function periodChoices(root, search, change, edit) {
 	);
 	show();
 }
+
+/**
+ * Explains an empty period by the time of recording, and links to the same period by the events' own times.
+ * @param {URLSearchParams} search
+ */
+export function importedHint(search) {
+	const [from, to] = bounds.recorded.map((name) => search.get(name) ?? "");
+	if (clockOf(search) !== "recorded" || !to) return null;
+	const values = period(search, from, to, "", "event");
+	const kept = [...search].filter(([name]) => !(name in values));
+	const other = new URLSearchParams([...kept, ...Object.entries(values).filter(([, value]) => value)]);
+	return h(
+		"p",
+		null,
+		"Like an audit report, this period goes by when entries were recorded. Imported events count on the day of the import. ",
+		h("a", { href: `#events?${other}` }, "Search by when they happened"),
+	);
+}

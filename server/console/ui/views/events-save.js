@@ -101,6 +101,7 @@ function howToCheck({ complete, time_from, time_to }) {
 	return h(
 		"p",
 		null,
+		time_to && "Imported events count on the day of the import. To select them by when they happened, use Extract. ",
 		`The extract has all of the workspace's events ${period}, whatever your other filters. To check it offline, fill in what you expect:`,
 		h("br"),
 		h("code", null, `${verify} --trust FILE --expect-workspace NAME${start} --expect-to END --expect-kept PERIOD`),

@@ -51,7 +51,8 @@ Without --payloads, the report has the whole chain, with the payloads of all ent
 
 A date means midnight in UTC. For another time zone, write a time with its offset, such as
 2026-10-01T00:00+02:00. The period ends just before --to. An entry belongs to the period
-if it was committed during the period.
+if it was committed during the period. So imported events belong to the day of the import.
+To select them by their own times, use "exonode export --from-event-time".
 
 With --sample 25, the report shows 25 entries of each type of change in full, with their
 receipts. Approved changes are sampled separately, and so are emergencies. The choice of
@@ -187,6 +188,10 @@ func writeReport(ctx context.Context, a *cli.App, r *reporting, p evidence.Param
 		plural.Of(report.Exceptions, "exception"), out.From, out.To, contents, filepath.Join(r.out, "report.md"))
 }
 
+// importedHint explains why a period has none of the events that were imported for it.
+const importedHint = "periods go by commit time, so for imported events, choose the days of the import, " +
+	"or run `exonode export --from-event-time TIME --to-event-time TIME --out FILE`"
+
 // reportFailed gives a report's errors their codes and hints.
 func reportFailed(err error) error {
 	var bad *chain.BadEntryError
@@ -197,7 +202,7 @@ func reportFailed(err error) error {
 	case errors.As(err, &bad), cli.Is[*evidence.Difference](err):
 		return cli.Failf(cli.CodeNotVerified, "run `exonode verify` for details, and get the chain from another source", "the chain does not verify, so there is no report: %w", err)
 	case errors.Is(err, evidence.ErrEmpty):
-		return cli.Misuse(cli.CodeUsage, "check the dates and their time zone; an entry counts for the time at which the cluster recorded it, and not for its event's own time", err)
+		return cli.Misuse(cli.CodeUsage, "check the dates and their time zone; "+importedHint, err)
 	case errors.Is(err, evidence.ErrPartial):
 		return cli.Misuse(cli.CodeExport, "export the chain again without --from", err)
 	}

@@ -110,7 +110,7 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 // showExtract prints the result of an export that wrote an extract.
 func showExtract(a *cli.App, file string, r *extract.Result, doubts cli.Doubts, began time.Time) error {
 	if r.Entries == 0 && r.Tallied {
-		a.Note("warning: the workspace has no entries in this period; if you expected some, check its name")
+		a.Note("warning: the workspace has no entries in this period; if you expected some, check its name; %s", importedHint)
 	} else if r.Entries == 0 {
 		a.Note("warning: no entry matches, so the extract is empty; check the filters with `exonode list`")
 	}
