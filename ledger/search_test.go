@@ -146,6 +146,18 @@ type intervals struct {
 func (v intervals) Together(first, last int64) bool { return first/v.length == last/v.length }
 func (v intervals) Add(time int64, n uint64)        { v.counts[time/v.length] += n }
 
+// byName counts kinds and workspaces.
+type byName map[string]uint64
+
+func (byName) Wanted() bool                         { return true }
+func (b byName) AddKind(name []byte, n uint64)      { b["kind "+string(name)] += n }
+func (b byName) AddWorkspace(name []byte, n uint64) { b["workspace "+string(name)] += n }
+
+func (b byName) add(h *chain.Header) {
+	b.AddKind([]byte(h.Kind), 1)
+	b.AddWorkspace([]byte(h.Workspace), 1)
+}
+
 // admits shows a third of the tenants, and the permits for them. It is unsure about some entries.
 func admits(t *seek.Topic) seek.Answer {
 	switch workspace := cmp.Or(t.Operation, t.Entry).Workspace; {
@@ -200,6 +212,8 @@ func (c *searched) check(t *testing.T, s *Store, scans int) {
 		length := []int64{1e5, 1e7, 1 << 39, 1 << 50}[c.rng.IntN(4)]
 		counted, expected := intervals{length, map[int64]uint64{}}, intervals{length, map[int64]uint64{}}
 		q.Counter, q.EventClock = counted, c.rng.IntN(2) == 0
+		names, wantNames := byName{}, byName{}
+		q.Names = names
 		timeOf := func(seq uint64) int64 {
 			if q.EventClock {
 				return c.headers[seq].EventTime()
@@ -208,6 +222,7 @@ func (c *searched) check(t *testing.T, s *Store, scans int) {
 		}
 		for _, seq := range want {
 			expected.Add(timeOf(seq), 1)
+			wantNames.add(&c.headers[seq])
 		}
 		// Each search ends at its first entry, so the counter must not run ahead.
 		for rest, more := q, true; more; {
@@ -216,6 +231,7 @@ func (c *searched) check(t *testing.T, s *Store, scans int) {
 				ok(t, err)
 				if admitted(rec.Sequence) {
 					counted.Add(timeOf(rec.Sequence), 1)
+					names.add(&c.headers[rec.Sequence])
 				}
 				if more = rec.Sequence%50 == 0; more && q.Reverse {
 					rest.To = rec.Sequence
@@ -225,6 +241,9 @@ func (c *searched) check(t *testing.T, s *Store, scans int) {
 					break
 				}
 			}
+		}
+		if !maps.Equal(names, wantNames) {
+			t.Fatalf("%+v counts %v, want %v", q, names, wantNames)
 		}
 		if !maps.Equal(counted.counts, expected.counts) {
 			t.Fatalf("%+v counts %d, want %d", q, counted.counts, expected.counts)

@@ -29,6 +29,7 @@ var intervals = []int64{1, 5, 10, 30, 60, 300, 600, 1800, 3600, 3 * 3600, 6 * 36
 type histogramJSON struct {
 	IntervalSeconds int64        `json:"interval_seconds"`
 	Buckets         []bucketJSON `json:"buckets"`
+	Top             *topJSON     `json:"top,omitempty"`
 	// From and To are the sequences that were searched. To is exclusive.
 	From      uint64   `json:"from"`
 	To        uint64   `json:"to"`
@@ -56,6 +57,9 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 	list := listing{reverse: true}
 	list.from, list.to = q.sequences()
 	h := histogram{origin: firstMonday - q.offset("utc_offset"), events: q.eventClock("clock"), counts: make(map[int64]uint64)}
+	if q.bool("top") {
+		h.top = newTopCounter()
+	}
 	if err := q.done(); err != nil {
 		return nil, err
 	}
@@ -85,7 +89,7 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 	}
 	p.doubts.hint(search.hints(len(h.counts) > 0)...)
 	return histogramJSON{
-		IntervalSeconds: intervals[h.level], Buckets: h.buckets(), From: p.rest.to, To: all.to, ChainSize: size,
+		IntervalSeconds: intervals[h.level], Buckets: h.buckets(), Top: h.top.result(), From: p.rest.to, To: all.to, ChainSize: size,
 		Complete: p.rest.size() == 0, Partial: !v.covers(search.filter), Notice: p.notice(began, all.size()),
 		Undecided: p.doubts.undecided, Hints: p.doubts.hints,
 	}, nil
@@ -127,6 +131,8 @@ type histogram struct {
 	// waiting is the number of times that counts doesn't have yet. They are in the bucket that began at recent.
 	waiting uint64
 	recent  int64
+	// top is nil unless the caller wants counts by kind and workspace.
+	top *topCounter
 }
 
 func (h *histogram) start(t int64) int64 {
@@ -143,6 +149,9 @@ func (h *histogram) add(r *chain.Record) error {
 		header.Time = header.EventTime()
 	}
 	h.Add(header.Time, 1)
+	if h.top != nil {
+		h.top.addEntry(header.Kind, header.Workspace)
+	}
 	return nil
 }
 

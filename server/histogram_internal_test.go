@@ -110,3 +110,37 @@ func TestHistogramHidesMatches(t *testing.T) {
 		}
 	})
 }
+
+func TestTopIsBounded(t *testing.T) {
+	c := newTopCounter()
+	for i := range 10_000 {
+		c.addEntry("a.b", strconv.Itoa(i))
+	}
+	c.addEntry("a.b", "9999")
+	if top := c.result(); !top.Complete || len(top.Workspaces) != maxTop || top.Workspaces[0] != (nameCountJSON{"9999", 2}) {
+		t.Errorf("10,000 workspaces: %+v", top)
+	}
+	for i := range 2 * maxTopNames {
+		c.addEntry("a.b", strconv.Itoa(i))
+	}
+	if c.result().Complete || c.Wanted() || len(c.workspaces) > maxTopNames {
+		t.Errorf("it goes on with %d workspaces", len(c.workspaces))
+	}
+}
+
+func TestTopEndsInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTopCounter()
+		time.Sleep(pageTime)
+		if !c.Wanted() {
+			t.Error("it skips the first matches")
+		}
+		time.Sleep(topTime + 1)
+		if !c.result().Complete {
+			t.Error("it is incomplete, but has skipped nothing")
+		}
+		if c.Wanted() || c.result().Complete {
+			t.Error("it goes on after its time")
+		}
+	})
+}

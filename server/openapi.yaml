@@ -757,6 +757,7 @@ paths:
         - {name: from, in: query, allowEmptyValue: true, description: The first sequence., schema: {$ref: '#/components/schemas/Position'}}
         - {name: to, in: query, allowEmptyValue: true, description: The sequence after the last one. 0 is the end of the chain., schema: {$ref: '#/components/schemas/Position'}}
         - {name: clock, in: query, allowEmptyValue: true, description: "The time to count by: that of the entry, or that at which its event happened.", schema: {type: string, enum: [entry, event], default: entry}}
+        - {name: top, in: query, allowEmptyValue: true, description: Also count the matches by kind and by workspace., schema: {type: boolean}}
         - {name: utc_offset, in: query, allowEmptyValue: true, description: "The time zone in which days begin, in seconds east of UTC.", schema: {type: integer, minimum: -86400, maximum: 86400}, example: 3600}
         - {$ref: '#/components/parameters/Consistency'}
         - {$ref: '#/components/parameters/AtLeast'}
@@ -2279,6 +2280,7 @@ components:
       properties:
         interval_seconds: {type: integer, minimum: 1, description: The length of each bucket. The node chooses it so that 72 buckets cover the matches.}
         buckets: {type: array, description: "The buckets with matches, oldest first.", items: {$ref: '#/components/schemas/Bucket'}}
+        top: {$ref: '#/components/schemas/Top'}
         from: {$ref: '#/components/schemas/Count', description: The first sequence that was searched.}
         to: {$ref: '#/components/schemas/Count', description: The sequence after the last one that was searched.}
         chain_size: {$ref: '#/components/schemas/Count'}
@@ -2292,6 +2294,20 @@ components:
       required: [start, count]
       properties:
         start: {$ref: '#/components/schemas/Time'}
+        count: {$ref: '#/components/schemas/Count'}
+    Top:
+      type: object
+      description: The most frequent kinds and workspaces among a histogram's matches, most first.
+      required: [kinds, workspaces, complete]
+      properties:
+        kinds: {type: array, maxItems: 50, items: {$ref: '#/components/schemas/NameCount'}}
+        workspaces: {type: array, maxItems: 50, items: {$ref: '#/components/schemas/NameCount'}}
+        complete: {type: boolean, description: "If it is false, these counts cover only the newest of the response's matches."}
+    NameCount:
+      type: object
+      required: [name, count]
+      properties:
+        name: {type: string}
         count: {$ref: '#/components/schemas/Count'}
     WatchEvent:
       type: object

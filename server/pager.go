@@ -161,6 +161,9 @@ func (p *pager) query(ctx context.Context, entries sequences) seek.Query {
 	if p.count != nil && !p.search.readsPayloads() {
 		q.Counter = p.count
 		q.EventClock = p.count.events
+		if p.count.top != nil {
+			q.Names = p.count.top
+		}
 	}
 	return q
 }

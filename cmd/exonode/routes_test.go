@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"regexp"
@@ -188,16 +189,26 @@ func agree(ts *testscript.TestScript, _ bool, args []string) {
 		}
 		for _, own := range []string{"", "&user_events=true"} {
 			var answer struct {
-				Entries []struct{ Sequence int }
+				Entries []struct {
+					Sequence        int
+					Kind, Workspace string
+				}
 				Buckets []struct{ Count int }
+				Top     struct{ Kinds, Workspaces []nameCount }
 			}
-			for _, path := range []string{"/v1/entries?limit=1000&to=", "/v1/histogram?to="} {
+			for _, path := range []string{"/v1/entries?limit=1000&to=", "/v1/histogram?top=true&to="} {
 				_, text := request(ts, who, "GET", path+args[0]+own, "", nil)
 				ts.Check(json.Unmarshal([]byte(text), &answer))
 			}
 			var listed []int
+			kinds, workspaces := map[string]int{}, map[string]int{}
 			for _, e := range answer.Entries {
 				listed = append(listed, e.Sequence)
+				kinds[e.Kind]++
+				workspaces[e.Workspace]++
+			}
+			if !sameCounts(answer.Top.Kinds, kinds) || !sameCounts(answer.Top.Workspaces, workspaces) {
+				ts.Fatalf("%s%s counts %v, but lists %v and %v", who, own, answer.Top, kinds, workspaces)
 			}
 			counted := 0
 			for _, b := range answer.Buckets {
@@ -209,6 +220,19 @@ func agree(ts *testscript.TestScript, _ bool, args []string) {
 			fmt.Fprintln(ts.Stdout(), who+own, counted)
 		}
 	}
+}
+
+type nameCount struct {
+	Name  string
+	Count int
+}
+
+func sameCounts(list []nameCount, want map[string]int) bool {
+	got := map[string]int{}
+	for _, n := range list {
+		got[n.Name] = n.Count
+	}
+	return maps.Equal(got, want)
 }
 
 // capture implements `capture NAME PATTERN`. It sets NAME to the group of the last match in the standard output.

@@ -43,6 +43,8 @@ type Query struct {
 	Counter Counter
 	// EventClock makes Counter get the times of events, instead of those of entries.
 	EventClock bool
+	// Names, if set, gets the kinds and workspaces of the entries that Counter gets.
+	Names NameCounter
 
 	// Enough reports whether the caller only wants to know if another entry follows. The search is then interrupted
 	// before an admitted entry that is only in the archive. It may be nil.
@@ -91,4 +93,12 @@ type Counter interface {
 	// Together reports whether two times are in the same interval, and will stay so.
 	Together(first, last int64) bool
 	Add(time int64, n uint64)
+}
+
+// NameCounter counts entries by kind and by workspace. It must not keep the slices that it gets.
+type NameCounter interface {
+	// Wanted is asked before each batch of entries. If it returns false, their names are neither read nor added.
+	Wanted() bool
+	AddKind(name []byte, n uint64)
+	AddWorkspace(name []byte, n uint64)
 }

@@ -39,6 +39,8 @@ type Search struct {
 	unexamined span
 	// waiting has the candidates that haven't been counted or read yet.
 	waiting []candidate
+	// breakdown is that of the last section with entries to count. A count has candidates of only one section at a time.
+	breakdown breakdown
 	// runLimit is how many runs the next step may read. It grows, so that a search doesn't read far more than its caller takes.
 	runLimit int
 	// read is the number of candidates that have been read.

@@ -2,7 +2,6 @@
 
 import { getText } from "./api.js";
 import { elements, members } from "./json.js";
-import { cut, flattened, parts } from "./outline.js";
 import { nodeName } from "./session.js";
 
 /**
@@ -123,39 +122,6 @@ export const actorOf = (e) => String(e.extra?.extensions?.authid ?? "");
  */
 export const happened = ({ time, extra: { client_time, extensions } }) =>
 	client_time && client_time !== String(extensions?.time) ? client_time : time;
-
-/** The most characters of a summary. No screen shows more on one line. */
-const maxSummary = 240;
-
-/**
- * Returns the start of an entry's payload on one line, such as "amount: 1500, payee.name: ACME". A command comes first,
- * and hashes last. For a request, it is the payload of the event that waits.
- * @param {Entry} e @param {string} entry  Its JSON.
- */
-export function summary(e, entry) {
-	const act = e.workspace === "system" ? e.payload.data : undefined;
-	if (e.payload.lost) return "(lost)";
-	if (e.payload.redacted) return e.payload.expired ? "(expired)" : "(redacted)";
-	if (act && e.kind === "governance.escalate" && (!e.beside || act.workspace === "system")) return ""; // the node describes these
-	if (act && e.kind === "governance.deny") return act.reasons?.join("; ") ?? "";
-	if (act && /^(governance\.(approve|reject|veto|withdraw|expire)|chain\.erase)$/.test(e.kind)) return act.reason ?? "";
-	if (act && /^governance\.(permit|warn)$/.test(e.kind)) return act.command?.join(" ").slice(0, maxSummary) ?? "";
-	const { text, form } = content(entry, e.beside ? "beside" : "payload");
-	if (form === "base64") return "(binary data)";
-	return form === "text" ? text.slice(0, maxSummary) : oneLine(text);
-}
-
-/** @param {string} text  JSON, without space around it. */
-export function oneLine(text) {
-	const rank = (/** @type {[unknown, string]} */ [name, value]) => (name === "command" ? 0 : /^"[\w+/=:-]{40,}"$/.test(value) ? 2 : 1);
-	let line = "";
-	for (const [name, value] of text[0] === "{" ? parts(text).sort((a, b) => rank(a) - rank(b)) : [["", text]]) {
-		for (const field of flattened(String(name), value)) {
-			if ((line += (line && ", ") + field).length > maxSummary) return cut(line, maxSummary);
-		}
-	}
-	return line;
-}
 
 /**
  * Puts a text on one line. Spreadsheets run cells that look like formulas, so these get a leading apostrophe.

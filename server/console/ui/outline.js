@@ -23,17 +23,17 @@ const plain = (json) => (json[0] === '"' ? JSON.parse(json) : json);
 export const cut = (text, most) => (text.length > most ? `${text.slice(0, most)}…` : text);
 
 /**
- * Yields a value's fields, such as "owner.name: Ann", "items[0].sku: A-1" and "tags: [a, b]". It skips an empty value only
+ * Yields the paths and texts of a value's fields, such as ["items[0].sku", "A-1"] and ["tags", "[a, b]"]. It skips an empty value only
  * at the top: "after.role: null" can be the point of an event.
- * @param {string} path @param {string} json @returns {Generator<string>}
+ * @param {string} path @param {string} json @returns {Generator<[path: string, text: string]>}
  */
 export function* flattened(path, json, depth = 1) {
 	if (depth === 1 && /^(""|\[\]|\{\}|null)$/.test(json)) return;
-	const [inner, label] = [parts(json), path && `${path}: `];
-	if (inner.length === 0) yield label + (plain(json) || json);
+	const inner = parts(json);
+	if (inner.length === 0) yield [path, plain(json) || json];
 	else if (json[0] === "[" && inner.every(([, value]) => !"{[".includes(value[0])))
-		yield `${label}[${inner.map(([, value]) => plain(value)).join(", ")}]`;
-	else if (depth >= maxDepth) yield `${label}…`;
+		yield [path, `[${inner.map(([, value]) => plain(value)).join(", ")}]`];
+	else if (depth >= maxDepth) yield [path, "…"];
 	else
 		for (const [name, value] of inner)
 			yield* flattened(path + (typeof name === "number" ? `[${name}]` : path ? `.${name}` : name), value, depth + 1);

@@ -8,11 +8,13 @@ import { canvas, h, patch, svg } from "../dom.js";
 import { number, plural, time } from "../format.js";
 import { session } from "../session.js";
 import { advice, doubts, failure } from "../states.js";
+import { breakdown } from "./events-counts.js";
 import { bounds } from "./events-period.js";
 
 /**
  * @typedef {{interval_seconds: number, buckets: {start: string, count: number}[], from: number, to: number,
- *   complete: boolean, notice?: string, undecided?: number, hints?: string[]}} Counted  As GET /v1/histogram returns it.
+ *   complete: boolean, notice?: string, undecided?: number, hints?: string[], others?: number,
+ *   top?: import("./events-counts.js").Top}} Counted  As GET /v1/histogram returns it.
  */
 
 /** The lengths of bars in seconds, as in the node. Each divides the next. */
@@ -47,8 +49,9 @@ function period(seconds) {
  * Fills an element with the histogram of a search, until signal ends.
  * @param {HTMLElement} root @param {Record<string, string>} filter @param {keyof typeof bounds} clock @param {AbortSignal} signal
  * @param {(from: string, to: string) => void} narrow  Gets the chosen times, or "" for all times.
+ * @param {(values: Record<string, string>) => void} change  Gets the filters that the reader chooses among the counts.
  */
-export function histogram(root, filter, clock, signal, narrow) {
+export function histogram(root, filter, clock, signal, narrow, change) {
 	const [since, until] = bounds[clock].map((name) => filter[name] ?? "");
 	const offset = -60 * new Date().getTimezoneOffset();
 	const monday = 4 * 86400 - offset;
@@ -70,10 +73,14 @@ export function histogram(root, filter, clock, signal, narrow) {
 	/** The notice of a long search, from the page that ends at low. */
 	let slow = "";
 	let keepFocus = root.contains(document.activeElement);
+	const focusedName = document.activeElement?.getAttribute("data-key");
 	/** The node's doubts about the entries [low, high). */
 	let undecided = 0;
 	/** @type {Set<string>} */
 	const hints = new Set();
+	const byName = breakdown(filter, change);
+	/** Older nodes refuse the parameter top. */
+	let knowsTop = true;
 	const caption = h("p");
 	const warnings = h("div", { class: "doubts", role: "status" });
 	const picture = svg("svg", {
@@ -86,13 +93,14 @@ export function histogram(root, filter, clock, signal, narrow) {
 		onpointerleave: leave,
 	});
 	picture.addEventListener("focusout", () => dragging || leave());
-	root.replaceChildren(caption, picture, warnings);
+	root.replaceChildren(caption, picture, byName.element, warnings);
 
 	const startOf = (/** @type {number} */ t) => t - ((((t - monday) % interval) + interval) % interval);
 	const length = () => (counts.size ? (Math.max(...counts.keys()) - Math.min(...counts.keys())) / interval + 1 : 0);
 
 	/** @param {Counted} page */
 	function merge(page) {
+		byName.add(page);
 		undecided += page.undecided ?? 0;
 		const all = [...counts, ...page.buckets.map((b) => [Date.parse(b.start) / 1000, b.count])];
 		for (const candidate of intervals.filter((n) => n >= Math.max(interval, page.interval_seconds))) {
@@ -103,15 +111,26 @@ export function histogram(root, filter, clock, signal, narrow) {
 	}
 
 	/** @param {import("../api.js").Query} range @returns {Promise<Counted>} */
-	const count = (range) =>
-		get("/v1/histogram", { ...filter, ...range, clock: clock === "event" ? clock : "", utc_offset: offset, consistency: "stale" }, signal);
+	async function count(range) {
+		const query = { ...filter, ...range, clock: clock === "event" ? clock : "", utc_offset: offset, consistency: "stale" };
+		try {
+			if (knowsTop) return await get("/v1/histogram", { ...query, top: true }, signal);
+		} catch (error) {
+			if (Object(error).field !== "top") throw error;
+			knowsTop = false;
+		}
+		return get("/v1/histogram", query, signal);
+	}
 
 	/** Counts the new entries. If they are too many for one request, the chart starts again from them. */
 	async function later() {
 		if (loaded && high >= Math.min(Number(session.status?.head?.size), Number(filter.to) || Infinity)) return;
 		const page = await count(loaded ? { from: Math.max(high, Number(filter.from ?? 0)) } : {});
 		if (!loaded || !page.complete) [counts, interval, low, complete, slow] = [new Map(), 1, page.from, page.complete, page.notice ?? ""];
-		if (!page.complete) undecided = 0;
+		if (!page.complete) {
+			undecided = 0;
+			byName.clear();
+		}
 		if (!loaded || page.undecided) page.hints?.forEach((hint) => hints.add(hint)); // a few new entries say little about a filter
 		merge(page);
 		[high, loaded, problem] = [Math.max(high, page.to), true, undefined];
@@ -277,7 +296,8 @@ export function histogram(root, filter, clock, signal, narrow) {
 		redraw();
 		if (keepFocus && loaded) {
 			keepFocus = false;
-			/** @type {HTMLElement | null} */ (root.querySelector('[tabindex="0"]') ?? root.querySelector("button"))?.focus();
+			const sameName = [...root.querySelectorAll("button")].find((b) => b.dataset.key === focusedName);
+			/** @type {HTMLElement | null} */ (sameName ?? root.querySelector('[tabindex="0"]') ?? root.querySelector("button"))?.focus();
 		}
 	}
 

@@ -1,11 +1,12 @@
 // Finds out what became of the event that an entry tells about. The entry itself can't say: it was written before.
 
 import { get, rpc } from "../api.js";
-import { concerns, oneLine } from "../entries.js";
+import { concerns } from "../entries.js";
 import { list } from "../format.js";
 import { oldEventSequence } from "../oldnodes.js";
 import { local } from "./inbox-docket.js";
 import { textOf, unsettled } from "./inbox-parts.js";
+import { oneLine } from "./events-summary.js";
 
 /**
  * @typedef {import("../entries.js").Entry} Entry

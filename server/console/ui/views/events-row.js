@@ -2,13 +2,15 @@
 // the node.
 
 import { h, icon, patch, visible } from "../dom.js";
-import { about, actorOf, concerns, deletable, happened, summary } from "../entries.js";
+import { about, actorOf, concerns, deletable, happened } from "../entries.js";
 import { number, time } from "../format.js";
 import { nodeName, session } from "../session.js";
 import { deletedRows } from "./events-deleted.js";
 import { pivot } from "./events-filter.js";
+import { firstMatch, fromMatch, marked, patternsOf } from "./events-marks.js";
 import { inquiry, notable, verdicts } from "./events-outcome.js";
 import { clockOf } from "./events-period.js";
+import { summary } from "./events-summary.js";
 import { docket, updates } from "./inbox-docket.js";
 
 /**
@@ -36,8 +38,11 @@ const roles = {
 	"governance.forgo": "unused permit",
 };
 
-/** @param {Entry} e @param {string} text  The summary of its payload. @param {URLSearchParams} search @param {Outcome} outcome */
-function cells(e, text, search, outcome = {}) {
+/**
+ * @param {Entry} e @param {string} text  The summary of its payload.
+ * @param {URLSearchParams} search @param {RegExp[]} patterns  What to highlight. @param {Outcome} outcome
+ */
+function cells(e, text, search, patterns, outcome = {}) {
 	const own = concerns(e);
 	const { kind, subject } = (own.kind === e.kind && e.workspace === "system" && e.kind in roles && outcome.event) || {
 		kind: own.kind,
@@ -47,12 +52,19 @@ function cells(e, text, search, outcome = {}) {
 	const role = kind !== e.kind ? roles[e.kind] : e.verdict?.permit && "outcome";
 	const cell = (/** @type {string} */ name, /** @type {import("../dom.js").Child} */ content, title = "") =>
 		h("td", { class: name, role: "cell", title: title || null }, content);
-	const link = (/** @type {string} */ field, /** @type {string} */ value) => value && pivot(search, field, value, { tabindex: -1 });
+	/** @param {string} field @param {string} value */
+	function link(field, value) {
+		if (!value) return "";
+		const element = pivot(search, field, value, { tabindex: -1 });
+		patch(element, marked(value, patterns));
+		return element;
+	}
+	const line = outcome.summary && firstMatch(text, patterns) < 0 ? fromMatch(outcome.summary, patterns) : text;
 	const actor = actorOf(e);
 	return [
 		cell("kind", [h("code", null, kind), role && h("small", null, ` ${role}`)], e.kind),
-		cell("subject", subject === e.subject ? link("subject", subject) : visible(subject)),
-		cell("summary", visible(outcome.summary || text).replace(/\s+/g, " ")),
+		cell("subject", subject === e.subject ? link("subject", subject) : marked(subject, patterns)),
+		cell("summary", marked(line, patterns)),
 		cell("workspace", e.workspace),
 		cell("actor", link("actor", actor), actor && `${e.principal} claims this actor. The cluster checked only ${e.principal}.`),
 		cell("by", visible(e.principal.replace(/^node:(.*)/, (_, id) => `node ${nodeName(id)}`))),
@@ -66,6 +78,8 @@ function cells(e, text, search, outcome = {}) {
  */
 export function rows(scroller, search, signal) {
 	const query = String(search) && `?${search}`;
+	const patterns = patternsOf(search);
+	const timeOf = (/** @type {Entry} */ e) => (clockOf(search) === "event" ? happened(e) : e.time);
 	/**
 	 * The rows whose outcome may still change. asked is the value of news at the last inquiry.
 	 * @type {Map<Element, {ask: NonNullable<ReturnType<typeof inquiry>>, show: (outcome: Outcome) => void, request?: string, seen?: boolean, busy?: boolean, asked?: string}>}
@@ -125,10 +139,10 @@ export function rows(scroller, search, signal) {
 	 * @param {Element} tr @param {Entry} e @param {string} json
 	 */
 	function fill(tr, e, json) {
-		const text = summary(e, json);
+		const text = summary(e, json, patterns, timeOf(e));
 		const ask = inquiry(e);
 		/** @param {Outcome} [outcome] */
-		const show = (outcome) => patch(tr, tr.children[0], tr.children[1], cells(e, text, search, outcome));
+		const show = (outcome) => patch(tr, tr.children[0], tr.children[1], cells(e, text, search, patterns, outcome));
 		drop(tr);
 		show();
 		if (notable(e)) scroller.closest(".view")?.classList.add("with-verdicts");
@@ -155,7 +169,7 @@ export function rows(scroller, search, signal) {
 					{ class: "num sequence", role: "cell" },
 					h("a", { href: `#events/${e.sequence}${query}`, tabindex: -1 }, number(e.sequence)),
 				),
-				h("td", { class: "time", role: "cell" }, time(clockOf(search) === "event" ? happened(e) : e.time)),
+				h("td", { class: "time", role: "cell" }, time(timeOf(e))),
 			);
 			fill(tr, e, json);
 			return tr;

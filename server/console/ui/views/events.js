@@ -110,7 +110,7 @@ export function show(root, route, signal) {
 			setPaused(false);
 			chartEnd.abort();
 			chartEnd = new AbortController();
-			histogram(chart, asked, clockOf(filter), chartEnd.signal, (from, before) => change(period(to.query, from, before)));
+			histogram(chart, asked, clockOf(filter), chartEnd.signal, (from, before) => change(period(to.query, from, before)), change);
 		}
 		const closed = item && !to.item;
 		item = to.item;
@@ -185,6 +185,8 @@ function omitted(search) {
 	const link = (/** @type {string} */ label, /** @type {Record<string, string>} */ values) =>
 		h("a", { href: address("", changed(search, values)) }, label);
 	const kind = search.get("kind");
+	if (search.get("user_events") === "true")
+		return h("p", null, "The cluster's own entries are left out. ", link("Show all entries", { user_events: "" }));
 	if (browses(search)) {
 		return search.has("all")
 			? h("p", null, "The cluster's own entries are included. ", link("Leave them out", { all: "" }))
