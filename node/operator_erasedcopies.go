@@ -45,6 +45,7 @@ func (o *operator) keptCopiesHere(_ context.Context, first uint64) (k keptCopies
 	if a := o.store.ledger.ArchiveUsage(); a != nil {
 		k.Archive = a.Location
 		k.AbortsUploads = true
+		k.Unfinished = a.Unfinished
 	}
 	k.Backup = o.backups.Last()
 	k.Aside = o.store.dir.AsideWith(first)

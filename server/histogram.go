@@ -37,6 +37,7 @@ type histogramJSON struct {
 	Complete  bool     `json:"complete"`
 	Partial   bool     `json:"partial,omitempty"`
 	Notice    string   `json:"notice,omitempty"`
+	Others    uint64   `json:"others,omitempty"`
 	Undecided uint64   `json:"undecided,omitempty"`
 	Hints     []string `json:"hints,omitempty"`
 }
@@ -91,7 +92,7 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 	return histogramJSON{
 		IntervalSeconds: intervals[h.level], Buckets: h.buckets(), Top: h.top.result(), From: p.rest.to, To: all.to, ChainSize: size,
 		Complete: p.rest.size() == 0, Partial: !v.covers(search.filter), Notice: p.notice(began, all.size()),
-		Undecided: p.doubts.undecided, Hints: p.doubts.hints,
+		Others: p.doubts.others, Undecided: p.doubts.undecided, Hints: p.doubts.hints,
 	}, nil
 }
 

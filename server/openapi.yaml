@@ -2280,6 +2280,7 @@ components:
       properties:
         interval_seconds: {type: integer, minimum: 1, description: The length of each bucket. The node chooses it so that 72 buckets cover the matches.}
         buckets: {type: array, description: "The buckets with matches, oldest first.", items: {$ref: '#/components/schemas/Bucket'}}
+        others: {$ref: '#/components/schemas/Count', description: The matches of `person` whose subject is someone or something else.}
         top: {$ref: '#/components/schemas/Top'}
         from: {$ref: '#/components/schemas/Count', description: The first sequence that was searched.}
         to: {$ref: '#/components/schemas/Count', description: The sequence after the last one that was searched.}

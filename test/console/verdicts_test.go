@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chaos/lab"
@@ -54,6 +55,18 @@ func (c *cluster) getJSON(path string, answer any) {
 	must(c.t, err)
 	defer res.Body.Close()
 	must(c.t, json.NewDecoder(res.Body).Decode(answer))
+}
+
+// hideUploads waits for the first archived segment. It then makes the listing of unfinished uploads fail, with a name that isn't UTF-8.
+func (c *cluster) hideUploads() {
+	p := c.open("", "overview")
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); p.eval(nil, `new Promise(requestAnimationFrame)`) {
+		if found, _ := filepath.Glob(filepath.Join(c.Archive(), "*", "segments", "*.payloads")); len(found) > 0 {
+			must(c.t, os.MkdirAll(filepath.Join(c.Archive(), ".exonode", "\xff"), 0o700))
+			return
+		}
+	}
+	c.t.Fatal("nothing was archived")
 }
 
 // verdictCase is a row of TestErasureVerdicts.
@@ -118,6 +131,10 @@ func TestErasureVerdicts(t *testing.T) {
 			}, person("patient/8"), "Pending", "unchecked", 4},
 			{"removed-node", func(c *cluster) { c.run("", "cluster", "remove", "n3", "--yes") }, nil, somethingLeft, "disks", 0},
 		}},
+		{lab.Config{Nodes: 1, Policy: policy, Archive: true}, []verdictCase{{"uploads", func(c *cluster) {
+			first(c)
+			c.hideUploads()
+		}, person("patient/1"), somethingLeft, "uploads", 0}}},
 		{lab.Config{Nodes: 1}, []verdictCase{{"permanent-names", first, person("patient/1"), somethingLeft, "names", 0}}},
 		{lab.Config{Nodes: 1, Policy: policy, Args: []string{"--forward", forward}}, []verdictCase{
 			{"forwarded", first, person("patient/1"), somethingLeft, "forwarded", 0},

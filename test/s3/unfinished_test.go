@@ -118,6 +118,6 @@ func TestUnfinishedUploadsAreErased(t *testing.T) {
 		}
 		server.ServeHTTP(w, r)
 	})
-	a.says(0, "", "redact", "--reason", "a test", "--yes", "--wait", "45s", fmt.Sprint(second))
+	a.says(0, "An unfinished upload to the archive may have a copy", "redact", "--reason", "a test", "--yes", "--wait", "45s", fmt.Sprint(second))
 	a.checkGone(secret)
 }
