@@ -254,7 +254,7 @@ bin/released/%:
 manual-test: build ## run the commands of the README, the tutorial and the guides as written (needs root, iproute2, procps, curl, openssl, python3 and npm; ARGS="-run /START")
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m $(ARGS) ./test/manual -args -binary="$(CURDIR)/$(BIN)"
 
-proxy-test: build ## run the commands through real proxies, also as docs/guides/deploy.md configures them (needs nginx, haproxy, caddy, openssl, and traefik or micromamba)
+proxy-test: build ## run the commands through real proxies, also as docs/run/deploy.md configures them (needs nginx, haproxy, caddy, openssl, and traefik or micromamba)
 	export PATH="$$PATH:$$(scripts/traefik.sh)"; \
 	$(INMEM) $(GOTEST) -tags proxy -count=1 -timeout 20m $(ARGS) ./test/proxy -args -binary="$(CURDIR)/$(BIN)"
 
@@ -393,7 +393,7 @@ s3-test: build ## test buckets, the archive, backups and forwarding with each of
 		$(GOTEST) -count=1 -timeout 30m $(ARGS) ./test/s3 ./node/forward ./cmd/exonode/internal/preflight || failed=1; \
 	done && test -z "$$failed"
 
-integrations: ## run the recipes of docs/guides and docs/SHIPPERS.md with real programs, and kill the importer and the forwarder KILLS=100 times (installs them on Debian)
+integrations: ## run the recipes of docs/connect with real programs, and kill the importer and the forwarder KILLS=100 times (installs them on Debian)
 	test/integrations/install.sh
 	$(GO) vet -C test/integrations/otelcol -trimpath .
 	test/integrations/forward_install.sh
@@ -474,7 +474,7 @@ web: ## build the verifier for browsers and Node.js in bin/web
 	GO=$(GO) scripts/web.sh $(CURDIR)/bin/web
 	@printf 'verify.wasm: %d bytes, %d with gzip\n' $$(wc -c <bin/web/verify.wasm) $$(gzip -9c bin/web/verify.wasm | wc -c)
 
-compliance: ## write docs/COMPLIANCE.md and its results from a new run of examples/kernel; make example fails if they are out of date
+compliance: ## write docs/audit/COMPLIANCE.md and its results from a new run of examples/kernel; make example fails if they are out of date
 	cd examples/kernel && $(GOTEST) -count=1 -v -run TestCompliance . -update
 
 clean: ## remove bin/

@@ -28,7 +28,7 @@ type ErasureVerdict struct {
 
 // ErasureRemainder is something that an erasure leaves.
 type ErasureRemainder struct {
-	// Code is for programs. docs/RECORDS.md lists the codes, and later releases may add some.
+	// Code is for programs. docs/audit/RECORDS.md lists the codes, and later releases may add some.
 	Code string `json:"code"`
 	// Count is the number of entries concerned, or 0 if that is unknown.
 	Count int    `json:"count,omitempty"`

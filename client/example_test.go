@@ -15,7 +15,7 @@ import (
 )
 
 // The examples have no output to compare, as they need a cluster; they compile.
-// docs/CLIENT.md shows them: TestGuide holds the two together.
+// docs/apps/CLIENT.md shows them: TestGuide holds the two together.
 
 func Example() {
 	c, err := client.New(client.Config{

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// TestGuide checks that the code in docs/CLIENT.md is also in example_test.go or examples/first,
+// TestGuide checks that the code in docs/apps/CLIENT.md is also in example_test.go or examples/first,
 // which compile.
 func TestGuide(t *testing.T) {
-	guide, err := os.ReadFile("../docs/CLIENT.md")
+	guide, err := os.ReadFile("../docs/apps/CLIENT.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -161,7 +161,7 @@ spec:
 #   AWS_ACCESS_KEY_ID=...
 #   AWS_SECRET_ACCESS_KEY=...
 #
-# RECIPIENT is a public key from age-keygen: see docs/guides/back-up.md. The token needs the role auditor, without a scope.
+# RECIPIENT is a public key from age-keygen: see docs/run/back-up.md. The token needs the role auditor, without a scope.
 # ca.crt is the certificate of the authority that issued tls.crt, which must contain the name exonode.
 #
 #   kubectl create secret generic exonode-backup-store --from-env-file=backup.env

@@ -1,4 +1,4 @@
-# The policy of docs/guides/try.md: exonode dev --policy examples/refunds.yaml
+# The policy of docs/start/try.md: exonode dev --policy examples/refunds.yaml
 environment: production
 protect:
   - {what: refund.issue, if: amount > 1000, approvals: 2, by: finance}

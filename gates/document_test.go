@@ -18,9 +18,9 @@ import (
 	"github.com/exonode/exonode/gates/rules"
 )
 
-// TestDocument checks that the tables in docs/GATES.md match the built-in policies.
+// TestDocument checks that the tables in docs/govern/GATES.md match the built-in policies.
 func TestDocument(t *testing.T) {
-	path := filepath.Join("..", "docs", "GATES.md")
+	path := filepath.Join("..", "docs", "govern", "GATES.md")
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -65,7 +65,7 @@ func (n *network) expelled(ctx context.Context, leaderless int) error {
 			}
 			if n.members.Standby(id) {
 				return fmt.Errorf("%w: the standby %s has taken over in epoch %d; this data directory may hold the only copy of some events, "+
-					`so keep it, and follow "If the old site comes back" in docs/guides/lose-a-site.md`, ErrOlderEpoch, n.nameOf(id), hello.Epoch)
+					`so keep it, and follow "If the old site comes back" in docs/run/lose-a-site.md`, ErrOlderEpoch, n.nameOf(id), hello.Epoch)
 			}
 			return fmt.Errorf("%w: its chain is in epoch %d, the chain of %s in epoch %d; to reuse the machine, move its data directory away and join as a new node",
 				ErrOlderEpoch, n.store.epoch(), id, hello.Epoch)

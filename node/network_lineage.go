@@ -79,7 +79,7 @@ func (n *network) checkTakeover(ctx context.Context, standbyID string) {
 // twoHistories describes a site that runs although its standby has taken over.
 func twoHistories(oldAddr string, oldEpoch uint64, newAddr string, newEpoch uint64) string {
 	return fmt.Sprintf("the chain has two histories: the standby at %s has taken over in epoch %d, but the old site still runs at %s, in epoch %d; "+
-		`stop the old site, keep its data directories, and save the events that only it has: see "If the old site comes back" in docs/guides/lose-a-site.md`,
+		`stop the old site, keep its data directories, and save the events that only it has: see "If the old site comes back" in docs/run/lose-a-site.md`,
 		newAddr, newEpoch, oldAddr, oldEpoch)
 }
 

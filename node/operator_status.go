@@ -57,7 +57,7 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 	}
 	if why := checkpoints.Stalled(); s.OtherWarning == "" && why != "" && o.planner.leads() {
 		s.OtherWarning = "nothing has become final for over a minute, so lost voters can't be replaced: " + why +
-			`; see "Entries do not become final" in docs/TROUBLESHOOTING.md`
+			`; see "Entries do not become final" in docs/repair/TROUBLESHOOTING.md`
 		s.OtherWarningCode = string(health.CodeFinalityStalled)
 	}
 	o.net.addMismatches(&s)

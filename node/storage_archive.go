@@ -116,5 +116,5 @@ func (l *leadership) checkFuture(ctx context.Context) error {
 	}
 	return fmt.Errorf("%w: %w; this data directory is a copy, or has gone back to an earlier state, or a copy of it has used the archive. "+
 		"Start the newer directory instead, if that is the real one. Otherwise begin a new epoch with `exonode cluster recover --data-dir %s`, "+
-		`after which the node only reads the archive; see "Clones and snapshots" in docs/guides/archive.md`, ErrArchiveAhead, err, l.cfg.DataDir)
+		`after which the node only reads the archive; see "Clones and snapshots" in docs/run/archive.md`, ErrArchiveAhead, err, l.cfg.DataDir)
 }

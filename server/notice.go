@@ -49,5 +49,5 @@ func (p *pager) notice(began time.Time, left uint64) string {
 	}
 	return fmt.Sprintf("The rest of this search will take %s %s, because it reads payloads. To narrow it, choose a %s. "+
 		"For questions about all payloads, run `exonode export --out chain.jsonl`, and query the file with DuckDB: "+
-		"see docs/guides/query-history.md.", about, diskspace.Roughly(estimate), list)
+		"see docs/connect/query-history.md.", about, diskspace.Roughly(estimate), list)
 }

@@ -2873,7 +2873,7 @@ components:
       type: object
       required: [code, severity, problem]
       properties:
-        code: {type: string, description: "The stable name of the cause, such as `node_down`. docs/TROUBLESHOOTING.md lists all codes."}
+        code: {type: string, description: "The stable name of the cause, such as `node_down`. docs/repair/TROUBLESHOOTING.md lists all codes."}
         severity: {type: string, enum: [failure, warning, notice]}
         node: {type: string, description: Absent if the problem concerns the whole cluster.}
         problem: {type: string}

@@ -27,7 +27,7 @@ var archiveProblems = map[string]struct {
 		"If this cluster is a clone, stop it. If a clone of it has used the archive, stop that, and take the archive back " +
 			"(`exonode cluster take-archive LOCATION`). If this cluster went back to a snapshot, first stop all nodes, begin a new epoch on one " +
 			"(`exonode cluster recover --data-dir DIR --reason TEXT`), and start the others with empty data directories. " +
-			`Keep the other history's objects, which may be the only copy of acknowledged events. See "Clones and snapshots" in docs/guides/archive.md.`,
+			`Keep the other history's objects, which may be the only copy of acknowledged events. See "Clones and snapshots" in docs/run/archive.md.`,
 	},
 	api.ArchiveErasure: {
 		CodeArchiveErasure,

@@ -28,7 +28,7 @@ func backups(c *cluster) (out []Problem) {
 	if c.view.GetBackupMissing() {
 		out = append(out, Problem{
 			CodeBackupMissing, Notice, "", "no backup has been reported",
-			"Keep `exonode backup follow LOCATION` running, with a bucket or a directory at another site: see docs/guides/back-up.md.",
+			"Keep `exonode backup follow LOCATION` running, with a bucket or a directory at another site: see docs/run/back-up.md.",
 		})
 	}
 	return out

@@ -120,7 +120,7 @@ func (c *cluster) disksReverted() Problem {
 	}
 	remedy += fmt.Sprintf("To continue, the cluster needs a new epoch. Stop all nodes. On %s, whose log ends last, run `exonode cluster recover --data-dir DIR --yes`, and start that node. "+
 		"If the cluster was recovered or restored after these snapshots, add --checkpoint with its newest checkpoint, so that no epoch repeats. "+
-		"Then move the other nodes' data directories away, and start those nodes without --bootstrap-expect. docs/guides/recover.md has the remaining steps.", latest.title())
+		"Then move the other nodes' data directories away, and start those nodes without --bootstrap-expect. docs/repair/recover.md has the remaining steps.", latest.title())
 	return Problem{CodeDisksReverted, Failure, latest.title(), text, remedy}
 }
 
@@ -156,7 +156,7 @@ func reverts(c *cluster) (out []Problem) {
 				fmt.Sprintf("%s took a new ID %s ago, since its disk had gone back to a snapshot, or a copy of it had run meanwhile", s.title, diskspace.Roughly(max(age, 0))),
 				"If only this node went back, and no voter is down or has forked, no event was lost. Once it votes, give your verifiers a new trust file (`exonode trust export`). " +
 					"If you restored the other nodes too, the cluster may have lost final entries, and needs a new epoch: " +
-					`see "Snapshots of machines" in docs/guides/back-up.md.`,
+					`see "Snapshots of machines" in docs/run/back-up.md.`,
 			})
 		}
 	}

@@ -2,7 +2,7 @@ package health
 
 // Code names the cause of a problem. It never changes its meaning, so programs can rely on it. Newer releases add codes.
 //
-// A new code needs a row in docs/TROUBLESHOOTING.md, and a test in test/e2e that follows its advice.
+// A new code needs a row in docs/repair/TROUBLESHOOTING.md, and a test in test/e2e that follows its advice.
 type Code string
 
 // The chain and its copies.

@@ -28,7 +28,7 @@ func copies(c *cluster) (out []Problem) {
 				p.Severity = Warning
 				p.Text = fmt.Sprintf("two hosts had the same identity: %s at %s keeps its seat, and a copy at %s has stopped", title, seat, addr)
 				p.Remedy = "To add that host as a new node, move its data directory away, and give it a name of its own. " +
-					"This warning ends then, or after ten minutes. If nobody meant to copy the node, its keys may have been stolen: see docs/guides/break-in.md."
+					"This warning ends then, or after ten minutes. If nobody meant to copy the node, its keys may have been stolen: see docs/repair/break-in.md."
 			}
 			out = append(out, p)
 		}
@@ -64,7 +64,7 @@ func refusals(c *cluster) (out []Problem) {
 					CodeCloneRefused, Warning, title,
 					fmt.Sprintf("%s refuses the process at %s, which has the identity of %s, but belongs to a copy of this cluster", s.title, r.GetAddress(), title),
 					"Stop that copy, or cut its network from this cluster's. This warning then ends within a minute. " +
-						"docs/guides/back-up.md says how to make a safe copy. If nobody meant to copy the nodes, their keys may have been stolen: see docs/guides/break-in.md.",
+						"docs/run/back-up.md says how to make a safe copy. If nobody meant to copy the nodes, their keys may have been stolen: see docs/repair/break-in.md.",
 				})
 				continue
 			}

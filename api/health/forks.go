@@ -31,8 +31,8 @@ func forks(c *cluster) (out []Problem) {
 			fmt.Sprintf("The other voters continue their history. Stop %s, and save the events that only it may have (%s). ", s.title, exportCommand(c.splitOf(s))) +
 				ifExportFails + "Move its data directory to a safe place, since it is evidence. Then start the node without --bootstrap-expect, and it joins as a new one. " +
 				"Then submit the saved events again (`exonode submit --file FILE`). " +
-				fmt.Sprintf(`If your receipts or monitors know the history of %s, you can continue that one instead: see "After a fork" in docs/guides/recover.md. `, s.title) +
-				`If all machines went back to snapshots, the cluster has lost final entries, and needs a new epoch: see "Snapshots of machines" in docs/guides/back-up.md.`,
+				fmt.Sprintf(`If your receipts or monitors know the history of %s, you can continue that one instead: see "After a fork" in docs/repair/recover.md. `, s.title) +
+				`If all machines went back to snapshots, the cluster has lost final entries, and needs a new epoch: see "Snapshots of machines" in docs/run/back-up.md.`,
 		})
 	}
 	return out
@@ -104,7 +104,7 @@ func (c *cluster) splitChain(forked []store) Problem {
 		"On the node with the most entries of the other history, save the events that only its side has acknowledged (" + exportCommand(first) + "). " + ifExportFails +
 		"On the node with the most entries of the chosen history, begin a new epoch (`exonode cluster recover --data-dir DIR --yes`), and start that node. " +
 		"Move all other data directories to a safe place, since they are evidence, and start those nodes without --bootstrap-expect. " +
-		`Then submit the saved events again. "After a fork" in docs/guides/recover.md has these steps.`
+		`Then submit the saved events again. "After a fork" in docs/repair/recover.md has these steps.`
 	return Problem{CodeChainSplit, Failure, forked[0].title, text + strings.Join(details, "; "), remedy}
 }
 

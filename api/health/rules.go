@@ -104,7 +104,7 @@ func missing(c *cluster) (out []Problem) {
 		case c.leader == nil:
 			p.Code = CodeQuorumLost
 			p.Severity = Failure
-			p.Remedy += "If half of the voters or more are lost for good, recover the cluster from a stopped survivor (`exonode cluster recover --data-dir DIR`): see docs/guides/recover.md."
+			p.Remedy += "If half of the voters or more are lost for good, recover the cluster from a stopped survivor (`exonode cluster recover --data-dir DIR`): see docs/repair/recover.md."
 			p.Remedy += c.takeoverRemedy()
 		case next == nil && c.blockingLoss() != nil:
 			p.Remedy += "Keep its data directory, since no new node can replace it."
@@ -167,7 +167,7 @@ func cutOff(c *cluster) (out []Problem) {
 // warningRemedies adds to the nodes' own warnings. The texts of the other warnings say what to do.
 var warningRemedies = map[Code]string{
 	CodeFinalityStalled: "Start the voters that are down, and correct wrong clocks and full disks. If the previous voters are lost for good, or timestamps " +
-		"are far ahead, stop all nodes, and begin a new epoch (`exonode cluster recover --data-dir DIR`): see docs/guides/recover.md.",
+		"are far ahead, stop all nodes, and begin a new epoch (`exonode cluster recover --data-dir DIR`): see docs/repair/recover.md.",
 }
 
 // warnings returns the nodes' own warnings.
@@ -231,7 +231,7 @@ func expiry(c *cluster) []Problem {
 	}
 	return []Problem{{
 		CodeExpiryPaused, Warning, "", text,
-		"Check that the nodes' clocks are right, and that no legal hold or amendment was lost. Then run `exonode expiry resume --reason TEXT` (docs/RECORDS.md).",
+		"Check that the nodes' clocks are right, and that no legal hold or amendment was lost. Then run `exonode expiry resume --reason TEXT` (docs/audit/RECORDS.md).",
 	}}
 }
 

@@ -50,5 +50,5 @@ func (c *cluster) takeoverRemedy() string {
 	if !slices.ContainsFunc(c.nodes, (*node).GetStandby) {
 		return ""
 	}
-	return " If the whole site is lost, fence it, and let the standby take over: see docs/guides/lose-a-site.md."
+	return " If the whole site is lost, fence it, and let the standby take over: see docs/run/lose-a-site.md."
 }

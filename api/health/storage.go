@@ -68,7 +68,7 @@ func unrepaired(c *cluster) (out []Problem) {
 			out = append(out, Problem{
 				CodeDamagedEntries, Warning, s.title, fmt.Sprintf("%s has %s that no other node has supplied yet, starting at sequence %d", s.title, plural.Of(n, "damaged entry"), s.GetFirstUnrepaired()),
 				"Start the other nodes, so that it can fetch their copies. If no node has an intact copy, stop all nodes, move their data directories away, " +
-					"and restore a backup (`exonode restore BACKUP --data-dir DIR --cluster FILE`): see docs/guides/restore.md.",
+					"and restore a backup (`exonode restore BACKUP --data-dir DIR --cluster FILE`): see docs/repair/restore.md.",
 			})
 		}
 	}

@@ -131,13 +131,13 @@ func TestBuiltinsReadTheirSamples(t *testing.T) {
 }
 
 func TestBuiltinsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/MAPPINGS.md")
+	page, err := os.ReadFile("../../docs/connect/MAPPINGS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range mapping.Builtins() {
 		if file, _, _ := mapping.Builtin(name); file.About == "" || !strings.Contains(string(page), "\n| `"+name+"` |") {
-			t.Errorf("%s needs the key about, and a row in docs/MAPPINGS.md", name)
+			t.Errorf("%s needs the key about, and a row in docs/connect/MAPPINGS.md", name)
 		}
 	}
 }

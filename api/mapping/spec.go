@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/internal/files/yamldoc"
 )
 
-// Spec describes a mapping; docs/MAPPINGS.md has examples. Each field that ends in From is a path, such as
+// Spec describes a mapping; docs/connect/MAPPINGS.md has examples. Each field that ends in From is a path, such as
 // .request.id, or a text with values in braces, such as "{.type}:{.id}". A value is a path, header:NAME,
 // digest (a hash of the payload), place (where the record is in its input), or a 'text' in quotes. In
 // {.a|.b}, the first value that exists counts. In {.a if .b|.c}, .a counts only if .b exists too. That page

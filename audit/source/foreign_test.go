@@ -30,7 +30,7 @@ type labels struct {
 }
 
 // TestForeign compares the analysis with the labels of published modules, so that the figures in
-// docs/AUDIT-CODE.md stay true. It downloads them, so it only runs on request, as by make audit:
+// docs/go-audit/AUDIT-CODE.md stay true. It downloads them, so it only runs on request, as by make audit:
 // EXONODE_FOREIGN=1 go test ./audit/source -run Foreign -v
 func TestForeign(t *testing.T) {
 	if os.Getenv("EXONODE_FOREIGN") == "" {

@@ -6,7 +6,7 @@
 //     const verdict = verifier.verifyReceipt(receipt, policy);
 //     if (verdict.ok) console.log(verdict.kind, verdict.time); else console.error(verdict.message);
 //
-// A failed verification is returned with ok false, not thrown. docs/BROWSER.md lists the codes
+// A failed verification is returned with ok false, not thrown. docs/apps/BROWSER.md lists the codes
 // and what to do about them.
 
 /**
@@ -14,7 +14,7 @@
  *
  * @typedef {object} Refusal
  * @property {false} ok
- * @property {string} code  See docs/BROWSER.md.
+ * @property {string} code  See docs/apps/BROWSER.md.
  * @property {string} message  A description for people.
  * @property {Evidence} [evidence]  Set if code is "equivocation".
  *

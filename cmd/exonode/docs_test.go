@@ -30,7 +30,7 @@ func TestDocumentedEvents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	guides, _ := filepath.Glob(filepath.Join("..", "..", "docs", "guides", "*.md"))
+	guides, _ := filepath.Glob(filepath.Join("..", "..", "docs", "*", "*.md"))
 	files = append(files, guides...)
 	files = append(files, filepath.Join("..", "..", "README.md"), filepath.Join("..", "..", "client", "example_test.go"), filepath.Join("internal", "cli", "nodes", "dev.go"))
 	found := 0

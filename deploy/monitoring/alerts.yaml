@@ -1,6 +1,6 @@
 # Prometheus alert rules for one cluster. They expect a scrape job named exonode with each node's API
 # address as a target. For another cluster, copy the file, and change the names of the group and the job.
-# docs/TROUBLESHOOTING.md says what to do about each value of the label code.
+# docs/repair/TROUBLESHOOTING.md says what to do about each value of the label code.
 groups:
   - name: exonode
     rules:

@@ -1,5 +1,5 @@
 // @ts-check
-// The web server: its settings, sessions and routes. docs/guides/application.md shows how to run it.
+// The web server: its settings, sessions and routes. docs/apps/application.md shows how to run it.
 
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";

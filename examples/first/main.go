@@ -1,4 +1,4 @@
-// Command first submits an event. docs/CLIENT.md shows it.
+// Command first submits an event. docs/apps/CLIENT.md shows it.
 package main
 
 import (

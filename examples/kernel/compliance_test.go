@@ -18,13 +18,13 @@ import (
 
 // pages are the files that a run writes, by their templates.
 var pages = map[string]string{
-	"testdata/page.md.tmpl":     "../../docs/COMPLIANCE.md",
+	"testdata/page.md.tmpl":     "../../docs/audit/COMPLIANCE.md",
 	"testdata/results.txt.tmpl": "testdata/results.txt",
 }
 
 var update = flag.Bool("update", false, "write the pages instead of comparing them with the run")
 
-// TestCompliance does on three nodes what docs/COMPLIANCE.md reports, and compares the pages with the chain.
+// TestCompliance does on three nodes what docs/audit/COMPLIANCE.md reports, and compares the pages with the chain.
 func TestCompliance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs clusters of processes")

@@ -21,7 +21,7 @@ func SplitCounts(next *gates.Policy) []Difference {
 			ids = append(ids, r.ID)
 		}
 	}
-	to := "each workspace apart, starting at 0 (see rate in docs/GATES.md)"
+	to := "each workspace apart, starting at 0 (see rate in docs/govern/GATES.md)"
 	if len(ids) > 0 {
 		to += "; these rules then miss a submitter's events in other workspaces: " + strings.Join(ids, ", ")
 	}

@@ -645,8 +645,8 @@ func documents(t *testing.T) map[string][]byte {
 		all[string(env)], all[string(env)+", canonical"] = format(t, &p), p.Encode()
 	}
 	var guide []byte
-	for _, page := range []string{"guides/require-approval.md", "APPROVALS.md", "GATES.md"} {
-		b, err := os.ReadFile(filepath.Join("..", "..", "docs", page))
+	for _, page := range []string{"require-approval.md", "APPROVALS.md", "GATES.md"} {
+		b, err := os.ReadFile(filepath.Join("..", "..", "docs", "govern", page))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,9 +16,9 @@ type claims = map[string][]string
 
 const protectedBySRE = "environment: production\nprotect: [{what: app.deploy, by: sre}]\nteams: {sre: [ann, bob]}\n"
 
-// recipes returns the policies in docs/SIGN-IN.md by the headings of their sections.
+// recipes returns the policies in docs/run/SIGN-IN.md by the headings of their sections.
 func recipes(t *testing.T) map[string]gates.Policy {
-	page, err := os.ReadFile("../../docs/SIGN-IN.md")
+	page, err := os.ReadFile("../../docs/run/SIGN-IN.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,7 @@
 // Package bucket stores named objects in an S3 bucket or in a directory. The archive, backups and
 // forwarding use it. It doesn't interpret or verify what it reads: that is the caller's job.
 //
-// docs/BUCKETS.md describes locations, credentials and permissions.
+// docs/run/BUCKETS.md describes locations, credentials and permissions.
 package bucket
 
 import (

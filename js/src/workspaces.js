@@ -8,7 +8,7 @@ import { label } from "./options.js";
 const syntax = /^[a-z0-9][a-z0-9._-]{0,63}$/;
 
 /**
- * The prefix avoids the names "system" and "default", and all hashes. docs/guides/application.md has the same rule.
+ * The prefix avoids the names "system" and "default", and all hashes. docs/apps/application.md has the same rule.
  * @param {string | number | bigint} customer
  */
 export function workspaceOf(customer) {

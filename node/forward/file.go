@@ -31,7 +31,7 @@ type File struct {
 	changed chan struct{}
 }
 
-// Load reads a file of destinations, which docs/guides/forward.md describes. cluster is the cluster's name.
+// Load reads a file of destinations, which docs/connect/forward.md describes. cluster is the cluster's name.
 func Load(path, cluster string) ([]*Destination, error) {
 	f, err := Follow(nil, path, cluster)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// The limits of one request suit all services. docs/guides/siem.md lists theirs.
+// The limits of one request suit all services. docs/connect/siem.md lists theirs.
 const (
 	requestEntries = 1000
 	requestBytes   = 1_000_000

@@ -41,10 +41,10 @@ var refusals = []struct {
 	{gates.ErrOpen, api.Precondition, "create a cluster with principals: `exonode init --principals`", ""},
 	{gates.ErrNotAllowed, api.Unauthorized, "ask a principal whose grants cover it: `exonode principal list`", ""},
 	{gates.ErrSeparation, api.Precondition, "grant the role to another principal", ""},
-	{gates.ErrLastHolder, api.Precondition, "first give another principal the role, a token and a key, or replace the token or key before you revoke it (docs/APPROVALS.md, Last holders). " +
+	{gates.ErrLastHolder, api.Precondition, "first give another principal the role, a token and a key, or replace the token or key before you revoke it (docs/govern/APPROVALS.md, Last holders). " +
 		"If that needs the approval of someone who has left, stop the nodes, appoint a successor with " +
 		"`exonode cluster recover --data-dir DIR --grant NAME=operator,approver,legislator,judge,auditor,reader,submitter`, " +
-		"and try again (docs/guides/recover.md, When one of two people leaves)", ""},
+		"and try again (docs/repair/recover.md, When one of two people leaves)", ""},
 	{gates.ErrTokenKept, api.Precondition, "revoke that token first (`exonode token revoke`), and issue a new one afterwards", ""},
 	{gates.ErrBranch, api.Unauthorized, "ask a principal of that branch to approve", ""},
 	{gates.ErrNeedsGate, api.Precondition, "register the kind with a gate, or ask a legislator to amend the policy first", "gate"},

@@ -3,7 +3,7 @@
     ledger = exonode.Client()
     ledger.submit("refund.issue", {"cents": 1250}, id="refund-17")
 
-docs/PYTHON.md in Exonode's repository is the guide.
+docs/apps/PYTHON.md in Exonode's repository is the guide.
 """
 
 from ._client import Client

@@ -1,4 +1,4 @@
-"""The bank of the programs in docs/PYTHON.md. It writes a line for each payment."""
+"""The bank of the programs in docs/apps/PYTHON.md. It writes a line for each payment."""
 
 import os
 import sys

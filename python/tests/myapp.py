@@ -1,4 +1,4 @@
-"""The scripted model of the recipes in docs/PYTHON.md. It calls the tool pay, and then repeats the tool's answer."""
+"""The scripted model of the recipes in docs/apps/PYTHON.md. It calls the tool pay, and then repeats the tool's answer."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 // Package console serves the files of the web console. The page is plain HTML, CSS and ES modules in ui/, and
-// calls the API like any other client. docs/CONSOLE.md describes it.
+// calls the API like any other client. docs/audit/CONSOLE.md describes it.
 package console
 
 import (
@@ -24,7 +24,7 @@ const Prefix = "/ui/"
 //go:embed ui
 var ui embed.FS
 
-// verifier is the JavaScript verifier of docs/BROWSER.md, as scripts/verifier builds it.
+// verifier is the JavaScript verifier of docs/apps/BROWSER.md, as scripts/verifier builds it.
 //
 //go:embed verifier.zip
 var verifier []byte

@@ -96,10 +96,10 @@ func TestCodesHaveAdviceTests(t *testing.T) {
 	}
 }
 
-// TestCodesAreInTheManual checks that the table in docs/TROUBLESHOOTING.md has exactly the known codes, in order.
+// TestCodesAreInTheManual checks that the table in docs/repair/TROUBLESHOOTING.md has exactly the known codes, in order.
 func TestCodesAreInTheManual(t *testing.T) {
 	t.Chdir("../..")
-	_, section, _ := strings.Cut(read(t, "docs/TROUBLESHOOTING.md"), "\n## Problem codes\n")
+	_, section, _ := strings.Cut(read(t, "docs/repair/TROUBLESHOOTING.md"), "\n## Problem codes\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	var rows []health.Code
 	for _, m := range regexp.MustCompile("(?m)^\\| `(.*?)` \\| .+ \\| .+ \\|$").FindAllStringSubmatch(section, -1) {

@@ -34,9 +34,9 @@ var failureTests = map[string]struct{ file, name string }{
 	"an entry failed verification, so this node does not cosign it: entry": {"node/checkpoints/service_test.go", "TestPatchedLeader"},
 }
 
-// symptoms returns the headings in docs/TROUBLESHOOTING.md that say what an operator sees.
+// symptoms returns the headings in docs/repair/TROUBLESHOOTING.md that say what an operator sees.
 func symptoms(t *testing.T) []string {
-	return regexp.MustCompile(`(?m)^### .*`).FindAllString(read(t, "docs/TROUBLESHOOTING.md"), -1)
+	return regexp.MustCompile(`(?m)^### .*`).FindAllString(read(t, "docs/repair/TROUBLESHOOTING.md"), -1)
 }
 
 // TestFailuresHaveTests checks that each symptom in the manual quotes a message, and has a test that looks for it.

@@ -290,10 +290,10 @@ func TestGuardBroken(t *testing.T) {
 	}
 }
 
-// TestGuardQuickStart runs the quick start of docs/GUARD.md as it is written.
+// TestGuardQuickStart runs the quick start of docs/guard/GUARD.md as it is written.
 func TestGuardQuickStart(t *testing.T) {
 	d := newDesk(t)
-	page, err := os.ReadFile("../../docs/GUARD.md")
+	page, err := os.ReadFile("../../docs/guard/GUARD.md")
 	must(t, err)
 	block := func(name string) []string {
 		return strings.Split(strings.TrimSpace(regexp.MustCompile("(?s)```sh " + name + "\n(.*?)```").FindStringSubmatch(string(page))[1]), "\n")

@@ -67,7 +67,7 @@ func TestSlowSearch(t *testing.T) {
 const longSearch = `const real = fetch;
 const notice = "The rest of this search will take about 3 minutes, because it reads payloads. To narrow it, choose a period, " +
 	"workspace, kind, subject or actor. For questions about all payloads, run \x60exonode export --out chain.jsonl\x60, and query " +
-	"the file with DuckDB: see docs/guides/query-history.md.";
+	"the file with DuckDB: see docs/connect/query-history.md.";
 window.fetch = (url, options) => {
 	if (!/v1\/(histogram|entries)\?.*text=/.test(url)) return real(url, options);
 	if (/[?&](to|page_token)=\w/.test(url)) return new Promise(() => {});

@@ -16,13 +16,13 @@ import (
 	"github.com/exonode/exonode/test/netns"
 )
 
-// TestScenarioOfInstallPage runs every block of commands for containers in docs/INSTALL.md, on hosts in network
+// TestScenarioOfInstallPage runs every block of commands for containers in docs/run/INSTALL.md, on hosts in network
 // namespaces. docker-run.sh stands in for Docker, and runs the release's image.
 func TestScenarioOfInstallPage(t *testing.T) {
 	if err := netns.Check(); err != nil {
 		t.Skip(err)
 	}
-	_, page, _ := strings.Cut(string(readFile(t, "../../docs/INSTALL.md")), "\n## Containers\n")
+	_, page, _ := strings.Cut(string(readFile(t, "../../docs/run/INSTALL.md")), "\n## Containers\n")
 	var blocks []string
 	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(page, -1) {
 		blocks = append(blocks, m[1])

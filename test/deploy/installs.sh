@@ -35,8 +35,8 @@ if ! curl -fs --retry 60 --retry-delay 1 --retry-all-errors -o /dev/null "http:/
 	exit 1
 fi
 
-echo '--- the Go client, from a git URL, with the first program of docs/CLIENT.md'
-awk '/^```go/ {on = 1; next} on && /^```/ {exit} on' source/docs/CLIENT.md | sed "s/127.0.0.1:7482/$EXONODE_ADDR/" >app/main.go
+echo '--- the Go client, from a git URL, with the first program of docs/apps/CLIENT.md'
+awk '/^```go/ {on = 1; next} on && /^```/ {exit} on' source/docs/apps/CLIENT.md | sed "s/127.0.0.1:7482/$EXONODE_ADDR/" >app/main.go
 grep -qF "$EXONODE_ADDR" app/main.go
 go -C app mod init app
 go -C app get "$module@$commit"

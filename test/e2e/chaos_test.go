@@ -123,15 +123,15 @@ func TestChaosRunFails(t *testing.T) {
 	}
 }
 
-// TestChaosExample runs the example scenario of docs/guides/write-a-scenario.md, shortened.
+// TestChaosExample runs the example scenario of docs/chaos/write-a-scenario.md, shortened.
 func TestChaosExample(t *testing.T) {
 	t.Parallel()
-	doc, err := os.ReadFile("../../docs/guides/write-a-scenario.md")
+	doc, err := os.ReadFile("../../docs/chaos/write-a-scenario.md")
 	must(t, err)
 	_, example, found := strings.Cut(string(doc), "\n```yaml\n")
 	example, _, ended := strings.Cut(example, "\n```\n")
 	if !found || !ended {
-		t.Fatal("docs/guides/write-a-scenario.md has no example")
+		t.Fatal("docs/chaos/write-a-scenario.md has no example")
 	}
 	work := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(work, "example.yaml"), []byte(example), 0o600))

@@ -21,7 +21,7 @@ import (
 	"github.com/exonode/exonode/test/processes"
 )
 
-// These tests show symptoms in docs/TROUBLESHOOTING.md: the message, and that the remedy works.
+// These tests show symptoms in docs/repair/TROUBLESHOOTING.md: the message, and that the remedy works.
 
 // ends waits until a node ends by itself with an exit status. Its last lines must contain all texts.
 func (c *cluster) ends(name string, status int, texts ...string) {

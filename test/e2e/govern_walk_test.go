@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// act is a block of docs/guides/require-approval.md: commands of a terminal, or what one sees there.
+// act is a block of docs/govern/require-approval.md: commands of a terminal, or what one sees there.
 type act struct {
 	terminal string
 	shows    bool
@@ -23,7 +23,7 @@ type act struct {
 // "sh" or "text".
 func governWalk(t *testing.T) (policy string, acts []act) {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/guides/require-approval.md")
+	page, err := os.ReadFile("../../docs/govern/require-approval.md")
 	must(t, err)
 	for i, block := range strings.Split(string(page), "\n```") {
 		if i%2 == 0 {
@@ -40,7 +40,7 @@ func governWalk(t *testing.T) (policy string, acts []act) {
 	return policy, acts
 }
 
-// TestGovernanceWalk runs the first commands of docs/guides/require-approval.md as written, each in its terminal,
+// TestGovernanceWalk runs the first commands of docs/govern/require-approval.md as written, each in its terminal,
 // and compares their output with the page.
 func TestGovernanceWalk(t *testing.T) {
 	t.Parallel()

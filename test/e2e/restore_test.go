@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 )
 
-// TestRestore follows "Restore a copy of a data directory" in docs/guides/restore.md: all nodes are lost, and one
+// TestRestore follows "Restore a copy of a data directory" in docs/repair/restore.md: all nodes are lost, and one
 // starts again from its backup. It does so twice, with the same backup. A monitor that saw entries
 // after the backup must report recoveries, not a fork.
 func TestRestore(t *testing.T) {

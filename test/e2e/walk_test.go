@@ -24,10 +24,10 @@ type pageStep struct {
 	shows    string
 }
 
-// walk reads the steps of docs/guides/break-a-cluster.md.
+// walk reads the steps of docs/chaos/break-a-cluster.md.
 func walk(t *testing.T) (steps []pageStep) {
 	t.Helper()
-	doc, err := os.ReadFile("../../docs/guides/break-a-cluster.md")
+	doc, err := os.ReadFile("../../docs/chaos/break-a-cluster.md")
 	must(t, err)
 	for i, block := range strings.Split(string(doc), "\n```") {
 		if i%2 == 0 {
@@ -46,7 +46,7 @@ func walk(t *testing.T) (steps []pageStep) {
 	return steps
 }
 
-// TestChaosWalk runs the commands of docs/guides/break-a-cluster.md, as they stand there, in a
+// TestChaosWalk runs the commands of docs/chaos/break-a-cluster.md, as they stand there, in a
 // shell, and holds that one sees what the page shows. It isn't parallel: nodes that compete with other
 // clusters for the processor miss their heartbeats, and hold elections that the page doesn't show.
 func TestChaosWalk(t *testing.T) {

@@ -78,7 +78,7 @@ func collected(t *testing.T, text string) (all []stored) {
 	return all
 }
 
-// TestForwardToCollectors runs docs/guides/syslog-collectors.md: each recipe as it is written, and
+// TestForwardToCollectors runs docs/connect/syslog-collectors.md: each recipe as it is written, and
 // with the other settings that its table names.
 func TestForwardToCollectors(t *testing.T) {
 	f := startForwarder(t)

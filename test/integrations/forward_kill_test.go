@@ -18,7 +18,7 @@ import (
 )
 
 // TestKillForwarder kills the leader, which is the forwarder, while entries flow to the destinations of
-// docs/guides/forward.md. It kills tail each time too, and sometimes restarts rsyslog. Orderly changes of leader
+// docs/connect/forward.md. It kills tail each time too, and sometimes restarts rsyslog. Orderly changes of leader
 // come first.
 func TestKillForwarder(t *testing.T) {
 	t.Parallel()

@@ -48,7 +48,7 @@ func await(t testing.TB, what string, holds func() bool) {
 	}
 }
 
-// recipes is a directory that was prepared as a page in docs/guides says. Only the ports differ.
+// recipes is a directory that was prepared as a page in docs/connect says. Only the ports differ.
 type recipes struct {
 	t   *testing.T
 	dir string
@@ -81,7 +81,7 @@ func prepare(t *testing.T, guide string) *recipes {
 	t.Cleanup(hook.Close)
 	port := freePort(t)
 	r.syslog = "127.0.0.1:" + port
-	page, err := os.ReadFile("../../docs/guides/" + guide)
+	page, err := os.ReadFile("../../docs/connect/" + guide)
 	must(t, err)
 	section := strings.NewReplacer("http://127.0.0.1:8080", hook.URL, "6514", port, "10514", port).Replace(string(page))
 	for i, block := range strings.Split(section, "\n```") {
@@ -219,7 +219,7 @@ func parseLines(t *testing.T, text string) (all []received) {
 	return all
 }
 
-// TestForwardRecipes runs docs/guides/forward.md. The syslog receiver starts late.
+// TestForwardRecipes runs docs/connect/forward.md. The syslog receiver starts late.
 func TestForwardRecipes(t *testing.T) {
 	t.Parallel()
 	r, binary := prepare(t, "forward.md"), processes.Binary(t)

@@ -23,7 +23,7 @@ func january(e client.Entry) string {
 	return ""
 }
 
-// TestImportRecipes runs docs/guides/import.md.
+// TestImportRecipes runs docs/connect/import.md.
 func TestImportRecipes(t *testing.T) {
 	t.Parallel()
 	r := prepare(t, "import.md")

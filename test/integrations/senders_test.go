@@ -21,10 +21,10 @@ import (
 	"github.com/exonode/exonode/client"
 )
 
-// recipeOf returns the first block in a language of a page in docs/guides.
+// recipeOf returns the first block in a language of a page in docs.
 func recipeOf(t *testing.T, guide, language string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/guides/" + guide)
+	page, err := os.ReadFile("../../docs/" + guide)
 	must(t, err)
 	_, block, found := strings.Cut(string(page), "```"+language+"\n")
 	if !found {
@@ -39,7 +39,7 @@ func TestGoRecipesAreRun(t *testing.T) {
 	source, err := os.ReadFile("senders_test.go")
 	must(t, err)
 	flat := func(text string) string { return strings.ReplaceAll(text, "\t", "") }
-	for _, guide := range []string{"opentelemetry.md", "cloudevents.md"} {
+	for _, guide := range []string{"connect/opentelemetry.md", "apps/cloudevents.md"} {
 		if !strings.Contains(flat(string(source)), flat(recipeOf(t, guide, "go"))) {
 			t.Errorf("the Go code under %s differs from the code that is tested", guide)
 		}
@@ -86,7 +86,7 @@ func (r repeating) Export(ctx context.Context, records []sdklog.Record) error {
 // TestSenders runs the sections on patterns, OpenTelemetry and CloudEvents against one production cluster.
 func TestSenders(t *testing.T) {
 	r := &recipes{t: t, dir: t.TempDir()}
-	r.write("policy.yaml", recipeOf(t, "kinds-by-pattern.md", "yaml")) // an amendment would take a day
+	r.write("policy.yaml", recipeOf(t, "apps/kinds-by-pattern.md", "yaml")) // an amendment would take a day
 	n := startReceiver(r)
 	c, address, token := n.client, n.Addrs()[0], strings.TrimSpace(r.read("credentials/submitter.token"))
 	// The senders trust the cluster's authority as they would a public one.
@@ -104,12 +104,12 @@ func TestSenders(t *testing.T) {
 		return list
 	}
 
-	if out := n.govern(recipeOf(t, "kinds-by-pattern.md", "sh")); !strings.Contains(out, "gate     tool.execute") {
+	if out := n.govern(recipeOf(t, "apps/kinds-by-pattern.md", "sh")); !strings.Contains(out, "gate     tool.execute") {
 		t.Errorf("order.paid lacks the pattern's gate:\n%s", out)
 	}
 
 	t.Run("OpenTelemetry", func(t *testing.T) {
-		script := strings.ReplaceAll(recipeOf(t, "opentelemetry.md", "sh"), "http://127.0.0.1:7482", "https://"+address)
+		script := strings.ReplaceAll(recipeOf(t, "connect/opentelemetry.md", "sh"), "http://127.0.0.1:7482", "https://"+address)
 		for line := range strings.Lines(r.run("EXONODE_TOKEN=" + token + "\n" + script + "env | grep ^OTEL_")) {
 			name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 			t.Setenv(name, value)

@@ -19,7 +19,7 @@ import (
 	"github.com/exonode/exonode/client"
 )
 
-// shipment is a run of a recipe of docs/SHIPPERS.md. It numbers the records that the test sends, and compares
+// shipment is a run of a recipe of docs/connect/SHIPPERS.md. It numbers the records that the test sends, and compares
 // them with the chain.
 type shipment struct {
 	*recipes
@@ -58,7 +58,7 @@ func ship(t *testing.T, title string, replace ...string) *shipment {
 	s.env = append(s.env, "PATH="+installed+":"+installed+"/python/bin:"+s.run(`printf %s "$PATH"`))
 	s.run("mkdir log lib")
 
-	page, err := os.ReadFile("../../docs/SHIPPERS.md")
+	page, err := os.ReadFile("../../docs/connect/SHIPPERS.md")
 	must(t, err)
 	top, _, _ := strings.Cut(string(page), "\n## ")
 	_, section, _ := strings.Cut(string(page), "\n## "+title+"\n")

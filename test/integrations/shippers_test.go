@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// These tests run docs/SHIPPERS.md. They don't run in parallel, since each loads the machine.
+// These tests run docs/connect/SHIPPERS.md. They don't run in parallel, since each loads the machine.
 
 var backlog = flag.Int("backlog", 30_000, "how many records wait for a shipper when it starts")
 

@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/test/kills"
 )
 
-// TestSIEM runs docs/guides/siem.md. It adds a destination per format and real receiver to a running cluster, and kills the
+// TestSIEM runs docs/connect/siem.md. It adds a destination per format and real receiver to a running cluster, and kills the
 // leader while entries flow.
 func TestSIEM(t *testing.T) {
 	t.Parallel()

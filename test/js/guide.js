@@ -40,7 +40,7 @@ async function follow(page, finish) {
 	await node.stop();
 }
 
-await follow("docs/guides/typescript.md", "sed -i.whole '/Plan 25/d' log.jsonl && node dist/check.js 2>&1 | grep InvalidExtract:");
+await follow("docs/apps/typescript.md", "sed -i.whole '/Plan 25/d' log.jsonl && node dist/check.js 2>&1 | grep InvalidExtract:");
 
 const jestTest = `test("an extract verifies", async () => {
 	const node = await require("exonode/testing").startLedger();
@@ -49,7 +49,7 @@ const jestTest = `test("an extract verifies", async () => {
 }, 60000);`;
 appendFileSync(join(cwd, "commonjs.spec.js"), jestTest);
 await follow(
-	"docs/JAVASCRIPT.md",
+	"docs/apps/JAVASCRIPT.md",
 	`npx tsc --exactOptionalPropertyTypes --noUncheckedIndexedAccess
 	node dist/tour.js
 	npm pkg set type=commonjs

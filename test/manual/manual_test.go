@@ -68,9 +68,9 @@ func read(t *testing.T, path string) string {
 }
 
 func TestPages(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/guides/*.md")
+	pages, err := filepath.Glob("../../docs/*/[a-z]*.md") // reference pages have names in capitals
 	must(t, err)
-	for _, page := range append(pages, "../../README.md", "../../docs/START.md", "../../docs/EVENTS.md") {
+	for _, page := range append(pages, "../../README.md", "../../docs/start/START.md", "../../docs/apps/EVENTS.md") {
 		name := filepath.Base(page)
 		t.Run(strings.TrimSuffix(name, ".md"), func(t *testing.T) {
 			if test, ok := runElsewhere[name]; ok {
@@ -107,7 +107,7 @@ func TestProcedures(t *testing.T) {
 			first, _, _ := strings.Cut(read(t, script), "\n")
 			var blocks []block
 			for _, guide := range strings.Fields(strings.TrimPrefix(first, "# Guides:")) {
-				blocks = append(blocks, blocksOf(read(t, "../../docs/guides/"+guide))...)
+				blocks = append(blocks, blocksOf(read(t, "../../docs/"+guide))...)
 			}
 			follow(t, blocks, script)
 		})

@@ -166,7 +166,7 @@ dev() {
 
 # demo_policy writes the policy of the guide "Require approval" to policy.yaml.
 # shellcheck disable=SC2016 # the backquotes are Markdown
-demo_policy() { sed -n '/^```yaml$/,/^```$/{/^```/!p}' "$ROOT/docs/guides/require-approval.md" >policy.yaml; }
+demo_policy() { sed -n '/^```yaml$/,/^```$/{/^```/!p}' "$ROOT/docs/govern/require-approval.md" >policy.yaml; }
 
 # demo starts that guide's cluster, and enters the directory with its tokens and keys.
 demo() {

@@ -24,10 +24,10 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// documentedPorts returns the ports in the table of docs/guides/deploy.md, except the one for clients.
+// documentedPorts returns the ports in the table of docs/run/deploy.md, except the one for clients.
 func documentedPorts(t *testing.T) (ports []netns.Port) {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/guides/deploy.md")
+	text, err := os.ReadFile("../../docs/run/deploy.md")
 	must(t, err)
 	for _, row := range regexp.MustCompile(`(?m)^\| (\d+) (TCP and UDP|TCP|UDP) \|`).FindAllStringSubmatch(string(text), -1) {
 		number, err := strconv.ParseUint(row[1], 10, 16)
@@ -39,7 +39,7 @@ func documentedPorts(t *testing.T) (ports []netns.Port) {
 		}
 	}
 	if len(ports) == 0 {
-		t.Fatal("docs/guides/deploy.md lists no ports")
+		t.Fatal("docs/run/deploy.md lists no ports")
 	}
 	return ports
 }

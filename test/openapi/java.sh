@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs docs/guides/java.md with the real openapi-generator. Then it runs RoundTrip.java with the guide's client, and with those that
+# Runs docs/apps/java.md with the real openapi-generator. Then it runs RoundTrip.java with the guide's client, and with those that
 # the generator's default settings give. Needs Maven and a JDK.
 #
 # usage: test/openapi/java.sh BINARY
@@ -16,7 +16,7 @@ url=http://127.0.0.1:$(port)
 curl -fs --retry 60 --retry-delay 1 --retry-all-errors -o ready "$url/readyz"
 
 # blocks prints the guide's blocks in a language.
-blocks() { sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "$here/../../docs/guides/java.md" | sed "/^\`\`\`/d; s|http://127.0.0.1:7482|$url|"; }
+blocks() { sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "$here/../../docs/apps/java.md" | sed "/^\`\`\`/d; s|http://127.0.0.1:7482|$url|"; }
 
 # run runs a program with the client in a directory.
 run() { java -cp "$1/target/classes:$1/target/dependency/*" "${@:2}"; }

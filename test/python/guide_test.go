@@ -19,7 +19,7 @@ func TestClientSuite(t *testing.T) {
 	a.Judge()
 }
 
-// TestClientGuide runs the short examples of docs/PYTHON.md as one program.
+// TestClientGuide runs the short examples of docs/apps/PYTHON.md as one program.
 func TestClientGuide(t *testing.T) {
 	a := startCluster(t).app(t)
 	if err := os.WriteFile(filepath.Join(a.dir, "trust.txt"), []byte(a.exonode(t, "trust", "export")), 0o600); err != nil {

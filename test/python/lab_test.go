@@ -20,10 +20,10 @@ import (
 
 var installed = flag.String("client", "", "Python `interpreter` that has the client installed; see client.sh")
 
-// block returns the code of docs/PYTHON.md that has a name after its language.
+// block returns the code of docs/apps/PYTHON.md that has a name after its language.
 func block(t *testing.T, name string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/PYTHON.md")
+	page, err := os.ReadFile("../../docs/apps/PYTHON.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 
 func TestBackup(t *testing.T) {
 	s := startAcme(t)
-	s.Restrict(t, blocks(t, "BUCKETS.md", "json")[0])
+	s.Restrict(t, blocks(t, "run/BUCKETS.md", "json")[0])
 	c := startCluster(t, lab.Config{Nodes: 1})
 	const at, series = "s3://" + acme + "/", "s3://" + acme + "/backups"
 	unchanged := func(before []s3.Version) {

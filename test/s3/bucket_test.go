@@ -220,7 +220,7 @@ func TestListPages(t *testing.T) {
 func TestVersionsAndLocks(t *testing.T) {
 	s, ctx := s3.Start(t), t.Context()
 	name := s.NewBucket(s3.Locked)
-	page, err := os.ReadFile("../../docs/BUCKETS.md")
+	page, err := os.ReadFile("../../docs/run/BUCKETS.md")
 	must(t, err)
 	documented := strings.Join(regexp.MustCompile(`"s3:[A-Z]\w+"`).FindAllString(string(page), -1), ",") // in its policies
 	s.Restrict(t, `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":[`+documented+`],"Resource":"arn:aws:s3:::*"}]}`)

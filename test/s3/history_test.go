@@ -15,14 +15,14 @@ import (
 	"github.com/exonode/exonode/test/s3"
 )
 
-// TestQueryHistory follows docs/guides/query-history.md with DuckDB, while leaders are killed in the middle of
+// TestQueryHistory follows docs/connect/query-history.md with DuckDB, while leaders are killed in the middle of
 // uploads. Only the server's address and max-age differ from the page.
 func TestQueryHistory(t *testing.T) {
-	const page = "guides/query-history.md"
+	const page = "connect/query-history.md"
 	s := startAcme(t)
 	config := filepath.Join(t.TempDir(), "forward.yaml")
 	must(t, os.WriteFile(config, []byte(blocks(t, page, "yaml forward.yaml")[0]+"  max-age: 1s\n"), 0o600))
-	s.Restrict(t, blocks(t, "BUCKETS.md", "json")[0])
+	s.Restrict(t, blocks(t, "run/BUCKETS.md", "json")[0])
 	s.SetFull(acme, true)
 	c := startCluster(t, lab.Config{Nodes: 3, Args: []string{"--forward", config}})
 	await(t, func() error {
@@ -95,7 +95,7 @@ func TestQueryExport(t *testing.T) {
 			t.Fatalf("DuckDB: %v\n%s", err, out)
 		}
 	}
-	recipe := blocks(t, "guides/query-history.md", "sql export")[0]
+	recipe := blocks(t, "connect/query-history.md", "sql export")[0]
 	c.submit("order.paid", `{"customer":"anna"}`, `{"customer":"ben"}`, `[1]`, `{"customer":"anna"}`)
 	query(recipe)
 	c.submit("odd.shape", `"cut \ud83d"`)

@@ -56,7 +56,7 @@ func (s *Server) seaweedReady() bool {
 	return true
 }
 
-// seaweedRestrict creates a user with a policy, and with the further permissions that docs/BUCKETS.md names for SeaweedFS.
+// seaweedRestrict creates a user with a policy, and with the further permissions that docs/run/BUCKETS.md names for SeaweedFS.
 func (s *Server) seaweedRestrict(t testing.TB, policy string) {
 	t.Helper()
 	policy = strings.NewReplacer(

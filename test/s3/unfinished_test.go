@@ -63,7 +63,7 @@ func TestUnfinishedUploadsInBucket(t *testing.T) {
 	s := s3.Start(t)
 	name := s.NewBucket(s3.Locked)
 	location := "s3://" + name + "/my prefix+1"
-	policy := strings.ReplaceAll(blocks(t, "BUCKETS.md", "json")[1], "acme-archive", name)
+	policy := strings.ReplaceAll(blocks(t, "run/BUCKETS.md", "json")[1], "acme-archive", name)
 	s.Restrict(t, policy)
 	abortsLiveUpload(t, open(t, location), "a/x")
 	if s3.Seaweed() {

@@ -70,7 +70,7 @@ func (r *realm) call(method, path string, body, result any) {
 	}
 }
 
-// client registers a client as docs/SIGN-IN.md says, with changes. It returns the policy's item for it.
+// client registers a client as docs/run/SIGN-IN.md says, with changes. It returns the policy's item for it.
 func (r *realm) client(id string, attributes, changes object) string {
 	all := object{"oauth2.device.authorization.grant.enabled": "true"}
 	maps.Copy(all, attributes)

@@ -224,7 +224,7 @@ func (m *machine) firstIndex() uint64 {
 	return first
 }
 
-// choose follows "After a fork" in docs/guides/recover.md, and checks that the cluster continues a final tree.
+// choose follows "After a fork" in docs/repair/recover.md, and checks that the cluster continues a final tree.
 func (w *onlyCopy) choose(survivor *machine, final nodeapi.Checkpoint, situation string) {
 	c := w.c
 	for _, m := range c.all() {

@@ -50,7 +50,7 @@ func (c *cluster) checkKept() (losses []string) {
 	return losses
 }
 
-// checkKept reads a machine's chain as docs/guides/recover.md says, and compares it with what the node has cosigned.
+// checkKept reads a machine's chain as docs/repair/recover.md says, and compares it with what the node has cosigned.
 func (m *machine) checkKept() error {
 	cfg, d := m.offline(nil)
 	trees := d.cosigned()

@@ -20,7 +20,7 @@ import (
 	"github.com/exonode/exonode/node"
 )
 
-// This file is the operator of TestMistakes, who follows docs/guides/archive.md and the nodes' status.
+// This file is the operator of TestMistakes, who follows docs/run/archive.md and the nodes' status.
 
 // mend ends the mistakes, and applies remedies until the real cluster is healthy. It reports whether that has worked.
 func (w *world) mend() bool {

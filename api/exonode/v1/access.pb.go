@@ -115,7 +115,7 @@ func (x *Principal) GetTeams() []string {
 // RoleGrant is a role in a scope.
 type RoleGrant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of the roles of docs/APPROVALS.md.
+	// One of the roles of docs/govern/APPROVALS.md.
 	Role string `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
 	// scope is such as "workspace=prod kind=agent source=ci"; "" is everything.
 	Scope string `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
@@ -666,7 +666,7 @@ type GrantRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Who it is about.
 	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
-	// One of the roles of docs/APPROVALS.md.
+	// One of the roles of docs/govern/APPROVALS.md.
 	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	// What it covers, such as "workspace=prod kind=agent source=ci"; empty is everything.
 	Scope string `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`
@@ -785,7 +785,7 @@ type RevokeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Who it is about.
 	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
-	// One of the roles of docs/APPROVALS.md.
+	// One of the roles of docs/govern/APPROVALS.md.
 	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	// What it covers, such as "workspace=prod kind=agent source=ci"; empty is everything.
 	Scope         string `protobuf:"bytes,3,opt,name=scope,proto3" json:"scope,omitempty"`

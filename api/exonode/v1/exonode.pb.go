@@ -3566,7 +3566,7 @@ type StatusResponse struct {
 	IncompatibleBuilds map[string]string `protobuf:"bytes,29,rep,name=incompatible_builds,json=incompatibleBuilds,proto3" json:"incompatible_builds,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The warning without those sentences.
 	OtherWarning string `protobuf:"bytes,30,opt,name=other_warning,json=otherWarning,proto3" json:"other_warning,omitempty"`
-	// The problem code of other_warning, as docs/TROUBLESHOOTING.md lists them. Older builds leave it empty.
+	// The problem code of other_warning, as docs/repair/TROUBLESHOOTING.md lists them. Older builds leave it empty.
 	OtherWarningCode string `protobuf:"bytes,33,opt,name=other_warning_code,json=otherWarningCode,proto3" json:"other_warning_code,omitempty"`
 	// The nodes that are joining or fetching entries: this one, and those that have told it so in the last seconds.
 	Joiners []*Joiner `protobuf:"bytes,34,rep,name=joiners,proto3" json:"joiners,omitempty"`
@@ -5698,7 +5698,7 @@ type Joiner struct {
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// The address that it announces for clients.
 	ApiAddr string `protobuf:"bytes,3,opt,name=api_addr,json=apiAddr,proto3" json:"api_addr,omitempty"`
-	// Why it waits, as a problem code of docs/TROUBLESHOOTING.md, such as join_unreachable.
+	// Why it waits, as a problem code of docs/repair/TROUBLESHOOTING.md, such as join_unreachable.
 	Code string `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`
 	// The error or the progress behind the code.
 	Detail string `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`

@@ -120,7 +120,7 @@ func explain(err error) string {
 	case strings.Contains(text, "certificate signed by unknown authority"):
 		return fmt.Sprintf("%.300s; add the provider's authority to this machine's certificates, or name its file in SSL_CERT_FILE", text)
 	case refusedStatus.MatchString(text):
-		return fmt.Sprintf("%.300s; the provider requires authentication for it: for Kubernetes, see docs/SIGN-IN.md", text)
+		return fmt.Sprintf("%.300s; the provider requires authentication for it: for Kubernetes, see docs/run/SIGN-IN.md", text)
 	}
 	return fmt.Sprintf("%.300s", text)
 }

@@ -92,7 +92,7 @@ func (p cached) userInfo(ctx context.Context, accessToken, issuer string, audien
 		return nil, fmt.Errorf("%w: status %d", ErrUnavailable, status)
 	case status != http.StatusOK:
 		reason := strings.TrimSpace(fmt.Sprint(status, " ", bearerError.FindString(res.Header.Get("WWW-Authenticate"))))
-		return nil, fmt.Errorf("%w with status %s (it may have expired, or be a lightweight token of Keycloak: see docs/SIGN-IN.md)", ErrAccessRefused, reason)
+		return nil, fmt.Errorf("%w with status %s (it may have expired, or be a lightweight token of Keycloak: see docs/run/SIGN-IN.md)", ErrAccessRefused, reason)
 	}
 	body, err := io.ReadAll(res.Body)
 	if err != nil {

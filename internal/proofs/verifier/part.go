@@ -18,7 +18,7 @@ import (
 	"github.com/exonode/exonode/internal/proofs/extract"
 )
 
-// Part is a chain with gaps, as a report about a period has it; see docs/AUDIT.md. It can be read once. Nothing is proved
+// Part is a chain with gaps, as a report about a period has it; see docs/audit/AUDIT.md. It can be read once. Nothing is proved
 // before the end is reached.
 type Part struct {
 	// Withheld is set if the payload of the newest entry was left out on purpose.

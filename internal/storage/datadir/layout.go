@@ -243,7 +243,7 @@ func init() { // the rows' functions use layout
 			paths:   "ledger/entries/*.archived",
 			purpose: "stubs for archived segments",
 			missed:  likeData,
-			checked: "a checksum. This file says what the [archive](guides/archive.md) must contain for one segment",
+			checked: "a checksum. This file says what the [archive](run/archive.md) must contain for one segment",
 			note:    "the node makes it again from its own entries. If it has deleted those, fetch",
 		},
 		{

@@ -33,7 +33,7 @@ const (
 	// WithoutPeers is for damage that only other nodes could have repaired.
 	WithoutPeers = "keep the data directory, and restore a backup (`exonode restore`); " +
 		"if neither the ledger, raft's log nor the node's key is damaged, `exonode cluster recover` continues from this directory instead; " +
-		"if you have a standby, prefer to let it take over (docs/guides/lose-a-site.md)"
+		"if you have a standby, prefer to let it take over (docs/run/lose-a-site.md)"
 	noOtherNode = "the cluster has no other node: " + WithoutPeers
 	repairIsOff = "automatic repair is off: start the node without --no-repair"
 )

@@ -26,7 +26,7 @@ const (
 	Other Action = "other"
 )
 
-// Tool is one call of a tool. Its JSON form is the arguments that conditions read: see docs/GUARD.md.
+// Tool is one call of a tool. Its JSON form is the arguments that conditions read: see docs/guard/GUARD.md.
 type Tool struct {
 	Name   string `json:"tool"`
 	Action Action `json:"action"`

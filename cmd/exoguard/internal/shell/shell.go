@@ -25,7 +25,7 @@ type Script struct {
 }
 
 // Command is one run of a program. Every field is always in its JSON, so that no condition on it is unknown.
-// docs/GUARD-POLICY.md has examples.
+// docs/guard/GUARD-POLICY.md has examples.
 type Command struct {
 	// Program is the name in lower case, without its folder and ".exe".
 	Program string `json:"program"`

@@ -57,7 +57,7 @@ separation: dynamic # people have several roles, but can't approve their own req
 	if len(t.Items) > 0 {
 		t.writeProtect(&b)
 	} else {
-		b.WriteString("\n# No event needs approval. To change that, add a protect list: see docs/APPROVALS.md.\n")
+		b.WriteString("\n# No event needs approval. To change that, add a protect list: see docs/govern/APPROVALS.md.\n")
 	}
 	fmt.Fprintf(&b, `
 # Whatever can delete payloads waits for a second person. Placing a legal hold doesn't.

@@ -47,7 +47,7 @@ func Archive(ctx context.Context, cfg node.Config) (found []Finding) {
 		return found
 	}
 	trial := bucket.Try(ctx, b, chainID, tiers.Lock)
-	if !warn(trial.Use, "", remedy) && !warn(trial.Erase, "no redaction could complete: ", "correct the bucket or the permissions; see docs/BUCKETS.md") {
+	if !warn(trial.Use, "", remedy) && !warn(trial.Erase, "no redaction could complete: ", "correct the bucket or the permissions; see docs/run/BUCKETS.md") {
 		found = append(found, Passed(archiveCheck, "%v has %s of this chain, and can be written, read and erased", b, plural.Of(len(listing.Packs), "segment")))
 	}
 	warn(trial.Cleanup, "a scratch object may remain: ", "delete it and its versions; nodes ignore it")

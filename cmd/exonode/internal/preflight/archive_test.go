@@ -67,7 +67,7 @@ func TestCheckOfDirectory(t *testing.T) {
 
 func TestCheckOfBucket(t *testing.T) {
 	s := s3.Start(t)
-	page, err := os.ReadFile("../../../../docs/BUCKETS.md")
+	page, err := os.ReadFile("../../../../docs/run/BUCKETS.md")
 	if err != nil {
 		t.Fatal(err)
 	}

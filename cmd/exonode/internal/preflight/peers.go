@@ -119,7 +119,7 @@ func isLoopback(addr string) bool {
 }
 
 func judgeVersions(seeds []seedAnswer, own string) Finding {
-	const check, remedy = "versions", "run the same version on all nodes; see docs/guides/upgrade.md"
+	const check, remedy = "versions", "run the same version on all nodes; see docs/run/upgrade.md"
 	var others []string
 	for _, s := range seeds {
 		if errors.Is(s.err, transport.ErrVersion) || s.Rules > gates.NewestRules {

@@ -1,4 +1,4 @@
-# Guides: ../QUESTIONNAIRE.md
+# Guides: audit/QUESTIONNAIRE.md
 dev --nodes 1
 exonode submit --kind refund.issue --data '{"amount": 1}'
 exonode trust export --out trust.txt

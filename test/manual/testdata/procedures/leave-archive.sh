@@ -1,4 +1,4 @@
-# Guides: archive.md
+# Guides: run/archive.md
 . "$ROOT/test/manual/testdata/fixtures.sh"
 archiving
 replace 90d 1s

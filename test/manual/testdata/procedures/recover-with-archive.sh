@@ -1,4 +1,4 @@
-# Guides: recover.md archive.md
+# Guides: repair/recover.md run/archive.md
 . "$ROOT/test/manual/testdata/fixtures.sh"
 archiving 'local-window: 1s'
 outgrow many

@@ -1,4 +1,4 @@
-# Guides: restore.md archive.md
+# Guides: repair/restore.md run/archive.md
 . "$ROOT/test/manual/testdata/fixtures.sh"
 archiving 'local-window: 1s'
 outgrow many

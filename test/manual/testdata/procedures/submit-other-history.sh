@@ -1,4 +1,4 @@
-# Guides: recover.md
+# Guides: repair/recover.md
 . "$ROOT/test/manual/testdata/fixtures.sh"
 production
 refund common

@@ -132,7 +132,7 @@ signed.
 The log misbehaves if it contradicts an anchor, or starts an epoch that its chain doesn't
 declare. In that case, the command writes an evidence file, prints its path and exits with
 status 1. After any other error, it prints the error and retries a minute later. See
-docs/TRANSPARENCY.md.`,
+docs/audit/TRANSPARENCY.md.`,
 		Example: `  exonode trust export --addr other:7482 > other.txt
   exonode anchor http://other:7482 --trust other.txt
   exonode anchor https://log.example/2026 --trust log.txt --cron "0 3 * * *"`,

@@ -59,7 +59,7 @@ With --tiles, the command exports a running cluster's log as static files for a 
 (C2SP tlog-tiles). The files contain the newest final checkpoint, the hashes and the
 headers, but no payloads. The command verifies the checkpoint's signatures only if you
 pass --trust. If the checkpoint contradicts the one already in the directory DIR, the
-command saves the evidence in DIR.fork. See docs/TRANSPARENCY.md.`,
+command saves the evidence in DIR.fork. See docs/audit/TRANSPARENCY.md.`,
 		Example: `  exonode export --out chain.jsonl
   exonode export --format binary --out chain.bin --data-dir /var/lib/exonode
   exonode export --from 1000 --to 2000 --out part.jsonl

@@ -100,7 +100,7 @@ saves the signed checkpoint in --state, and exits with status 1.
 
 You can replace the trust file while the monitor runs. If the monitor may read a node's
 entries, it also accepts new keys and voters by itself, as long as the chain proves the
-change. See docs/TRANSPARENCY.md.`,
+change. See docs/audit/TRANSPARENCY.md.`,
 		Example: `  exonode trust export > trust.txt
   exonode monitor http://127.0.0.1:7482 --trust trust.txt --state monitor
   exonode monitor https://log.example/2026 --trust log.txt --state example --once`,

@@ -32,7 +32,7 @@ to it, and removes the payloads that it has redacted or let expire. So never run
 for a clone, or for a restore that is only a drill.
 
 The command writes one small object, with this machine's credentials for the bucket, and
-deletes nothing. See docs/guides/archive.md.`,
+deletes nothing. See docs/run/archive.md.`,
 		Example: "  exonode cluster take-archive s3://audit/exonode",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

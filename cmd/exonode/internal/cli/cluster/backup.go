@@ -42,7 +42,7 @@ series from which a file is missing. If you prefer to name the files yourself, u
 and --after.
 
 All three flags also take s3://BUCKET/PATH, and then need no room on the local disk. The
-credentials come from the usual places, such as AWS_ACCESS_KEY_ID (see docs/BUCKETS.md).
+credentials come from the usual places, such as AWS_ACCESS_KEY_ID (see docs/run/BUCKETS.md).
 If the store is busy, the command repeats each request for up to five minutes. If the
 node can't read an entry from its archive, the command waits for three times --timeout.
 

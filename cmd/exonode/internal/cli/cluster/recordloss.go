@@ -31,7 +31,7 @@ approval as for a redaction. The command erases nothing, so legal holds don't pr
 
 If the loss includes a header, or a payload of the workspace system, the chain can't be
 replayed from its start. Then you can't make a full backup or export, or add a node, and
-"exonode verify" always fails. See docs/guides/archive.md.`,
+"exonode verify" always fails. See docs/run/archive.md.`,
 		Example: `  exonode cluster record-loss --reason 'a lifecycle rule emptied the bucket'
   exonode cluster record-loss 1200-1455 --reason 'damaged object, no backup'`,
 		RunE: func(cmd *cobra.Command, args []string) error {

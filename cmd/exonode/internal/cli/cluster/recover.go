@@ -32,7 +32,7 @@ func recoverCommand(a *cli.App) *cobra.Command {
 		Use:   "recover",
 		Short: "Rebuild a cluster from one node after permanent quorum loss",
 		Long: `Rebuild the cluster from one stopped node, after at least half of the voters were lost
-for good. docs/guides/recover.md has the steps.
+for good. docs/repair/recover.md has the steps.
 
 Without --yes, the command only reports what it would do. Run it that way on every
 surviving node, and compare where their Raft logs end. Choose the node with the highest
@@ -249,7 +249,7 @@ its epoch. You can also pass a receipt or a monitor's state.json.
 	if v.Forked {
 		p.Printf(`
 Nothing was done. This node's chain has forked. To continue its history instead of the
-other, follow "After a fork" in docs/guides/recover.md: stop all nodes, and save the other
+other, follow "After a fork" in docs/repair/recover.md: stop all nodes, and save the other
 history. Then run:
 `)
 	} else {

@@ -38,7 +38,7 @@ restore. First repeat the redactions that should stand. Then pass --restore-eras
 back the others.
 
 You need the operator role. --timeout doesn't limit the work. The exit status is 1 if
-faults remain. See docs/guides/archive.md.`,
+faults remain. See docs/run/archive.md.`,
 		Example: "  exonode cluster refill-archive\n  exonode cluster refill-archive --from /backup/exonode",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -220,7 +220,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 		Use:   "status",
 		Short: "Show the cluster's health, leader and members",
 		Long: `Show whether the cluster is healthy, and how many nodes may fail before it stops. For each
-problem, the command says how to solve it, and gives a code that docs/TROUBLESHOOTING.md
+problem, the command says how to solve it, and gives a code that docs/repair/TROUBLESHOOTING.md
 explains. It asks the nodes at --addr, and all members that those nodes know. If they
 belong to several clusters, it shows each cluster separately.
 

@@ -25,7 +25,7 @@ after a restore or a recovery. "exonode status" then says so.
 
 First check the nodes' clocks and the legal holds: all payloads that are past their period
 are deleted within seconds. The command counts them first, and asks you on a terminal.
-See docs/guides/records.md.`,
+See docs/audit/hold-and-erase.md.`,
 		Example: "  exonode expiry resume --reason 'the cluster was off in August'",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -40,7 +40,7 @@ func releaseHoldCommand(a *cli.App) *cobra.Command {
 within seconds. The command first shows how many those are, and which erasures the hold has
 blocked. In a terminal, it asks before it lets payloads expire.
 
-See docs/guides/records.md.`,
+See docs/audit/hold-and-erase.md.`,
 		Example: "  exonode hold release case-7 --dry-run\n  exonode hold release case-7 --reason 'case 7 is closed'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -51,7 +51,7 @@ which its event says that it occurred, use --from-event-time and --to-event-time
 
 The command prints how many entries the hold covers now.
 
-See docs/guides/records.md.`,
+See docs/audit/hold-and-erase.md.`,
 		Example: `  exonode hold add --workspace trials --from 2026-01-01T00:00:00Z --reason 'case 7'
   exonode hold add --person patient/17 --person 'Ann Lee' --id case-8 --reason 'case 8'`,
 		Args: cli.NoArgs,

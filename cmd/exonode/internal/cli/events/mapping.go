@@ -15,7 +15,7 @@ func mappingCommand(a *cli.App) *cobra.Command {
 records. It also says where to find each record's kind, ID, time and subject.
 
 To change a built-in mapping, save it with "exonode mapping show", edit the file, and pass
-its path to --mapping. See docs/MAPPINGS.md.`,
+its path to --mapping. See docs/connect/MAPPINGS.md.`,
 	}
 	cmd.AddCommand(mappingListCommand(a), mappingShowCommand(a))
 	return cmd

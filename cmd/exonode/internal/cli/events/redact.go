@@ -73,7 +73,7 @@ If you redact an event that waits for approval, its request ends. You cannot red
 - an event that skipped approval in an emergency, until a judge has closed its review
 If you name such an entry, nothing is redacted. If filters select it, it is left out.
 
-See docs/RECORDS.md.`,
+See docs/audit/RECORDS.md.`,
 		Example: `  exonode redact --subject customer/7 --dry-run
   exonode redact --subject customer/7 --reason 'erasure request 7'
   exonode redact 42 43 --reason 'a password was logged'

@@ -87,7 +87,7 @@ The exit status is that of COMMAND, except in these cases:
 - 126: COMMAND was not run, because it got no permit or the cluster was unreachable.
 - 127: COMMAND was not found.
 
-See docs/guides/guard-command.md.`,
+See docs/govern/guard-command.md.`,
 		Example: `  exonode exec --subject 'web 7.1' --effect risk=0.6 -- ./deploy.sh web 7.1
   exonode exec --kind app.remove --data '{"app_name":"web","version":"7.0"}' -- ./remove.sh web`,
 		Args:                  cli.NeedCommand("exonode exec -- COMMAND [ARG...]"),

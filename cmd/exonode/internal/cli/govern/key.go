@@ -53,7 +53,7 @@ half. A judge can register a key for someone else with --principal.
 
 If you have had a key before, a voucher must confirm the new one. Pass the file of your
 older key to --voucher. If you have lost it, ask a judge to run "exonode key vouch". In
-some cases, even a first key needs a judge's voucher: see docs/guides/tokens.md.`,
+some cases, even a first key needs a judge's voucher: see docs/run/tokens.md.`,
 		Example: `  exonode key register alice.key
   exonode key register new.key --voucher alice.key`,
 		Args: cobra.ExactArgs(1),

@@ -59,7 +59,7 @@ fields:
 
 If the ID token lacks a claim, as Okta's tokens do, the leader gets it from the provider's
 userinfo endpoint. With Google, the claim hd must also equal the domain. With Microsoft
-Entra, enable the claims email and xms_edov. docs/SIGN-IN.md has recipes for these three,
+Entra, enable the claims email and xms_edov. docs/run/SIGN-IN.md has recipes for these three,
 and for Keycloak, Dex and Kubernetes.
 
 People sign in with a browser. To allow that, register a public client at the provider.

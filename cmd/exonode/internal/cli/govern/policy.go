@@ -27,7 +27,7 @@ func policyCommand(a *cli.App) *cobra.Command {
 		Short: "Manage the policy that gates enforce",
 		Long: `Manage the policy: the cluster's rules for approvals and access. A policy is a YAML file.
 It names an environment, such as production, whose built-in rules are the starting point.
-The rest of the file adds to those rules, or changes them. See docs/APPROVALS.md.`,
+The rest of the file adds to those rules, or changes them. See docs/govern/APPROVALS.md.`,
 	}
 	cmd.AddCommand(policyNewCommand(a), policyShowCommand(a), policyDiffCommand(a), policyCheckCommand(a), policyExplainCommand(a), policySchemaCommand(a), policyTryCommand(a), policyAmendCommand(a))
 	return cmd
@@ -259,7 +259,7 @@ Approvers see the same. On a terminal, it asks whether a period in minutes is me
 The command refuses a policy that requires approvals which nobody could give. It also
 refuses a file that is out of date. For example, you save the output of "exonode policy
 show", and a colleague then amends the policy. Your file would undo that amendment, so the
-command fails. See docs/guides/change-policy.md.`,
+command fails. See docs/govern/change-policy.md.`,
 		Example: "  exonode policy amend policy.yaml --reason 'payments need a second pair of eyes'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -321,7 +321,7 @@ command fails. See docs/guides/change-policy.md.`,
 		},
 	}
 	cli.RequireReason(cmd, &reason)
-	cmd.Flags().BoolVar(&supersede, "supersede", false, "ask all three branches to approve the change, rather than a legislator (see docs/GATES.md)")
+	cmd.Flags().BoolVar(&supersede, "supersede", false, "ask all three branches to approve the change, rather than a legislator (see docs/govern/GATES.md)")
 	cli.YesFlag(cmd, &yes)
 	return cmd
 }

@@ -70,7 +70,7 @@ func checkChainTime(newest, now time.Time) error {
 	if newest.Sub(now) <= time.Hour {
 		return nil
 	}
-	return cli.Failf("", "check this machine's clock and the nodes' clocks before you amend; see docs/guides/records.md",
+	return cli.Failf("", "check this machine's clock and the nodes' clocks before you amend; see docs/audit/hold-and-erase.md",
 		"can't tell what would expire: the chain's time is %s, but this machine's is only %s",
 		newest.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 }

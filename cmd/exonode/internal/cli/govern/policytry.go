@@ -37,7 +37,7 @@ policy took effect.
 
 --from and --to select the verdicts to compare. The command still reads the whole chain,
 because a verdict depends on earlier entries. An export (--file) must therefore start at
-entry 0. See docs/guides/change-policy.md.`,
+entry 0. See docs/govern/change-policy.md.`,
 		Example: `  exonode policy try policy.yaml --from 5000 --to 9000 -o json`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

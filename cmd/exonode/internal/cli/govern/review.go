@@ -68,7 +68,7 @@ func closeReviewCommand(a *cli.App) *cobra.Command {
 		Short: "Close the review of an emergency (requires the judge role)",
 		Long: `Close the review of an emergency, and record your verdict. You must have been a judge
 before the emergency. You can't review an emergency that you declared yourself.
-docs/APPROVALS.md has the exceptions.`,
+docs/govern/APPROVALS.md has the exceptions.`,
 		Example: "  exonode review close emergency-5f0c2a9b1e773d42 --verdict justified --reason 'the site was down'",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

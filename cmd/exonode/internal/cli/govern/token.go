@@ -20,7 +20,7 @@ func tokenCommand(a *cli.App) *cobra.Command {
 		Short: "Manage API tokens and client certificates",
 		Long: `Manage API tokens and client certificates. These commands treat a registered certificate
 as a token whose ID starts with "cert". Some changes need approval: see
-docs/guides/tokens.md.`,
+docs/run/tokens.md.`,
 	}
 	cmd.AddCommand(issueCommand(a), registerCertificateCommand(a), tokensCommand(a), revokeTokenCommand(a))
 	return cmd

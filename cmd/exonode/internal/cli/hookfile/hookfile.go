@@ -47,7 +47,7 @@ func Parse(text []byte) (hooks map[string]Settings, err error) {
 
 // Invalid returns the error of a command for a mistake in the file.
 func Invalid(path string, err error) error {
-	return cli.Misuse(cli.CodeFile, "docs/guides/webhooks.md describes the file", fmt.Errorf("--hooks %s: %w", path, err))
+	return cli.Misuse(cli.CodeFile, "docs/connect/webhooks.md describes the file", fmt.Errorf("--hooks %s: %w", path, err))
 }
 
 // Locate returns the path of a file that the hooks file in a directory names.

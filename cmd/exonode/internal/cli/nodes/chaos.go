@@ -31,7 +31,7 @@ func chaosCommand(a *cli.App) *cobra.Command {
 		Use:   "chaos",
 		Short: "Inject faults into a local cluster, and check the result",
 		Long: `Run a cluster on this machine, and break its links, nodes, disks, files and clocks. Such a
-cluster is called a lab. It needs neither root nor containers. See docs/CHAOS.md.
+cluster is called a lab. It needs neither root nor containers. See docs/chaos/CHAOS.md.
 
 "exonode chaos up" starts a lab in the background. The other commands then break it, heal
 it or show it. If no lab is running, they use the cluster of "exonode dev". If several

@@ -45,7 +45,7 @@ then retries with a new ID, the event is recorded twice.
 When the program has ended, the lab reports acknowledged events that are missing from the
 chain. It also reports equal events under different IDs. If the program got an
 acknowledgement for each of the equal events, the lab assumes that it meant to repeat
-them, and accepts them. See docs/guides/test-your-program.md.
+them, and accepts them. See docs/apps/test-your-program.md.
 
 Exit status:
 - 0: The test passed.

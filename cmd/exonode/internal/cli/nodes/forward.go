@@ -15,7 +15,7 @@ import (
 type forwardFlag struct{ path string }
 
 func (f *forwardFlag) register(flags *pflag.FlagSet) {
-	flags.StringVar(&f.path, "forward", "", "`file` with destinations for entries: SIEMs, syslog, webhooks, files and buckets; the same on all nodes (see docs/guides/forward.md)")
+	flags.StringVar(&f.path, "forward", "", "`file` with destinations for entries: SIEMs, syslog, webhooks, files and buckets; the same on all nodes (see docs/connect/forward.md)")
 }
 
 // follow reads the file, if there is one, and adds it to a set.
@@ -25,7 +25,7 @@ func (f *forwardFlag) follow(set *reread.Set, cluster string) ([]*forward.Destin
 	}
 	file, err := forward.Follow(set, f.path, cluster)
 	if err != nil {
-		return nil, nil, cli.Misuse(cli.CodeFile, "docs/guides/forward.md describes the file", fmt.Errorf("--forward %s: %w", f.path, err))
+		return nil, nil, cli.Misuse(cli.CodeFile, "docs/connect/forward.md describes the file", fmt.Errorf("--forward %s: %w", f.path, err))
 	}
 	return file.Destinations(), file, nil
 }

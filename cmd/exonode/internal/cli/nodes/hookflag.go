@@ -14,7 +14,7 @@ import (
 )
 
 func hooksFlag(flags *pflag.FlagSet, path *string) {
-	flags.StringVar(path, "hooks", "", "YAML `file` with the webhooks to receive at /v1/hooks/NAME; the same on all nodes, and may be empty (see docs/guides/webhooks.md)")
+	flags.StringVar(path, "hooks", "", "YAML `file` with the webhooks to receive at /v1/hooks/NAME; the same on all nodes, and may be empty (see docs/connect/webhooks.md)")
 }
 
 // checkHooks returns the error with which nodes would refuse a hooks file.

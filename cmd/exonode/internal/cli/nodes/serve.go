@@ -90,7 +90,7 @@ func serveCommand(a *cli.App) *cobra.Command {
 		Long: `Run a node until it is interrupted. A node with an empty data directory joins a running
 cluster. If there is none yet and you set --bootstrap-expect, it forms a new cluster with
 the other nodes. Nodes find each other through --seeds or --mdns. See
-docs/guides/deploy.md.`,
+docs/run/deploy.md.`,
 		Example: `  exonode serve --cluster cluster.json --data-dir /var/lib/exonode --bootstrap-expect 3 --mdns
   exonode serve --cluster cluster.json --data-dir /var/lib/exonode --seeds nodes.example.org:7480`,
 		Args: cli.NoArgs,

@@ -57,7 +57,7 @@ func warnOfAddresses(ctx context.Context, a *cli.App, records []inputRecord) {
 		return
 	}
 	a.Note("warning: some %s look like email or IP addresses, which are personal data. The chain keeps them for ever,\n"+
-		"even after an erasure, unless the policy has `erasable_names: true` before the import: see docs/RECORDS.md", strings.Join(fields, " and "))
+		"even after an erasure, unless the policy has `erasable_names: true` before the import: see docs/audit/RECORDS.md", strings.Join(fields, " and "))
 }
 
 // erasesNames reports whether the cluster is known to make actors and subjects erasable.

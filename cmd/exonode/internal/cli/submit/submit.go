@@ -91,7 +91,7 @@ With --raw, the input isn't events, but another program's records. Each JSON obj
 row or line of text becomes the payload of an event. Flags such as --id-from say where a
 record has the event's other fields. They take a path (.request.id), or a text with paths
 in braces ('{.type}:{.id}'). An entry can't be corrected, so try them with --preview
-first. See docs/guides/import.md.
+first. See docs/connect/import.md.
 
 If another chain or epoch begins to acknowledge the events, as after a restore, the command
 warns and continues. At its end, it says which events each one has acknowledged. With

@@ -10,7 +10,7 @@
 # There, a change needs a second legislator, and takes a day.
 #
 # Patterns are a guard rail, not a sandbox: they don't see what a script or a Makefile does.
-# docs/GUARD-POLICY.md explains the fields, and how to change the items.
+# docs/guard/GUARD-POLICY.md explains the fields, and how to change the items.
 
 # The release of a legal hold can delete payloads, so it waits for a second person.
 overrides:
