@@ -10,6 +10,12 @@ requests() { grep -oP 'request \K\d+(?= \(escalated| is approved|$)' "$OUT" | so
 post() { curl -fsS -b cookies -c cookies -H 'content-type: application/json' "http://127.0.0.1:3000/api/$1" -d "$2"; }
 logged() { [ "$(exonode list --workspace "$acme" -o json | wc -l)" = "$1" ]; }
 
+dev
+run 'list --kind'
+says '"sequence":'
+says document.share
+stop dev
+
 run 'exonode init'
 run 'exonode serve'
 ask 'catalog register'
