@@ -140,7 +140,7 @@ func findBinary(named string) (string, error) {
 	}
 	path, err := exec.LookPath("exonode")
 	if err != nil {
-		return "", fmt.Errorf("found no exonode program: run `go get -tool %s`, or set EXONODE_BINARY (%w)", tool, toolErr)
+		return "", fmt.Errorf("found no exonode program: set EXONODE_BINARY, or run `go get -tool %s` if go.mod points at a clone (%w)", tool, toolErr)
 	}
 	return path, nil
 }
