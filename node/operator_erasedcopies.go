@@ -106,7 +106,8 @@ type copySearch struct {
 
 // add lists a place that is out of reach, unless it is listed already.
 func (s *copySearch) add(format string, args ...any) {
-	if place := fmt.Sprintf(format, args...); !slices.Contains(s.OutOfReach, place) {
+	place := strings.ToValidUTF8(fmt.Sprintf(format, args...), "?") // a path may have any bytes, but a protobuf string may not
+	if !slices.Contains(s.OutOfReach, place) {
 		s.OutOfReach = append(s.OutOfReach, place)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"html"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -30,9 +31,9 @@ func (p *page) unfold() {
 }
 
 // display shows a downloaded page in a new tab.
-func display(t *testing.T, html string) *page {
+func display(t *testing.T, source string) *page {
 	p := newPage(t)
-	p.visit("data:text/html," + url.PathEscape(html))
+	p.visit("data:text/html," + url.PathEscape(source))
 	return p
 }
 
@@ -196,7 +197,7 @@ func (row *verdictCase) checkViews(t *testing.T, c *cluster, p *page) {
 	p.click("Close")
 
 	for name, source := range map[string]string{"the command's page": string(written), "the console's page": downloaded} {
-		_, views[name], _ = strings.Cut(source, "<h1>")
+		_, views[name], _ = strings.Cut(html.UnescapeString(source), "<h1>")
 		for _, private := range []string{"patient/", "staff/", "uarz", "lawsuit", "ticket", "north-wing", "siem", "n1", "n3", c.Dir()} {
 			if strings.Contains(source, private) {
 				t.Errorf("%s: %s names %q", row.name, name, private)
@@ -221,9 +222,12 @@ func TestEraseTwoPeople(t *testing.T) {
 	c := start(t, lab.Config{Nodes: 1, Policy: []byte(erasablePolicy)})
 	c.chart("--actor=staff/3")
 	c.chart("--actor=STAFF/3")
-	c.chart("--actor=staff/3", "--subject=patient/1", "--time=2024-03-04T08:00:00Z")
 	c.chart("--actor=staff/3", "--subject=patient/2")
-	c.chart(`--data={"caller":"Mueller, Zoe"}`, "--time=2025-06-01T08:00:00Z")
+	history := c.command("", "submit")
+	const chart = `{"specversion":"1.0","type":"clinic.chart","source":"old",`
+	history.Stdin = strings.NewReader(chart + `"id":"1","time":"2024-03-04T08:00:00Z","authid":"staff/3","subject":"patient/1","data":{}}` + "\n" +
+		chart + `"id":"2","time":"2025-06-01T08:00:00Z","data":{"caller":"Mueller, Zoe"}}`)
+	must(t, history.Run())
 	p := c.open("", "events?person=staff/3")
 	p.sees("2 of these are about someone or something else")
 	p.show("records")
