@@ -1,13 +1,14 @@
 . "$ROOT/test/manual/testdata/fixtures.sh"
 production
 
-# The authority is OpenSSL's own, behind a minimal web server.
+# The authority is OpenSSL's own, behind a minimal web server. Like public ones, it has an intermediate certificate.
 key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes)
 openssl req -x509 "${key[@]}" -subj /CN=root -keyout tsa-root.key -out tsa-root.crt
-openssl req -x509 "${key[@]}" -subj /CN=stamps -CA tsa-root.crt -CAkey tsa-root.key -keyout tsa.key -out tsa.crt \
+openssl req -x509 "${key[@]}" -subj /CN=issuer -CA tsa-root.crt -CAkey tsa-root.key -keyout tsa-issuer.key -out tsa-issuer.crt
+openssl req -x509 "${key[@]}" -subj /CN=stamps -CA tsa-issuer.crt -CAkey tsa-issuer.key -keyout tsa.key -out tsa.crt \
 	-addext basicConstraints=CA:FALSE -addext extendedKeyUsage=critical,timeStamping
 printf '%s\n' '[tsa]' default_tsa=tsa serial=tsa.serial signer_cert=tsa.crt signer_key=tsa.key signer_digest=sha256 \
-	default_policy=1.2.3.4 digests=sha256 >tsa.cnf
+	certs=tsa-issuer.crt default_policy=1.2.3.4 digests=sha256 >tsa.cnf
 cat >tsa.py <<'END'
 import http.server
 import subprocess
@@ -38,6 +39,7 @@ late=$(refund late)
 final
 replace entry=42 "entry=$early"
 run GetInclusionProof
+rm tsa-chain.crt # the third party doesn't get it
 run 'receipt verify'
 says note-early
 says '^Time stamp: '
