@@ -45,7 +45,7 @@ go -C app build -o app .
 mkdir cloned # as the page installs it
 cp app/*.go cloned
 go -C cloned mod init app
-go -C cloned mod edit -require="$module@v0.0.0" -replace="$module=$repo"
+go -C cloned mod edit -require="$module@v0.0.0" -replace="$module=$work/source"
 go -C cloned mod tidy
 go -C cloned build -o app .
 "${alone[@]}" app/app
