@@ -29,7 +29,7 @@ func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
 	}
 	report, err := parseBackupReport(body, r.Header.Get("Content-Type"))
 	if err != nil {
-		return &api.Error{Code: api.BadField, Message: "invalid report: " + api.Blank(err.Error()), Hint: "docs/API.md lists the fields"}
+		return &api.Error{Code: api.BadField, Message: "invalid report: " + api.Blank(err.Error()), Hint: "/openapi.yaml lists the fields"}
 	}
 	switch node := s.cfg.Node.(type) {
 	case nodeapi.BackupTracker:

@@ -46,7 +46,7 @@ func withJSON[Q any](s *service, do func(context.Context, Q) (any, error)) webRo
 		d := json.NewDecoder(io.LimitReader(r.Body, maxMaintenance))
 		d.DisallowUnknownFields()
 		if err := d.Decode(&request); err != nil {
-			return nil, &api.Error{Code: api.BadField, Message: "invalid request: " + api.Blank(err.Error()), Hint: "docs/API.md lists the fields"}
+			return nil, &api.Error{Code: api.BadField, Message: "invalid request: " + api.Blank(err.Error()), Hint: "/openapi.yaml lists the fields"}
 		} else if request == nil {
 			return nil, &api.Error{Code: api.BadField, Message: "invalid request: it is null", Hint: "send a JSON object"}
 		}

@@ -46,7 +46,7 @@ func (s *service) readJSON(w http.ResponseWriter, r *http.Request, v any) error 
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		return &api.Error{Code: api.BadField, Message: "invalid request: " + api.Blank(err.Error()), Hint: "docs/API.md lists the fields"}
+		return &api.Error{Code: api.BadField, Message: "invalid request: " + api.Blank(err.Error()), Hint: "/openapi.yaml lists the fields"}
 	}
 	if len(bytes.TrimSpace(body[d.InputOffset():])) > 0 {
 		return &api.Error{Code: api.BadField, Message: "invalid request: more follows after the JSON object", Hint: "send one object per request"}

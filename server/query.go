@@ -182,7 +182,7 @@ func (q *query) fail(name, what, hint string) {
 // not list everything.
 func (q *query) done() error {
 	for _, name := range slices.Sorted(maps.Keys(q.values)) {
-		q.fail(name, "is unknown", "docs/API.md lists the parameters")
+		q.fail(name, "is unknown", "/openapi.yaml lists the parameters")
 	}
 	if q.empty != "" {
 		q.fail(q.empty, "is empty", "give it a value, or omit it")

@@ -217,7 +217,7 @@ func noRoute(muxes ...*muxer) webRoute {
 				header: map[string]string{"Allow": strings.Join(allowed, ", ")},
 			}
 		}
-		return &api.Error{Code: api.Unimplemented, Message: fmt.Sprintf("there is no path %s", r.URL.Path), Hint: "docs/API.md lists the paths"}
+		return &api.Error{Code: api.Unimplemented, Message: fmt.Sprintf("there is no path %s", r.URL.Path), Hint: "/openapi.yaml lists the paths"}
 	}
 }
 
