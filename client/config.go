@@ -27,7 +27,7 @@ type Config struct {
 	// https:// URLs without a path. For host:port, the client uses TLS if the field TLS is set, and
 	// clear text otherwise. An address may be that of a reverse proxy. Calls start at the first address
 	// and fail over to the next. If there are none, the client uses those in EXONODE_ADDR.
-	// unix:PATH is the socket of an agent on this host (`exonode agent`), which only accepts events.
+	// unix:PATH is the socket of a relay on this host (`exonode relay`), which only accepts events.
 	Addresses []string
 	// TLS enables TLS for host:port addresses, and configures it. If there is no Token, its client
 	// certificate identifies the caller.
@@ -172,7 +172,7 @@ func (cfg *Config) identifies() bool {
 
 // parseAddress parses host:port or a URL into a base URL.
 func parseAddress(a string, useTLS bool) (*url.URL, error) {
-	const hint = `want host:port ("127.0.0.1:7482"), a URL ("https://node1.example:7482") or an agent's socket ("unix:/run/exonode.sock")`
+	const hint = `want host:port ("127.0.0.1:7482"), a URL ("https://node1.example:7482") or a relay's socket ("unix:/run/exonode.sock")`
 	if u, ok := parseSocket(a); ok {
 		return u, nil
 	}

@@ -1,6 +1,6 @@
 // Package agent lets the programs of a host submit events while the cluster is unreachable. It serves a
 // node's API for writing events on a Unix socket, stores each event in a queue on disk, and delivers
-// them in order. `exonode agent` runs it; it's for programs in any language.
+// them in order. `exonode relay` runs it; it's for programs in any language.
 //
 // While the cluster answers, a program gets the same response as from a node: the event's entry, or
 // why it was refused. If no answer comes in time, the response is api.Queued, with status 202 in plain
@@ -25,7 +25,7 @@ import (
 	"github.com/exonode/exonode/server"
 )
 
-// Config configures an agent.
+// Config configures a relay.
 type Config struct {
 	// Client delivers the events. All programs that use the socket act as its principal.
 	Client *client.Client
@@ -52,7 +52,7 @@ func Run(ctx context.Context, cfg Config) error {
 		MaxBytes: cfg.MaxBytes, Delivered: inbox.delivered, Refused: inbox.refused,
 	})
 	if err != nil {
-		return fmt.Errorf("agent: %w", err)
+		return fmt.Errorf("relay: %w", err)
 	}
 	defer queue.Close()
 	inbox.queue = queue
@@ -62,7 +62,7 @@ func Run(ctx context.Context, cfg Config) error {
 		err = s.Run(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("agent: %w", err)
+		return fmt.Errorf("relay: %w", err)
 	}
 	return nil
 }
@@ -76,7 +76,7 @@ func writesOnly(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 		default:
 			server.Refuse(w, r, &api.Error{
-				Code: api.Unimplemented, Message: "this is a relay (`exonode agent`), which only accepts events; it can't answer " + r.URL.Path,
+				Code: api.Unimplemented, Message: "this is a relay (`exonode relay`), which only accepts events; it can't answer " + r.URL.Path,
 				Hint: "use the address of a node",
 			})
 		}

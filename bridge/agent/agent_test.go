@@ -149,7 +149,7 @@ func TestOutage(t *testing.T) {
 func TestOnlyWrites(t *testing.T) {
 	dir := t.TempDir()
 	socket, _ := start(t, dir, "unix:"+filepath.Join(dir, "node"), agent.Config{})
-	if _, err := connect(t, socket).Head(t.Context()); api.CodeOf(err) != api.Unimplemented || !strings.Contains(err.Error(), "agent") {
+	if _, err := connect(t, socket).Head(t.Context()); api.CodeOf(err) != api.Unimplemented || !strings.Contains(err.Error(), "exonode relay") {
 		t.Errorf("a read: %v", err)
 	}
 	if status, text := post(t, socket, "/v1/entries", ""); status != http.StatusNotFound || !strings.Contains(text, "address of a node") {

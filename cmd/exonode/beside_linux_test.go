@@ -103,8 +103,8 @@ func TestRootLeavesFilesToTheNode(t *testing.T) {
 
 // TestBesideNodeHasAllCommands keeps the list complete.
 func TestBesideNodeHasAllCommands(t *testing.T) {
-	// agent and dev use their own directories, and cluster join writes nothing. Commands with --node open the directory as verify does.
-	others := []string{"agent", "dev", "cluster join"}
+	// relay and dev use their own directories, and cluster join writes nothing. Commands with --node open the directory as verify does.
+	others := []string{"relay", "dev", "cluster join"}
 	eachCommand(newApp(nil, nil, nil).Root(), func(cmd *cobra.Command, words string) {
 		words = strings.TrimPrefix(words, "exonode ")
 		listed := slices.ContainsFunc(besideNode, func(line string) bool { return strings.HasPrefix(line, words+" ") })

@@ -53,7 +53,7 @@ func TestFlagsHaveOneMeaning(t *testing.T) {
 // renamed lists the released flags that have a new name, by former name, name and command.
 var renamed = map[[2]string][]string{
 	{"data", "data-dir"}: {
-		"agent", "audit report", "check", "cluster join", "cluster recover", "dev", "export", "policy try", "reset", "restore",
+		"audit report", "check", "cluster join", "cluster recover", "dev", "export", "policy try", "relay", "reset", "restore",
 		"serve", "trust follow", "verify",
 	},
 	{"policy", "trust"}: {

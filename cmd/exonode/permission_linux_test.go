@@ -29,7 +29,7 @@ var denied = []string{
 	"SERVE --witnesses file", "SERVE --witness-logs file", "SERVE --webhook-url http://127.0.0.1:1 --webhook-secret-file file",
 	"status --tls-ca file", "status --client-cert file --client-key open/c.json", "status --client-cert open/c.json --client-key file",
 	"init --environment development --out readonly/new", "init --principals --out open/new --credentials readonly/new", "init --policy file",
-	"dev --data-dir readonly", "agent --data-dir readonly --listen unix:open/socket", "reset --data-dir dir --yes",
+	"dev --data-dir readonly", "relay --data-dir readonly --listen unix:open/socket", "reset --data-dir dir --yes",
 	"cluster recover --data-dir dir --reason x --yes", "SERVE --data-dir node",
 	"backup --after file --out open/new", "backup --series readonly", "backup --series dir", "backup verify file", "backup verify dir",
 	"backup follow readonly", "backup verify open/backup --identity file",

@@ -84,7 +84,7 @@ func TestReference(t *testing.T) {
 	others := maps.Clone(r.shared)
 	for _, set := range r.sets {
 		fmt.Fprintf(&r, "\n## %s\n\nIn a usage line, `[%s]` stands for these flags. %s\n", set.title, strings.ToUpper(set.title), set.about)
-		r.flags(set.flags)
+		r.grouped(set)
 		for _, f := range set.flags {
 			r.shared[describeFlag(f)] = f
 			delete(others, describeFlag(f))
@@ -122,6 +122,7 @@ type reference struct {
 type flagSet struct {
 	title, about string
 	flags        []*pflag.Flag
+	groups       []cli.FlagGroup
 }
 
 func flagSets(t *testing.T, root *cobra.Command) []flagSet {
@@ -132,8 +133,8 @@ func flagSets(t *testing.T, root *cobra.Command) []flagSet {
 		t.Fatal(err)
 	}
 	return []flagSet{
-		{"Filters", "An entry must match all filters that you give.", flagsOf(filters.Flags())},
-		{"Node settings", "They configure a node.", flagsOf(serve.LocalNonPersistentFlags())},
+		{"Filters", "An entry must match all filters that you give.", flagsOf(filters.Flags()), nil},
+		{"Node settings", "They configure a node.", flagsOf(serve.LocalNonPersistentFlags()), cli.FlagGroups["serve"]},
 	}
 }
 
@@ -167,7 +168,7 @@ func sharedFlags(root *cobra.Command) map[string]*pflag.Flag {
 // documented returns the subcommands that the reference describes.
 func documented(parent *cobra.Command) []*cobra.Command {
 	return slices.DeleteFunc(slices.Clone(parent.Commands()), func(c *cobra.Command) bool {
-		return c.Hidden || c.Name() == "help" || c.Name() == "completion"
+		return c.Hidden || c.IsAdditionalHelpTopicCommand() || c.Name() == "help" || c.Name() == "completion"
 	})
 }
 
@@ -253,6 +254,17 @@ func flagsOf(set *pflag.FlagSet) (flags []*pflag.Flag) {
 		}
 	})
 	return flags
+}
+
+// grouped writes the flags of a set, under the titles of its groups if it has any.
+func (r *reference) grouped(set flagSet) {
+	if set.groups == nil {
+		r.flags(set.flags)
+	}
+	for _, g := range set.groups {
+		fmt.Fprintf(r, "\n### %s\n", g.Title)
+		r.flags(slices.DeleteFunc(slices.Clone(set.flags), func(f *pflag.Flag) bool { return !slices.Contains(g.Names, f.Name) }))
+	}
 }
 
 func (r *reference) flags(flags []*pflag.Flag) {

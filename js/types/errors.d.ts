@@ -38,7 +38,7 @@ export class Pending extends ExonodeError {
 	name: "Pending";
 }
 
-/** A relay, `exonode agent`, has the event on disk, and delivers it later. Continue. */
+/** A relay, `exonode relay`, has the event on disk, and delivers it later. Continue. */
 export class Queued extends ExonodeError {
 	name: "Queued";
 }

@@ -49,7 +49,7 @@ class Pending(Error):
 
 
 class Queued(Error):
-    """`exonode agent` has the event on disk, and delivers it later. Continue."""
+    """`exonode relay` has the event on disk, and delivers it later. Continue."""
 
 
 class Refused(Error):

@@ -147,7 +147,7 @@ func TestAdviceDiskReverted(t *testing.T) {
 		t.Errorf("the trust file lacks n3's new ID, or has its old one:\n%s", trust)
 	}
 	blames := regexp.MustCompile(`(?i).*([^/]damage|failing|crashed).*`) // the folder's name stays
-	if said := blames.FindString(c.cli(0, "n3", "status") + string(contents(t, c.LogFile("n3")))); said != "" {
+	if said := blames.FindString(c.cli(0, "n3", "status", "--details") + string(contents(t, c.LogFile("n3")))); said != "" {
 		t.Errorf("a reverted disk is called damaged: %s", said)
 	}
 }

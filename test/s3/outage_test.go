@@ -52,7 +52,7 @@ func TestOutageOfTheArchive(t *testing.T) {
 		_, err := grow(t.Context(), 500)
 		return cmp.Or(err, usages(func(u *api.DiskUsage) bool { return u.Archived.Entries > old+1000 }))
 	})
-	c.says(0, "entries only in the archive", "status")
+	c.says(0, "entries only in the archive", "status", "--details")
 
 	s.Inject(s3.Hang)
 	promptly := func(what string, step func(context.Context) error) {

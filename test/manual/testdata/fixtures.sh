@@ -67,7 +67,7 @@ has() { exonode list --kind refund.issue -o json | grep -F "\"$1\"" >/dev/null; 
 
 # voters N checks that the cluster has that many members, all of which vote.
 voters() {
-	exonode status >"$OUT" || [ $? = 4 ]
+	exonode status --details >"$OUT" || [ $? = 4 ]
 	[ "$(grep -cE '^host[0-9] ' "$OUT")" = "$1" ] && [ "$(grep -cE '^host[0-9] +\w+ +(leader|voter) +alive' "$OUT")" = "$1" ]
 }
 

@@ -129,6 +129,9 @@ func refuseUnknown(cmd *cobra.Command) {
 
 // instead returns a hint for an unknown subcommand of parent.
 func instead(parent *cobra.Command, similar []string) string {
+	if len(similar) == 0 && !parent.HasParent() {
+		return seeHelp(parent) + ", or `exonode help commands` for all commands"
+	}
 	if len(similar) == 0 {
 		return seeHelp(parent)
 	}

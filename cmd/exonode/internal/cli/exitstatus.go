@@ -12,7 +12,7 @@ const (
 	ExitIncomplete = 5
 )
 
-// ExitStatuses is the table of exit statuses, for --help and docs/CLI.md. Line breaks are those of --help.
+// ExitStatuses is the table of exit statuses, for the help and docs/CLI.md. Line breaks are those of the help.
 var ExitStatuses = []struct {
 	Status  int
 	Meaning string
@@ -31,7 +31,7 @@ var ExitStatuses = []struct {
 	{128, "A status of 128 plus N means that signal N ended the command, such as 130 for Ctrl-C."},
 }
 
-// exitStatusHelp returns ExitStatuses as a part of --help.
+// exitStatusHelp prints ExitStatuses for `exonode help exit-status`.
 func exitStatusHelp(p *Page) {
 	p.Printf("Exit status:\n")
 	for _, s := range ExitStatuses {

@@ -30,14 +30,15 @@ func TestExitStatuses(t *testing.T) {
 	var out strings.Builder
 	root := new(App).Root()
 	root.SetOut(&out)
-	if err := root.Help(); err != nil {
+	root.SetArgs([]string{"exit-status", "--help"})
+	if err := root.Execute(); err != nil {
 		t.Fatal(err)
 	}
-	_, help, _ := strings.Cut(out.String(), "\n  version ") // the statuses follow the commands
+	help := out.String()
 	for _, s := range ExitStatuses {
 		listed[fmt.Sprint(s.Status)] = true
 		if !strings.Contains(help, fmt.Sprintf("\n  %d ", s.Status)) {
-			t.Errorf("--help lacks status %d after the commands", s.Status)
+			t.Errorf("the help lacks status %d", s.Status)
 		}
 	}
 	if !maps.Equal(used, listed) {

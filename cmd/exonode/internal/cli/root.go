@@ -1,5 +1,5 @@
 // Package cli holds what all commands of exonode share: the root command, settings, the connection to a
-// cluster, output and errors. The packages below it have the commands, grouped as in --help.
+// cluster, output and errors. The packages below it have the commands, grouped as in `exonode help commands`.
 //
 // A command parses flags, calls a package and prints the result. Logic that can be tested without a
 // command line belongs in a package of its own.
@@ -7,7 +7,6 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
@@ -57,17 +56,11 @@ type App struct {
 	beside []nodeuser.Place
 }
 
-// Group is a section of the program's help.
+// Group is a section of `exonode help commands`.
 type Group struct {
 	Title    string
 	Commands func(*App) []*cobra.Command
 }
-
-// settingsHelp follows the flags in the program's help.
-const settingsHelp = `Some flags, such as --addr, are settings. A setting can also come from the environment
-(EXONODE_ADDR) or from a YAML file (addr: ...). Flags override the environment, which
-overrides the file. Flags that describe a single action, such as --kind of submit, work
-only on the command line.`
 
 // Root returns the root command, with the commands of all groups.
 func (a *App) Root() *cobra.Command {
@@ -75,9 +68,7 @@ func (a *App) Root() *cobra.Command {
 		Use:   "exonode",
 		Short: "A tamper-evident audit ledger that runs as a cluster",
 		Long: `Exonode is a tamper-evident audit ledger that runs as a Raft cluster.
-
-Start a local cluster with "exonode dev", submit an event with "exonode submit", and
-verify the chain with "exonode verify".`,
+To try it, run "exonode dev".`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
@@ -113,13 +104,6 @@ verify the chain with "exonode verify".`,
 		}
 		return Misuse(CodeUsage, seeHelp(cmd), err)
 	})
-	help := root.HelpFunc()
-	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		help(cmd, args)
-		if cmd == root {
-			fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n\n%s\n", settingsHelp, Render(exitStatusHelp))
-		}
-	})
 	root.Version = a.Version
 	root.SetVersionTemplate(a.versionText() + "\n")
 	flags := root.PersistentFlags()
@@ -150,6 +134,7 @@ verify the chain with "exonode verify".`,
 	refuseUnknown(root)
 	explainArgs(root)
 	widenFlags(root)
+	addHelp(root)
 	return root
 }
 

@@ -51,7 +51,7 @@ Exit status:
 		ValidArgsFunction: a.CompleteOnline(cli.NodeWords),
 		RunE:              func(cmd *cobra.Command, args []string) error { return scrub(a, cmd, args, !noWait) },
 	}
-	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return at once; exonode status shows the progress")
+	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return at once; exonode status --details shows the progress")
 	return cmd
 }
 
@@ -303,7 +303,7 @@ func showScrubs(a *cli.App, scrubs []*nodeScrub) error {
 		last = "Some nodes were not checked."
 		status = cli.WithStatus(cli.ExitPending, cli.ErrSilent)
 	case seen[scrubRequested]:
-		last = "`exonode status` shows the progress."
+		last = "`exonode status --details` shows the progress."
 	case seen[scrubRepaired]:
 		last = "No damage remains. `exonode list --workspace system --kind cluster.repair` lists the repairs."
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -58,6 +57,8 @@ type clusterView struct {
 	asked string // the shown node's address, with its scheme
 	// nodes has the state of each member.
 	nodes []health.Node
+	// brief leaves hashes, terms and each member's storage out of the text.
+	brief bool
 }
 
 // finalView is the state of checkpoints.
@@ -216,7 +217,8 @@ func newMemberView(m client.Member) memberView {
 }
 
 func statusCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	var details bool
+	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's health, leader and members",
 		Long: `Show whether the cluster is healthy, and how many nodes may fail before it stops. For each
@@ -224,11 +226,15 @@ problem, the command says how to solve it, and gives a code that docs/repair/TRO
 explains. It asks the nodes at --addr, and all members that those nodes know. If they
 belong to several clusters, it shows each cluster separately.
 
-The details come from the first node at --addr that responds, and agrees with the others
+If the cluster is healthy, the output is brief. Pass --details to add hashes, Raft's term
+and each member's storage. JSON always has everything.
+
+The figures come from the first node at --addr that responds, and agrees with the others
 on who leads. In the output:
 - APPLIED is a member's position in Raft's log, and LAG is how many entries it lacks.
 - Dashes mark a member that no node can reach.
 - "removing" marks a node that is being removed, but still votes.
+- "space" is about the member with the least free space.
 - "storage" shows each member's free space, and its last scrub (see "exonode cluster
   scrub").
 - "index" appears while members fill in their search indexes, as after an upgrade.
@@ -251,6 +257,7 @@ Exit status:
 			if v == nil {
 				return misuse
 			}
+			v.chooseForm(details)
 			if err := cmp.Or(a.Show(v, v.print), misuse); err != nil {
 				return err
 			}
@@ -263,6 +270,8 @@ Exit status:
 			return cli.ErrSilent
 		},
 	}
+	cmd.Flags().BoolVar(&details, "details", false, "show all details, even if the cluster is healthy")
+	return cmd
 }
 
 // clusterStatus returns the view to show, or nil. If the addresses reach unrelated clusters, it also returns an error.
@@ -362,108 +371,4 @@ func (v *clusterView) name(id string) string {
 		}
 	}
 	return id
-}
-
-func printProblem(p *cli.Page, problem health.Problem) {
-	p.Printf("\n%s: %s [%s]\n", problem.Severity, cli.Visible(problem.Text), cli.Visible(string(problem.Code)))
-	if problem.Remedy != "" {
-		p.Printf("  %s\n", cli.Visible(problem.Remedy))
-	}
-}
-
-func (v *clusterView) print(p *cli.Page) {
-	p.Printf("%s\n", cli.Visible(v.Health.Summary))
-	if len(v.Clusters) > 0 {
-		v.printClusters(p)
-		return
-	}
-	for _, problem := range v.Health.Problems {
-		printProblem(p, problem)
-	}
-	v.printRecoveries(p)
-	leader := "unknown"
-	for _, m := range v.Members {
-		if v.Leader != "" && m.ID == v.Leader {
-			leader = strings.TrimSpace(m.Name + " " + m.ID)
-			if v.Health.State == health.Down && v.Health.Working == 0 {
-				leader = "none (last: " + leader + ")"
-			}
-		}
-	}
-	ready := "ready"
-	if !v.Ready {
-		ready = "not ready: " + v.NotReady
-	}
-	p.Printf("\nnode     %s at %s, %s\nleader   %s\n", v.Node, v.Address, ready, leader)
-	if v.Health.Limited {
-		v.Head.Print(p)
-	} else {
-		v.printDetails(p)
-	}
-	if d := v.Docket; d != nil {
-		p.Printf("waiting  %s, ", plural.Of(d.Requests, "request"))
-		if d.DanglingPermits > 0 {
-			p.Printf("%s (expired without an outcome), ", plural.Of(d.DanglingPermits, "dangling permit"))
-		}
-		p.Printf("%s (%d overdue)", plural.Of(d.Reviews, "review"), d.OverdueReviews)
-		if d.Partial {
-			p.Printf(", of those that you may see")
-		}
-		p.Printf("\n")
-		for _, q := range d.Nodes {
-			p.Printf("         request %d: %s\n", q.Request, cli.Visible(q.Title))
-		}
-	}
-	p.Printf("\n")
-	printMembers(p, v.Members)
-}
-
-func (v *clusterView) printDetails(p *cli.Page) {
-	p.Printf("term     %d, commit index %d\n", v.Term, v.Commit)
-	if v.CatchUp != nil {
-		p.Printf("catch-up %d of %d entries\n", v.CatchUp.Have, v.CatchUp.Want)
-	}
-	v.Head.Print(p)
-	v.Final.print(p, v.name)
-	v.printRules(p)
-	v.printStorage(p)
-	v.printIndex(p)
-	v.printBusiest(p)
-	v.printBackups(p)
-	for _, m := range v.Members {
-		if m.Standby {
-			p.Printf("standby  %s %s\n", cli.Visible(v.name(m.ID)), m.Lacks.Describe())
-		}
-	}
-	for _, d := range v.Destinations {
-		d.print(p)
-	}
-}
-
-func printMembers(p *cli.Page, members []memberView) {
-	rows := [][]string{{"NAME", "ID", "ROLE", "GOSSIP", "STATE", "APPLIED", "ENTRIES", "LAG", "API", "PEER", "BUILD"}}
-	for _, m := range members {
-		role := m.Suffrage
-		if m.Standby {
-			role = "standby"
-		}
-		if m.Leader {
-			role = "leader"
-		}
-		if m.Removing {
-			role += ", removing"
-		}
-		rows = append(rows, []string{
-			cli.OrDash(m.Name), m.ID, role, cli.OrDash(m.Gossip), cli.OrDash(m.State), numberOrDash(m.Applied), numberOrDash(m.Size),
-			numberOrDash(m.Lag), cli.OrDash(m.APIAddr), cli.OrDash(m.PeerAddr), m.build(),
-		})
-	}
-	p.Table(rows)
-}
-
-func numberOrDash(n *uint64) string {
-	if n == nil {
-		return "-"
-	}
-	return fmt.Sprint(*n)
 }

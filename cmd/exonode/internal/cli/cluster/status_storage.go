@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,7 +13,7 @@ import (
 	"github.com/exonode/exonode/internal/storage/diskspace"
 )
 
-// printStorage prints the state of each member's files and disk, and of the archive.
+// printStorage prints the state of each member's files and disk.
 func (v *clusterView) printStorage(p *cli.Page) {
 	label := "storage"
 	for _, m := range v.Members {
@@ -20,15 +22,33 @@ func (v *clusterView) printStorage(p *cli.Page) {
 			label = ""
 		}
 	}
-	var archive *api.ArchiveStatus // as the member with the most entries in it sees it
 	label = "disk"
 	for _, m := range v.Members {
 		if m.Storage == nil || m.Storage.Usage == nil {
 			continue
 		}
-		u := m.Storage.Usage
-		p.Printf("%-8s %s: %s\n", label, cli.Visible(v.name(m.ID)), describeUsage(u))
+		p.Printf("%-8s %s: %s\n", label, cli.Visible(v.name(m.ID)), describeUsage(m.Storage.Usage))
 		label = ""
+	}
+}
+
+// printSpace prints the free space of the member that has the least.
+func (v *clusterView) printSpace(p *cli.Page) {
+	known := slices.DeleteFunc(slices.Clone(v.Members), func(m memberView) bool { return m.Storage == nil || m.Storage.DiskSize == 0 })
+	if len(known) == 0 {
+		return
+	}
+	m := slices.MinFunc(known, func(a, b memberView) int { return cmp.Compare(a.Storage.DiskFree, b.Storage.DiskFree) })
+	p.Printf("space    %s free on %s%s\n", diskspace.Size(m.Storage.DiskFree), cli.Visible(v.name(m.ID)), describeGrowth(m.Storage))
+}
+
+func (v *clusterView) printArchive(p *cli.Page) {
+	var archive *api.ArchiveStatus // as the member with the most entries in it sees it
+	for _, m := range v.Members {
+		if m.Storage == nil || m.Storage.Usage == nil {
+			continue
+		}
+		u := m.Storage.Usage
 		if u.Archive != nil && (archive == nil || u.Archive.Entries > archive.Entries) {
 			archive = u.Archive
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/smallfile"
+	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/plaintext"
 )
 
@@ -24,21 +25,37 @@ func catalogCommand(a *cli.App) *cobra.Command {
 }
 
 func kindsCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:     "list [PREFIX]",
-		Short:   "List the kinds of events",
-		Example: "  exonode catalog list agent.",
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "list [PREFIX]",
+		Short: "List the kinds of events",
+		Long: `List the kinds that this cluster has registered, those that its policy adds, and the
+built-in kinds of which you can read an entry.
+
+With --all or -o json, the command lists the other built-in kinds too. It also does so if
+the node can't tell you which kinds are in use.`,
+		Example: "  exonode catalog list\n  exonode catalog list --all agent.",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Online(func(ctx context.Context, c *client.Client, args []string) error {
 			kinds, err := a.Narrowed(c.Reader, "kinds").Kinds(ctx, strings.TrimSuffix(strings.Join(args, ""), "*"))
 			if err != nil {
 				return err
 			}
-			return cli.ShowTable(a, kinds, []string{"KIND", "GATE", "VERSION", "FROM"}, func(k client.Kind) []string {
+			shown := kinds
+			if !all && a.Output != "json" {
+				shown = usedKinds(ctx, c, kinds)
+			}
+			err = cli.ShowTable(a, shown, []string{"KIND", "GATE", "VERSION", "FROM"}, func(k client.Kind) []string {
 				return []string{k.Name, cli.OrDash(k.Gate), fmt.Sprint(k.SchemaVersion), origin(k)}
 			})
+			if hidden := len(kinds) - len(shown); err == nil && hidden > 0 {
+				a.Note("--all lists %s", plural.Of(hidden, "more built-in kind"))
+			}
+			return err
 		}),
 	}
+	cmd.Flags().BoolVar(&all, "all", false, "also list the built-in kinds that are not in use")
+	return cmd
 }
 
 func origin(k client.Kind) string {
@@ -74,7 +91,7 @@ func kindCommand(a *cli.App) *cobra.Command {
 					return a.Show(k, func(p *cli.Page) { printKind(p, k, pattern) })
 				}
 			}
-			return &api.Error{Code: api.UnknownKind, Message: fmt.Sprintf("no kind is called %q", args[0]), Hint: "`exonode catalog list` shows the kinds"}
+			return &api.Error{Code: api.UnknownKind, Message: fmt.Sprintf("no kind is called %q", args[0]), Hint: "`exonode catalog list --all` shows the kinds"}
 		}),
 	}
 }

@@ -299,7 +299,7 @@ func reportKind(ctx context.Context, c *client.Client, f *execFlags, payload []b
 	case name != "" && f.gate != "":
 		return "", cli.Usagef("kind %s does not use gate %s", name, f.gate)
 	case name != "":
-		return "", cli.Usagef("there is no kind %s: run `exonode catalog list` to list all kinds", name)
+		return "", cli.Usagef("there is no kind %s: run `exonode catalog list --all` to list all kinds", name)
 	case len(kinds) == 0:
 		return "", cli.Usagef("no kind uses gate %s: register one with `exonode catalog register NAME --gate %[1]s`", f.gate)
 	}

@@ -67,7 +67,7 @@ func refers(ctx context.Context, c *client.Client, request uint64, kind string, 
 	}
 	return cmp.Or(
 		referring(kind, payload, func(p catalog.AuthTokenRevoke) (*refersView, error) {
-			if err := checkRole(ctx, c, gates.SystemReaders()); err != nil {
+			if err := cli.CheckRole(ctx, c, gates.SystemReaders()); err != nil {
 				return nil, err
 			}
 			all, err := c.Principals(ctx, nil)
@@ -79,7 +79,7 @@ func refers(ctx context.Context, c *client.Client, request uint64, kind string, 
 			return nil, cmp.Or(err, fmt.Errorf("token %s does not exist any more", p.TokenID))
 		}),
 		referring(kind, payload, func(p catalog.ChainRelease) (*refersView, error) {
-			if err := checkRole(ctx, c, gates.SystemReaders()); err != nil {
+			if err := cli.CheckRole(ctx, c, gates.SystemReaders()); err != nil {
 				return nil, err
 			}
 			all, err := c.Holds(ctx)
@@ -125,7 +125,7 @@ func referring[P any](kind string, payload []byte, find func(P) (*refersView, er
 // referredEntries describes the entries that a request would redact. It stops at the first that it can't show, since
 // the chain records each refusal.
 func referredEntries(ctx context.Context, c *client.Client, request uint64, targets []uint64) (views []*refersView) {
-	if err := checkRole(ctx, c, entryReaders()); err != nil {
+	if err := cli.CheckRole(ctx, c, cli.EntryReaders()); err != nil {
 		return []*refersView{{Unseen: err.Error()}}
 	}
 	// Get would retry until the command's time is up.

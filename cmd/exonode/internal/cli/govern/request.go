@@ -313,7 +313,7 @@ func afterDecision(ctx context.Context, c *client.Client, seq uint64) (state str
 
 // eventOf looks up the event of a request. The result has no entry if the caller may not read it, or after an error.
 func eventOf(ctx context.Context, c *client.Client, r *client.Request) client.Lookup {
-	if checkRole(ctx, c, entryReaders()) != nil {
+	if cli.CheckRole(ctx, c, cli.EntryReaders()) != nil {
 		return client.Lookup{}
 	}
 	found, err := c.Lookup(ctx, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})

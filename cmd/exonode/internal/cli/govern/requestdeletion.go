@@ -31,7 +31,7 @@ func (v *requestView) addRetention(ctx context.Context, c *client.Client) {
 	if !gates.ActOf(v.Workspace, v.Kind).Redacts || v.Refers == nil || v.Refers.Entry == nil {
 		return
 	}
-	if checkRole(ctx, c, entryReaders()) != nil {
+	if cli.CheckRole(ctx, c, cli.EntryReaders()) != nil {
 		return
 	}
 	if r, err := c.EntryRetention(ctx, v.Refers.Entry.Sequence); err == nil {

@@ -1,5 +1,5 @@
-// Package nodes has the commands that create, check and run nodes: agent, bench, chaos, check, dev,
-// init, reset and serve.
+// Package nodes has the commands that create, check and run nodes: bench, chaos, check, dev,
+// init, relay, reset and serve.
 package nodes
 
 import (
@@ -15,5 +15,5 @@ var Local = cli.Group{Title: "Try and test on this machine", Commands: func(a *c
 
 // Group has the commands that create, check and run the processes of a deployment.
 var Group = cli.Group{Title: "Deploy", Commands: func(a *cli.App) []*cobra.Command {
-	return []*cobra.Command{initCommand(a), checkCommand(a), serveCommand(a), agentCommand(a), resetCommand(a)}
+	return []*cobra.Command{initCommand(a), checkCommand(a), serveCommand(a), relayCommand(a), resetCommand(a)}
 }}

@@ -15,16 +15,17 @@ import (
 	"github.com/exonode/exonode/outbox"
 )
 
-func agentCommand(a *cli.App) *cobra.Command {
+func relayCommand(a *cli.App) *cobra.Command {
 	var data, listen, level, format string
 	var wait time.Duration
 	var maxBytes int64
 	cmd := &cobra.Command{
-		Use:   "agent",
-		Short: "Run a relay, which accepts events on this host while the cluster is down",
+		Use:     "relay",
+		Aliases: []string{"agent"},
+		Short:   "Run a relay, which accepts events on this host while the cluster is down",
 		Long: `Run a relay, which keeps this host's events on disk while the cluster is unreachable.
 Programs submit events to the relay's Unix socket, and the relay delivers them to the
-cluster at --addr. (The command has nothing to do with AI agents.)
+cluster at --addr. "exonode agent" is another name for this command.
 
 Programs use the address unix:PATH as they would use a node's address. They can send
 CloudEvents over HTTP, or use gRPC, the Go client or "exonode submit". The relay only
@@ -39,9 +40,9 @@ after a restore, the relay logs a warning and continues.
 The user and the group that run the relay can use the socket. All events are recorded
 under the relay's own principal. You can replace the relay's token or certificate while it
 runs, and no queued event is lost.`,
-		Example: `  exonode agent --data-dir /var/lib/exonode-agent --listen unix:/run/exonode.sock
-  exonode submit --addr unix:/run/exonode.sock --kind agent.exit --data @exit.json
-  curl --unix-socket /run/exonode.sock http://agent/v1/events -H 'Content-Type: application/cloudevents+json' -d @event.json`,
+		Example: `  exonode relay --data-dir /var/lib/exonode-relay --listen unix:/run/exonode.sock
+  exonode submit --addr unix:/run/exonode.sock --kind order.placed --data @order.json
+  curl --unix-socket /run/exonode.sock http://relay/v1/events -H 'Content-Type: application/cloudevents+json' -d @event.json`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			log, err := NewLogger(a.Stderr, level, format)

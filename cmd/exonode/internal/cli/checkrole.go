@@ -1,4 +1,4 @@
-package govern
+package cli
 
 import (
 	"context"
@@ -9,12 +9,12 @@ import (
 	"github.com/exonode/exonode/gates"
 )
 
-// entryReaders returns the roles that can read some entries.
-func entryReaders() []gates.Role { return append([]gates.Role{gates.Reader}, gates.SystemReaders()...) }
+// EntryReaders returns the roles that can read some entries.
+func EntryReaders() []gates.Role { return append([]gates.Role{gates.Reader}, gates.SystemReaders()...) }
 
-// checkRole returns an error unless the caller has one of the roles, in any scope. It precedes calls that the user
+// CheckRole returns an error unless the caller has one of the roles, in any scope. It precedes calls that the user
 // didn't ask for: the cluster would record their refusal as the user's attempt, which an auditor then asks about.
-func checkRole(ctx context.Context, c *client.Client, roles []gates.Role) error {
+func CheckRole(ctx context.Context, c *client.Client, roles []gates.Role) error {
 	me, err := c.WhoAmI(ctx)
 	if err != nil || me.Open || slices.ContainsFunc(me.Grants, func(g client.Grant) bool { return slices.Contains(roles, gates.Role(g.Role)) }) {
 		return err

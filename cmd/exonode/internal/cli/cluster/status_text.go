@@ -1,0 +1,152 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/api/health"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/helpers/plural"
+)
+
+// chooseForm makes the text brief if all is well, unless the user wants the details.
+func (v *clusterView) chooseForm(details bool) {
+	v.brief = !details && v.Health.State == health.Healthy && v.Ready && v.CatchUp == nil
+}
+
+func printProblem(p *cli.Page, problem health.Problem) {
+	p.Printf("\n%s: %s [%s]\n", problem.Severity, cli.Visible(problem.Text), cli.Visible(string(problem.Code)))
+	if problem.Remedy != "" {
+		p.Printf("  %s\n", cli.Visible(problem.Remedy))
+	}
+}
+
+func (v *clusterView) print(p *cli.Page) {
+	p.Printf("%s\n", cli.Visible(v.Health.Summary))
+	if len(v.Clusters) > 0 {
+		v.printClusters(p)
+		return
+	}
+	for _, problem := range v.Health.Problems {
+		printProblem(p, problem)
+	}
+	v.printRecoveries(p)
+	leader := "unknown"
+	for _, m := range v.Members {
+		if v.Leader != "" && m.ID == v.Leader {
+			leader = strings.TrimSpace(m.Name + " " + m.ID)
+			if v.Health.State == health.Down && v.Health.Working == 0 {
+				leader = "none (last: " + leader + ")"
+			}
+		}
+	}
+	ready := "ready"
+	if !v.Ready {
+		ready = "not ready: " + v.NotReady
+	}
+	p.Printf("\n")
+	if !v.brief {
+		p.Printf("node     %s at %s, %s\n", v.Node, v.Address, ready)
+	}
+	p.Printf("leader   %s\n", leader)
+	switch {
+	case v.Health.Limited:
+		v.Head.Print(p)
+	case v.brief:
+		v.printBrief(p)
+	default:
+		v.printDetails(p)
+	}
+	if d := v.Docket; d != nil {
+		p.Printf("waiting  %s, ", plural.Of(d.Requests, "request"))
+		if d.DanglingPermits > 0 {
+			p.Printf("%s (expired without an outcome), ", plural.Of(d.DanglingPermits, "dangling permit"))
+		}
+		p.Printf("%s (%d overdue)", plural.Of(d.Reviews, "review"), d.OverdueReviews)
+		if d.Partial {
+			p.Printf(", of those that you may see")
+		}
+		p.Printf("\n")
+		for _, q := range d.Nodes {
+			p.Printf("         request %d: %s\n", q.Request, cli.Visible(q.Title))
+		}
+	}
+	p.Printf("\n")
+	if v.brief {
+		printMembers(p, v.Members, "GOSSIP", "STATE", "APPLIED", "PEER")
+		return
+	}
+	printMembers(p, v.Members)
+}
+
+func (v *clusterView) printBrief(p *cli.Page) {
+	p.Printf("chain    %s\nentries  %d\n", v.Head.Chain, v.Head.Size)
+	v.Final.print(p, v.name)
+	v.printRules(p)
+	v.printSpace(p)
+	v.printActivity(p)
+}
+
+func (v *clusterView) printDetails(p *cli.Page) {
+	p.Printf("term     %d, commit index %d\n", v.Term, v.Commit)
+	if v.CatchUp != nil {
+		p.Printf("catch-up %d of %d entries\n", v.CatchUp.Have, v.CatchUp.Want)
+	}
+	v.Head.Print(p)
+	v.Final.print(p, v.name)
+	v.printRules(p)
+	v.printStorage(p)
+	v.printActivity(p)
+}
+
+// printActivity prints the lines that only some clusters have, such as those of backups and destinations.
+func (v *clusterView) printActivity(p *cli.Page) {
+	v.printArchive(p)
+	v.printIndex(p)
+	v.printBusiest(p)
+	v.printBackups(p)
+	for _, m := range v.Members {
+		if m.Standby {
+			p.Printf("standby  %s %s\n", cli.Visible(v.name(m.ID)), m.Lacks.Describe())
+		}
+	}
+	for _, d := range v.Destinations {
+		d.print(p)
+	}
+}
+
+// printMembers prints the table of members, without the columns whose headings are in omit.
+func printMembers(p *cli.Page, members []memberView, omit ...string) {
+	rows := [][]string{{"NAME", "ID", "ROLE", "GOSSIP", "STATE", "APPLIED", "ENTRIES", "LAG", "API", "PEER", "BUILD"}}
+	for _, m := range members {
+		role := m.Suffrage
+		if m.Standby {
+			role = "standby"
+		}
+		if m.Leader {
+			role = "leader"
+		}
+		if m.Removing {
+			role += ", removing"
+		}
+		rows = append(rows, []string{
+			cli.OrDash(m.Name), m.ID, role, cli.OrDash(m.Gossip), cli.OrDash(m.State), numberOrDash(m.Applied), numberOrDash(m.Size),
+			numberOrDash(m.Lag), cli.OrDash(m.APIAddr), cli.OrDash(m.PeerAddr), m.build(),
+		})
+	}
+	for _, heading := range omit {
+		column := slices.Index(rows[0], heading)
+		for i := range rows {
+			rows[i] = slices.Delete(rows[i], column, column+1)
+		}
+	}
+	p.Table(rows)
+}
+
+func numberOrDash(n *uint64) string {
+	if n == nil {
+		return "-"
+	}
+	return fmt.Sprint(*n)
+}
