@@ -5,6 +5,7 @@ package console
 import (
 	"archive/zip"
 	"bytes"
+	"compress/gzip"
 	"crypto/sha256"
 	"embed"
 	"fmt"
@@ -68,7 +69,7 @@ func Handler(peers func(*http.Request) []string) http.Handler {
 				return
 			}
 			if want.gzipped {
-				content = httpgzip.Compress(content)
+				content = compress(name, content)
 			}
 			cached, _ = files.LoadOrStore(want, file{content, fmt.Sprintf(`"%.12x"`, sha256.Sum256(content))})
 		}
@@ -100,6 +101,18 @@ func read(name string) ([]byte, error) {
 		return nil, err
 	}
 	return fs.ReadFile(archive, name)
+}
+
+// compress uses gzip's best level, since the result is cached. For the large verifier, that would delay the first proof.
+func compress(name string, content []byte) []byte {
+	if path.Ext(name) == ".wasm" {
+		return httpgzip.Compress(content)
+	}
+	var out bytes.Buffer
+	z, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // the level is valid
+	_, _ = z.Write(content)                                 // a buffer returns no errors
+	_ = z.Close()
+	return out.Bytes()
 }
 
 // policy returns the content security policy. With trusted types, the browser refuses to parse any string as

@@ -1,6 +1,4 @@
-// The messages of api/exonode/v1 that Inbox and People read, in protobuf's JSON form. Only tsc reads this file.
-
-type Child = import("./ui/dom.js").Child;
+// The types of Inbox and People. v1 has messages of api/exonode/v1, in protobuf's JSON form. Only tsc reads this file.
 
 declare namespace v1 {
 	interface Event {
@@ -148,3 +146,33 @@ declare namespace v1 {
 		useUnknownBeforeUnixNano?: string;
 	}
 }
+
+type Key = { id: string; key: CryptoKey };
+
+type Action = {
+	verb: string;
+	/** Returns what to tell the reader. */
+	run: (reason: string) => Promise<Child>;
+	needsReason?: boolean;
+	main?: boolean;
+	disabled?: boolean;
+};
+
+type InboxRow = { item: string; title: string; by: string; due: string | HTMLElement; mine?: boolean; summary?: string };
+
+type Act = {
+	verb: string;
+	/** Confirms the act. The default is the verb's first word. */
+	button?: string;
+	title: string;
+	effect: string;
+	done: string;
+	/** Why this page can't do it. */
+	unavailable?: string;
+	fields?: () => HTMLElement[];
+	/** It passes a new token to reveal, which shows it unless the cluster refuses. */
+	run: (values: Record<string, string>, reveal: (token: string, file: string) => void) => Promise<{ sequence: string }>;
+};
+
+/** use has the tokens' last use, by ID. */
+type People = { all: v1.Principal[]; use: Map<string, v1.Token>; reload: () => Promise<void> };

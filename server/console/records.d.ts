@@ -1,4 +1,4 @@
-// The API's answers about holds, retention and deletions. Only tsc reads this file.
+// Holds, retention, deletions and erasures. Only tsc reads this file.
 
 declare namespace v1 {
 	interface Hold {
@@ -120,3 +120,58 @@ declare namespace v1 {
 		remaining: number;
 	}
 }
+
+type DeletionCause = { policy: string } | { release: string } | { resume: true } | { request: number };
+
+type Preview = { content: HTMLElement; deletes: boolean; warnings: string[] };
+
+/** GetPurgeResponse. */
+type Purge = {
+	members: { nodeId: string; name?: string; answers?: boolean; gone?: string; problem?: string }[];
+	searched?: boolean;
+	archives?: { location: string; done?: boolean; problem?: string }[];
+	outOfReach?: string[];
+};
+
+type Note = { text: string; count: number; sequences: number[] };
+
+/** As the routes under /v1/erasures return it. */
+type Erasure = {
+	state: "preview" | "waiting" | "refused" | "running" | "done";
+	verdict?: v1.ErasureVerdict;
+	remainders?: { code: string; text: string }[];
+	search?: { others?: number; other_subjects?: number; near_misses?: number };
+	common_subjects?: string[];
+	near_misses?: string[];
+	request?: number;
+	sequence?: number;
+	problem?: string;
+	chain_size: number;
+	entries: number;
+	erased: number;
+	to_erase: number;
+	kinds: v1.KindCount[];
+	stays: Note[];
+	left: Note[];
+	retained?: Note[];
+	undecided?: number;
+	hints?: string[];
+	rest?: number;
+	later?: number;
+	redacted?: string;
+	own_redaction?: number;
+	own?: number;
+	erasable_names?: boolean;
+	kept_names?: number;
+	first_erased?: number;
+	last_redaction?: number;
+};
+
+type PeriodChange = { what: string; for?: string; remove?: boolean };
+
+/** The policy in force with some changes. One proposal can have several, since amendments exclude each other. */
+type Draft = {
+	policy: string;
+	fromRevision: number;
+	changes: (PeriodChange & { warning?: string })[];
+};

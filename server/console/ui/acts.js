@@ -4,15 +4,6 @@ import { get, poll } from "./api.js";
 import { readers } from "./entries.js";
 import { hasRole, session } from "./session.js";
 
-/**
- * @typedef {object} News
- * @property {import("./entries.js").Entry[]} acts
- * @property {boolean} more  There are further acts.
- * @property {boolean} guessed  No act was seen, but the chain has grown, and the caller may not see all acts.
- *
- * @typedef {{affects: (sequence: number) => boolean, guessed: boolean}} Deleted  Which payloads may be gone.
- */
-
 /** The least time between two guesses, in milliseconds. */
 const guessInterval = 15_000;
 

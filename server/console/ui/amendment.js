@@ -7,19 +7,6 @@ import { entryLink, number, plural, time } from "./format.js";
 import { hasRole } from "./session.js";
 import { failure, loading, notAllowed } from "./states.js";
 
-/**
- * @typedef {{ok: boolean, problems?: Problem[], doubts?: Problem[], canonical: string, from_revision: number,
- *   differences?: {path: string, from?: string, to?: string, from_words?: string, to_words?: string}[]}} Checked  As POST /v1/policy/check returns it.
- *
- * @typedef {{line?: number, path?: string, text: string}} Problem
- *
- * @typedef {{kind: string, was: string, would: string, needed?: string, needs?: string, why?: string,
- *   count: number, examples: number[]}} Change  A group of verdicts that would differ.
- *
- * @typedef {{from: number, next: number, to: number, error?: string,
- *   result?: {since?: string, restricted?: boolean, verdicts: number, differ: number, changes: Change[]}}} Progress  A line of POST /v1/policy/try.
- */
-
 const readers = ["reader", "auditor", "operator", "approver", "legislator", "judge"];
 
 /**
@@ -40,12 +27,12 @@ export function amendment(canonicalPolicyBase64, signal, request) {
 /** @param {{path: string}} difference */
 const ofPeriod = ({ path }) => path.startsWith("retain");
 
-/** @param {Checked} checked */
+/** @param {CheckedPolicy} checked */
 export const changesPeriods = ({ differences = [] }) => differences.some(ofPeriod);
 
 /**
  * Returns a valid policy's differences, the payloads that it would delete, and the verdicts that it would have changed.
- * @param {Checked} checked @param {Promise<import("./deletion.js").Preview> | false} deletion @param {AbortSignal} signal
+ * @param {CheckedPolicy} checked @param {Promise<Preview> | false} deletion @param {AbortSignal} signal
  */
 export function consequences({ canonical, from_revision, differences }, deletion, signal) {
 	if (!differences)
@@ -98,7 +85,7 @@ function trial(canonical, end, signal) {
 			const lines = (rest + chunk.value).split("\n");
 			rest = lines.pop() ?? "";
 			if (!lines.length) continue;
-			/** @type {Progress} */
+			/** @type {TrialProgress} */
 			const last = JSON.parse(lines[lines.length - 1]);
 			if (last.error) throw new ApiError("internal", last.error);
 			if (last.result) return { ...last, result: last.result };
@@ -146,7 +133,7 @@ const outcomes = {
 	refuse: "refused",
 };
 
-/** @param {Change} c */
+/** @param {VerdictChange} c */
 function change(c) {
 	const would = c.needs ? `waiting for ${c.needs}` : outcomes[c.would];
 	const was = c.needs && c.needed ? c.needed : outcomes[c.was];

@@ -6,7 +6,8 @@ import { connected, session, signOut, suspect } from "./session.js";
 
 export { ApiError };
 
-/** @typedef {Record<string, string | number | boolean | undefined>} Query  Empty values are left out. */
+/** Reads what the node has. It includes the caller's own changes, and costs the cluster nothing. */
+export const local = { consistency: { level: "CONSISTENCY_LEVEL_STALE" } };
 
 /**
  * Reports whether a call failed because its signal ended.
@@ -24,7 +25,7 @@ function withQuery(path, query) {
 
 /**
  * @template T
- * @param {string} path @param {import("./request.js").Options<T>} options @param {boolean} repeatable
+ * @param {string} path @param {RequestOptions<T>} options @param {boolean} repeatable
  * @returns {Promise<T>}
  */
 async function call(path, options, repeatable) {
@@ -60,7 +61,7 @@ const queue = [];
 /**
  * Makes a repeatable call in its turn.
  * @template T
- * @param {string} path @param {import("./request.js").Options<T>} options
+ * @param {string} path @param {RequestOptions<T>} options
  */
 async function inTurn(path, options) {
 	if (--free < 0) await new Promise((resolve) => queue.push(resolve));
@@ -72,10 +73,7 @@ async function inTurn(path, options) {
 	}
 }
 
-/**
- * Reads a plain route as text.
- * @param {string} path @param {Query} query @param {AbortSignal} [signal]
- */
+/** @param {string} path @param {Query} query @param {AbortSignal} [signal] */
 export function getText(path, query = {}, signal = undefined) {
 	return inTurn(withQuery(path, query), { signal, read: (r) => r.text() });
 }

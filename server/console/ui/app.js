@@ -11,11 +11,6 @@ import { drawFrame, signInForm, tokenIn } from "./frame.js";
 import { changes, connect, hasRole, limited, roles, session, signIn, workspaces } from "./session.js";
 import { failure, loading, state } from "./states.js";
 
-/**
- * @typedef {{view: string, item: string, query: URLSearchParams}} Route
- * @typedef {(root: HTMLElement, route: Route, signal: AbortSignal) => ((route: Route) => void) | void} Show
- */
-
 const main = /** @type {HTMLElement} */ (document.querySelector("main"));
 const links = [...document.querySelectorAll(".top nav a")].map((a) => /** @type {HTMLAnchorElement} */ (a));
 
@@ -70,7 +65,7 @@ let styles;
 /** Loads the styles of the views other than the Overview, which doesn't wait for them. */
 function loadStyles() {
 	return (styles ??= Promise.all(
-		["events", "inbox", "records", "policy", "people", "lab"].map(
+		["events", "inbox", "records", "policy", "lab"].map(
 			(view) =>
 				new Promise((resolve) => {
 					document.head.append(h("link", { rel: "stylesheet", href: `views/${view}.css`, onload: resolve, onerror: resolve }));

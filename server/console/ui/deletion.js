@@ -2,22 +2,15 @@
 
 import { post } from "./api.js";
 import { tick } from "./dialog.js";
-import { h, patch, visible } from "./dom.js";
+import { h, patch, table, visible } from "./dom.js";
 import { kindTable } from "./erasure.js";
 import { localProse, number, sentence, time } from "./format.js";
-import { hasFullRole } from "./session.js";
 import { failure, loading, remarks } from "./states.js";
-import { table } from "./table.js";
-import { eraseDialog } from "./views/records-erase.js";
-
-/**
- * @typedef {{policy: string} | {release: string} | {resume: true} | {request: number}} Change
- * @typedef {{content: HTMLElement, deletes: boolean, warnings: string[]}} Preview
- */
+import { offer } from "./views/records-erasures.js";
 
 /**
  * Asks what a change would delete. If the node can't say, the preview says that, and counts as deleting.
- * @param {Change} change @param {AbortSignal} signal
+ * @param {DeletionCause} change @param {AbortSignal} signal
  * @param {string[]} given  Warnings about periods as they were typed. They replace those about the stored periods.
  * @returns {Promise<Preview>}
  */
@@ -101,17 +94,3 @@ export function selected(what) {
  */
 export const periodCounts = (p) =>
 	p.for === "forever" ? ["", "", "", "never"] : [number(p.payloads), number(p.later), number(p.held), p.next && time(p.next)];
-
-/**
- * Returns an erasure that the node suggests, with the button that previews it.
- * @param {v1.Offer} o
- */
-export function offer({ text, erasure }) {
-	const button = h("button", { type: "button", onclick: () => eraseDialog(erasure) }, erasure.rest_of ? "Erase the rest…" : "Erase these…");
-	return h(
-		"div",
-		{ class: "offer" },
-		h("p", null, localProse(sentence(text))),
-		hasFullRole("operator") ? button : h("small", null, "An operator can erase them."),
-	);
-}

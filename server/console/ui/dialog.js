@@ -5,8 +5,6 @@ import { h, icon, patch } from "./dom.js";
 import { failure, loading, remarks, state } from "./states.js";
 import { refresh } from "./views/inbox-docket.js";
 
-/** @typedef {{body: HTMLElement, signal: AbortSignal, close: () => void}} Dialog  signal ends when its body is discarded. */
-
 /**
  * Opens a dialog. It closes when the address changes.
  * @param {string} title @returns {Dialog}
@@ -44,7 +42,7 @@ export function fill({ body }, ...content) {
 	patch(body, ...content);
 }
 
-/** @param {import("./dom.js").Attributes} attributes */
+/** @param {Attributes} attributes */
 export const textInput = (attributes) => h("input", { autocomplete: "off", autocapitalize: "off", spellcheck: "false", ...attributes });
 
 /** @param {string} label @param {Child[]} control */
@@ -86,17 +84,6 @@ export function askFirst(dialog, fields, help, preview) {
  * @param {string} statement
  */
 export const tick = (statement) => h("label", { class: "stay" }, h("input", { type: "checkbox", required: true }), statement);
-
-/**
- * @typedef {object} Change
- * @property {string} verb
- * @property {boolean} [deletes]  The reader must confirm that it can't be undone.
- * @property {Child} [fields]  They come before the reason.
- * @property {string} [reason]  A suggestion.
- * @property {(reason: string) => Promise<string | undefined>} [check]  Returns a warning, which the reader must accept first.
- * @property {(reason: string) => Promise<Child>} run  Returns the result, which replaces the preview.
- * @property {string} later  What happens after approval, such as "The hold ends".
- */
 
 /**
  * Returns the controls that confirm a change. There is no form element, so Enter in a field changes nothing.
@@ -158,10 +145,7 @@ export function confirmation(dialog, change) {
 	return controls;
 }
 
-/**
- * Returns the result of a change.
- * @param {string} title @param {Child[]} text
- */
+/** @param {string} title @param {Child[]} text */
 export const outcome = (title, ...text) => h("div", { role: "status" }, state(title, h("p", null, ...text)));
 
 /**

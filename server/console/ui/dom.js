@@ -1,13 +1,6 @@
 // Builds and updates elements. Strings always become text nodes or attribute values, never markup.
 
 /**
- * @typedef {Node | string | number | null | undefined | false} Leaf
- * @typedef {Leaf | (Leaf | (Leaf | Leaf[])[])[]} Child  Arrays are flattened. null, undefined and false are left out.
- * @typedef {Record<string, string | number | boolean | null | undefined | ((event: any) => unknown)>} Attributes
- *   Functions, such as onclick, are handlers. true sets an empty attribute, and false, null and undefined set none.
- */
-
-/**
  * The names of each element's handlers, which patch copies.
  * @type {WeakMap<Node, string[]>}
  */
@@ -87,7 +80,7 @@ function update(old, next) {
 	patch(old, [...next.childNodes]);
 }
 
-/** @param {"check" | "cross" | "wait" | "warn"} name */
+/** @param {Sign} name */
 export function icon(name) {
 	return svg("svg", { class: "icon", "aria-hidden": "true" }, svg("use", { href: `#${name}` }));
 }
@@ -111,10 +104,7 @@ export function prose(text) {
 		.map((part, i) => (i % 2 ? h("code", null, part) : part));
 }
 
-/**
- * Returns a button that copies text.
- * @param {string} text @param {string} label
- */
+/** @param {string} text @param {string} label */
 export function copyButton(text, label = "Copy") {
 	return h(
 		"button",
@@ -144,10 +134,7 @@ export function command(text) {
 	return h("p", { class: "command" }, h("code", null, text), copyButton(text));
 }
 
-/**
- * Saves a file.
- * @param {string} name @param {BlobPart[]} parts
- */
+/** @param {string} name @param {BlobPart[]} parts */
 export function download(name, ...parts) {
 	const url = URL.createObjectURL(new Blob(parts, { type: "application/octet-stream" }));
 	h("a", { href: url, download: name }).click();
@@ -169,3 +156,38 @@ export function canvas(element, signal, draw) {
 	signal.addEventListener("abort", () => observer.disconnect());
 	return redraw;
 }
+
+/**
+ * Returns a table, unless it has no rows. On a narrow screen, they become lists of labelled values.
+ * @param {string[]} columns  "#" before a title marks numbers. A column of buttons has the title "".
+ * @param {Child[][]} rows
+ */
+export function table(columns, rows) {
+	const titles = columns.map((title) => title.replace(/^#/, ""));
+	const classes = columns.map((title) => (title ? title.startsWith("#") && "num" : "actions"));
+	return (
+		rows.length > 0 &&
+		h(
+			"table",
+			{ class: "stacking" },
+			tableHead(titles.map((title, i) => h(title ? "th" : "td", { class: classes[i] }, title))),
+			h(
+				"tbody",
+				null,
+				rows.map((cells) =>
+					h(
+						"tr",
+						null,
+						cells.map((cell, i) => h("td", { class: classes[i], "data-label": titles[i] }, cell)),
+					),
+				),
+			),
+		)
+	);
+}
+
+/** @param {string} text @param {string} label  It names the row too. @param {() => unknown} onclick */
+export const rowButton = (text, label, onclick) => h("button", { type: "button", class: "as-link", "aria-label": label, onclick }, text);
+
+/** @param {Child[]} cells */
+export const tableHead = (...cells) => h("thead", null, h("tr", null, ...cells));

@@ -4,27 +4,6 @@ import { getText } from "./api.js";
 import { elements, members } from "./json.js";
 import { nodeName } from "./session.js";
 
-/**
- * @typedef {object} Entry  As GET /v1/entries/SEQUENCE returns it.
- * @property {number} sequence
- * @property {string} hash
- * @property {string} time
- * @property {string} workspace
- * @property {string} source
- * @property {string} id
- * @property {string} kind
- * @property {string} [subject]
- * @property {string} principal
- * @property {{data?: any, data_base64?: string, content_type?: string, data_schema?: string, size: number, redacted?: boolean, expired?: boolean, lost?: number}} payload
- * @property {{data?: any, data_base64?: string}} [beside]
- * @property {{decision: string, request?: number, permit?: number, emergency?: number}} [verdict]
- * @property {number[]} [causes]
- * @property {{client_time?: string, credential?: string, on_behalf_of?: string, client_key_id?: string,
- *   traceparent?: string, extensions?: Record<string, unknown>}} extra
- *
- * @typedef {import("./api.js").Query} Query
- */
-
 /** The roles that may read entries. */
 export const readers = ["reader", "auditor", "approver", "operator", "legislator", "judge"];
 
@@ -141,10 +120,7 @@ function cell(text) {
 export const csvHeader =
 	"\ufeffsequence,time,occurred,workspace,kind,verdict,subject,source,principal,id,causes,hash,redacted,payload,payload_base64,content_type,extensions,expired,actor\r\n";
 
-/**
- * Returns an entry as a line of CSV.
- * @param {string} text  Its JSON.
- */
+/** @param {string} text  Its JSON. */
 export function csvLine(text) {
 	/** @type {Entry} */
 	const e = JSON.parse(text);

@@ -7,16 +7,6 @@ import { fullTime, number, plural } from "./format.js";
 import { failure, loading } from "./states.js";
 
 /**
- * @typedef {import("./erasure.js").Erasure} Erasure
- *
- * @typedef {object} Purge  GetPurgeResponse.
- * @property {{nodeId: string, name?: string, answers?: boolean, gone?: string, problem?: string}[]} members
- * @property {boolean} [searched]
- * @property {{location: string, done?: boolean, problem?: string}[]} [archives]
- * @property {string[]} [outOfReach]
- */
-
-/**
  * Returns the number by which people know an erasure.
  * @param {{request?: number, sequence?: number}} e
  */
@@ -104,7 +94,11 @@ function evidence(e, signal) {
 
 /** @param {Erasure} e */
 const progress = (e) => [
-	h("p", null, `Erasing: about ${number(e.erased)} of ${plural(e.entries, "entry")} so far. The cluster finishes even if you leave this page.`),
+	h(
+		"p",
+		null,
+		`Erasing: about ${number(e.erased)} of ${plural(e.entries, "entry")} so far. The cluster finishes even if you leave this page.`,
+	),
 	h("progress", { max: e.entries, value: e.erased, "aria-label": "Progress" }),
 	e.problem ? h("p", null, `It waits, since ${e.problem}`) : null,
 ];

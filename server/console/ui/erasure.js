@@ -1,41 +1,7 @@
 // Describes the entries of an erasure, and what it leaves of them.
 
-import { h, prose, visible } from "./dom.js";
+import { h, prose, tableHead, visible } from "./dom.js";
 import { entryLink, number, plural, time } from "./format.js";
-
-/**
- * @typedef {{text: string, count: number, sequences: number[]}} Note
- *
- * @typedef {object} Erasure  As the routes under /v1/erasures return it.
- * @property {"preview" | "waiting" | "refused" | "running" | "done"} state
- * @property {v1.ErasureVerdict} [verdict]
- * @property {{code: string, text: string}[]} [remainders]
- * @property {{others?: number, other_subjects?: number, near_misses?: number}} [search]
- * @property {string[]} [common_subjects]
- * @property {string[]} [near_misses]
- * @property {number} [request]
- * @property {number} [sequence]
- * @property {string} [problem]
- * @property {number} chain_size
- * @property {number} entries
- * @property {number} erased
- * @property {number} to_erase
- * @property {v1.KindCount[]} kinds
- * @property {Note[]} stays
- * @property {Note[]} left
- * @property {Note[]} [retained]
- * @property {number} [undecided]
- * @property {string[]} [hints]
- * @property {number} [rest]
- * @property {number} [later]
- * @property {string} [redacted]
- * @property {number} [own_redaction]
- * @property {number} [own]
- * @property {boolean} [erasable_names]
- * @property {number} [kept_names]
- * @property {number} [first_erased]
- * @property {number} [last_redaction]
- */
 
 /** The most kinds that are shown. */
 const maxKinds = 50;
@@ -90,17 +56,11 @@ export function kindTable(kinds) {
 		h(
 			"table",
 			{ class: "plain-table" },
-			h(
-				"thead",
-				null,
-				h(
-					"tr",
-					null,
-					h("th", null, "Kind"),
-					h("th", { class: "num" }, "Entries"),
-					h("th", null, happened ? "Happened from" : "First recorded"),
-					h("th", null, happened ? "To" : "Last recorded"),
-				),
+			tableHead(
+				h("th", null, "Kind"),
+				h("th", { class: "num" }, "Entries"),
+				h("th", null, happened ? "Happened from" : "First recorded"),
+				h("th", null, happened ? "To" : "Last recorded"),
 			),
 			h("tbody", null, rows),
 		),
@@ -138,8 +98,15 @@ export function particulars(e) {
 export const remainders = (e) =>
 	points(
 		e.state === "done" ? "What is left" : "What will be left",
-		e.remainders?.map((r) => [r.text, r.code === "payloads" && h("ul", null, e.left.map((note) => h("li", null, noteText(note))))]) ??
-			e.left.map(noteText),
+		e.remainders?.map((r) => [
+			r.text,
+			r.code === "payloads" &&
+				h(
+					"ul",
+					null,
+					e.left.map((note) => h("li", null, noteText(note))),
+				),
+		]) ?? e.left.map(noteText),
 	);
 
 /** @param {Pick<Erasure, "search">} e */
@@ -155,10 +122,17 @@ export const folded = (...content) => h("details", null, h("summary", null, "Det
  */
 export function prospect(e, choices) {
 	const { others = 0, other_subjects } = e.search ?? {};
-	const examples = e.common_subjects && visible(` Most often: ${e.common_subjects.join(", ")}. If that is this person, add it to the search.`);
+	const examples =
+		e.common_subjects && visible(` Most often: ${e.common_subjects.join(", ")}. If that is this person, add it to the search.`);
 	const whose = `This includes ${plural(others, "entry")} about someone or something else`;
 	return [
-		others > 0 && h("div", { class: "offer warning" }, h("p", null, h("b", null, whose), ` (${plural(other_subjects, "other subject")}).`, examples), choices),
+		others > 0 &&
+			h(
+				"div",
+				{ class: "offer warning" },
+				h("p", null, h("b", null, whose), ` (${plural(other_subjects, "other subject")}).`, examples),
+				choices,
+			),
 		e.state === "waiting" && spellingsLeft(e) && h("p", null, spellingsLeft(e)),
 		remainders(e),
 		points("Without this erasure", (e.retained ?? []).map(noteText)),

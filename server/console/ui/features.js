@@ -1,7 +1,7 @@
 // Finds out whether the cluster has agents and approval rules. Without them, the console leaves out their views and words.
 
 import { chainSize } from "./acts.js";
-import { get, poll, rpc } from "./api.js";
+import { get, local, poll, rpc } from "./api.js";
 import { limited, session } from "./session.js";
 
 /** Matches the kinds of the cluster's own acts, which need approval in most clusters. */
@@ -13,8 +13,8 @@ const ownKinds = /^(system\/|(chain|governance|auth|cluster)\.)/;
  */
 async function protectedKinds(signal) {
 	if (limited()) return [];
-	const answer = await rpc("PolicyService/GetPolicy", { consistency: { level: "CONSISTENCY_LEVEL_STALE" } }, signal);
-	/** @type {import("./views/policy-lists.js").Policy} */
+	const answer = await rpc("PolicyService/GetPolicy", local, signal);
+	/** @type {Policy} */
 	const { protect = [] } = JSON.parse(answer.policy);
 	return protect.map((item) => item.what).filter((what) => !ownKinds.test(what));
 }

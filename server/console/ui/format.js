@@ -80,10 +80,7 @@ export function duration(ms) {
  */
 export const ago = (when) => `${duration(Date.now() - date(when).getTime())} ago`;
 
-/**
- * Returns a link to an entry.
- * @param {number | string | undefined} sequence
- */
+/** @param {number | string | undefined} sequence */
 export const entryLink = (sequence) => h("a", { class: "nums", href: `#events/${Number(sequence ?? 0)}` }, number(sequence));
 
 /**

@@ -5,18 +5,13 @@ import { ApiError } from "./api.js";
 import { stored } from "./device.js";
 import { session } from "./session.js";
 
-/** @typedef {{id: string, key: CryptoKey}} Key */
-
 /**
  * Decodes base64.
  * @param {string} text
  */
 export const bytes = (text = "") => Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
 
-/**
- * Encodes a hash or signature as base64.
- * @param {ArrayBuffer} data
- */
+/** @param {ArrayBuffer} data */
 export const base64 = (data) => btoa(String.fromCharCode(...new Uint8Array(data)));
 
 /** @param {string} text */

@@ -2,8 +2,6 @@
 
 import { h, svg } from "./dom.js";
 
-/** @typedef {{name: string, value: number, elevate: number, reject?: number}} Score  A dimension, or the norm. */
-
 /** Returns "0.60". It never rounds, since a ten-thousandth can decide. */
 export const decimal = new Intl.NumberFormat("en-GB", { minimumFractionDigits: 2, maximumFractionDigits: 4 }).format;
 

@@ -4,35 +4,6 @@
 import { keepToken, keptToken } from "./device.js";
 import { ApiError, request } from "./request.js";
 
-/**
- * @typedef {object} Member  As in exonode.v1.Member.
- * @property {string} nodeId
- * @property {string} [name]
- * @property {string} [apiAddr]
- * @property {string} [suffrage]
- * @property {string} [state]
- * @property {string} [entries]
- *
- * @typedef {object} Status  As in exonode.v1.StatusResponse.
- * @property {string} nodeId
- * @property {string} [leader]
- * @property {string} [state]
- * @property {string} [term]
- * @property {boolean} [ready]
- * @property {{size?: string, chainId?: string, epoch?: string}} [head]
- * @property {Member[]} [members]
- * @property {{finalSize?: string, finalAt?: string, cosigned?: number, witnessedSize?: string}} [checkpoint]
- * @property {{age: string, entries?: string}[]} [backups]
- * @property {{workspace: string, events: string}[]} [busiestWorkspaces]
- * @property {{sequence: string, backTo: string}[]} [recoveries]
- *
- * @typedef {object} Me  As in exonode.v1.WhoAmIResponse.
- * @property {{name: string, grants?: {role: string, scope?: string}[], teams?: string[], keys?: {id: string, publicKey: string, revoked?: boolean}[]}} principal
- * @property {boolean} [open]  The cluster has no principals.
- * @property {boolean} [limited]  All of the caller's roles have a scope.
- * @property {string} chainId
- */
-
 /** The state of the connection. Only this file changes it, and it then dispatches "change" on changes. */
 export const session = {
 	/** @type {"connecting" | "connected" | "lost" | "signed-out"} */
@@ -181,10 +152,7 @@ function change(fields) {
 	changes.dispatchEvent(new Event("change"));
 }
 
-/**
- * The check in progress.
- * @type {Promise<void> | null}
- */
+/** @type {Promise<void> | null} */
 let checking = null;
 
 /** Checks the connection now. */

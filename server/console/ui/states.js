@@ -5,8 +5,6 @@ import { h, prose, visible } from "./dom.js";
 import { list, plural, sentence } from "./format.js";
 import { roles, session } from "./session.js";
 
-/** @typedef {import("./dom.js").Child} Child */
-
 /**
  * Returns a heading with details, as for an empty list.
  * @param {string} title @param {Child[]} details

@@ -8,15 +8,6 @@ import { limited } from "./session.js";
 import { failure, loading } from "./states.js";
 
 /**
- * @typedef {{gate: string, decision: string, why?: string, request?: number, permit?: number, emergency?: number,
- *   scores: import("./scales.js").Score[], overridden?: boolean, at_least?: string,
- *   rules?: {id: string, severity: string, when: string, failed?: boolean}[],
- *   protect?: {what: string, if?: string, description?: string, needs: string, deny?: string, applies: string}[],
- *   facts?: Record<string, string>, counts?: Record<string, number>, policy_revision: number,
- *   policy_sequence: number}} Verdict  As GET /v1/entries/SEQUENCE/verdict returns it.
- */
-
-/**
  * Returns an element that fills itself with the explanation of an entry's verdict.
  * @param {number | string} sequence @param {AbortSignal} signal
  */

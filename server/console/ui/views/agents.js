@@ -8,7 +8,7 @@ import { hasRole, session } from "../session.js";
 import { failure, loading, narrowed, notAllowed, state } from "../states.js";
 import { exact, heading, outcomeWord, panes, row, unsettled } from "./inbox-parts.js";
 
-/** @type {import("../app.js").Show} */
+/** @type {Show} */
 export function show(root, route, signal) {
 	if (!session.status) return root.append(notAllowed("see sessions", ["auditor"]));
 	const { list, pane } = panes(root, "Agents");
@@ -72,7 +72,7 @@ export function show(root, route, signal) {
 	const reload = () =>
 		get("/v1/sessions", { page_token: token, consistency: "stale" }, signal).then((found) => ((page = found), draw()), failed);
 
-	/** @param {import("../app.js").Route} to */
+	/** @param {Route} to */
 	function navigate({ item, query }) {
 		root.classList.toggle("has-item", Boolean(item));
 		if (item) choose(item, query.get("principal") ?? "");
@@ -94,7 +94,7 @@ function showCalls(pane, name, principal, signal) {
 	// earlier is the token for older calls, and size is where the newest read ended.
 	let [earlier, size] = ["", 0];
 
-	/** @param {import("../api.js").Query} query */
+	/** @param {Query} query */
 	async function read(query) {
 		const page = await get("/v1/calls", { session: name, principal, consistency: "stale", ...query }, signal);
 		for (const c of page.calls) calls.set(c.sequence, c);

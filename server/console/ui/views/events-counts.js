@@ -3,12 +3,6 @@
 import { h, icon, patch, visible } from "../dom.js";
 import { number, plural } from "../format.js";
 
-/**
- * @typedef {{name: string, count: number}} NameCount
- * @typedef {{kinds: NameCount[], workspaces: NameCount[], complete: boolean}} Top
- * @typedef {Record<string, string>} Filter
- */
-
 /** How many names a list shows at first, and at most. */
 const [few, most] = [4, 50];
 
@@ -31,7 +25,7 @@ export function breakdown(filter, change) {
 			workspaces.clear();
 			others = 0;
 		},
-		/** @param {import("./events-histogram.js").Counted} page */
+		/** @param {Counted} page */
 		add(page) {
 			const total = sum(page.buckets);
 			kinds.add(total, page.top?.kinds, page.top?.complete);

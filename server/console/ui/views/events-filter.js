@@ -81,7 +81,7 @@ export const browses = (search) => [...search.keys()].every((name) => name === "
 
 /**
  * Returns a link to the events with a value in a field. It keeps the workspace and the period of the search.
- * @param {URLSearchParams} search @param {string} field @param {string} value @param {import("../dom.js").Attributes} attributes
+ * @param {URLSearchParams} search @param {string} field @param {string} value @param {Attributes} attributes
  */
 export function pivot(search, field, value, attributes = {}) {
 	const kept = Object.fromEntries([...search].filter(([name]) => name === "workspace" || timely.test(name)));
@@ -100,7 +100,7 @@ export function parameters(search) {
 
 /**
  * Returns the selection of a search: its parameters without those that only change the view.
- * @param {Record<string, string>} filter
+ * @param {Filter} filter
  */
 export const selection = ({ user_events, ...chosen }) => chosen;
 
@@ -123,7 +123,9 @@ export const described = (chosen) =>
 		const field = fields.find((f) => f.name === name);
 		return [
 			field?.label ?? name,
-			field?.type === "time" && localTime(value) ? fullTime(new Date(value)) : visible(name === "person" ? anyOf(value) : (field?.choices?.[value] ?? value)),
+			field?.type === "time" && localTime(value)
+				? fullTime(new Date(value))
+				: visible(name === "person" ? anyOf(value) : (field?.choices?.[value] ?? value)),
 		];
 	});
 

@@ -11,12 +11,6 @@ import { advice, doubts, failure } from "../states.js";
 import { breakdown } from "./events-counts.js";
 import { bounds } from "./events-period.js";
 
-/**
- * @typedef {{interval_seconds: number, buckets: {start: string, count: number}[], from: number, to: number,
- *   complete: boolean, notice?: string, undecided?: number, hints?: string[], others?: number,
- *   top?: import("./events-counts.js").Top}} Counted  As GET /v1/histogram returns it.
- */
-
 /** The lengths of bars in seconds, as in the node. Each divides the next. */
 const intervals = [1, 5, 10, 30, 60, 300, 600, 1800, 3600, 10800, 21600, 43200, 86400, 604800, 2419200, 31449600];
 const maxBars = 72;
@@ -47,7 +41,7 @@ function period(seconds) {
 
 /**
  * Fills an element with the histogram of a search, until signal ends.
- * @param {HTMLElement} root @param {Record<string, string>} filter @param {keyof typeof bounds} clock @param {AbortSignal} signal
+ * @param {HTMLElement} root @param {Filter} filter @param {keyof typeof bounds} clock @param {AbortSignal} signal
  * @param {(from: string, to: string) => void} narrow  Gets the chosen times, or "" for all times.
  * @param {(values: Record<string, string>) => void} change  Gets the filters that the reader chooses among the counts.
  */
@@ -110,7 +104,7 @@ export function histogram(root, filter, clock, signal, narrow, change) {
 		}
 	}
 
-	/** @param {import("../api.js").Query} range @returns {Promise<Counted>} */
+	/** @param {Query} range @returns {Promise<Counted>} */
 	async function count(range) {
 		const query = { ...filter, ...range, clock: clock === "event" ? clock : "", utc_offset: offset, consistency: "stale" };
 		try {

@@ -6,8 +6,6 @@ import { about, pages } from "../entries.js";
 import { entryLink, time } from "../format.js";
 import { failure } from "../states.js";
 
-/** @typedef {import("../entries.js").Entry} Entry */
-
 /** The most effects that are shown for one entry. */
 const maxEffects = 20;
 
@@ -102,7 +100,7 @@ async function related(e, signal) {
 		);
 	/**
 	 * Adds the first entries that match a filter, and reports whether there are more.
-	 * @param {import("../api.js").Query} filter
+	 * @param {Query} filter
 	 */
 	const find = async (filter) => {
 		let found = 0;

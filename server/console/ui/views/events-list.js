@@ -2,7 +2,7 @@
 // at its top, and loads more at either end. It drops rows at the other end, so memory stays bounded.
 
 import { aborted, follow } from "../api.js";
-import { h, patch, prose } from "../dom.js";
+import { h, patch, prose, tableHead } from "../dom.js";
 import { pages } from "../entries.js";
 import { number, plural, sentence } from "../format.js";
 import { session } from "../session.js";
@@ -19,7 +19,7 @@ const sequenceOf = (tr) => Number(tr?.getAttribute("data-sequence"));
 /**
  * Fills a scrolling element with the entries that match a filter, until signal ends.
  * @param {HTMLElement} scroller @param {URLSearchParams} params  The search in the address.
- * @param {Record<string, string>} filter  Its parameters for the API. @param {AbortSignal} signal
+ * @param {Filter} filter  Its parameters for the API. @param {AbortSignal} signal
  * @param {(paused: boolean) => void} onpause  Is told when the list stops or starts following.
  * @param {(partial: boolean) => void} onpartial  Is told whether the caller's rights may have narrowed the list.
  */
@@ -45,14 +45,8 @@ export function entryList(scroller, params, filter, signal, onpause, onpartial) 
 		h(
 			"table",
 			{ class: "entries", role: "table", "aria-label": "Entries, newest first" },
-			h(
-				"thead",
-				null,
-				h(
-					"tr",
-					null,
-					Object.entries(titles).map(([name, title]) => h("th", { class: name === "verdict" ? "verdict of-approvals" : name }, title)),
-				),
+			tableHead(
+				Object.entries(titles).map(([name, title]) => h("th", { class: name === "verdict" ? "verdict of-approvals" : name }, title)),
 			),
 			body,
 		),

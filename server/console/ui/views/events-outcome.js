@@ -1,25 +1,11 @@
 // Finds out what became of the event that an entry tells about. The entry itself can't say: it was written before.
 
-import { get, rpc } from "../api.js";
+import { get, local, rpc } from "../api.js";
 import { concerns } from "../entries.js";
 import { list } from "../format.js";
 import { oldEventSequence } from "../oldnodes.js";
-import { local } from "./inbox-docket.js";
-import { textOf, unsettled } from "./inbox-parts.js";
 import { oneLine } from "./events-summary.js";
-
-/**
- * @typedef {import("../entries.js").Entry} Entry
- * @typedef {Parameters<typeof import("../dom.js").icon>[0]} Sign
- * @typedef {[sign: Sign, words: string, routine?: boolean]} Says  routine is true if the event was permitted and all is well.
- *
- * @typedef {object} Outcome
- * @property {Says} [says]  Replaces the entry's own verdict.
- * @property {{kind: string, subject: string}} [event]  The event of the request.
- * @property {string} [summary]  Replaces the summary of the entry's payload.
- * @property {string} [request]
- * @property {boolean} [pending]  It can still change.
- */
+import { textOf, unsettled } from "./inbox-parts.js";
 
 /** @type {Record<string, Says>} */
 export const verdicts = {
@@ -131,7 +117,7 @@ async function ofPermit(sequence, signal) {
  * @param {number} sequence @param {AbortSignal} signal @returns {Promise<Outcome>}
  */
 async function ofDenial(sequence, signal) {
-	/** @type {import("../verdict.js").Verdict} */
+	/** @type {Verdict} */
 	const { protect, why } = await get(`/v1/entries/${sequence}/verdict`, { consistency: "stale" }, signal);
 	return { summary: protect?.find((item) => item.deny && item.applies !== "no")?.deny ?? why };
 }

@@ -45,7 +45,7 @@ export function proof(sequence, shown, signal, onresult) {
 	const box = h("section", { class: "proof", "aria-live": "polite" });
 	const keys = h("details", { hidden: true });
 	const again = (/** @type {string} */ label) => h("button", { type: "button", onclick: verify }, label);
-	/** @param {string} kind @param {import("../dom.js").Child[]} content */
+	/** @param {string} kind @param {Child[]} content */
 	const draw = (kind, ...content) => {
 		box.className = `proof ${kind}`;
 		patch(box, content.flat(2), keys);

@@ -12,7 +12,7 @@ const maxBytes = 200e6;
 
 /**
  * Downloads all entries that match a filter, oldest first. It saves nothing unless the file is complete.
- * @param {HTMLElement} progress @param {Record<string, string>} filter @param {"csv" | "jsonl" | "extract"} format @param {AbortController} end
+ * @param {HTMLElement} progress @param {Filter} filter @param {"csv" | "jsonl" | "extract"} format @param {AbortController} end
  */
 export async function saveAll(progress, filter, format, end) {
 	const close = (/** @type {string} */ label) => h("button", { type: "button", onclick: () => (end.abort(), patch(progress)) }, label);
@@ -78,21 +78,21 @@ async function readExtract(response, report) {
 
 /**
  * Returns the query for a complete extract. Only a whole workspace can be proven complete, for a period by commit time.
- * @param {Record<string, string>} filter
+ * @param {Filter} filter
  */
 export function completeQuery(filter) {
 	const kept = Object.entries(filter).filter(([name]) => ["workspace", "time_from", "time_to"].includes(name));
 	return { ...Object.fromEntries(kept), complete: "true" };
 }
 
-/** @param {Record<string, string>} filter @param {number} size */
+/** @param {Filter} filter @param {number} size */
 function extractProgress(filter, size) {
 	const megabytes = Math.round(size / 1e6);
 	if (filter.complete && megabytes === 0) return "Preparing the proof. This can take a minute.";
 	return `Collecting the extract: ${number(megabytes)} MB so far`;
 }
 
-/** @param {Record<string, string>} filter */
+/** @param {Filter} filter */
 function howToCheck({ complete, time_from, time_to }) {
 	const verify = "exonode verify --file extract.jsonl";
 	if (!complete) return h("p", null, "Anyone can check the extract offline, with ", h("code", null, verify), ".");

@@ -11,10 +11,10 @@ import { histogram } from "./events-histogram.js";
 import { entryList } from "./events-list.js";
 import { clockOf, period, periodChoices } from "./events-period.js";
 import { completeQuery, saveAll } from "./events-save.js";
-import { eraseDialog } from "./records-erase.js";
+import { eraseDialog } from "./records-erasures.js";
 import { holdDialog } from "./records-hold.js";
 
-/** @type {import("../app.js").Show} */
+/** @type {Show} */
 export function show(root, route, signal) {
 	if (!hasRole(...readers)) return void root.append(notAllowed("see events", ["reader", "auditor"]));
 	root.classList.add("events");
@@ -99,7 +99,7 @@ export function show(root, route, signal) {
 		list.select(parseInt(item));
 	}
 
-	/** @param {import("../app.js").Route} to */
+	/** @param {Route} to */
 	function update(to) {
 		if (String(to.query) !== filter?.toString()) {
 			const change = (/** @type {Record<string, string>} */ values) => (location.hash = address("", changed(to.query, values)));

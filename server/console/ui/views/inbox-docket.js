@@ -1,11 +1,8 @@
 // Keeps the lists of what waits up to date, whichever view is open, and shows their count in the navigation.
 
-import { poll, rpc } from "../api.js";
+import { local, poll, rpc } from "../api.js";
 import { setCount } from "../frame.js";
 import { hasRole, session } from "../session.js";
-
-/** Reads what the node has. It includes the caller's own changes, and costs the cluster nothing. */
-export const local = { consistency: { level: "CONSISTENCY_LEVEL_STALE" } };
 
 /** The roles that may read workspace system. */
 export const governing = ["auditor", "approver", "operator", "legislator", "judge"];

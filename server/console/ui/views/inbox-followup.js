@@ -6,8 +6,8 @@ import { h, patch } from "../dom.js";
 import { entryLink, time } from "../format.js";
 import { hasRole } from "../session.js";
 import { failure, notAllowed } from "../states.js";
+import { reasonForm } from "./inbox-decide.js";
 import { docket, governing, isMe, mayClose } from "./inbox-docket.js";
-import { reasonForm } from "./inbox-form.js";
 import { block, commandLine, exact, facts, heading, payload, section } from "./inbox-parts.js";
 
 /**

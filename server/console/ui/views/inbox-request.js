@@ -2,13 +2,13 @@
 // arguments from the entry that this event names. The node's description only explains them.
 
 import { followDeletions } from "../acts.js";
-import { rpc } from "../api.js";
 import { amendment } from "../amendment.js";
+import { local, rpc } from "../api.js";
 import { deletionSection, previewDeletion } from "../deletion.js";
 import { command, h, patch, prose } from "../dom.js";
 import { readers } from "../entries.js";
-import { abridged } from "../erasure.js";
 import { followErasure } from "../erasure-result.js";
+import { abridged } from "../erasure.js";
 import { duration, entryLink, list, plural, sentence, time } from "../format.js";
 import { elements } from "../json.js";
 import { oldEventSequence } from "../oldnodes.js";
@@ -17,10 +17,10 @@ import { failure, loading, notAllowed, state } from "../states.js";
 import { folded } from "../verdict.js";
 import { decisionForm } from "./inbox-decide.js";
 import { digest } from "./inbox-digest.js";
-import { docket, governing, isMe, local, rivalsOf } from "./inbox-docket.js";
+import { docket, governing, isMe, rivalsOf } from "./inbox-docket.js";
 import { block, commandLine, exact, facts, heading, outcomeWord, payload, section, textOf, unsettled } from "./inbox-parts.js";
-import { entriesDialog, sequencesIn } from "./records-entries.js";
 import { restOffers } from "./records-erasures.js";
+import { entriesDialog, sequencesIn } from "./records-selection.js";
 
 /** The kinds of the acts that can delete payloads, apart from erasures and amendments. */
 const deleting = ["chain.release", "chain.loss", "chain.expire.resume"];

@@ -14,7 +14,7 @@ import { showRequest } from "./inbox-request.js";
 /** Lists show this many rows, oldest first. */
 const most = 200;
 
-/** @type {import("../app.js").Show} */
+/** @type {Show} */
 export function show(root, route, signal) {
 	if (!session.status) {
 		return root.append(
@@ -65,7 +65,7 @@ export function show(root, route, signal) {
 		const rows = entries();
 		// The choice stays when the item ends, so that no other request moves under the buttons.
 		if (!chosen && pane.offsetParent) choose(rows.find((r) => r.mine)?.item ?? "");
-		/** @param {string} title @param {Row[]} items @param {string} none */
+		/** @param {string} title @param {InboxRow[]} items @param {string} none */
 		const group = (title, items, none) =>
 			h(
 				"div",
@@ -108,7 +108,7 @@ export function show(root, route, signal) {
 		update();
 	}
 
-	/** @param {import("../app.js").Route} to */
+	/** @param {Route} to */
 	function navigate(to) {
 		root.classList.toggle("has-item", Boolean(to.item));
 		choose(to.item);
@@ -122,8 +122,6 @@ export function show(root, route, signal) {
 	return navigate;
 }
 
-/** @typedef {{item: string, title: string, by: string, due: string | HTMLElement, mine?: boolean, summary?: string}} Row */
-
 /** @param {string} deadline */
 const left = (deadline) => `${duration(date(deadline).getTime() - Date.now())} left`;
 
@@ -136,7 +134,7 @@ const states = { waiting: "approved", ready: "approved", stayed: "blocked", over
 
 /**
  * Returns the requests and reviews.
- * @returns {Row[]}
+ * @returns {InboxRow[]}
  */
 function entries() {
 	return [
@@ -158,7 +156,7 @@ function entries() {
 	];
 }
 
-/** @param {v1.Permit} p @returns {Row} */
+/** @param {v1.Permit} p @returns {InboxRow} */
 function permitRow(p) {
 	return {
 		item: `permit/${p.sequence}`,

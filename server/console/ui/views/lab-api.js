@@ -5,16 +5,6 @@ import { ApiError, get, post } from "../api.js";
 import { request } from "../request.js";
 import { origins, session } from "../session.js";
 
-/**
- * @typedef {"leads" | "follows" | "leaderless" | "paused" | "down" | "silent"} State
- * @typedef {{name: string, api: string, state: State, leader?: string, term?: number, size?: number, damaged?: boolean, states: {state: State, since: string}[]}} LabNode
- * @typedef {{id: number, action: string, verb: string, groups: string[][], text: string, since: string, until?: string}} Fault
- * @typedef {{at: string, kind: string, text: string, action?: string}} Moment
- * @typedef {{acknowledged: number, refused: number, unconfirmed: number}} Counts
- * @typedef {{on: boolean, unwatched?: boolean, workspace: string, problem?: string, since?: string, nodes: Record<string, Counts>, seconds: (Counts & {at: string})[], acknowledged: number, found: number, lost: number}} Probes
- * @typedef {{now: string, command: string, nodes: LabNode[], cut?: Record<string, string[]>, bad?: Record<string, string[]>, faults: Fault[], timeline: Moment[], probes: Probes}} Live
- */
-
 /** @param {LabNode} node */
 export const runs = (node) => node.state !== "paused" && node.state !== "down";
 

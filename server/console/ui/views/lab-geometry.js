@@ -1,11 +1,6 @@
 // Lines that divide the map.
 
 /**
- * @typedef {import("../map.js").Point} Point
- * @typedef {{x: number, y: number, offset: number}} Line  The points whose product with the unit vector (x, y) is offset.
- */
-
-/**
  * Returns a point's distance from a line: positive on one side, negative on the other.
  * @param {Line} line @param {Point} p
  */

@@ -5,10 +5,10 @@ import { words } from "./lab-map.js";
 
 const [minute, row, bar] = [60_000, 20, 20];
 
-/** @param {import("./lab-api.js").Live} live */
+/** @param {Live} live */
 export const lanesHeight = (live) => live.nodes.length * row + 2 * bar + 36;
 
-/** @param {import("./lab-api.js").Live} live @param {number} width */
+/** @param {Live} live @param {number} width */
 export function lanes(live, width) {
 	const { nodes, probes, timeline } = live;
 	const [now, left, right] = [Date.parse(live.now), 64, width - 72];

@@ -7,20 +7,6 @@ import { runs } from "./lab-api.js";
 import { between, clip, distance, divide, length, through } from "./lab-geometry.js";
 import { brief, cut, withApp } from "./lab-story.js";
 
-/**
- * @typedef {import("../map.js").Point} Point
- * @typedef {import("./lab-api.js").LabNode} LabNode
- * @typedef {{label: string, run: () => void, pressed?: boolean, tabbable?: boolean}} Offer  What a click would do.
- *
- * @typedef {object} Scene
- * @property {import("./lab-api.js").Live} live
- * @property {import("./lab-story.js").Story} story
- * @property {(node: LabNode) => Offer | undefined} onNode
- * @property {(from: LabNode, to: LabNode) => Offer | undefined} onLink
- * @property {boolean} oneWay  Each half of a link stands for the direction away from its node.
- * @property {((names: string[], done: boolean) => void) | undefined} onLine  Gets the smaller side of a drawn line.
- */
-
 export const words = { leads: "leads", follows: "follows", leaderless: "no leader", paused: "paused", down: "down", silent: "no answer" };
 const kinds = /** @type {const} */ ({
 	leads: "leads",
@@ -140,7 +126,7 @@ function sides({ live, story }, at, corners) {
 	const main = story.leader ? "accepts writes" : story.possible ? "electing a leader" : "accepts no writes";
 	/**
 	 * Writes along a line, near the end that is furthest from the nodes.
-	 * @param {{line: import("./lab-geometry.js").Line, ends: Point[]}} part
+	 * @param {{line: Line, ends: Point[]}} part
 	 */
 	const captions = ({ line, ends: [a, b] }) => {
 		const room = (/** @type {Point} */ p) => Math.min(...live.nodes.map((n) => length(p, at(n))));

@@ -1,11 +1,9 @@
 // The column beside the lab's map: faults in effect, probe writes, the equivalent command, and the timeline.
 
-import { h, visible } from "../dom.js";
+import { h, tableHead, visible } from "../dom.js";
 import { duration, number, plural, sentence, time } from "../format.js";
 import { runs } from "./lab-api.js";
 import { brief, names } from "./lab-story.js";
-
-/** @typedef {import("./lab-api.js").Live} Live */
 
 /** @param {Live} live @param {boolean} allowed @param {(action: string) => void} send */
 export function effects({ faults, nodes, now }, allowed, send) {
@@ -42,14 +40,14 @@ export function effects({ faults, nodes, now }, allowed, send) {
 	];
 }
 
-/** @param {Live} live @param {import("./lab-story.js").Story} story @param {boolean} allowed @param {(on: boolean) => void} turn */
+/** @param {Live} live @param {Story} story @param {boolean} allowed @param {(on: boolean) => void} turn */
 export function writes({ nodes, faults, probes, now }, story, allowed, turn) {
 	const main = story.sides[0].filter(runs);
 	const columns = [nodes.filter((n) => !main.includes(n)), main]
 		.filter((column) => column.length)
 		.sort((a, b) => nodes.indexOf(a[0]) - nodes.indexOf(b[0]));
 	const unchecked = probes.acknowledged - probes.found - probes.lost;
-	/** @param {string} title @param {keyof import("./lab-api.js").Counts} key @param {string} meaning */
+	/** @param {string} title @param {keyof Counts} key @param {string} meaning */
 	const row = (title, key, meaning) =>
 		h(
 			"tr",
@@ -81,15 +79,9 @@ export function writes({ nodes, faults, probes, now }, story, allowed, turn) {
 			h(
 				"table",
 				{ class: "plain-table sides" },
-				h(
-					"thead",
-					null,
-					h(
-						"tr",
-						null,
-						h("th", { scope: "col" }, `last ${duration(Date.parse(now) - Date.parse(probes.since ?? now))}`),
-						columns.map((column) => h("th", { class: "num", scope: "col" }, columns.length > 1 ? names(column).join(", ") : "all nodes")),
-					),
+				tableHead(
+					h("th", { scope: "col" }, `last ${duration(Date.parse(now) - Date.parse(probes.since ?? now))}`),
+					columns.map((column) => h("th", { class: "num", scope: "col" }, columns.length > 1 ? names(column).join(", ") : "all nodes")),
 				),
 				h(
 					"tbody",
@@ -109,10 +101,7 @@ export function writes({ nodes, faults, probes, now }, story, allowed, turn) {
 	];
 }
 
-/**
- * Returns the shell command for an action.
- * @param {Live} live @param {string} action
- */
+/** @param {Live} live @param {string} action */
 export function shellCommand(live, action) {
 	const words = action.startsWith("corrupt ")
 		? action

@@ -4,19 +4,6 @@ import { list, plural } from "../format.js";
 import { runs } from "./lab-api.js";
 
 /**
- * @typedef {import("./lab-api.js").Live} Live
- * @typedef {import("./lab-api.js").LabNode} LabNode
- *
- * @typedef {object} Story
- * @property {LabNode[][]} sides  Groups without a working link between them. The first has the most running nodes.
- * @property {LabNode | undefined} leader  The leader that a quorum follows.
- * @property {LabNode[]} serving  That leader and its followers.
- * @property {boolean} possible  A quorum of running nodes can reach each other.
- * @property {string} title
- * @property {string} detail
- */
-
-/**
  * Reports whether the lab drops what one node sends to another.
  * @param {Live} live @param {LabNode} from @param {LabNode} to
  */

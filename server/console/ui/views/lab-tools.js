@@ -5,13 +5,6 @@ import { list } from "../format.js";
 import { runs, stays } from "./lab-api.js";
 import { cut, names } from "./lab-story.js";
 
-/**
- * @typedef {import("./lab-api.js").Live} Live
- * @typedef {import("./lab-api.js").LabNode} LabNode
- * @typedef {import("./lab-map.js").Offer} Offer
- * @typedef {{name: string, verb: string, hint: string, label?: string, setting?: string, choices?: Record<string, string>}} Tool
- */
-
 /** @type {Tool[]} */
 const tools = [
 	{ name: "Partition", verb: "partition", hint: "Draw a line through the map, or choose nodes." },
@@ -95,7 +88,7 @@ export function toolbox(send, redraw) {
 		chosen = [];
 		redraw();
 	};
-	/** @param {import("./lab-api.js").Fault} fault @returns {Offer} */
+	/** @param {Fault} fault @returns {Offer} */
 	const heal = (fault) => ({ label: `Heal: ${fault.text}`, run: () => send(`heal ${fault.id}`) });
 	const oneWay = () => tool.verb === "link" && setting === "one";
 
@@ -137,10 +130,7 @@ export function toolbox(send, redraw) {
 	}
 
 	return {
-		/**
-		 * Returns what the map offers.
-		 * @param {Live} live @param {boolean} allowed
-		 */
+		/** @param {Live} live @param {boolean} allowed */
 		offers: (live, allowed) => ({
 			oneWay: oneWay(),
 			onNode: (/** @type {LabNode} */ node) => (allowed ? onNode(live, node) : undefined),
@@ -153,10 +143,7 @@ export function toolbox(send, redraw) {
 					},
 		}),
 
-		/**
-		 * Returns the controls above the map.
-		 * @param {Live} live @param {boolean} allowed
-		 */
+		/** @param {Live} live @param {boolean} allowed */
 		controls(live, allowed) {
 			const split = chosen.length > 0 && others(live).length > 0 && `${list([...chosen].sort())} from ${list(others(live))}`;
 			const hint = drawing

@@ -14,11 +14,11 @@ import { toolbox } from "./lab-tools.js";
 /** The lab stops probe writes when nobody watches. They resume when the reader who started them returns. */
 let writing = false;
 
-/** @type {import("../app.js").Show} */
+/** @type {Show} */
 export function show(root, _route, signal) {
 	if (!session.status) return void root.append(notAllowed("see the lab", ["reader", "operator"]));
 	root.append(loading());
-	/** @type {import("./lab-api.js").Live} */
+	/** @type {Live} */
 	let live;
 	/** @type {(() => void) | undefined} */
 	let redraw;
@@ -50,7 +50,7 @@ export function show(root, _route, signal) {
 
 /**
  * Builds the view, and returns a function that updates it.
- * @param {HTMLElement} root @param {HTMLElement} trouble @param {() => import("./lab-api.js").Live} current @param {AbortSignal} signal
+ * @param {HTMLElement} root @param {HTMLElement} trouble @param {() => Live} current @param {AbortSignal} signal
  */
 function bench(root, trouble, current, signal) {
 	const [lead, controls, notice] = [h("header", { class: "lead", "aria-live": "polite" }), h("div"), h("div", { class: "notice" })];

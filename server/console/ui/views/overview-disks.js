@@ -3,14 +3,6 @@
 import { h, svg, visible } from "../dom.js";
 import { number, plural } from "../format.js";
 
-/**
- * @typedef {{entries: number, bytes: number}} Tier
- * @typedef {{location: string, entries: number, bytes: number, problems?: {kind: string}[]}} Archive
- * @typedef {{bytes_per_day: number, days: number}} Growth
- * @typedef {{plain: Tier, compressed: Tier, archived: Tier, index_bytes: number, raft_bytes: number, growth?: Growth, archive?: Archive}} Usage
- * @typedef {{disk_free_bytes: number, disk_size_bytes: number, disk_full_seconds?: number, usage?: Usage}} Disk
- */
-
 const day = 86400;
 
 /** @param {{name: string, storage?: Disk}[]} nodes */

@@ -1,26 +1,14 @@
 // The Overview: is the cluster healthy, and if not, what must be done?
 
-import { get, poll, post, rpc } from "../api.js";
-import { chart } from "../chart.js";
-import { canvas, command, h, icon, patch, prose, svg, visible } from "../dom.js";
+import { get, local, poll, post, rpc } from "../api.js";
+import { canvas, command, h, icon, patch, prose, svg, tableHead, visible } from "../dom.js";
 import { ago, entryLink, list, number, plural } from "../format.js";
-import { byName, map } from "../map.js";
+import { byName, chart, map } from "../map.js";
 import { ask, changes, origins, session } from "../session.js";
 import { failure, loading, state } from "../states.js";
 import { disks } from "./overview-disks.js";
 
-/**
- * @typedef {{code?: string, severity: string, node?: string, problem: string, remedy?: string}} Problem
- * @typedef {{scrubbing: boolean, scrub_done?: number, scrub_total?: number, scrub_ended?: string} & import("./overview-disks.js").Disk} Storage
- * @typedef {{id: string, name: string, votes: boolean, standby?: boolean, state: string, entries: number, reaches?: string[], storage?: Storage}} Node
- * @typedef {{state: string, summary: string, voters: number, voters_working: number, view: string, problems?: Problem[], nodes: Node[]}} Health
- * @typedef {{interval_seconds: number, intervals: {start: string, entries: number, commit_p99_seconds?: number}[]}} Activity
- * @typedef {import("../session.js").Status} Status
- */
-
-const stale = { consistency: { level: "CONSISTENCY_LEVEL_STALE" } };
-
-/** @type {Record<string, import("../map.js").MapNode["kind"]>} */
+/** @type {Record<string, MapNode["kind"]>} */
 const kinds = {
 	leads: "leads",
 	follows: "follows",
@@ -31,7 +19,7 @@ const kinds = {
 	"does not answer": "down",
 };
 
-/** @type {import("../app.js").Show} */
+/** @type {Show} */
 export function show(root, _, signal) {
 	if (!session.status)
 		return void root.append(
@@ -41,7 +29,7 @@ export function show(root, _, signal) {
 			),
 		);
 	root.classList.add("page");
-	/** @type {Node[]} */
+	/** @type {NodeHealth[]} */
 	let nodes = [];
 	const [top, table, facts, waiting, space, error] = [
 		h("div", null, loading()),
@@ -148,7 +136,7 @@ async function survey(signal) {
 
 /**
  * Reports whether two nodes reach each other. If neither was asked, it assumes that nodes with a leader do.
- * @param {Node} a @param {Node} b
+ * @param {NodeHealth} a @param {NodeHealth} b
  */
 function reaches(a, b) {
 	const known = [a.reaches?.includes(b.id), b.reaches?.includes(a.id)].filter((r) => r !== undefined);
@@ -203,24 +191,13 @@ function problems({ problems }) {
 	);
 }
 
-/** @param {Node[]} nodes @param {Status} status */
+/** @param {NodeHealth[]} nodes @param {Status} status */
 function nodeTable(nodes, status) {
 	const most = Math.max(...nodes.map((n) => n.entries));
 	return h(
 		"table",
 		{ "aria-label": "Nodes" },
-		h(
-			"thead",
-			null,
-			h(
-				"tr",
-				null,
-				h("th", null, "Node"),
-				h("th", null, "State"),
-				h("th", { class: "num" }, "Entries"),
-				h("th", { class: "num" }, "Behind"),
-			),
-		),
+		tableHead(h("th", null, "Node"), h("th", null, "State"), h("th", { class: "num" }, "Entries"), h("th", { class: "num" }, "Behind")),
 		h(
 			"tbody",
 			null,
@@ -246,7 +223,7 @@ function nodeTable(nodes, status) {
 	);
 }
 
-/** @param {Status} status @param {Node[]} nodes */
+/** @param {Status} status @param {NodeHealth[]} nodes */
 function finality({ checkpoint: c }, nodes) {
 	return h(
 		"dl",
@@ -288,7 +265,7 @@ function busiest({ busiestWorkspaces }) {
 	return h("dl", { class: "facts" }, h("dt", null, "Busiest"), h("dd", null, rows));
 }
 
-/** @param {Storage} storage */
+/** @param {NodeStorage} storage */
 function scrubbed({ scrubbing, scrub_done = 0, scrub_total = 1, scrub_ended }) {
 	if (scrubbing) return `running, ${Math.floor((100 * scrub_done) / scrub_total)}% done`;
 	return scrub_ended ? ago(scrub_ended) : "not yet";
@@ -301,7 +278,7 @@ function scrubbed({ scrubbing, scrub_done = 0, scrub_total = 1, scrub_ended }) {
 async function docket(signal) {
 	const [policy, ...lists] = await Promise.all(
 		["PolicyService/GetPolicy", "GovernanceService/ListRequests", "GovernanceService/ListReviews", "GovernanceService/ListPermits"].map(
-			(name) => rpc(name, stale, signal),
+			(name) => rpc(name, local, signal),
 		),
 	);
 	const {

@@ -1,16 +1,14 @@
 // Shows one principal: roles, tokens, keys and suspensions, with the buttons that change them.
 
-import { h, patch } from "../dom.js";
+import { h, patch, tableHead } from "../dom.js";
 import { date, entryLink, list, time } from "../format.js";
 import { hasRole } from "../session.js";
 import { state } from "../states.js";
 import { docket, governing, isMe } from "./inbox-docket.js";
-import { keyLine } from "./inbox-key.js";
-import { exact, heading, section } from "./inbox-parts.js";
-import * as acts from "./people-acts.js";
-import { actForm } from "./people-form.js";
+import { exact, heading, keyLine, section } from "./inbox-parts.js";
+import { actForm } from "./people-acts.js";
 
-/** @typedef {import("./people-form.js").Act} Act */
+import * as acts from "./people-acts.js";
 
 /** @param {string[]} head @param {Child[][] | undefined} rows @param {string} none */
 function table(head, rows, none) {
@@ -18,15 +16,9 @@ function table(head, rows, none) {
 	return h(
 		"table",
 		{ class: "holdings" },
-		h(
-			"thead",
-			null,
-			h(
-				"tr",
-				null,
-				head.map((name) => h("th", { scope: "col" }, name)),
-				h("td"),
-			),
+		tableHead(
+			head.map((name) => h("th", { scope: "col" }, name)),
+			h("td"),
 		),
 		h(
 			"tbody",
@@ -53,7 +45,7 @@ function lastUse(t) {
 
 /**
  * Returns the function that updates the pane.
- * @param {HTMLElement} pane @param {string} name @param {import("./people.js").People} people @param {AbortSignal} signal
+ * @param {HTMLElement} pane @param {string} name @param {People} people @param {AbortSignal} signal
  */
 export function showPerson(pane, name, people, signal) {
 	if (!/^[a-z0-9][a-z0-9._@-]{0,63}$/.test(name)) {

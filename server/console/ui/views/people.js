@@ -9,9 +9,7 @@ import { governing, isMe, refresh, updates } from "./inbox-docket.js";
 import { facts, heading, panes, row, section } from "./inbox-parts.js";
 import { showPerson } from "./people-person.js";
 
-/** @typedef {{all: v1.Principal[], use: Map<string, v1.Token>, reload: () => Promise<void>}} People  use has the tokens' last use, by ID. */
-
-/** @type {import("../app.js").Show} */
+/** @type {Show} */
 export function show(root, route, signal) {
 	if (session.me?.open) {
 		return root.append(
@@ -76,7 +74,7 @@ export function show(root, route, signal) {
 		people.all.length ? update() : patch(pane, loading());
 	}
 
-	/** @param {import("../app.js").Route} to */
+	/** @param {Route} to */
 	function navigate(to) {
 		root.classList.toggle("has-item", Boolean(to.item));
 		root.classList.toggle("with-summary", seesAll && !to.item);

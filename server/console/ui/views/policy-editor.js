@@ -33,7 +33,7 @@ async function textOf(file) {
 
 /**
  * Lists mistakes. Each with a line has a button that selects this line.
- * @param {string} title @param {import("../amendment.js").Problem[]} problems @param {HTMLTextAreaElement} area @param {boolean} alarm
+ * @param {string} title @param {PolicyProblem[]} problems @param {HTMLTextAreaElement} area @param {boolean} alarm
  */
 function mistakes(title, problems, area, alarm) {
 	const select = (/** @type {number} */ line) => {
@@ -66,7 +66,7 @@ function mistakes(title, problems, area, alarm) {
 
 /**
  * Returns the editor, which starts with a policy's document.
- * @param {import("./policy.js").Described} policy @param {AbortSignal} signal
+ * @param {DescribedPolicy} policy @param {AbortSignal} signal
  */
 export function editor(policy, signal) {
 	/**
@@ -107,7 +107,7 @@ export function editor(policy, signal) {
 		result.ariaBusy = "true";
 		try {
 			await pause(delay, current);
-			/** @type {import("../amendment.js").Checked} */
+			/** @type {CheckedPolicy} */
 			const c = await upload("/v1/policy/check", { consistency: "stale" }, limited(new Blob([area.value])), current, (r) => r.json());
 			current.throwIfAborted();
 			const deletion = c.ok && changesPeriods(c) && previewDeletion({ policy: area.value }, current);
@@ -145,7 +145,7 @@ export function editor(policy, signal) {
 	async function propose(event) {
 		event.preventDefault();
 		const sent = candidate;
-		/** @param {import("../dom.js").Child[]} outcome */
+		/** @param {Child[]} outcome */
 		const done = (...outcome) => {
 			if (sent === candidate) draft = { text: "", reason: "" };
 			patch(answer, state("Proposed", h("p", null, ...outcome)));

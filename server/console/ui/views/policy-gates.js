@@ -1,21 +1,14 @@
 // Shows a policy's gates: all of them as a table, and the chosen one with its kinds.
 
-import { h, icon, visible } from "../dom.js";
+import { h, icon, tableHead, visible } from "../dom.js";
 import { sentence } from "../format.js";
 import { oldProtectItem } from "../oldnodes.js";
 import { exceeded, position, scale, scales, value } from "../scales.js";
 import { state } from "../states.js";
 
-/**
- * @typedef {{when?: string, decision: string, asks?: string[], why?: string[]}} Case  What becomes of some events.
- * @typedef {{kind: string, cases: Case[]}} Kind
- * @typedef {{name: string, purpose: string, scores: import("../scales.js").Score[], overridden?: boolean, kinds: Kind[],
- *   protect_items?: string[]}} Gate
- */
-
 const dimensions = ["risk", "fairness", "privacy", "novelty", "security", "norm"];
 
-/** @type {Record<string, [string, "check" | "warn" | "wait" | "cross"]>} The decisions, the strictest first. */
+/** @type {Record<string, [string, Sign]>} The decisions, the strictest first. */
 const decisions = {
 	refuse: ["refused", "cross"],
 	deny: ["denied", "cross"],
@@ -70,16 +63,10 @@ export function gateTable(gates, chosen, query) {
 		h(
 			"table",
 			{ class: "gates" },
-			h(
-				"thead",
-				null,
-				h(
-					"tr",
-					null,
-					h("th", null, "Gate"),
-					dimensions.map((name) => h("th", null, name)),
-					h("th", null, "Verdict"),
-				),
+			tableHead(
+				h("th", null, "Gate"),
+				dimensions.map((name) => h("th", null, name)),
+				h("th", null, "Verdict"),
 			),
 			h(
 				"tbody",
@@ -132,7 +119,7 @@ export function gatePanel(gates, name, query) {
 	];
 }
 
-/** @param {Kind} k @param {Gate} gate */
+/** @param {GatedKind} k @param {Gate} gate */
 function kind(k, gate) {
 	const detail = (/** @type {Case} */ c) => {
 		const result = c.asks ? `needs ${c.asks.join(", and ")}` : c.when && decisions[c.decision][0];

@@ -1,23 +1,9 @@
 // Shows the lists of a policy: what it protects, overrides, approvals and rules.
 
-import { h, visible } from "../dom.js";
+import { h, tableHead, visible } from "../dom.js";
 import { list, plural } from "../format.js";
 import { decimal } from "../scales.js";
 import { code, folded, severities } from "../verdict.js";
-
-/**
- * @typedef {{gate?: string, workspace?: string, kind?: string}} Selector
- * @typedef {Record<string, number>} Effect
- * @typedef {{environment: string, unknown_kinds: string, separation?: string, elevate: Effect, norm: number, reject: Effect, read_logging?: string[], erasable_names?: boolean,
- *   protect?: {what: string, if?: string, description?: string, approvals: number, by?: string[], ttl?: number, deny?: string}[],
- *   retain?: {what: string, for: string}[],
- *   teams?: Record<string, string[]>,
- *   overrides: (Selector & {elevate?: Effect, norm?: number, reject?: Effect, at_least?: string, signed?: boolean})[],
- *   approvals?: (Selector & {count: number, roles: string[], branches: string[], ttl: number, wait: number})[],
- *   rules?: {id: string, severity: string, when: string, shadow?: boolean}[]}} Policy  The canonical form (docs/FORMAT.md). Durations are in seconds.
- *
- * @typedef {import("../dom.js").Child} Child
- */
 
 /**
  * Returns a duration in the largest unit that is exact.
@@ -33,15 +19,7 @@ function table(columns, rows) {
 	return h(
 		"table",
 		{ class: "items" },
-		h(
-			"thead",
-			null,
-			h(
-				"tr",
-				null,
-				columns.map((name) => h("th", null, name)),
-			),
-		),
+		tableHead(columns.map((name) => h("th", null, name))),
 		h(
 			"tbody",
 			null,

@@ -1,35 +1,26 @@
 // The Policy view: #policy shows the policy in force, #policy/GATE selects a gate, and #policy/change tries another
 // policy. With ?at=SEQUENCE, it shows the policy that was in force after that entry.
 
-import { get, poll, rpc } from "../api.js";
+import { get, local, poll, rpc } from "../api.js";
 import { copyButton, download, h, patch, visible } from "../dom.js";
 import { entryLink, list, number, plural, time } from "../format.js";
 import { session } from "../session.js";
 import { failure, loading, state } from "../states.js";
-import { local } from "./inbox-docket.js";
 import { editor } from "./policy-editor.js";
 import { gatePanel, gateTable } from "./policy-gates.js";
 import { approvals, overrides, protection, retention, rules, settings, split } from "./policy-lists.js";
 
-/**
- * @typedef {{revision: number, sequence: number, time: string, document: string, periods?: Record<string, string>,
- *   policy: Policy, built_in: Policy, gates: import("./policy-gates.js").Gate[]}} Described  As GET /v1/policy returns it.
- * @typedef {import("./policy-lists.js").Policy} Policy
- *
- * @typedef {{sequence: string, actor: string, workspace: string, gate: string, state: string}} Request
- */
-
-/** @type {import("../app.js").Show} */
+/** @type {Show} */
 export function show(root, route, signal) {
 	if (!session.status) return root.append(state("To see the policy, you need a role or a team", "An operator can grant you one."));
 	const body = root.appendChild(h("div", { class: "policy" }, loading()));
-	/** @type {Described | undefined} */
+	/** @type {DescribedPolicy | undefined} */
 	let shown;
 	/** The revision in force, and the key of what shown describes. */
 	let [revision, loaded] = [0, ""];
 	/** The gate for which the built-in part was last opened. */
 	let unfolded = "";
-	/** @type {Request[]} */
+	/** @type {Proposal[]} */
 	let proposals = [];
 	/** @type {{element: HTMLElement, end: AbortController} | undefined} */
 	let editing;
@@ -125,7 +116,7 @@ export function show(root, route, signal) {
 			]);
 			revision = Number(policy.revision);
 			proposals = (docket.requests ?? []).filter(
-				(/** @type {Request} */ r) => r.workspace === "system" && r.gate === "governance.amend" && r.state !== "over",
+				(/** @type {Proposal} */ r) => r.workspace === "system" && r.gate === "governance.amend" && r.state !== "over",
 			);
 			await load();
 		},
@@ -138,7 +129,7 @@ export function show(root, route, signal) {
 	};
 }
 
-/** @param {Described} p @param {Policy} own  What it adds to the built-in one. @param {number} revision  The one in force. @param {HTMLElement[]} waiting */
+/** @param {DescribedPolicy} p @param {Policy} own  What it adds to the built-in one. @param {number} revision  The one in force. @param {HTMLElement[]} waiting */
 function lead(p, own, revision, waiting) {
 	const past = p.revision < revision;
 	const protectedKinds = [...new Set(p.policy.protect?.map((item) => item.what))];
@@ -170,7 +161,7 @@ function lead(p, own, revision, waiting) {
 	);
 }
 
-/** @param {Described} p */
+/** @param {DescribedPolicy} p */
 function file(p) {
 	return [
 		h(

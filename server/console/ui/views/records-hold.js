@@ -6,9 +6,8 @@ import { confirmation, field, fill, openDialog, outcome, textInput } from "../di
 import { h, visible } from "../dom.js";
 import { entryLink, number, plural, randomId } from "../format.js";
 import { failure, loading, remarks, state } from "../states.js";
-import { entriesDialog } from "./records-entries.js";
 import { restOffers } from "./records-erasures.js";
-import { askForSelection, nearMisses, selectionFacts, withoutSearch } from "./records-selection.js";
+import { askForSelection, entriesDialog, nearMisses, selectionFacts, withoutSearch } from "./records-selection.js";
 
 /**
  * Returns "30 entries" or "at least 30 entries".
@@ -34,7 +33,7 @@ export function extendDialog(hold) {
 	askForSelection(openDialog(`Add entries to hold ${visible(hold.id)}`), "Hold…", (part, selection) => preview(part, selection, hold));
 }
 
-/** @param {import("../dialog.js").Dialog} dialog @param {Record<string, string>} selection @param {v1.Hold} [extended] */
+/** @param {Dialog} dialog @param {Filter} selection @param {v1.Hold} [extended] */
 async function preview(dialog, selection, extended) {
 	const chosen = selectionFacts(selection);
 	fill(dialog, chosen, loading("Reading the entries"));
@@ -98,7 +97,7 @@ async function preview(dialog, selection, extended) {
 	);
 }
 
-/** @param {v1.PlacedHold} placed @param {Child} [missed] */
+/** @param {v1.PlacedHold} placed @param {Leaf} [missed] */
 const caveats = ({ coverage, hints = [], notes = [] }, missed) => [
 	...remarks([coverage?.warning, ...hints], "warning"),
 	missed,

@@ -9,20 +9,7 @@ import { failure, loading } from "../states.js";
 import { suggestions } from "../suggest.js";
 import { amendments } from "./inbox-docket.js";
 
-/**
- * @typedef {import("../dialog.js").Dialog} Dialog
- * @typedef {{what: string, for?: string, remove?: boolean}} Change
- *
- * @typedef {object} Draft  The policy in force with some changes. One proposal can have several, since amendments exclude each other.
- * @property {string} policy
- * @property {number} fromRevision
- * @property {(Change & {warning?: string})[]} changes
- */
-
-/**
- * Opens the dialog that sets a period.
- * @param {v1.Period} [current]  The period to change. @param {Draft} [draft]  The changes so far.
- */
+/** @param {v1.Period} [current]  The period to change. @param {Draft} [draft]  The changes so far. */
 export function periodDialog(current, draft) {
 	const parts = partsOf(current?.what ?? "*");
 	const readonly = Boolean(current);
@@ -46,7 +33,7 @@ export function periodDialog(current, draft) {
 /** @param {v1.Period} period */
 export const removalDialog = ({ what }) => preview(openDialog("Remove a period"), { what, remove: true });
 
-/** @param {Draft | undefined} draft @param {Change} change @param {AbortSignal} signal @returns {Promise<Draft>} */
+/** @param {Draft | undefined} draft @param {PeriodChange} change @param {AbortSignal} signal @returns {Promise<Draft>} */
 async function withChange(draft, change, signal) {
 	/** @type {{canonical: string, from_revision: number, for?: string, warning?: string}} */
 	const next = await post("/v1/policy/retain", { ...change, policy: draft?.policy }, signal, true);
@@ -58,7 +45,7 @@ async function withChange(draft, change, signal) {
 	};
 }
 
-/** @param {Change} change */
+/** @param {PeriodChange} change */
 function inWords(change) {
 	if (change.remove) return h("p", null, "Remove the period of ", selected(change.what), ". A wider period then applies, if there is one.");
 	return h(
@@ -72,7 +59,7 @@ function inWords(change) {
 	);
 }
 
-/** @param {Dialog} dialog @param {Change} change @param {Draft} [earlier] */
+/** @param {Dialog} dialog @param {PeriodChange} change @param {Draft} [earlier] */
 async function preview(dialog, change, earlier) {
 	fill(dialog, loading("Counting the payloads"));
 	/** @type {Draft} */
