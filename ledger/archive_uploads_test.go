@@ -147,6 +147,22 @@ func TestRefusedUploadChecks(t *testing.T) {
 	}
 }
 
+func TestRefusalOfUploadChecksEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMember(t, nil, nil)
+		m.expect("", 1500, false)
+		m.bucket.leaveUpload(m.bucket.names(".payloads")[0])
+		m.bucket.failAll("uploads", bucket.ErrRefused)
+		m.redact(10)
+		m.expect("", 1500, false)
+		m.expectUploads(1, bucket.ErrRefused.Error())
+		m.bucket.hook = nil
+		time.Sleep(11 * time.Minute)
+		m.sync()
+		m.expectUploads(0, "")
+	})
+}
+
 func TestUploadThatTheLeaderLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := newMember(t, nil, nil)

@@ -35,7 +35,7 @@ To read a policy, trust file, checkpoint, receipt, evidence file or export from 
 An error has a message, a code in parentheses, and usually a hint. With ~-o json~, it looks like this:
 ~{"error":{"code":…,"message":…,"hint":…,"field":…}}~.
 
-[Concepts](CONCEPTS.md#glossary) explains the terms on this page, such as *checkpoint*, *gate* and *principal*.
+[Concepts](start/CONCEPTS.md#glossary) explains the terms on this page, such as *checkpoint*, *gate* and *principal*.
 
 ## Exit status
 

@@ -25,6 +25,8 @@ import (
 const (
 	// roundUploadChecks is the number of objects whose uploads a round checks, beside those that it verifies.
 	roundUploadChecks = 100
+	// askAfterRefusal is how long a node waits for an operator to grant the permission, or for new credentials.
+	askAfterRefusal = 10 * time.Minute
 	// unfinishedMark follows the tags in a stub while the pack may have unfinished uploads.
 	unfinishedMark = " +"
 )
@@ -76,7 +78,7 @@ func (c *uploadChecks) due(now time.Time) []string {
 	for name, state := range c.open {
 		if state.err == nil {
 			fresh = append(fresh, name)
-		} else if !isRefused(state) && !now.Before(state.until) {
+		} else if !now.Before(state.until) {
 			failed = append(failed, name)
 		}
 	}
@@ -157,6 +159,10 @@ func (r *round) checkFolder(ctx context.Context, folder string) {
 
 // checkUploads reports whether an object has no unfinished uploads any more.
 func (r *round) checkUploads(ctx context.Context, name string) (none bool) {
+	if folder := r.unfinished.open[r.Bucket.packFolder()]; folder.err != nil { // this request would fail or stall too
+		r.unfinished.open[name] = folder
+		return false
+	}
 	err := r.abortUploads(ctx, name)
 	r.unfinished.record(name, err)
 	return err == nil
@@ -168,7 +174,11 @@ func (c *uploadChecks) record(name string, err error) {
 		delete(c.open, name)
 		return
 	}
-	c.open[name] = c.open[name].after(err, time.Now())
+	state := c.open[name].after(err, time.Now())
+	if isRefused(state) {
+		state.until = time.Now().Add(askAfterRefusal)
+	}
+	c.open[name] = state
 }
 
 // abortUploads returns nil once the store shows no unfinished upload of an object.

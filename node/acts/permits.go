@@ -27,7 +27,7 @@ func (a *Acts) permitFor(caller nodeapi.Caller, q *nodeapi.Authorization) (none 
 	if gate == "" || q.Workspace == catalog.SystemWorkspace || catalog.Reserved(q.Kind) {
 		return none, &api.Error{
 			Code: api.BadField, Field: "kind", Message: fmt.Sprintf("kind %q has no gate in workspace %q, so it needs no permit", q.Kind, q.Workspace),
-			Hint: "name the kind in the policy, under protect; `exonode catalog list` shows the gate of each kind",
+			Hint: "name the kind in the policy, under protect; `exonode catalog list --all` shows the gate of each kind",
 		}
 	}
 	known, _ := catalog.LookupGate(gate) // an unknown gate's effect is zero, and the gate denies

@@ -196,7 +196,7 @@ func admitError(e *chain.Event, err error) *api.Error {
 		return &api.Error{
 			Code: api.UnknownKind, Field: "kind",
 			Message: fmt.Sprintf("kind %q is not in the catalog", kind),
-			Hint:    "register it with `exonode catalog register`, or run `exonode catalog list` to see the known kinds",
+			Hint:    "register it with `exonode catalog register`, or run `exonode catalog list --all` to see the known kinds",
 		}
 	case errors.Is(err, catalog.ErrRetiredKind):
 		return &api.Error{

@@ -250,7 +250,7 @@ func (f *submitFlags) manyLines(cmd *cobra.Command, a *cli.App) (bool, error) {
 	case many:
 		return true, nil
 	case len(single) > 0 && f.kind == "":
-		return false, cli.Usagef("--kind is missing; `exonode catalog list` shows the kinds")
+		return false, cli.Usagef("--kind is missing; `exonode catalog list --all` shows the kinds")
 	case len(single) > 0:
 		return false, nil // standard input may be a loop's or a script's
 	case f.kind != "":
