@@ -21,22 +21,26 @@ import (
 // benchmarks show the server's cost (and their own client's, in one process).
 type sink struct {
 	server.Node
-	next atomic.Uint64
+	verdict *chain.Verdict // of every event
+	next    atomic.Uint64
 }
 
 // Submit implements server.Writer.
 func (s *sink) Submit(_ context.Context, _ server.Caller, events []chain.Event) (server.Pending, error) {
 	n := uint64(len(events))
-	return sunk{s.next.Add(n) - n, n}, nil
+	return sunk{s.next.Add(n) - n, n, s.verdict}, nil
 }
 
-type sunk struct{ first, n uint64 }
+type sunk struct {
+	first, n uint64
+	verdict  *chain.Verdict
+}
 
 // Wait implements server.Pending.
 func (p sunk) Wait(context.Context) ([]server.Ack, error) {
 	acks := make([]server.Ack, p.n)
 	for i := range acks {
-		acks[i] = server.Ack{Sequence: p.first + uint64(i), Hash: chain.Hash{1}, Time: 1}
+		acks[i] = server.Ack{Sequence: p.first + uint64(i), Hash: chain.Hash{1}, Time: 1, Verdict: p.verdict}
 	}
 	return acks, nil
 }

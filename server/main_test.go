@@ -23,8 +23,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // rig is a server on a loopback port over a ledger in memory.
 type rig struct {
-	node *servertest.Node
-	url  string
+	node   *servertest.Node
+	server *server.Server
+	url    string
 	// stop ends Run and returns its error.
 	stop func() error
 	http *http.Client // HTTP/2 with prior knowledge
@@ -45,6 +46,7 @@ func start(t testing.TB, change func(*server.Config)) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
+	r.server = s
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- s.Run(ctx) }()
