@@ -84,7 +84,7 @@ type outcome struct {
 func (s *service) record(ctx context.Context, from *intake.Source, items []*intake.Item, keep bool, limit *rates) ([]outcome, error) {
 	outcomes := make([]outcome, len(items))
 	older := sync.OnceValue(func() bool { return mapsAsBefore(from, s.node.View().Rules()) })
-	var r round
+	r := round{events: make([]chain.Event, 0, len(items)), items: make([]int, 0, len(items))}
 	taken := make(map[chain.Key]bool) // by this request's unreadable events
 	spoilt := func(i int, reason error) {
 		outcomes[i] = outcome{unreadable: api.AsError(reason)}

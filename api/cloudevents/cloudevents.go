@@ -80,6 +80,7 @@ type builder struct {
 	seen    []string
 	others  map[string]any // for chain.OtherAttributes
 	hasData bool
+	trial   chain.Event // for holds, which would otherwise allocate one per attribute
 }
 
 // Attribute values have the Go types string, int64 and bool, or json.RawMessage for any other JSON.
@@ -93,10 +94,9 @@ func (b *builder) attribute(name string, value any) *api.Error {
 		}
 		return b.other(name, value)
 	}
-	if slices.Contains(b.seen, name) {
-		return bad(name, "the attribute appears twice")
+	if err := b.once(name); err != nil {
+		return err
 	}
-	b.seen = append(b.seen, name)
 	if slices.Contains(own, name) {
 		text, ok := value.(string)
 		switch {
@@ -113,12 +113,21 @@ func (b *builder) attribute(name string, value any) *api.Error {
 		if text == "" {
 			return nil // the same as leaving it out
 		}
-		if holds(set, text) {
+		if b.holds(set, text) {
 			set(&b.event, text)
 			return nil
 		}
 	}
 	return b.extension(name, value)
+}
+
+// once notes that the event has an attribute, and refuses a second one with that name.
+func (b *builder) once(name string) *api.Error {
+	if slices.Contains(b.seen, name) {
+		return bad(name, "the attribute appears twice")
+	}
+	b.seen = append(b.seen, name)
+	return nil
 }
 
 // plain turns compact JSON into the text of an attribute: [12,15] into 12,15, and {"risk":0.3} into risk=0.3.
@@ -188,9 +197,9 @@ var optional = map[string]func(e *chain.Event, text string) bool{
 }
 
 // holds reports whether an event's field can hold a text, by the chain's own rules.
-func holds(set func(*chain.Event, string) bool, text string) bool {
-	e := chain.Event{Workspace: "w", Source: "s", ID: "i", Kind: "k"}
-	return set(&e, text) && e.Validate(0) == nil
+func (b *builder) holds(set func(*chain.Event, string) bool, text string) bool {
+	b.trial = chain.Event{Workspace: "w", Source: "s", ID: "i", Kind: "k"}
+	return set(&b.trial, text) && b.trial.Validate(0) == nil
 }
 
 // extension keeps an attribute as an extension.

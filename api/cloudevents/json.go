@@ -36,12 +36,17 @@ func DecodeBatch(text []byte, workspace string) ([]Result, error) {
 	if array[0] != '[' {
 		return nil, malformed("want a JSON array of events")
 	}
-	var results []Result
+	var values [][]byte
 	for value := range elements(array) {
-		if len(results) == MaxBatch {
+		if len(values) == MaxBatch {
 			return nil, &api.Error{Code: api.TooLarge, Message: "the batch has more than " + strconv.Itoa(MaxBatch) + " events", Hint: "send several batches"}
 		}
-		e, err := decodeValid(value, workspace)
+		values = append(values, value)
+	}
+	results := slices.Grow([]Result(nil), len(values))
+	var b builder
+	for _, value := range values {
+		e, err := b.decode(value, workspace)
 		results = append(results, Result{Event: e, Err: err})
 	}
 	return results, nil
@@ -52,19 +57,19 @@ func decode(text []byte, workspace string) (chain.Event, *api.Error) {
 	if err != nil {
 		return chain.Event{}, err
 	}
-	return decodeValid(value, workspace)
+	return new(builder).decode(value, workspace)
 }
 
-// decodeValid decodes an event from valid JSON. The event shares no memory with it.
-func decodeValid(object []byte, workspace string) (chain.Event, *api.Error) {
+// decode resets the builder, and decodes an event from valid JSON. The event shares no memory with either.
+func (b *builder) decode(object []byte, workspace string) (chain.Event, *api.Error) {
 	if object[0] != '{' {
 		return chain.Event{}, malformed("want a JSON object")
 	}
-	b := builder{seen: make([]string, 0, 8)}
+	*b = builder{seen: slices.Grow(b.seen[:0], 8)}
 	var data, base64Data json.RawMessage
 	for quoted, raw := range members(object) {
 		var err *api.Error
-		switch name := unquoted(quoted); {
+		switch name := memberName(quoted); {
 		case name == "data" && data == nil:
 			data = bytes.Clone(raw)
 		case name == "data_base64" && base64Data == nil:
@@ -72,10 +77,7 @@ func decodeValid(object []byte, workspace string) (chain.Event, *api.Error) {
 		case name == "data", name == "data_base64":
 			err = bad(name, "the member appears twice")
 		case string(raw) != "null": // null is the same as unset
-			var value any
-			if value, err = scalar(name, raw); err == nil {
-				err = b.attribute(name, value)
-			}
+			err = b.member(name, raw)
 		}
 		if err != nil {
 			return chain.Event{}, err
@@ -85,6 +87,38 @@ func decodeValid(object []byte, workspace string) (chain.Event, *api.Error) {
 		return chain.Event{}, err
 	}
 	return b.finish(workspace)
+}
+
+// usualNames are the members that most events have.
+var usualNames = []string{"specversion", "type", "source", "id", "workspace", "data", "datacontenttype", "subject", "time"}
+
+// memberName is like unquoted, but allocates nothing for the usual names.
+func memberName(quoted []byte) string {
+	for _, name := range usualNames {
+		if string(quoted[1:len(quoted)-1]) == name {
+			return name
+		}
+	}
+	return unquoted(quoted)
+}
+
+// member sets the attribute for a member that isn't null.
+func (b *builder) member(name string, raw json.RawMessage) *api.Error {
+	if raw[0] != '"' || !slices.Contains(own, name) {
+		value, err := scalar(name, raw)
+		if err != nil {
+			return err
+		}
+		return b.attribute(name, value)
+	}
+	text, err := str(name, raw)
+	if err != nil {
+		return err
+	}
+	if err := b.once(name); err != nil {
+		return err
+	}
+	return b.own(name, text)
 }
 
 // data sets the payload: the bytes of the JSON value, the text of a string if the content type
@@ -133,9 +167,6 @@ func scalar(name string, raw json.RawMessage) (any, *api.Error) {
 	case 't', 'f':
 		return raw[0] == 't', nil
 	case '"':
-		if slices.Contains(own, name) {
-			return str(name, raw)
-		}
 		return unquoted(raw), nil
 	}
 	if n, err := strconv.ParseInt(string(raw), 10, 32); err == nil && string(raw) != "-0" {

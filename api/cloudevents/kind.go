@@ -21,6 +21,7 @@ import (
 // in capitals or punctuation can share a kind, so events keep the type itself as an extension.
 func Kind(eventType string) string {
 	var b strings.Builder
+	b.Grow(min(len(eventType), chain.MaxKind))
 	start := true // at the start of a word
 	gap := false  // after characters that a kind can't have
 	for _, r := range strings.ToLower(eventType) {

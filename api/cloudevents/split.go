@@ -79,6 +79,11 @@ func separates(c byte) bool { return c <= ' ' || c == ',' || c == ':' }
 // stringEnd returns the index after the string that starts at an index.
 func stringEnd(text []byte, start int) int {
 	i := start + 1
+	quote := i + bytes.IndexByte(text[i:], '"')
+	if text[quote-1] != '\\' {
+		return quote + 1
+	}
+	// That quote may be escaped.
 	for ; text[i] != '"'; i++ {
 		if text[i] == '\\' {
 			i++

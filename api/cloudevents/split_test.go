@@ -16,37 +16,39 @@ func FuzzSplit(f *testing.F) {
 	} {
 		f.Add([]byte(text))
 	}
-	f.Fuzz(func(t *testing.T, text []byte) {
-		text, err := validate(text)
-		if err != nil || text[0] != '{' && text[0] != '[' {
-			return
+	f.Fuzz(checkSplit)
+}
+
+func checkSplit(t *testing.T, input []byte) {
+	text, err := validate(input)
+	if err != nil || text[0] != '{' && text[0] != '[' {
+		return
+	}
+	var got, want []string
+	dec := json.NewDecoder(bytes.NewReader(text))
+	for open, _ := dec.Token(); dec.More(); {
+		if open == json.Delim('{') {
+			name, _ := dec.Token()
+			want = append(want, name.(string))
 		}
-		var got, want []string
-		dec := json.NewDecoder(bytes.NewReader(text))
-		for open, _ := dec.Token(); dec.More(); {
-			if open == json.Delim('{') {
-				name, _ := dec.Token()
-				want = append(want, name.(string))
-			}
-			var raw json.RawMessage
-			if err := dec.Decode(&raw); err != nil {
-				t.Fatal(err)
-			}
-			want = append(want, string(raw))
+		var raw json.RawMessage
+		if err := dec.Decode(&raw); err != nil {
+			t.Fatal(err)
 		}
-		if text[0] == '{' {
-			for name, value := range members(text) {
-				got = append(got, unquoted(name), string(value))
-			}
-		} else {
-			for value := range elements(text) {
-				got = append(got, string(value))
-			}
+		want = append(want, string(raw))
+	}
+	if text[0] == '{' {
+		for name, value := range members(text) {
+			got = append(got, unquoted(name), string(value))
 		}
-		if !slices.Equal(got, want) {
-			t.Errorf("got %q, want %q", got, want)
+	} else {
+		for value := range elements(text) {
+			got = append(got, string(value))
 		}
-	})
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
 }
 
 // TestDecodeCopies checks that the caller may reuse the text, as readers of lines do.
@@ -65,6 +67,18 @@ func BenchmarkDecode(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := Decode(text, ""); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
+
+func BenchmarkDecodeBatch(b *testing.B) {
+	event := `{"specversion":"1.0","id":"123456","source":"urn:bench","type":"agent.spawn","workspace":"bench",` +
+		`"subject":"agent/1","datacontenttype":"application/json","data":{"pid":1,"user":"alice","x":"` + strings.Repeat("x", 225) + `"}}`
+	text := []byte("[" + strings.Repeat(event+",", 999) + event + "]")
+	b.ReportAllocs()
+	for b.Loop() {
+		if _, err := DecodeBatch(text, ""); err != nil {
 			b.Fatal(err)
 		}
 	}
