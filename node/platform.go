@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/hashicorp/raft-wal/types"
+
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
@@ -25,6 +27,8 @@ type Platform struct {
 	Gossip func(*membership.GossipConfig)
 	// Stores replaces the storage beneath raft.
 	Stores *raftstore.Model
+	// Segments is the file system for the segments of raft's log. Stores and Config.Chaos override it.
+	Segments types.VFS
 	// Ledger changes the options of the ledger, mainly its file system.
 	Ledger func(*ledger.Options)
 	// Outbox and Promises are the file systems of the outbox and of the formation promises.

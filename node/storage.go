@@ -80,6 +80,7 @@ func (s *storage) dirConfig() datadir.Config {
 			Backend:      store.LogBackend,
 			WriteTimeout: store.WriteTimeout,
 			Wrap:         s.cfg.WrapStores,
+			Files:        p.Segments,
 			Model:        p.Stores,
 		},
 		NoRepair:      store.Repair.Off,
