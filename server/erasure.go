@@ -78,7 +78,11 @@ func (s *service) postErasure(w http.ResponseWriter, r *http.Request) error {
 		s.node.visibility(r.Context()).hideKinds(&e)
 	}
 	e.NameWarning = erasures.NameWarning(req.Selection, "", req.Reason)
-	s.judge(r.Context(), &e)
+	if e.Sequence == 0 {
+		s.judge(r.Context(), &e)
+	} else { // the members have only just begun, so don't wait for them
+		erasures.Judge(&e, erasures.Copies{})
+	}
 	writeJSON(w, http.StatusOK, e)
 	return nil
 }

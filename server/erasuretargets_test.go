@@ -16,7 +16,7 @@ func TestSelectionKeepsEveryFilter(t *testing.T) {
 	want := chain.Filter{
 		Workspace: "shop", Kind: "app.*", Source: "s", Principal: "ci", TimeFrom: 1e18 + 1, TimeTo: 1e18 + 2, Subject: "customer/7",
 		Verdict: chain.Warn, IDPrefix: "e", EventTimeFrom: 1e18 + 3, EventTimeTo: 1e18 + 4, Cause: 5, HasCause: true,
-		Actor: "user 7", Text: "a&b c", Where: "data.n == 1", Person: "patient/1\nAnn Lee",
+		Actor: "user 7", Text: "a&b c", Where: "data.n == 1", Person: "patient/1\nAnn Lee", Others: "omit",
 	}
 	for v, i := reflect.ValueOf(want), 0; i < v.NumField(); i++ {
 		if v.Field(i).IsZero() {

@@ -15,7 +15,7 @@ import (
 func TestWrappers(t *testing.T) {
 	// The header of a request has the event's value of these fields, or the filter is about the entry itself. Its payload has
 	// the event's actor, so person finds that too.
-	inHeader := []string{"principal", "subject", "verdict", "cause", "text", "person", "time_from", "time_to", "event_time_from", "event_time_to"}
+	inHeader := []string{"principal", "subject", "verdict", "cause", "text", "person", "others", "time_from", "time_to", "event_time_from", "event_time_to"}
 	// For these, about.AsOperation supplies the event's value.
 	supplied := []string{"workspace", "kind", "source", "id_prefix", "actor", "where"}
 

@@ -40,7 +40,7 @@ func TestWrongSortOfFile(t *testing.T) {
 		"receipt": "a receipt", "credentials/operator.token": "a token", "credentials/operator.key": "a private key", "credentials": "a directory",
 	}
 	// These are output, or text of any form.
-	unchecked := strings.Fields("out sarif report chaos-plan client-secret-file webhook-secret-file")
+	unchecked := strings.Fields("out sarif report confirmation chaos-plan client-secret-file webhook-secret-file")
 	// These take a path, although their help has another word for it.
 	alsoPaths := strings.Fields("data-dir data mapping voucher series state")
 	root := newApp(nil, nil, nil).Root()

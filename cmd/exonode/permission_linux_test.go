@@ -42,7 +42,7 @@ var denied = []string{
 	"submit --file file", "submit --file open/trust --raw --kind a.b --resume readonly/new", "submit --raw --file open/trust --mapping ./file",
 	"submit --kind a.b --sign file", "submit --kind a.b --data @file", "tail --resume readonly/new", "request approve 1 --key-file file",
 	"key new readonly/new", "key register file", "token register ann file", "catalog register a.b --schema file", "policy check file",
-	"policy new --template payments --out readonly/new", "login --id-token-file file",
+	"policy new --template payments --out readonly/new", "login --id-token-file file", "redact --erasure 1 --confirmation readonly/new",
 	"chaos run --dir dir --report open/new", "chaos run --report readonly/new", "chaos test --scenario ./file -- true",
 }
 
