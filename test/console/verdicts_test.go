@@ -266,7 +266,7 @@ func TestEraseTwoPeople(t *testing.T) {
 	receipt := filepath.Join(t.TempDir(), "receipt")
 	must(t, os.WriteFile(receipt, []byte(p.download("Download receipt")), 0o600))
 	c.run("", "trust", "export", "--out", receipt+".trust")
-	if out := c.run("", "verify", "--receipt", receipt, "--trust", receipt+".trust"); !strings.Contains(out, "ticket 8") {
+	if out := c.run("", "receipt", "verify", receipt, "--trust", receipt+".trust"); !strings.Contains(out, "ticket 8") {
 		t.Errorf("the receipt lacks the reason:\n%s", out)
 	}
 	printed := display(t, p.download("Download confirmation"))

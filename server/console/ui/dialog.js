@@ -130,6 +130,7 @@ export function confirmation(dialog, change) {
 				warned.hidden = false;
 				patch(warned, remarks([warning], "warning"), tick("Record it anyway"));
 				patch(result);
+				warned.scrollIntoView({ block: "center" });
 				return;
 			}
 			fill(dialog, await change.run(reason.value).catch((error) => awaitsApproval(error, change.later)));

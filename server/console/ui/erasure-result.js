@@ -82,7 +82,7 @@ function evidence(e, signal) {
 		return h("div", null, h("button", { type: "button", onclick }, label), h("small", null, help));
 	}
 	const page = async () => (await get(`/v1/erasures/${e.sequence}/confirmation`, {}, signal)).html;
-	const receipt = () => getText(`/v1/entries/${e.sequence}/receipt`, { envelope: true }, signal);
+	const receipt = () => getText(`/v1/entries/${e.sequence}/receipt`, {}, signal);
 	return h(
 		"div",
 		{ class: "handover" },
