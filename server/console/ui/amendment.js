@@ -3,11 +3,10 @@
 import { ApiError, upload } from "./api.js";
 import { deletionSection, previewDeletion } from "./deletion.js";
 import { h, patch, visible } from "./dom.js";
+import { readers } from "./entries.js";
 import { entryLink, number, plural, time } from "./format.js";
 import { hasRole } from "./session.js";
 import { failure, loading, notAllowed } from "./states.js";
-
-const readers = ["reader", "auditor", "operator", "approver", "legislator", "judge"];
 
 /**
  * Returns an element that fills itself with the changes that a policy would make to the one in force.
