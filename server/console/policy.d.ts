@@ -97,3 +97,10 @@ type DescribedPolicy = {
 };
 
 type Proposal = { sequence: string; actor: string; workspace: string; gate: string; state: string };
+
+declare namespace v1 {
+	interface Kind {
+		name: string;
+		builtIn?: boolean;
+	}
+}

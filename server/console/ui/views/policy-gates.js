@@ -85,8 +85,8 @@ export function gateTable(gates, chosen, query) {
 	);
 }
 
-/** @param {Gate[]} gates @param {string} name @param {string} query */
-export function gatePanel(gates, name, query) {
+/** @param {Gate[]} gates @param {string} name @param {string} query @param {string[]} unused */
+export function gatePanel(gates, name, query, unused) {
 	const gate = gates.find((g) => g.name === name);
 	const close = h("a", { class: "close", href: `#policy${query}`, "aria-label": "Close" }, icon("cross"));
 	if (!gate) return h("header", null, state(`No kind passes a gate named ${visible(name)}`), close);
@@ -106,17 +106,25 @@ export function gatePanel(gates, name, query) {
 			),
 			scales(gate.scores),
 		),
-		h(
-			"section",
-			null,
-			h("h3", null, "Kinds that pass this gate"),
-			h(
-				"ul",
-				{ class: "kinds" },
-				gate.kinds.map((k) => kind(k, gate)),
-			),
-		),
+		h("section", null, h("h3", null, "Kinds that pass this gate"), kindLists(gate, unused)),
 	];
+}
+
+/**
+ * Folds the unused kinds away, unless the gate has no others.
+ * @param {Gate} gate @param {string[]} unused
+ */
+function kindLists(gate, unused) {
+	const list = (/** @type {GatedKind[]} */ kinds) =>
+		h(
+			"ul",
+			{ class: "kinds" },
+			kinds.map((k) => kind(k, gate)),
+		);
+	const shown = gate.kinds.filter((k) => !unused.includes(k.kind));
+	const folded = gate.kinds.filter((k) => unused.includes(k.kind));
+	if (!shown.length || !folded.length) return list(gate.kinds);
+	return [list(shown), h("details", null, h("summary", null, "Other built-in kinds"), list(folded))];
 }
 
 /** @param {GatedKind} k @param {Gate} gate */

@@ -6,6 +6,7 @@ import { copyButton, download, h, patch, visible } from "../dom.js";
 import { entryLink, list, number, plural, time } from "../format.js";
 import { session } from "../session.js";
 import { failure, loading, state } from "../states.js";
+import { unusedKinds } from "../suggest.js";
 import { editor } from "./policy-editor.js";
 import { gatePanel, gateTable } from "./policy-gates.js";
 import { approvals, overrides, protection, retention, rules, settings, split } from "./policy-lists.js";
@@ -20,6 +21,8 @@ export function show(root, route, signal) {
 	let [revision, loaded] = [0, ""];
 	/** The gate for which the built-in part was last opened. */
 	let unfolded = "";
+	/** @type {{gate: string, kinds: string[]}} */
+	let unused = { gate: "", kinds: [] };
 	/** @type {Proposal[]} */
 	let proposals = [];
 	/** @type {{element: HTMLElement, end: AbortController} | undefined} */
@@ -89,7 +92,7 @@ export function show(root, route, signal) {
 					overrides(builtIn),
 				),
 			),
-			h("aside", { "data-key": route.item }, route.item ? gatePanel(shown.gates, route.item, query) : file(shown)),
+			h("aside", { "data-key": route.item }, route.item ? gatePanel(shown.gates, route.item, query, unused.kinds) : file(shown)),
 		);
 	};
 
@@ -100,6 +103,13 @@ export function show(root, route, signal) {
 			const described = await get("/v1/policy", { at: route.query.get("at") ?? "", consistency: "stale" }, signal);
 			if (key !== wanted()) return;
 			[shown, loaded] = [described, key];
+		}
+		const gate = route.item;
+		if (gate !== unused.gate) {
+			const all = shown?.gates.find((g) => g.name === gate)?.kinds.map((k) => k.kind);
+			const kinds = await unusedKinds(all ?? [], signal).catch(() => []); // then all are shown
+			if (gate !== route.item || signal.aborted) return;
+			unused = { gate, kinds };
 		}
 		draw();
 	};
