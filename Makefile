@@ -191,7 +191,7 @@ audit: build ## list changes of state in Exonode that can succeed without a reco
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -run TestAuditRun ./cmd/exonode
 
 ##@ More tests
-.PHONY: race race-build race-long frozen smoke e2e advice e2e-limits e2e-repeats e2e-kills e2e-long manual-test proxy-test console-test signin chaostest example properties fuzz
+.PHONY: race race-build race-long frozen smoke e2e advice e2e-limits e2e-repeats e2e-kills e2e-long manual-test proxy-test console-test pictures signin chaostest example properties fuzz
 
 race: ## run the race detector on the short tests of the node and the client; it does not cover the commands and their processes
 	$(INMEM) $(RACE) -short -timeout 40m -p 4 -skip '^Test($(RACE_LONG))$$' $$(scripts/packages.sh race)
@@ -260,6 +260,9 @@ proxy-test: build ## run the commands through real proxies, also as docs/run/dep
 
 console-test: build ## drive the web console and examples/documents in Chromium against real clusters (ARGS="-shots=DIR" saves screenshots)
 	cd test/console && $(INMEM) $(GOTEST) -count=1 -timeout 40m . -args -binary="$(CURDIR)/$(BIN)" $(ARGS)
+
+pictures: build ## draw docs/img again, from real clusters and docs/BENCHMARKS.md (needs Chromium, npm, pngquant and the font Inter; ARGS=peers.svg)
+	$(INMEM) test/console/pictures.sh $(BIN) $(ARGS)
 
 signin: build ## test exonode login with three nodes and ZITADEL's OpenID provider
 	cd test/signin && $(INMEM) $(GOTEST) -count=1 . -args -binary="$(CURDIR)/$(BIN)"

@@ -106,7 +106,7 @@ func TestImportedMonth(t *testing.T) {
 	}
 	p.looks("explorer-actor")
 	p.click("Erase…")
-	p.sees(fmt.Sprint(len(want), " to erase"))
+	p.sees(fmt.Sprint(len(want), " entries to erase"))
 	p.looks("explorer-erase")
 
 	o.as("auditor", "events")
