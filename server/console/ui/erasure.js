@@ -123,7 +123,7 @@ export const folded = (...content) => h("details", null, h("summary", null, "Det
 export function prospect(e, choices) {
 	const { others = 0, other_subjects } = e.search ?? {};
 	const examples =
-		e.common_subjects && visible(` Most often: ${e.common_subjects.join(", ")}. If that is this person, add it to the search.`);
+		e.common_subjects && visible(` Most often: ${e.common_subjects.join(", ")}. If one is this person, add it to the search.`);
 	const whose = `This includes ${plural(others, "entry")} about someone or something else`;
 	return [
 		others > 0 &&

@@ -98,6 +98,7 @@ async function preview(dialog, { selection, rest_of, reason }) {
 				later: "The cluster erases the payloads",
 			}),
 	);
+	dialog.body.scrollIntoView({ block: "nearest" });
 }
 
 /**
