@@ -1654,8 +1654,9 @@ components:
     FilterOthers:
       name: others
       in: query
-      description: With `person`, `omit` leaves out the entries whose subject is someone or something else, and `only` selects them.
-      schema: {type: string}
+      allowEmptyValue: true
+      description: Needs `person`. `omit` leaves out the entries whose subject is someone or something else, and `only` selects them.
+      schema: {type: string, enum: [omit, only]}
     FilterPerson:
       name: person
       in: query

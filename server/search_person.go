@@ -41,7 +41,7 @@ func personIn(f *chain.Filter) (*spelling.Person, error) {
 	case f.Others != "" && f.Others != omitOthers && f.Others != onlyOthers:
 		return nil, &api.Error{Code: api.BadField, Field: "others", Message: fmt.Sprintf("others is %.40q", f.Others), Hint: "use omit or only"}
 	case f.Others != "" && f.Person == "":
-		return nil, &api.Error{Code: api.BadField, Field: "others", Message: "the filter others needs the filter person", Hint: "name the person"}
+		return nil, &api.Error{Code: api.BadField, Field: "person", Message: "the filter others needs the filter person", Hint: "name the person"}
 	case f.Person == "":
 		return nil, nil
 	}
