@@ -132,7 +132,8 @@ export function show(root, _route, signal) {
 				found.more && h("p", null, h("button", { type: "button", onclick: showOlder }, "Show older erasures")),
 			];
 			draw(rows);
-			draw([await rests(found.erasures, signal), ...rows]);
+			const offers = await rests(found.erasures, signal);
+			if (offers.length > 0) draw([offers, ...rows]); // drawing again would lose a click
 		},
 	);
 
