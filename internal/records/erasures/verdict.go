@@ -70,7 +70,7 @@ func judgeCopies(e *api.Erasure, copies Copies) {
 	}
 	v := finished(e)
 	v.Deleted = deleted.UTC()
-	v.Backups = "Any backup from before the erasure still has the content. The ledger doesn't know until when."
+	v.Backups = "Backups from before the erasure may still have the content. The ledger doesn't know until when."
 	if copies.BackupsKeep > 0 {
 		v.BackupsUntil = v.Deleted.Add(copies.BackupsKeep + backupMargin)
 		v.Backups = "The due date for deleting the last known backup with the content is " + v.BackupsUntil.Format(dateFormat) + "."
