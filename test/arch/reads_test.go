@@ -32,6 +32,9 @@ func unboundedReads(t *testing.T) []string {
 // archive or a peer, and which hides expired payloads. They must neither call another read, nor pass the store to an
 // interface that has one. Only the state machine may have them, since it can't skip a read.
 func TestNodeReadsWithContext(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestRoutesWithHangingArchive in node covers the reads of the routes")
+	}
 	forbidden, exports := unboundedReads(t), map[string]string{}
 	words := goList(t, nil, "-export", "-deps", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}", module+"node/...")
 	for pair := range slices.Chunk(words, 2) {

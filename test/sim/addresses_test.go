@@ -63,6 +63,9 @@ func (m *machine) restartElsewhere() {
 }
 
 func TestAddressesFollowMembers(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestSeeds covers changes of the members")
+	}
 	tellStory(t, func(_ *story, c *cluster) {
 		all := c.all()
 		expectPlaces("at first", 0, all...)
@@ -104,6 +107,9 @@ func TestAddressesFollowMembers(t *testing.T) {
 }
 
 func TestAddressesIgnoreRefusedClone(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestCopiesOfClusters covers clones")
+	}
 	tellStory(t, func(s *story, c *cluster) {
 		w := &staging{story: s, clonePlan: clonePlan{nodes: 3}, production: c}
 		w.addClone()

@@ -41,6 +41,9 @@ func (c *court) grants(at *life, by, to string, role gates.Role, scope string) e
 // TestRefusedOnRecord checks that refused callers are told why, and that the chain records each
 // refusal under the caller's name.
 func TestRefusedOnRecord(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestEveryGate covers the gates")
+	}
 	policy := testPolicy(t, gates.Approval{Needs: gates.Needs{Count: 2, Roles: []gates.Role{gates.Approver}, TTL: 10 * time.Minute}})
 	policy.Separation = gates.StaticSeparation
 	inCourt(t, policy, func(t *testing.T, c *court) {

@@ -18,6 +18,9 @@ import (
 // These tests check that a node that has set its state aside joins only the chain of the cluster that agreed to that.
 
 func TestRejoinPassesOverClone(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestDamage covers rejoining")
+	}
 	tellStory(t, func(s *story, c *cluster) {
 		w := &staging{story: s, clonePlan: clonePlan{nodes: 3, busy: true}, production: c}
 		w.addClone()
@@ -50,6 +53,9 @@ func TestRejoinPassesOverClone(t *testing.T) {
 }
 
 func TestRejoinAfterLossNeedsOperator(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestDamage covers rejoining")
+	}
 	tellStory(t, func(_ *story, c *cluster) {
 		all := c.all()
 		patient := all[0]

@@ -158,6 +158,9 @@ func TestDeadVoterNeedsNobody(t *testing.T) {
 // TestPeerNeedsApproval checks that the policy can require approval for a node that has the secret.
 // Once approved, the node becomes a voter without another approval.
 func TestPeerNeedsApproval(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestRemovalNeedsApproval covers approvals for members")
+	}
 	inCourt(t, votersPolicy(t, catalog.KindClusterPeerAdd, catalog.KindClusterPromote), func(t *testing.T, c *court) {
 		leader := c.lead()
 		fresh := c.addMachine()
@@ -241,6 +244,9 @@ func TestDeadVoterAwaitsNothing(t *testing.T) {
 // without it, such as after a leader's clock was ahead. The caller is told so, and the voter goes
 // in the end.
 func TestRemovalAwaitsCheckpoint(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-full runs it; TestRemovalNeedsApproval covers removals")
+	}
 	inCourtWithout(t, node.Without{Clocks: true}, testPolicy(t), func(t *testing.T, c *court) {
 		leader := c.lead()
 		fresh := c.addMachine()
