@@ -102,7 +102,7 @@ type Config struct {
 	// Runs, if not nil, decides which of the processes with a member's identity is that member.
 	Runs Runs
 	// Awaited, if not nil, reports whether a reader waits for this node to apply more entries. While none does, a
-	// follower applies commands in groups, a few milliseconds later. Awaited must not block.
+	// follower applies commands in groups, up to 25 ms later. Awaited must not block.
 	Awaited func() bool
 	Logger  *slog.Logger
 	Limits  Limits

@@ -8,8 +8,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// commitEvery is the time between two groups of commands that a follower applies.
-const commitEvery = 5 * time.Millisecond
+const (
+	// commitEvery is the time between two groups of commands that a follower applies.
+	commitEvery = 20 * time.Millisecond
+	// commitPause is the time without an append that ends a group early.
+	commitPause = 5 * time.Millisecond
+)
 
 // commitGroups lets a follower apply several commands at once, which costs little more than applying one. Writers
 // only wait for the leader's state machine.
@@ -18,7 +22,7 @@ type commitGroups struct {
 	passed time.Time
 	// hidden is the last append without its entries, if raft didn't get its commit index.
 	hidden atomic.Pointer[raft.AppendEntriesRequest]
-	// quiet fires once no commit index has been hidden for commitEvery.
+	// quiet fires once no commit index has been hidden for commitPause.
 	quiet *time.Timer
 }
 
@@ -30,7 +34,7 @@ func (g *commitGroups) hide(req *raft.AppendEntriesRequest, awaited func() bool)
 		empty.Entries = nil
 		req.LeaderCommitIndex = 0
 		g.hidden.Store(&empty)
-		g.quiet.Reset(commitEvery)
+		g.quiet.Reset(commitPause)
 	} else if req.LeaderCommitIndex > 0 {
 		g.passed = now
 		g.hidden.Store(nil)

@@ -65,7 +65,8 @@ func TestFollowersCommitInGroups(t *testing.T) {
 		want    []uint64
 	}{
 		"a command":       {4 * time.Millisecond, false, []*raft.Log{command}, 4, []uint64{4, 0, 4}},
-		"a later command": {5 * time.Millisecond, false, []*raft.Log{command}, 4, []uint64{4, 4}},
+		"a group's last":  {19 * time.Millisecond, false, []*raft.Log{command}, 4, []uint64{4, 0, 4}},
+		"a later command": {20 * time.Millisecond, false, []*raft.Log{command}, 4, []uint64{4, 4}},
 		"a reader waits":  {0, true, []*raft.Log{command}, 4, []uint64{4, 4}},
 		"an idle leader":  {0, false, nil, 4, []uint64{4, 4}},
 		"a barrier":       {0, false, []*raft.Log{command, {Index: 6, Term: 3, Type: raft.LogBarrier}}, 4, []uint64{4, 4}},

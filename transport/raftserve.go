@@ -39,7 +39,7 @@ func (t *Transport) serveRaft(c *conn) error {
 		return ErrNotReady
 	}
 	s := &raftServer{t: t, r: r, c: c, answers: make(chan answer, answerQueue)}
-	s.groups.quiet = time.NewTimer(commitEvery)
+	s.groups.quiet = time.NewTimer(commitPause)
 	var running sync.WaitGroup
 	running.Go(func() { c.fail(s.writeAnswers()) })
 	running.Go(s.releaseCommits)

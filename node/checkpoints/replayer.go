@@ -23,6 +23,10 @@ const maxAhead = 30 * time.Second
 // entries follow.
 const notifyEvery = 1024
 
+// gatherTime is how long the replayer lets new entries gather while nobody waits for it. Waking up costs more than
+// replaying an entry.
+const gatherTime = 20 * time.Millisecond
+
 // Errors of the replayer, in addition to those of package signing.
 var (
 	// ErrAhead: entries have timestamps ahead of this node's clock. Either this clock or the
@@ -46,6 +50,8 @@ type replayer struct {
 	counting sync.WaitGroup
 	// asked has requests to save the progress. run closes each when that is done.
 	asked chan chan struct{}
+	// hurry holds a token if a caller has begun to wait.
+	hurry chan struct{}
 
 	mu    sync.Mutex // guards the fields below
 	size  uint64     // this many entries are valid
@@ -54,7 +60,7 @@ type replayer struct {
 }
 
 func newReplayer(cfg *Config) *replayer {
-	p := &replayer{cfg: cfg, every: keepEvery, asked: make(chan chan struct{}), moved: make(chan struct{})}
+	p := &replayer{cfg: cfg, every: keepEvery, asked: make(chan chan struct{}), hurry: make(chan struct{}, 1), moved: make(chan struct{})}
 	p.begin(fsm.NewReplay())
 	return p
 }
@@ -161,7 +167,23 @@ func (p *replayer) run(ctx context.Context) {
 			p.keep(next)
 			close(saved)
 		case <-p.cfg.Grown(next):
+			p.gather(next)
 		}
+	}
+}
+
+// fewEntries is the number below which new entries are left to gather. A busy node would otherwise drop them from memory first.
+const fewEntries = 16
+
+// gather waits for more entries if only a few follow the first size ones.
+func (p *replayer) gather(size uint64) {
+	if p.cfg.Tree.Size() >= size+fewEntries {
+		return
+	}
+	select {
+	case <-time.After(gatherTime):
+	case <-p.hurry:
+	case <-p.stopped:
 	}
 }
 
@@ -234,7 +256,14 @@ func (p *replayer) await(ctx context.Context, size uint64) {
 		done := p.size >= size || p.bad != nil
 		moved := p.moved
 		p.mu.Unlock()
-		if done || !wait.On(ctx, moved) {
+		if done {
+			return
+		}
+		select {
+		case p.hurry <- struct{}{}:
+		default:
+		}
+		if !wait.On(ctx, moved) {
 			return
 		}
 	}

@@ -201,6 +201,7 @@ func TestLedgerBehindProgress(t *testing.T) {
 			t.Errorf("%v; read: %s", problem, diff)
 		}
 		p.grow(all)
+		<-time.After(gatherTime)
 		synctest.Wait()
 		if diff := cmp.Diff(upTo(19, len(all)), p.read); diff != "" {
 			t.Errorf("read once it is back: %s", diff)
@@ -400,6 +401,36 @@ func TestCrashNeedsNoArchive(t *testing.T) {
 		p.await(ctx, ledger.Size())
 		if err := p.upto(ledger.Size()); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestReplayerGathersUnlessAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		c.grow(40)
+		all := c.members["n1"].entries()
+		p := newPrefix(all[:10])
+		j := newReplayer(&Config{
+			Signed: "signed", FS: &files{m: map[string][]byte{}}, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+			Ledger: Ledger{Tree: p, Records: p.records, Grown: p.grown},
+		})
+		go j.run(t.Context())
+		growTo := func(size uint64) error {
+			synctest.Wait()
+			p.grow(all[:size])
+			synctest.Wait()
+			return j.upto(size)
+		}
+		began := time.Now()
+		c.must(growTo(10 + fewEntries))
+		if err := growTo(11 + fewEntries); !errors.Is(err, errUnverified) {
+			t.Errorf("got %v, want a single entry to wait", err)
+		}
+		j.await(t.Context(), p.Size())
+		c.must(j.upto(p.Size()))
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("a caller waited for %v", waited)
 		}
 	})
 }
