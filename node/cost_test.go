@@ -42,8 +42,8 @@ func TestCostPerEvent(t *testing.T) {
 		requests, size int
 		want           cost
 	}{
-		{"single", 200, 1, cost{allocations: 334.0, bytes: 1594, syncs: 1.04}},
-		{"batch", 20, 100, cost{allocations: 41.4, bytes: 1205, syncs: 0.014}},
+		{"single", 200, 1, cost{allocations: 320.4, bytes: 1594, syncs: 1.04}},
+		{"batch", 20, 100, cost{allocations: 34.5, bytes: 1205, syncs: 0.014}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			sim.Test(t, func(t *sim.T) {

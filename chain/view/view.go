@@ -231,6 +231,9 @@ func Time(unixNano int64) string {
 
 // Decimal writes ten-thousandths as a decimal: 3000 is "0.3".
 func Decimal(n uint16) string {
+	if n == 0 { // most scores are
+		return "0"
+	}
 	s := fmt.Sprintf("%d.%04d", n/chain.MaxEffect, n%chain.MaxEffect)
 	return strings.TrimSuffix(strings.TrimRight(s, "0"), ".")
 }
