@@ -48,6 +48,8 @@ type applier struct {
 	wrapped *chain.Wrapped
 	// target and request are the Target and Request of the current proposal.
 	target, request []byte
+	// stage is nil unless the applier applies raft's log.
+	stage *linkedStage
 }
 
 // newApplier returns an applier that starts from the current state. The caller holds f.mu, and
@@ -83,7 +85,9 @@ func (f *FSM) applyBatch(logs []*raft.Log, responses []any) error {
 	view := f.view.Load()
 	a := f.newApplier()
 	a.update.Entries = f.spare.entries
+	a.stage = &f.stage
 	defer func() {
+		a.stage.finish()
 		clear(f.overlay)
 		clear(a.update.Entries)
 		f.spare.entries = a.update.Entries[:0]
@@ -108,6 +112,7 @@ func (f *FSM) applyBatch(logs []*raft.Log, responses []any) error {
 	if a.meta.Applied == view.meta.Applied {
 		return nil
 	}
+	a.stage.finish()
 	return a.commit()
 }
 
@@ -179,6 +184,7 @@ func (a *applier) wrappedBatch(b *Batch, wrapped []chain.Wrapped) (*BatchResult,
 		if err := a.event(b, &b.Events[i], stored[i], &r.Results[i]); err != nil {
 			return nil, err
 		}
+		a.stage.offer(a.update.Entries)
 	}
 	r.Head = a.head
 	r.Revision = a.state.gates.Revision()

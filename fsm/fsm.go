@@ -31,6 +31,9 @@ type Config struct {
 	// Contradicts, unless nil, reports whether the store's first size entries provably have another root. pending are the
 	// entries of the next commit. It must not wait for the archive or a peer.
 	Contradicts func(size uint64, root chain.Hash, pending []Sealing) bool
+	// Linked, unless nil, gets the first entries of a large commit ahead of it: in order, in groups, and on another
+	// goroutine. The commit waits for it. Linked must not make the entries visible, since the commit may never come.
+	Linked func(entries []Sealing)
 }
 
 // FSM is the replicated state machine. Raft calls ApplyBatch, Apply, Snapshot and Restore from one
@@ -58,6 +61,8 @@ type FSM struct {
 	overlay map[chain.Key]Slot
 	// spare is kept for the same reason.
 	spare spare
+	// stage is idle between calls to ApplyBatch.
+	stage linkedStage
 }
 
 // spare holds memory that each command reuses. Between commands, it refers to none of them.
@@ -77,6 +82,7 @@ func New(cfg Config) (*FSM, error) {
 		return nil, errors.New("fsm: Store, Staging, ChainID, Fatal and Logger are required")
 	}
 	f := &FSM{cfg: cfg, wake: make(chan struct{}, 1), overlay: map[chain.Key]Slot{}}
+	f.stage.linked = cfg.Linked
 	view, err := f.load()
 	if err != nil {
 		return nil, err

@@ -29,7 +29,8 @@ func (s *Store) commit(v *view, u *chain.Update) error {
 			return err
 		}
 	}
-	if err := s.appendEntries(u.Entries, s.tree); err != nil {
+	ready := s.takePrepared(v.meta.Head, u.Entries)
+	if err := s.appendEntries(u.Entries, ready, s.tree); err != nil {
 		return err
 	}
 	s.index.Gather(u.Entries)
@@ -46,7 +47,7 @@ func (s *Store) commit(v *view, u *chain.Update) error {
 		buf:        s.scratch,
 		alsoStaged: v.moving,
 	}
-	if err := s.commitSlots(&w, u); err != nil {
+	if err := s.commitSlots(&w, u, ready); err != nil {
 		return err
 	}
 	w.postings(u.Entries)
@@ -194,7 +195,7 @@ func (w *writer) apply(db *pebble.DB, opts *pebble.WriteOptions) error {
 
 // slots writes an Update's slots. Its slot changes come last, so that they win.
 func (w *writer) slots(u *chain.Update) {
-	for i, d := range w.keys.digests(len(u.Entries), func(i int) chain.Key { return u.Entries[i].Key }) {
+	for i, d := range w.keys.ofEntries(u.Entries) {
 		w.slot(d, chain.Slot{State: chain.SlotSealed, Sequence: u.Entries[i].Sequence})
 	}
 	for _, c := range u.Slots {

@@ -13,24 +13,33 @@ import (
 // partNames has the names that a CorruptError uses for the parts of an entry.
 var partNames = [...]string{segments.Header: "header", segments.Envelope: "envelope", segments.Beside: "envelope", segments.Tiles: "tile"}
 
-// appendEntries adds entries to the segments, and their headers to the tree.
-func (s *Store) appendEntries(entries []chain.Sealing, tree *chain.Tree) error {
+// appendEntries adds entries to the segments, and their headers to the tree. The tree already has the first
+// len(ready) of them.
+func (s *Store) appendEntries(entries []chain.Sealing, ready []preparedEntry, tree *chain.Tree) error {
 	defer func(closed uint64) {
 		if s.files.Closed() != closed {
 			s.erasures.Segments.Wake()
 		}
 	}(s.files.Closed())
-	var tiles []byte
-	full := func(_ int, _ uint64, tile []byte) { tiles = append(tiles, tile...) }
 	for i := range entries {
 		e := &entries[i]
-		tiles = tiles[:0]
-		tree.Append(e.Header, full)
+		var tiles []byte
+		if i < len(ready) {
+			tiles = ready[i].tiles
+		} else {
+			tiles = addLeaf(tree, e.Header)
+		}
 		if err := s.files.Append(&segments.Entry{e.Header, e.Envelope, e.Beside, tiles}); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// addLeaf adds a header to a tree, and returns the tiles that it completes.
+func addLeaf(tree *chain.Tree, header []byte) (tiles []byte) {
+	tree.Append(header, func(_ int, _ uint64, tile []byte) { tiles = append(tiles, tile...) })
+	return tiles
 }
 
 // syncBytes is how many bytes of entries may gather before a goroutine syncs them. Commits then

@@ -52,6 +52,11 @@ func (k keyHasher) digests(n int, key func(i int) chain.Key) iter.Seq2[int, keyD
 	}
 }
 
+// ofEntries is digests for the keys of entries.
+func (k keyHasher) ofEntries(entries []chain.Sealing) iter.Seq2[int, keyDigest] {
+	return k.digests(len(entries), func(i int) chain.Key { return entries[i].Key })
+}
+
 // appendKey appends the bytes from which a key's digest is computed.
 func appendKey(dst []byte, key chain.Key) []byte {
 	for _, f := range [...]string{key.Workspace, key.Source, key.ID} {

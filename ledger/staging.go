@@ -152,7 +152,7 @@ func (s *Store) stage(u *chain.Update) error {
 	if err := s.writeSlots(); err != nil {
 		return err
 	}
-	if err := s.appendEntries(u.Entries, st.tree); err != nil {
+	if err := s.appendEntries(u.Entries, nil, st.tree); err != nil {
 		return err
 	}
 	s.roomInFilter()

@@ -58,6 +58,9 @@ type Store struct {
 	cut     bool
 	scratch []byte // belongs to the writer; guarded by mu
 
+	// prepared belongs to the next commit; guarded by mu.
+	prepared prepared
+
 	// unwritten has the slots that have no row yet.
 	unwritten unwritten
 	// erasures knows which envelopes are gone. Changes of its redacted envelopes need mu.

@@ -63,7 +63,7 @@ func (u *unwritten) find(d *keyDigest) (chain.Slot, bool) {
 }
 
 // commitSlots lets the slots of an Update wait, or adds them to its batch. Callers hold mu.
-func (s *Store) commitSlots(w *writer, update *chain.Update) error {
+func (s *Store) commitSlots(w *writer, update *chain.Update, ready []preparedEntry) error {
 	u := &s.unwritten
 	entries := update.Entries
 	if len(update.Slots) > 0 || w.alsoStaged || len(entries) == 0 && update.State != nil {
@@ -89,18 +89,47 @@ func (s *Store) commitSlots(w *writer, update *chain.Update) error {
 	if len(u.newer) == 0 {
 		u.first = entries[0].Sequence
 	}
-	for i, d := range s.keys.digests(len(entries), func(i int) chain.Key { return entries[i].Key }) {
+	add := func(d keyDigest, seq uint64) {
 		s.filterKey(d)
-		u.newer[rowID(d[:idSize])] = entries[i].Sequence
+		u.newer[rowID(d[:idSize])] = seq
 	}
-	// At twice the rate, the older generation is written long before the newer one is full.
-	n := min(len(u.rows), 2*len(entries))
-	w.waitingRows(u.rows[:n])
-	u.rows = u.rows[n:]
-	if len(u.rows) == 0 && (n > 0 || u.first == entries[0].Sequence) {
-		w.set([]byte{byte(tableUnwritten)}, binary.BigEndian.AppendUint64(nil, u.first))
+	for i := range ready {
+		add(ready[i].key, entries[i].Sequence)
+	}
+	rest := entries[len(ready):]
+	for i, d := range s.keys.ofEntries(rest) {
+		add(d, rest[i].Sequence)
+	}
+	if len(u.rows) > 0 || u.first == entries[0].Sequence {
+		u.writeShare(w, len(rest))
 	}
 	return nil
+}
+
+// writeShare adds the older generation's rows that are due for a number of new entries to a batch. Row U goes with the
+// last ones. Callers hold both locks.
+func (u *unwritten) writeShare(w *writer, entries int) {
+	// At twice the rate, the older generation is written long before the newer one is full.
+	n := min(len(u.rows), 2*entries)
+	w.waitingRows(u.rows[:n])
+	u.rows = u.rows[n:]
+	if len(u.rows) == 0 {
+		w.set([]byte{byte(tableUnwritten)}, binary.BigEndian.AppendUint64(nil, u.first))
+	}
+}
+
+// writeSlotsAhead writes the share of entries that aren't committed yet. The rows are those of earlier commits, so they
+// are true whether or not those entries follow. Callers hold mu.
+func (s *Store) writeSlotsAhead(entries int) error {
+	u := &s.unwritten
+	if len(u.rows) == 0 {
+		return nil
+	}
+	w := writer{batch: s.db.NewBatch()}
+	u.mu.Lock()
+	u.writeShare(&w, entries)
+	u.mu.Unlock()
+	return w.apply(s.db, pebble.NoSync)
 }
 
 // writeSlots writes all slots that wait. A crash can leave some of them written, which does no harm:

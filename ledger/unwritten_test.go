@@ -52,6 +52,7 @@ func TestWaitingSlotsSurviveCrashes(t *testing.T) {
 			u.Slots, want[change.Key] = append(u.Slots, change), change.Slot
 			allSealed = allSealed && first > chain.TileWidth
 		}
+		s.Prepare(u.Entries[:int(u.Applied)%len(u.Entries)])
 		must(t, s.Commit(u), s.Flush())
 		check(s)
 		if n := s.Waiting(); n > 40 {

@@ -103,6 +103,7 @@ func (d *Dir) OpenState(store fsm.Store, applied func(*fsm.View)) (err error) {
 		Store:       store,
 		Staging:     d.Ledger.Patient(),
 		Contradicts: d.Ledger.Contradicts,
+		Linked:      d.Ledger.Prepare,
 		ChainID:     d.ChainID,
 		NodeID:      d.Identity.NodeID(),
 		Fatal:       d.Fatal,
