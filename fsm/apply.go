@@ -48,7 +48,7 @@ type applier struct {
 	wrapped *chain.Wrapped
 	// target and request are the Target and Request of the current proposal.
 	target, request []byte
-	// stage is nil unless the applier applies raft's log.
+	// stage is nil unless the applier applies large commands.
 	stage *linkedStage
 }
 
@@ -85,7 +85,7 @@ func (f *FSM) applyBatch(logs []*raft.Log, responses []any) error {
 	view := f.view.Load()
 	a := f.newApplier()
 	a.update.Entries = f.spare.entries
-	a.stage = &f.stage
+	a.stage = f.stageFor(logs)
 	defer func() {
 		a.stage.finish()
 		clear(f.overlay)

@@ -61,8 +61,6 @@ type FSM struct {
 	overlay map[chain.Key]Slot
 	// spare is kept for the same reason.
 	spare spare
-	// stage is idle between calls to ApplyBatch.
-	stage linkedStage
 }
 
 // spare holds memory that each command reuses. Between commands, it refers to none of them.
@@ -82,7 +80,6 @@ func New(cfg Config) (*FSM, error) {
 		return nil, errors.New("fsm: Store, Staging, ChainID, Fatal and Logger are required")
 	}
 	f := &FSM{cfg: cfg, wake: make(chan struct{}, 1), overlay: map[chain.Key]Slot{}}
-	f.stage.linked = cfg.Linked
 	view, err := f.load()
 	if err != nil {
 		return nil, err

@@ -66,7 +66,8 @@ func (h *history) gatedCommand(v *fsm.View, size int) *raft.Log {
 
 func TestStagesGiveTheSameChain(t *testing.T) {
 	staged, plain, h := stagedAndPlain(t)
-	for _, size := range []int{1, 32, 50, 300, 1} {
+	for _, c := range []struct{ size, linked int }{{1, 0}, {100, 0}, {512, 1024}, {500, 960}, {1, 0}} {
+		size := c.size
 		staged.linked = 0
 		logs := []*raft.Log{h.gatedCommand(plain.View(), size), h.gatedCommand(plain.View(), size)}
 		staged.ApplyBatch(logs)
@@ -74,12 +75,12 @@ func TestStagesGiveTheSameChain(t *testing.T) {
 		if got, want := staged.store.Meta(), plain.store.Meta(); got != want {
 			t.Fatalf("commands of %d: got %+v, want %+v", size, got, want)
 		}
-		if want := 2 * size / 64 * 64; staged.linked != want {
-			t.Errorf("commands of %d: the stage got %d entries, want %d", size, staged.linked, want)
+		if staged.linked != c.linked {
+			t.Errorf("commands of %d: the stage got %d entries, want %d", size, staged.linked, c.linked)
 		}
 	}
 
-	valid := h.gatedCommand(plain.View(), 200)
+	valid := h.gatedCommand(plain.View(), 1000)
 	unreadable := &raft.Log{Index: valid.Index + 1, Term: valid.Term, Data: []byte{0xff}}
 	staged.ApplyBatch([]*raft.Log{valid, unreadable})
 	if staged.fatal == nil || staged.store.Meta() != plain.store.Meta() {

@@ -44,3 +44,10 @@ func (s *Store) Waiting() int {
 	defer s.mu.Unlock()
 	return len(s.unwritten.newer) + len(s.unwritten.rows)
 }
+
+// UsesPrepared runs a commit, and reports whether it has continued the prepared tree.
+func (s *Store) UsesPrepared(commit func()) bool {
+	tree := s.prepared.tree
+	commit()
+	return s.tree == tree
+}

@@ -51,7 +51,10 @@ func TestPrepareChangesNoResult(t *testing.T) {
 				s.Prepare(group)
 			}
 			check(before)
-			must(t, s.Commit(u))
+			used := s.UsesPrepared(func() { must(t, s.Commit(u)) })
+			if want := name == "all" || name == "the first" || name == "twice"; used != want {
+				t.Errorf("the commit has used the work: %t, want %t", used, want)
+			}
 			check(after)
 		})
 	}
