@@ -71,6 +71,7 @@ func (n *notary) open(trans *transport.Transport, members *members.Set, leads fu
 			View:        n.store.view,
 			Tree:        tree,
 			Grown:       n.store.growth.Beyond,
+			Await:       n.store.growth.Await,
 			Consistency: tree.ConsistencyProof,
 			Prefix:      n.prefix,
 			Records: func(ctx context.Context, from, to uint64) iter.Seq2[chain.Record, error] {

@@ -423,6 +423,10 @@ func (s *Service) send(ctx context.Context, id string) {
 
 // await waits until this node has applied size entries, or ctx ends. The caller must check which.
 func (s *Service) await(ctx context.Context, size uint64) {
+	if s.cfg.Await != nil {
+		_ = s.cfg.Await(ctx, size) // it only fails if ctx ends
+		return
+	}
 	for have := s.cfg.Tree.Size(); have < size; have = s.cfg.Tree.Size() {
 		if !wait.On(ctx, s.cfg.Grown(have)) {
 			return

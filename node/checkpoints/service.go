@@ -132,6 +132,8 @@ type Ledger struct {
 	RecordedFrom func(from uint64) iter.Seq2[chain.Record, error]
 	// Grown returns a channel that is closed once there are more than size entries.
 	Grown func(size uint64) <-chan struct{}
+	// Await, unless nil, returns once there are size entries, or ctx ends. Unlike Grown, it makes a follower hurry.
+	Await func(ctx context.Context, size uint64) error
 	// Consistency returns the RFC 6962 proof between two sizes that this node has applied.
 	Consistency func(from, to uint64) ([]chain.Hash, error)
 	// Prefix, if not nil, returns the root of the first size entries, and its consistency proof for a larger tree.
