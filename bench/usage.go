@@ -100,21 +100,28 @@ func cpuOf(procs []*process) (sum time.Duration) {
 	return sum
 }
 
-// A cluster is idle if it uses at most idleCPU within idleEvery.
+// A cluster is idle if it uses at most idleCPU within idleEvery, idleTimes in a row. After a load, compression
+// can rest for longer than idleEvery.
 const (
 	idleEvery    = 250 * time.Millisecond
+	idleTimes    = 2
 	idleCPU      = 20 * time.Millisecond
 	idlePatience = time.Minute
 )
 
 // awaitIdle waits until a cluster has finished its background work, such as indexing and compaction.
 func (b *bench) awaitIdle(ctx context.Context, name string, nodes []*process) error {
+	times := 0
 	for range idlePatience / idleEvery {
 		before := cpuOf(nodes)
 		if !wait.For(ctx, idleEvery) {
 			return ctx.Err()
 		}
-		if cpuOf(nodes)-before <= idleCPU {
+		times++
+		if cpuOf(nodes)-before > idleCPU {
+			times = 0
+		}
+		if times == idleTimes {
 			return nil
 		}
 	}
