@@ -1,7 +1,6 @@
 package checkpoint_test
 
 import (
-	"bytes"
 	"crypto/ed25519"
 	"encoding/base64"
 	"encoding/hex"
@@ -117,44 +116,5 @@ func TestSignersMatchGolden(t *testing.T) {
 	public := must(mldsa.NewPublicKey(mldsa.MLDSA44(), s.Key().Public))(t)
 	if err := mldsa.Verify(public, message, signed.Bytes[8:], nil); err != nil {
 		t.Errorf("the ML-DSA-44 cosignature is not over the specification's message: %v", err)
-	}
-}
-
-// TestMLDSAKnownAnswers holds the ML-DSA-44 module to vectors that others published;
-// the file names them.
-func TestMLDSAKnownAnswers(t *testing.T) {
-	type answer struct {
-		ID                                                int `json:"tcId"`
-		Comment, Msg, Sig, Result, PublicKey, PrivateSeed string
-		Ctx                                               string
-	}
-	var file struct{ Sign, Verify []answer }
-	b, err := os.ReadFile("testdata/mldsa44-wycheproof.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := json.Unmarshal(b, &file); err != nil {
-		t.Fatal(err)
-	}
-	if len(file.Sign) < 3 || len(file.Verify) < 7 {
-		t.Fatalf("%d and %d vectors", len(file.Sign), len(file.Verify))
-	}
-	unhex := func(s string) []byte { return must(hex.DecodeString(s))(t) }
-	for _, a := range file.Sign {
-		key := must(mldsa.NewPrivateKey(mldsa.MLDSA44(), unhex(a.PrivateSeed)))(t)
-		if got := key.PublicKey().Bytes(); !bytes.Equal(got, unhex(a.PublicKey)) {
-			t.Errorf("sign %d (%s): another public key", a.ID, a.Comment)
-		}
-		got := must(key.SignDeterministic(unhex(a.Msg), &mldsa.Options{Context: string(unhex(a.Ctx))}))(t)
-		if !bytes.Equal(got, unhex(a.Sig)) {
-			t.Errorf("sign %d (%s): another signature", a.ID, a.Comment)
-		}
-	}
-	for _, a := range file.Verify {
-		key := must(mldsa.NewPublicKey(mldsa.MLDSA44(), unhex(a.PublicKey)))(t)
-		err := mldsa.Verify(key, unhex(a.Msg), unhex(a.Sig), &mldsa.Options{Context: string(unhex(a.Ctx))})
-		if (err == nil) != (a.Result == "valid") {
-			t.Errorf("verify %d (%s): %v, want %s", a.ID, a.Comment, err, a.Result)
-		}
 	}
 }
