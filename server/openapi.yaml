@@ -1311,6 +1311,11 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Error'}
+        "412":
+          description: The node may restart, but keep its disk, which may have the last copy of some entries.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Error'}
         5XX: {$ref: '#/components/responses/Unavailable'}
 
   /metrics:
