@@ -451,12 +451,19 @@ pgo: build ## write cmd/exonode/release.pgo from the benchmark; releases are opt
 	mv bin/release.pgo cmd/exonode
 
 ##@ Releases
-.PHONY: release package-test deploy-test kubernetes-test next
+.PHONY: release arm64-test package-test deploy-test kubernetes-test next
 
 release: GOFLAGS := $(OWN_GOFLAGS)
 release: ## write archives, packages, images, SBOMs and checksums of this checkout (PLATFORMS="linux/amd64 darwin/arm64" DIST=dist)
 	$(GO) run -C scripts/release . -root $(CURDIR) -out $(DIST) -version $(or $(VERSION),$(UNTAGGED)) \
 		-commit $(or $(COMMIT),$(error make release needs a git checkout)) -time $$(git log -1 --format=%ct) $(PLATFORMS)
+
+ARM64 := GOOS=linux GOARCH=arm64
+arm64-test: build ## test the hashes and formats for arm64, and a cluster of both architectures (needs qemu-aarch64)
+	$(ARM64) $(GOTEST) -short -count=1 -timeout 30m -exec qemu-aarch64 \
+		./internal/proofs/lanes ./internal/proofs/eddsa ./internal/records/codec ./internal/tally ./chain/... ./ledger/segments
+	$(ARM64) $(GO) build -ldflags='-s -w' -o bin/exonode-arm64 ./cmd/exonode
+	$(GOTEST) -count=1 -v -run TestMixedArchitectures ./test/e2e -args -binary="$(CURDIR)/$(BIN)" -arm64="$(CURDIR)/bin/exonode-arm64"
 
 package-test: ## check that the release in DIST is reproducible, and install its packages in clean roots (needs root, mmdebstrap and rpm)
 	test/deploy/packages.sh $(abspath $(DIST))
