@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/internal/network/framed"
 )
 
 // System takes part in a contest: a build of Exonode, or another program that stores events.
@@ -25,6 +26,8 @@ type System struct {
 	// Relay puts a proxy between Exonode's nodes. It may be nil. It gets the address at which the other
 	// nodes reach a node, and returns the address where that node listens instead. Both have the same port.
 	Relay func(addr string) (listen string, err error)
+	// Args are additional flags for Exonode's nodes.
+	Args []string
 }
 
 // Peer is a running cluster of another program.
@@ -91,7 +94,7 @@ func (e *entrant) startExonode(ctx context.Context, s System, dir string) error 
 	if !strings.HasPrefix(e.Version, "exonode ") {
 		return fmt.Errorf("%s is not a build of exonode: its version is %q", e.cfg.Binary, e.Version)
 	}
-	cfg := lab.Config{Dir: dir, Environment: "production"}
+	cfg := lab.Config{Dir: dir, Environment: "production", Args: s.Args}
 	var relayErr error
 	if s.Relay != nil {
 		cfg.NodeArgs = func(n lab.Node) []string {
@@ -114,6 +117,8 @@ func (e *entrant) startExonode(ctx context.Context, s System, dir string) error 
 	if err != nil {
 		return errors.Join(err, e.lab.Close())
 	}
+	// Nodes before 0.3.0 would otherwise get batches, and look slower than they are with their own client.
+	forget := framed.AssumeDirect(e.lab.Addrs()...)
 	e.servers = e.nodes()
 	e.open = func(ctx context.Context, c Cell) (*driver, error) {
 		if err := e.leaderFirst(ctx, admin); err != nil {
@@ -128,7 +133,10 @@ func (e *entrant) startExonode(ctx context.Context, s System, dir string) error 
 		e.Check, err = e.check(ctx, admin)
 		return err
 	}
-	e.stop = func() error { return errors.Join(admin.Close(), e.lab.Close()) }
+	e.stop = func() error {
+		forget()
+		return errors.Join(admin.Close(), e.lab.Close())
+	}
 	return nil
 }
 

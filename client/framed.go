@@ -135,7 +135,7 @@ func newHandshake(conn net.Conn, u *url.URL, cfg *tls.Config) handshake {
 	return handshake{conn, bufio.NewReader(io.LimitReader(&http1Conn{Conn: conn}, maxProbeBytes))}
 }
 
-// askMark reports whether the response to an ordinary request has the mark.
+// askMark reports whether the response to an ordinary request has the mark, or needs none.
 func (h handshake) askMark(ctx context.Context, base string) bool {
 	req, err := livezRequest(ctx, base)
 	if err != nil {
@@ -143,7 +143,10 @@ func (h handshake) askMark(ctx context.Context, base string) bool {
 	}
 	framed.Mark(req.Header)
 	res, err := h.exchange(req)
-	if err != nil || !framed.Marked(res.Header) {
+	if err != nil {
+		return false
+	}
+	if !framed.Marked(res.Header) && !framed.AssumedDirect(req.URL.Host) {
 		return false
 	}
 	return res.Body.Close() == nil // this reads the rest of the body

@@ -71,12 +71,13 @@ func (p *plan) entrants(net *network) ([]bench.System, error) {
 		"etcd":           {Name: "etcd", DurablePeer: true, Start: etcdSystem{p.etcd, net}.start},
 		"nats-default":   {Name: "NATS default, not durable", Start: natsSystem{p.nats, false, net}.start},
 		"raft":           {Name: "raft alone", Start: raftSystem{net}.start},
+		"boltdb":         {Name: "Exonode, BoltDB", Args: []string{"--raft-log", "boltdb"}, Relay: net.relay},
 	}
 	for _, name := range strings.Fields(strings.ReplaceAll(p.systems, ",", " ")) {
 		s, ok := known[name]
 		switch {
 		case !ok:
-			return nil, fmt.Errorf("-systems: %q is unknown: choose from %s", name, allSystems)
+			return nil, fmt.Errorf("-systems: %q is unknown: choose from %s,boltdb", name, allSystems)
 		case strings.HasPrefix(name, "postgres") && missing != nil:
 			return nil, missing
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/network/framed"
 	"github.com/exonode/exonode/server"
 	"github.com/exonode/exonode/server/servertest"
 )
@@ -43,6 +44,7 @@ func TestFramedOrRPC(t *testing.T) {
 	defer h2c.CloseIdleConnections()
 	for name, test := range map[string]struct {
 		tls, onlyHTTP2 bool
+		assumedDirect  bool
 		transport      http.RoundTripper
 		// intercept sees the requests for the path at, and returns true if it has answered.
 		at        string
@@ -59,6 +61,7 @@ func TestFramedOrRPC(t *testing.T) {
 		"a TLS proxy for HTTP/2":        {tls: true, onlyHTTP2: true, want: []string{batch}},
 		"an older node":                 {at: livez, intercept: drop("Connection"), want: []string{livez, batch}},
 		"an older node with TLS":        {tls: true, at: livez, intercept: drop("Connection"), want: []string{livez, batch}},
+		"an older node in a benchmark":  {assumedDirect: true, at: livez, intercept: drop("Connection"), want: []string{livez, upgrade}},
 		"a relay that refuses upgrades": {at: upgrade, intercept: refuseWith(http.StatusBadGateway), want: []string{livez, upgrade, batch}},
 		"a relay that drops Upgrade":    {at: upgrade, intercept: drop("Upgrade"), want: []string{livez, upgrade, batch}},
 	} {
@@ -93,6 +96,9 @@ func TestFramedOrRPC(t *testing.T) {
 				cfg.TLS.RootCAs.AddCert(h.Certificate())
 			} else {
 				h.Start()
+			}
+			if test.assumedDirect {
+				t.Cleanup(framed.AssumeDirect(h.Listener.Addr().String()))
 			}
 			cfg.Addresses = []string{h.URL}
 			c, err := client.New(cfg)
