@@ -23,7 +23,10 @@ import (
 	"github.com/exonode/exonode/bench"
 )
 
-const allParts = "writes,local,evicted,distant"
+const (
+	defaultParts = "writes,local,evicted,distant"
+	allParts     = defaultParts + ",long"
+)
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -45,7 +48,7 @@ func run(ctx context.Context) error {
 	flag.StringVar(&p.etcd, "etcd", "etcd", "`binary` of etcd")
 	flag.StringVar(&p.nats, "nats", "nats-server", "`binary` of NATS")
 	flag.StringVar(&p.postgres, "postgres", "", "`directory` with PostgreSQL's programs (default: Debian's, or in the PATH)")
-	flag.StringVar(&p.systems, "systems", allSystems, "`names` of the systems to measure beside Exonode")
+	flag.StringVar(&p.systems, "systems", allSystems, "`names` of the systems to measure beside Exonode; boltdb is Exonode with --raft-log boltdb")
 	flag.StringVar(&p.rows, "rows", allRows, "`loads` to measure: a number of writers, stream, batch, or far- and a number of writers")
 	flag.Func("writers", "`numbers` of writers; short for -rows NUMBERS,stream", func(list string) error { p.rows = list + ",stream"; return nil })
 	flag.IntVar(&p.batch, "batch", 500, "`events` per batch, in the row batch")
@@ -57,16 +60,18 @@ func run(ctx context.Context) error {
 	chart := flag.String("chart", "", "`file` for a chart of the results, as SVG")
 	save := flag.String("json", "", "`file` for the results, as JSON")
 	from := flag.String("from", "", "measure nothing, and show the results in this `file` from -json")
-	list := flag.String("parts", allParts, "`names` of the parts to measure: writes, questions about local entries, about evicted ones, and work on a distant store")
+	list := flag.String("parts", defaultParts, "`names` of the parts to measure: writes, questions about local entries, about evicted ones, and work on a distant store; long measures a long chain, and needs -keep")
 	var s survey
 	flag.IntVar((*int)(&s.year), "events", 10_000_000, "`number` of events that the questions are about")
 	flag.IntVar(&s.rounds, "question-rounds", 7, "measurements per question and system")
-	flag.StringVar(&s.keep, "keep", "", "`directory` that keeps the events for the questions, so that later runs needn't load them")
+	flag.StringVar(&s.keep, "keep", "", "`directory` that keeps the events for the questions and the part long, so that later runs needn't load them")
 	flag.StringVar(&s.s3Tools, "s3-tools", "", "`directory` with MinIO, for the parts evicted and distant")
 	flag.DurationVar(&s.delay, "delay", 100*time.Millisecond, "time that each request to MinIO waits, in the parts evicted and distant")
 	var d distance
 	flag.IntVar((*int)(&d.year), "distant-events", 1_053_000, "`number` of events in the part distant, which evicts 95% of them")
 	flag.IntVar(&d.rounds, "distant-rounds", 3, "measurements per short row, in the part distant")
+	var l longRun
+	flag.IntVar((*int)(&l.year), "long-events", 100_000_000, "`number` of events in the part long, which also measures at a tenth of them")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q", flag.Arg(0))
@@ -78,8 +83,11 @@ func run(ctx context.Context) error {
 			return fmt.Errorf("-parts: %q is unknown: choose from %s", name, allParts)
 		}
 	}
-	if min(s.year, d.year) < minEvents || min(s.rounds, d.rounds) < 1 {
-		return fmt.Errorf("-events and -distant-events must be at least %d, and -question-rounds and -distant-rounds at least 1", minEvents)
+	if min(s.year, d.year, l.year) < minEvents || min(s.rounds, d.rounds) < 1 {
+		return fmt.Errorf("-events, -distant-events and -long-events must be at least %d, and -question-rounds and -distant-rounds at least 1", minEvents)
+	}
+	if parts["long"] && s.keep == "" {
+		return errors.New("the part long needs -keep, so that it can resume")
 	}
 	if parts["writes"] || *from != "" {
 		if err := writes(ctx, &p, *from, *chart, *save); err != nil {
@@ -91,6 +99,12 @@ func run(ctx context.Context) error {
 	}
 	if parts["local"] || parts["evicted"] {
 		if err := s.run(ctx, &p, parts["local"], parts["evicted"]); err != nil {
+			return err
+		}
+	}
+	if parts["long"] {
+		l.rounds = s.rounds
+		if err := l.run(ctx, p.cfg.Binary, s.keep); err != nil {
 			return err
 		}
 	}

@@ -45,7 +45,7 @@ func (n *node) restart(ctx context.Context, args ...string) error {
 	if err := n.launch(append([]string{"--cluster", n.clusterFile(), "--name", "n1", "--bootstrap-expect", "1"}, args...)); err != nil {
 		return err
 	}
-	return n.await(ctx, func(ctx context.Context) error { return get(ctx, "http://"+n.addr+"/readyz", nil) })
+	return n.awaitFor(ctx, 5*patience, func(ctx context.Context) error { return get(ctx, "http://"+n.addr+"/readyz", nil) })
 }
 
 func (n *node) clusterFile() string { return filepath.Join(n.dir, "cluster.json") }
@@ -80,15 +80,23 @@ func (n *node) Close() (err error) {
 	return err
 }
 
-// load creates the cluster, and submits count events. A segment ends after 95% of them, so that
-// the node can evict that share of a short chain too.
-func (n *node) load(ctx context.Context, event func(int) chain.Event, count int) error {
+// create creates the directory and the cluster file.
+func (n *node) create() error {
 	if err := os.Mkdir(n.dir, 0o700); err != nil {
 		return err
 	}
 	create := n.command(n.binary, "init", "--name", "questions", "--environment", "development", "--out", n.clusterFile())
 	if out, err := create.CombinedOutput(); err != nil {
 		return fmt.Errorf("exonode init: %w\n%s", err, out)
+	}
+	return nil
+}
+
+// load creates the cluster, and submits count events. A segment ends after 95% of them, so that
+// the node can evict that share of a short chain too.
+func (n *node) load(ctx context.Context, event func(int) chain.Event, count int) error {
+	if err := n.create(); err != nil {
+		return err
 	}
 	next := 0
 	for _, end := range []int{count * 95 / 100, count} {
@@ -156,12 +164,17 @@ func (n *node) ticks() (sum int) {
 	return sum
 }
 
-// peakMemory returns the most bytes that the node has had resident, or 0 if it doesn't run; see proc_pid_status(5).
+// peakMemory returns the most bytes that the node has had resident, or 0 if it doesn't run.
 func (n *node) peakMemory() int {
 	if len(n.PIDs()) == 0 {
 		return 0
 	}
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PIDs()[0]))
+	return peakMemory(n.PIDs()[0])
+}
+
+// peakMemory returns the most bytes that a process has had resident; see proc_pid_status(5).
+func peakMemory(pid int) int {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	_, value, _ := strings.Cut(string(status), "VmHWM:")
 	var kib int
 	_, _ = fmt.Sscan(value, &kib) // a process that has ended has none

@@ -42,11 +42,11 @@ func (p *processes) addrs(n int) (addrs []string, err error) {
 }
 
 // command prepares a program. It gets no settings from this process's environment, except those for
-// Go's runtime, which Exonode's nodes get as well.
+// Go's runtime, which Exonode's nodes get as well. It ends if this process is killed.
 func (p *processes) command(binary string, args ...string) *exec.Cmd {
 	cmd := exec.Command(binary, args...)
 	cmd.Env = append([]string{}, p.env...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.account}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.account, Pdeathsig: syscall.SIGKILL}
 	for _, v := range os.Environ() {
 		if strings.HasPrefix(v, "GO") {
 			cmd.Env = append(cmd.Env, v)
@@ -78,7 +78,12 @@ func (p *processes) run(dir, binary string, args ...string) error {
 
 // await calls try until it succeeds. If it never does, the error includes the end of each server's log.
 func (p *processes) await(ctx context.Context, try func(context.Context) error) error {
-	limited, cancel := context.WithTimeout(ctx, patience)
+	return p.awaitFor(ctx, patience, try)
+}
+
+// awaitFor is like await, with another time limit.
+func (p *processes) awaitFor(ctx context.Context, limit time.Duration, try func(context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
 		attempt, cancel := context.WithTimeout(limited, 3*time.Second)
