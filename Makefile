@@ -136,7 +136,7 @@ check: lint types lint-modules generate-check test-full ## run lint, types, gene
 lint: ## run gofmt, shellcheck, vet and staticcheck
 	$(LAZYGC) scripts/lint.sh
 
-generate: ## generate code: catalog, protobuf and the console's verifier
+generate: deploy/helm/alerts.yaml ## generate code: catalog, protobuf, the console's verifier and the chart's alerts
 	$(GO) generate ./...
 	$(GO) run ./scripts/verifier
 	scripts/generate.sh
@@ -451,7 +451,7 @@ pgo: build ## write cmd/exonode/release.pgo from the benchmark; releases are opt
 	mv bin/release.pgo cmd/exonode
 
 ##@ Releases
-.PHONY: release arm64-test package-test deploy-test kubernetes-test next
+.PHONY: release arm64-test package-test deploy-test kubernetes-test manifest deploy/helm/alerts.yaml next
 
 release: GOFLAGS := $(OWN_GOFLAGS)
 release: ## write archives, packages, images, SBOMs and checksums of this checkout (PLATFORMS="linux/amd64 darwin/arm64" DIST=dist)
@@ -471,8 +471,15 @@ package-test: ## check that the release in DIST is reproducible, and install its
 deploy-test: next ## run the release in DIST with deploy/compose.yaml through failures, upgrades and a restore; without Docker, in network namespaces (ARGS=-hosts=netns)
 	$(GOTEST) -tags deploy -count=1 -timeout 20m -v -run TestScenario ./test/deploy -args -dist=$(abspath $(DIST)) -next=$(CURDIR)/bin/exonode-next $(ARGS)
 
-kubernetes-test: build ## apply deploy/kubernetes.yaml to a real API server, and roll it out under load (needs root and micromamba)
-	dir=$$(scripts/kubernetes.sh) && $(GOTEST) -tags deploy -count=1 -timeout 20m -v -run TestKubernetes ./test/deploy -args -kubernetes=$$dir -binary="$(CURDIR)/$(BIN)" $(ARGS)
+kubernetes-test: build ## install the Helm chart and deploy/kubernetes.yaml on a real API server, and roll them out under load (needs root and micromamba)
+	dir=$$(scripts/kubernetes.sh) && $(GOTEST) -tags deploy -count=1 -timeout 20m -v -run 'TestChart|TestHelm|TestKubernetes' ./test/deploy -args -kubernetes=$$dir -binary="$(CURDIR)/$(BIN)" $(ARGS)
+
+manifest: deploy/helm/alerts.yaml ## generate deploy/kubernetes.yaml from the Helm chart (needs micromamba)
+	dir=$$(scripts/kubernetes.sh) && PATH="$$dir:$$PATH" scripts/manifest.sh >bin/kubernetes.yaml
+	mv bin/kubernetes.yaml deploy
+
+deploy/helm/alerts.yaml:
+	echo '# Generated from deploy/monitoring/alerts.yaml by `make generate`. Do not edit.' | cat - deploy/monitoring/alerts.yaml >$@
 
 next: ## build bin/exonode-next, which supports one more rules version, for tests of rolling upgrades
 	$(GO) run ./test/next bin/exonode-next

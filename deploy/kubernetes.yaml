@@ -1,29 +1,55 @@
-# Three nodes. Push the release's image to your registry, set `image` below, and run:
+# Generated from deploy/helm by `make manifest`. Use that chart, or edit a copy of this file. See docs/run/kubernetes.md.
+#
+# Three nodes. Get a certificate for the names exonode and localhost, and its authority's certificate, ca.crt.
+# Push the release's image to your registry, set both `image` fields below, and run:
 #
 #   exonode init --principals
 #   kubectl create secret generic exonode-cluster --from-file=cluster.json
-#   kubectl create secret tls exonode-tls --cert=tls.crt --key=tls.key   # for Service exonode and localhost
+#   kubectl create secret generic exonode-tls --from-file=tls.crt --from-file=tls.key --from-file=ca.crt
 #   kubectl apply -f kubernetes.yaml
 #
-# The pods need three machines, in three zones if the cluster is to survive the loss of one. Then:
-#
-# - To upgrade, change `image` and add --hold-rules. Remove the flag once you won't need `kubectl rollout undo`.
-# - A pod stays Terminating for up to an hour while the quorum needs it. Repair the pod that isn't ready, or delete that
-#   one if it has an earlier, faulty template. To stop a pod regardless, pass --grace-period=30 when you first delete it.
+# - The pods need three machines, and prefer three zones. To insist on zones, replace ScheduleAnyway with DoNotSchedule,
+#   and add `minDomains: 3`, before the first start. The storage class needs `volumeBindingMode: WaitForFirstConsumer`.
+# - To upgrade, change both images and add --hold-rules. Remove the flag once you won't need `kubectl rollout undo`.
 # - Have Prometheus scrape each pod's port 7482 over HTTPS. The DNS name exonode-peers lists them all.
-# - After `exonode cluster rotate-secret`, put the new file in Secret exonode-cluster, under the key cluster.json.
-# - To reach one node, run `kubectl port-forward exonode-0 7482`. You need this without a quorum, when the Service has no
-#   ready pod, and for commands that address one node, such as `exonode cluster leave`.
-# - To back up continuously, turn on Deployment exonode-backup, at the end of this file.
-# - Run other backups and `exonode verify` in a Job or on your machine. With `kubectl exec`, they share a node's memory.
-# - Before you lower `replicas`, remove the last pod's node (`exonode cluster remove`). Then delete its volume claim.
-
+#
+# Deployment exonode-backup backs up to a bucket, and is off by default. Write its settings to backup.env, without quotes:
+#
+#   LOCATION=s3://acme-backups/exonode
+#   RECIPIENT=age1...
+#   AWS_ACCESS_KEY_ID=...
+#   AWS_SECRET_ACCESS_KEY=...
+#
+# RECIPIENT is a public key from age-keygen: see docs/run/back-up.md. The token needs the role auditor, without a scope.
+# Secret exonode-tls must have the key ca.crt.
+#
+#   kubectl create secret generic exonode-backup-store --from-env-file=backup.env
+#   kubectl create secret generic exonode-backup-client --from-file=token=credentials/auditor.token
+#
+# Then give it `replicas: 1`, and apply this file. Don't use `kubectl scale`: the next apply would undo it.
+---
+# This limits drains. Rollouts ignore it, and rely on the preStop hook.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: exonode
+  labels:
+    app.kubernetes.io/instance: exonode
+    app.kubernetes.io/part-of: exonode
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: exonode}
+---
 # Nodes find each other through this name. It includes pods that aren't ready, since none is ready
 # before the cluster has formed.
 apiVersion: v1
 kind: Service
 metadata:
   name: exonode-peers
+  labels:
+    app.kubernetes.io/instance: exonode
+    app.kubernetes.io/part-of: exonode
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -35,25 +61,98 @@ apiVersion: v1
 kind: Service
 metadata:
   name: exonode
+  labels:
+    app.kubernetes.io/instance: exonode
+    app.kubernetes.io/part-of: exonode
 spec:
   selector: {app.kubernetes.io/name: exonode}
   ports:
     - {name: api, port: 7482}
 ---
-# This limits drains. Rollouts ignore it, and rely on the preStop hook.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
+apiVersion: apps/v1
+kind: Deployment
 metadata:
-  name: exonode
+  name: exonode-backup
+  labels:
+    app.kubernetes.io/instance: exonode
+    app.kubernetes.io/part-of: exonode
 spec:
-  maxUnavailable: 1
+  replicas: 0
+  strategy: {type: Recreate} # some stores can't keep two writers apart
   selector:
-    matchLabels: {app.kubernetes.io/name: exonode}
+    matchLabels: {app.kubernetes.io/name: exonode-backup}
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/instance: exonode
+        app.kubernetes.io/name: exonode-backup
+        app.kubernetes.io/part-of: exonode
+    spec:
+      # To use a cloud role instead of keys, give this pod a service account that the nodes don't use.
+      automountServiceAccountToken: false
+      enableServiceLinks: false # they would set variables named EXONODE_*
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      affinity:
+        # Prefer a machine without a node, since an intruder on the machine could read the store's credentials.
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchExpressions:
+                    - {key: app.kubernetes.io/name, operator: In, values: [exonode, exonode-standby]}
+      containers:
+        - name: backup
+          image: exonode:0.4.0-dev
+          envFrom:
+          - secretRef:
+              name: exonode-backup-store
+          resources:
+            requests:
+              cpu: 100m
+              memory: 256Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          args:
+            - backup
+            - follow
+            - "$(LOCATION)"
+            - "--recipient=$(RECIPIENT)"
+            - "--addr=exonode:7482"
+            - "--keep=30d"
+            - "--tls-ca=/etc/exonode/ca/ca.crt"
+            - "--token-file=/etc/exonode/client/token"
+          volumeMounts:
+            - {name: client, mountPath: /etc/exonode/client, readOnly: true}
+            - {name: ca, mountPath: /etc/exonode/ca, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - name: client
+          secret: {secretName: exonode-backup-client, defaultMode: 0440}
+        - name: ca
+          secret:
+            secretName: exonode-tls
+            items: [{key: ca.crt, path: ca.crt}] # without the nodes' private key
+        - name: tmp
+          emptyDir: {}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: exonode
+  labels:
+    app.kubernetes.io/instance: exonode
+    app.kubernetes.io/part-of: exonode
 spec:
   replicas: 3
   serviceName: exonode-peers
@@ -63,47 +162,55 @@ spec:
     matchLabels: {app.kubernetes.io/name: exonode}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: exonode}
+      labels:
+        app.kubernetes.io/instance: exonode
+        app.kubernetes.io/name: exonode
+        app.kubernetes.io/part-of: exonode
     spec:
       terminationGracePeriodSeconds: 3660 # the hook's --timeout, and a minute for the node
       automountServiceAccountToken: false
       enableServiceLinks: false # they would set variables named EXONODE_*
       securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        # By default, every mount would open the node's private key to the group, and the node would refuse it.
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app.kubernetes.io/name: exonode}
-      # ScheduleAnyway makes this a preference, so that the pods also run on machines without a zone label. If you have
-      # three zones, insist on them: write DoNotSchedule, and add `minDomains: 3`. Do so before the first start, since a
-      # volume usually ties its pod to a zone. The storage class needs `volumeBindingMode: WaitForFirstConsumer`.
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
+          whenUnsatisfiable: ScheduleAnyway # so that the pods also run on machines without a zone label
           labelSelector:
             matchLabels: {app.kubernetes.io/name: exonode}
       containers:
         - name: exonode
           image: exonode:0.4.0-dev
+          resources:
+            requests:
+              cpu: 500m
+              memory: 1Gi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           args:
             - serve
             - --cluster=/etc/exonode/cluster/cluster.json
             - --data-dir=/var/lib/exonode/data
-            - --seeds=exonode-peers
-            - --bootstrap-expect=3
             - --api-listen=0.0.0.0:7482
             - --tls-cert=/etc/exonode/tls/tls.crt
             - --tls-key=/etc/exonode/tls/tls.key
-            - --log-format=json
+            - "--bootstrap-expect=3"
+            - "--log-format=json"
+            - "--seeds=exonode-peers"
           ports:
             - {name: peer, containerPort: 7480}
             - {name: gossip, containerPort: 7481}
@@ -128,12 +235,6 @@ spec:
             httpGet: {path: /readyz, port: api, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 2
-          resources:
-            requests: {cpu: 500m, memory: 1Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/exonode}
             - {name: cluster, mountPath: /etc/exonode/cluster, readOnly: true}
@@ -153,77 +254,3 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 20Gi}
----
-# A continuous backup to a bucket, off by default. Write its settings to backup.env, without quotes:
-#
-#   LOCATION=s3://acme-backups/exonode
-#   RECIPIENT=age1...
-#   AWS_ACCESS_KEY_ID=...
-#   AWS_SECRET_ACCESS_KEY=...
-#
-# RECIPIENT is a public key from age-keygen: see docs/run/back-up.md. The token needs the role auditor, without a scope.
-# ca.crt is the certificate of the authority that issued tls.crt, which must contain the name exonode.
-#
-#   kubectl create secret generic exonode-backup-store --from-env-file=backup.env
-#   kubectl create secret generic exonode-backup-client --from-file=token=credentials/auditor.token --from-file=ca.crt
-#
-# Then set `image` and `replicas: 1` below, and apply this file. Don't use `kubectl scale`: the next apply would undo it.
-apiVersion: apps/v1
-kind: Deployment
-metadata:
-  name: exonode-backup
-spec:
-  replicas: 0
-  strategy: {type: Recreate} # some stores can't keep two writers apart
-  selector:
-    matchLabels: {app.kubernetes.io/name: exonode-backup}
-  template:
-    metadata:
-      labels: {app.kubernetes.io/name: exonode-backup}
-    spec:
-      # To use a cloud role instead of keys, give this pod its own service account. The nodes use the default one.
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
-      # Prefer a machine without a node, since an intruder on the machine could read the store's credentials.
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {app.kubernetes.io/name: exonode}
-      containers:
-        - name: backup
-          image: exonode:0.4.0-dev
-          args:
-            - backup
-            - follow
-            - $(LOCATION)
-            - --recipient=$(RECIPIENT)
-            - --keep=30d
-            - --addr=exonode:7482
-            - --tls-ca=/etc/exonode/client/ca.crt
-            - --token-file=/etc/exonode/client/token
-          envFrom:
-            - secretRef: {name: exonode-backup-store}
-          resources:
-            requests: {cpu: 100m, memory: 256Mi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: client, mountPath: /etc/exonode/client, readOnly: true}
-            - {name: tmp, mountPath: /tmp}
-      volumes:
-        - name: client
-          secret: {secretName: exonode-backup-client, defaultMode: 0440}
-        - name: tmp
-          emptyDir: {}

@@ -36,6 +36,9 @@ func TestClientsNameTheirVersion(t *testing.T) {
 		"python/pyproject.toml":   `version = "` + strings.Replace(provenance.Untagged, "-dev", ".dev0", 1) + `"`,
 		"server/openapi.yaml":     `version: "` + provenance.Untagged + `"`,
 		"deploy/compose.yaml":     "exonode:" + provenance.Untagged + "}",
+		"deploy/helm/Chart.yaml":  "version: " + provenance.Untagged + "\nappVersion: " + provenance.Untagged + "\n",
+		"deploy/helm/values.yaml": "image: exonode:" + provenance.Untagged + "\n",
+		"deploy/kubernetes.yaml":  "image: exonode:" + provenance.Untagged + "\n",
 	} {
 		if !strings.Contains(string(sure(os.ReadFile("../../"+file))), text) {
 			t.Errorf("%s lacks %q", file, text)

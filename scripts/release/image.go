@@ -11,7 +11,7 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// imageUser is the user and group that the image runs as. deploy/kubernetes.yaml has the same number.
+// imageUser is the user and group that the image runs as. deploy/helm/values.yaml has the same number.
 const imageUser = 65532
 
 // image returns a container image for `docker load`. It has no base image: its only layer holds the

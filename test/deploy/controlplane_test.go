@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/exonode/exonode/test/netns"
@@ -33,8 +34,11 @@ type controlPlane struct {
 	dir  string
 	net  *netns.Net
 	host *netns.Host
-	// client reaches the API server and the pods, with a new connection for each request.
+	// client reaches the API server.
 	client *http.Client
+	// caller and token are an application's means to reach the pods. callWith sets them.
+	caller *http.Client
+	token  string
 }
 
 func newControlPlane(t *testing.T) *controlPlane {
@@ -66,9 +70,7 @@ func newControlPlane(t *testing.T) *controlPlane {
 	must(t, err)
 	roots := x509.NewCertPool()
 	roots.AddCert(certificate)
-	k.client = &http.Client{Transport: &http.Transport{
-		DialContext: k.host.DialContext, DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "example.com"},
-	}}
+	k.client = k.newClient(&tls.Config{RootCAs: roots, ServerName: "example.com"})
 	for name, content := range map[string][]byte{
 		"tls.crt":    pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
 		"tls.key":    pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}),
@@ -85,13 +87,31 @@ func newControlPlane(t *testing.T) *controlPlane {
 		"--service-account-issuer=test", "--service-account-key-file=tls.key", "--service-account-signing-key-file=tls.key")
 	eventually(t, "wait for the API server", func(ctx context.Context) error { return k.call(ctx, "GET", "/readyz", nil, nil) })
 	k.daemon("kube-controller-manager", "--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0",
-		"--controllers=statefulset,deployment,replicaset,disruption,endpointslice,serviceaccount")
+		"--controllers=statefulset,deployment,replicaset,disruption,endpointslice,serviceaccount,garbagecollector,pvc-protection")
 	return k
 }
 
-// command prepares a program on the control plane's host.
+// newClient returns a client on the control plane's host, with a new connection for each request.
+func (k *controlPlane) newClient(cfg *tls.Config) *http.Client {
+	return &http.Client{Transport: &http.Transport{DialContext: k.host.DialContext, DisableKeepAlives: true, TLSClientConfig: cfg}}
+}
+
+// callWith names the files with an application's authority and token.
+func (k *controlPlane) callWith(authority, token string) {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(readFile(k.t, filepath.Join(k.dir, authority)))
+	k.caller = k.newClient(&tls.Config{RootCAs: roots, ServerName: "exonode"})
+	k.token = strings.TrimSpace(string(readFile(k.t, filepath.Join(k.dir, token))))
+}
+
+// command prepares one of the programs in -kubernetes.
 func (k *controlPlane) command(program string, args ...string) *exec.Cmd {
-	cmd, err := k.net.Exec(k.t.Context(), k.host.Name(), append([]string{filepath.Join(*kubernetes, program)}, args...)...)
+	return k.onHost(append([]string{filepath.Join(*kubernetes, program)}, args...)...)
+}
+
+// onHost prepares a command on the control plane's host.
+func (k *controlPlane) onHost(argv ...string) *exec.Cmd {
+	cmd, err := k.net.Exec(k.t.Context(), k.host.Name(), argv...)
 	must(k.t, err)
 	cmd.Dir, cmd.Env = k.dir, []string{"HOME=" + k.dir, "KUBECONFIG=kubeconfig"}
 	return cmd
@@ -123,7 +143,7 @@ func (k *controlPlane) call(ctx context.Context, method, path string, in, out an
 	if method == "PATCH" {
 		contentType = "application/merge-patch+json"
 	}
-	answer, err := k.request(ctx, method, apiServer+path, "admin", contentType, body)
+	answer, err := request(ctx, k.client, method, apiServer+path, "admin", contentType, body)
 	if err != nil || out == nil {
 		return err
 	}
@@ -131,14 +151,14 @@ func (k *controlPlane) call(ctx context.Context, method, path string, in, out an
 }
 
 // request makes one request, without retries.
-func (k *controlPlane) request(ctx context.Context, method, url, token, contentType string, body []byte) ([]byte, error) {
+func request(ctx context.Context, client *http.Client, method, url, token, contentType string, body []byte) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Authorization", "Bearer "+token)
 	req.Header.Set("Content-Type", contentType)
-	res, err := k.client.Do(req)
+	res, err := client.Do(req)
 	if err != nil {
 		return nil, err
 	}

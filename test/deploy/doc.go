@@ -2,6 +2,6 @@
 // in deploy/. Without a Docker engine, network namespaces run the same scenario. Run it with
 // `make deploy-test`. That also follows the `docker run` commands of docs/run/INSTALL.md, always with a stand-in for Docker.
 //
-// `make kubernetes-test` runs deploy/kubernetes.yaml with the control plane of Kubernetes, and a stand-in for
-// its kubelets.
+// `make kubernetes-test` runs the Helm chart and deploy/kubernetes.yaml with the control plane of Kubernetes, and a
+// stand-in for its kubelets.
 package deploy

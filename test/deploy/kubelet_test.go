@@ -4,6 +4,7 @@ package deploy
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -26,6 +27,7 @@ type object = map[string]any
 type pod struct {
 	Metadata struct{ Name, UID, DeletionTimestamp string }
 	Spec     struct {
+		RestartPolicy                 string
 		TerminationGracePeriodSeconds int
 		Containers                    []struct {
 			Args    []string
@@ -43,13 +45,7 @@ type pod struct {
 				PreStop struct{ Exec struct{ Command []string } }
 			}
 		}
-		Volumes []struct {
-			Name   string
-			Secret struct {
-				SecretName  string
-				DefaultMode os.FileMode
-			}
-		}
+		Volumes []volume
 	}
 }
 
@@ -113,61 +109,38 @@ func (l *kubelet) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
 	_ = w.WriteMsg(reply) // the node asks again
 }
 
-// mount prepares a pod's volumes, and returns its arguments with their paths and variables filled in.
-func (l *kubelet) mount(ctx context.Context, p pod) ([]string, error) {
-	dir := filepath.Join(l.dir, p.Metadata.Name)
-	for _, v := range p.Spec.Volumes {
-		var secret struct{ Data map[string][]byte }
-		err := os.MkdirAll(filepath.Join(dir, v.Name), 0o700)
-		if v.Secret.SecretName != "" {
-			err = errors.Join(err, l.call(ctx, "GET", "/api/v1/namespaces/default/secrets/"+v.Secret.SecretName, nil, &secret))
-		}
-		for name, content := range secret.Data {
-			err = errors.Join(err, os.WriteFile(filepath.Join(dir, v.Name, name), content, v.Secret.DefaultMode))
-		}
-		if err != nil {
-			return nil, err
+// bind assigns a pod to the machine, unless it is gone. Until then, a deletion takes effect at once, and another pod
+// may take the name.
+func (l *kubelet) bind(ctx context.Context, p pod) (bound bool, err error) {
+	binding := object{"metadata": object{"name": p.Metadata.Name, "uid": p.Metadata.UID}, "target": object{"name": "machine"}}
+	refusal := l.call(ctx, "POST", pods+"/"+p.Metadata.Name+"/binding", binding, nil)
+	if refusal == nil {
+		return true, nil
+	}
+	var list struct{ Items []pod }
+	if err := l.call(ctx, "GET", pods, nil, &list); err != nil {
+		return false, err
+	}
+	for _, other := range list.Items {
+		if other.Metadata.UID == p.Metadata.UID && other.Metadata.DeletionTimestamp == "" {
+			return false, refusal
 		}
 	}
-	var args []string
-	for _, arg := range p.Spec.Containers[0].Args {
-		for _, m := range p.Spec.Containers[0].VolumeMounts {
-			if flag, rest, ok := strings.Cut(arg, "="+m.MountPath); ok {
-				arg = flag + "=" + filepath.Join(dir, m.Name, rest)
-				break
-			}
-		}
-		args = append(args, arg)
-	}
-	return args, l.expand(ctx, p, args)
-}
-
-// expand replaces each $(NAME) in args with the variable that the pod takes from a Secret.
-func (l *kubelet) expand(ctx context.Context, p pod, args []string) error {
-	for _, from := range p.Spec.Containers[0].EnvFrom {
-		var secret struct{ Data map[string][]byte }
-		if err := l.call(ctx, "GET", "/api/v1/namespaces/default/secrets/"+from.SecretRef.Name, nil, &secret); err != nil {
-			return err
-		}
-		for name, value := range secret.Data {
-			for i, arg := range args {
-				args[i] = strings.ReplaceAll(arg, "$("+name+")", string(value))
-			}
-		}
-	}
-	return nil
+	return false, nil
 }
 
 // run runs a pod until it is deleted.
 func (l *kubelet) run(ctx context.Context, p pod, number int) error {
 	path, container := pods+"/"+p.Metadata.Name, p.Spec.Containers[0]
+	if bound, err := l.bind(ctx, p); !bound {
+		return err
+	}
 	host, err := l.net.Host(ctx, name(number), ip(number))
 	if err != nil {
 		return err
 	}
 	args, err := l.mount(ctx, p)
-	binding := object{"metadata": object{"name": p.Metadata.Name}, "target": object{"name": "machine"}}
-	if err := errors.Join(err, host.UseDNS(l.host.Addr()), l.call(ctx, "POST", path+"/binding", binding, nil)); err != nil {
+	if err := errors.Join(err, host.UseDNS(l.host.Addr())); err != nil {
 		return err
 	}
 	log, err := os.OpenFile(filepath.Join(l.dir, p.Metadata.Name+".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
@@ -184,6 +157,17 @@ func (l *kubelet) run(ctx context.Context, p pod, number int) error {
 		return cmd, cmd.Start()
 	}
 
+	if p.Spec.RestartPolicy == "Never" {
+		cmd, err := start(ctx, args)
+		if err != nil {
+			return err
+		}
+		if err := cmd.Wait(); err != nil {
+			return fmt.Errorf("run %s: %w", p.Metadata.Name, err)
+		}
+		return l.call(ctx, "PATCH", path+"/status", object{"status": object{"phase": "Succeeded"}}, nil)
+	}
+
 	var process *exec.Cmd
 	kill := func() {
 		if process != nil {
@@ -198,6 +182,7 @@ func (l *kubelet) run(ctx context.Context, p pod, number int) error {
 			url = fmt.Sprintf("%s://%s:%d%s", strings.ToLower(probe.HTTPGet.Scheme), ip(number), port.ContainerPort, probe.HTTPGet.Path)
 		}
 	}
+	prober := l.newClient(&tls.Config{InsecureSkipVerify: true}) // as in a real kubelet
 	failures, shown, due := probe.FailureThreshold, "", time.Now()
 	for ; !has(&l.deleted, p.Metadata.UID); wait.For(ctx, 100*time.Millisecond) {
 		if has(&l.broken, p.Metadata.Name) {
@@ -209,11 +194,11 @@ func (l *kubelet) run(ctx context.Context, p pod, number int) error {
 			}
 		} else if time.Now().After(due) {
 			due, failures = time.Now().Add(time.Duration(probe.PeriodSeconds)*time.Second), failures+1
-			if _, err := l.request(ctx, "GET", url, "", "", nil); err == nil {
+			if _, err := request(ctx, prober, "GET", url, "", "", nil); err == nil {
 				failures = 0
 			}
 		}
-		if ready := map[bool]string{true: "True", false: "False"}[failures < probe.FailureThreshold]; ready != shown {
+		if ready := map[bool]string{true: "True", false: "False"}[probe.HTTPGet.Path == "" || failures < probe.FailureThreshold]; ready != shown {
 			shown = ready
 			err = l.call(ctx, "PATCH", path+"/status", object{"status": object{
 				"phase": "Running", "podIP": ip(number), "podIPs": []object{{"ip": ip(number)}},

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,7 +22,7 @@ import (
 )
 
 var (
-	kubernetes = flag.String("kubernetes", "", "absolute path of a `directory` with etcd, kube-apiserver, kube-controller-manager and kubectl")
+	kubernetes = flag.String("kubernetes", "", "absolute path of a `directory` with etcd, kube-apiserver, kube-controller-manager, kubectl and helm")
 	binary     = flag.String("binary", "", "absolute path of the `binary` that pods run")
 	manifest   = flag.String("manifest", "../../deploy/kubernetes.yaml", "`file` to apply")
 )
@@ -29,12 +30,13 @@ var (
 // proxyLag is how long a Service keeps sending connections to an endpoint that it has lost.
 const proxyLag = 2 * time.Second
 
-// TestKubernetes has Kubernetes validate the manifest, and then roll out and drain its pods. Meanwhile, a client that
-// never retries submits events through the Service.
+// releasedManifest is the manifest of 0.3.0, as git names it.
+const releasedManifest = "64c7dd96:deploy/kubernetes.yaml"
+
+// TestKubernetes applies the manifest over that of 0.3.0, and then rolls out and drains its pods. Meanwhile, a client
+// that never retries submits events through the Service.
 func TestKubernetes(t *testing.T) {
-	if *kubernetes == "" {
-		t.Skip("run make kubernetes-test")
-	}
+	needKubernetes(t)
 	k, ctx := newKubelet(newControlPlane(t)), t.Context()
 	file, err := filepath.Abs(*manifest)
 	must(t, err)
@@ -43,18 +45,24 @@ func TestKubernetes(t *testing.T) {
 	output(t, found)
 	k.kubectl("label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted", "pod-security.kubernetes.io/warn=restricted")
 	k.kubectl("create", "secret", "generic", "exonode-cluster", "--from-file=cluster.json")
-	k.kubectl("create", "secret", "tls", "exonode-tls", "--cert=tls.crt", "--key=tls.key")
-	k.kubectl("apply", "--validate=strict", "--warnings-as-errors", "-f", file)
+	k.kubectl("create", "secret", "generic", "exonode-tls", "--from-file=tls.crt", "--from-file=tls.key", "--from-file=ca.crt=tls.crt")
+	k.callWith("tls.crt", "credentials/submitter.token")
+	earlier := output(t, exec.Command("git", "show", releasedManifest))
+	must(t, os.WriteFile(filepath.Join(k.dir, "earlier.yaml"), earlier, 0o600))
+	k.kubectl("apply", "-f", "earlier.yaml")
 	rolledOut := func() { k.kubectl("rollout", "status", "statefulset/exonode", "--timeout=5m") }
 	rolledOut()
 	k.awaitEndpoints(3)
-	k.checkZoneSpread()
-	k.checkBackup()
 
-	k.underLoad("a rollout", func() {
-		k.kubectl("rollout", "restart", "statefulset/exonode")
+	fewest := k.underLoad("a rollout", func() {
+		k.kubectl("apply", "--validate=strict", "--warnings-as-errors", "-f", file)
 		rolledOut()
 	})
+	if fewest != 2 {
+		t.Errorf("at worst, %d pods were ready, want 2", fewest)
+	}
+	k.checkZoneSpread()
+	k.checkBackup()
 
 	evict := func(ctx context.Context, pod string) error {
 		return k.call(ctx, "POST", pods+"/"+pod+"/eviction", object{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": object{"name": pod}}, nil)
@@ -84,6 +92,12 @@ func TestKubernetes(t *testing.T) {
 	// The hooks must not wait for each other.
 	k.kubectl("scale", "statefulset/exonode", "--replicas=0")
 	k.kubectl("wait", "--for=delete", "pods", "--all", "--timeout=1m")
+
+	// Helm can adopt the manifest's objects.
+	dir, err := filepath.Abs(chart)
+	must(t, err)
+	output(t, k.command("helm", "install", "exonode", dir, "--take-ownership", "--force-conflicts", "--set=tlsSecret=exonode-tls"))
+	k.awaitEndpoints(3)
 }
 
 // checkZoneSpread checks that the pods ask for different zones. That must be a preference, or a cluster without zone
@@ -111,7 +125,7 @@ func (k *kubelet) checkBackup() {
 	must(t, os.WriteFile(keyFile, []byte(key.String()+"\n"), 0o600))
 	location := filepath.Join(k.dir, "backups")
 	k.kubectl("create", "secret", "generic", "exonode-backup-store", "--from-literal=LOCATION="+location, "--from-literal=RECIPIENT="+key.Recipient().String())
-	k.kubectl("create", "secret", "generic", "exonode-backup-client", "--from-file=token=credentials/auditor.token", "--from-file=ca.crt=tls.crt")
+	k.kubectl("create", "secret", "generic", "exonode-backup-client", "--from-file=token=credentials/auditor.token")
 
 	k.kubectl("scale", "deployment/exonode-backup", "--replicas=1")
 	eventually(t, "wait for the first part", func(context.Context) error {
@@ -139,10 +153,10 @@ func (k *kubelet) awaitEndpoints(want int) {
 }
 
 // underLoad calls do while a client submits events through the Service, each on a new connection. None may fail, or
-// wait as long as -pause.
-func (k *kubelet) underLoad(what string, do func()) {
+// wait as long as -pause. It returns the fewest endpoints that the client saw.
+func (k *kubelet) underLoad(what string, do func()) (fewest int) {
 	k.t.Helper()
-	token := strings.TrimSpace(string(readFile(k.t, filepath.Join(k.dir, "credentials", "submitter.token"))))
+	fewest = math.MaxInt
 	var sent int
 	var failed []error
 	var longest time.Duration
@@ -156,6 +170,7 @@ func (k *kubelet) underLoad(what string, do func()) {
 			if time.Now().After(refresh) {
 				addresses, err = k.endpoints(k.t.Context(), "exonode")
 				refresh = time.Now().Add(proxyLag)
+				fewest = min(fewest, len(addresses))
 			}
 			if len(addresses) == 0 {
 				failed = append(failed, errors.Join(err, errors.New("the Service has no endpoints")))
@@ -163,7 +178,7 @@ func (k *kubelet) underLoad(what string, do func()) {
 			}
 			began := time.Now()
 			event := fmt.Appendf(nil, `{"specversion":"1.0","type":"artifact.store","source":"test","id":"%d","data":{"hash":"abc","size":3,"content_type":"text/plain"}}`, began.UnixNano())
-			if _, err := k.request(k.t.Context(), "POST", "https://"+addresses[sent%len(addresses)]+":7482/v1/events", token, "application/cloudevents+json", event); err != nil {
+			if _, err := request(k.t.Context(), k.caller, "POST", "https://"+addresses[sent%len(addresses)]+":7482/v1/events", k.token, "application/cloudevents+json", event); err != nil {
 				failed = append(failed, err)
 			}
 			longest = max(longest, time.Since(began))
@@ -176,4 +191,5 @@ func (k *kubelet) underLoad(what string, do func()) {
 	if len(failed) > 0 || longest >= *maxPause {
 		k.t.Errorf("want no failures, and less than %v\n%v", *maxPause, errors.Join(failed[:min(len(failed), 3)]...))
 	}
+	return fewest
 }

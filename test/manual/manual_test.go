@@ -28,6 +28,7 @@ var runElsewhere = map[string]string{
 	"import.md":            "integrations/import_recipes_test.go",
 	"java.md":              "openapi/java.sh",
 	"kinds-by-pattern.md":  "integrations/senders_test.go",
+	"kubernetes.md":        "deploy/helm_test.go",
 	"opentelemetry.md":     "integrations/senders_test.go",
 	"query-history.md":     "s3/history_test.go",
 	"require-approval.md":  "e2e/govern_walk_test.go",

@@ -1,0 +1,6 @@
+apiVersion: v2
+name: exonode
+description: A replicated, tamper-evident audit ledger
+type: application
+version: 0.4.0-dev
+appVersion: 0.4.0-dev

@@ -1,0 +1,18 @@
+{{- if .Values.standby.enabled -}}
+{{- $voters := include "exonode.name" . -}}
+{{- $name := print $voters "-standby" -}}
+
+{{- $settings := dict "seeds" (print $voters "-peers") -}}
+{{- include "exonode.override" (list $settings .Values.settings) -}}
+{{- $settings = omit $settings "bootstrap-expect" "archive" "archive-lock" "local-window" -}}
+{{- include "exonode.override" (list $settings .Values.standby.settings) -}}
+
+{{- $storage := deepCopy .Values.storage -}}
+{{- include "exonode.override" (list $storage .Values.standby.storage) -}}
+
+{{- $pod := omit .Values.pod "nodeSelector" "nodeAffinity" -}}
+{{- include "exonode.override" (list $pod .Values.standby.pod) -}}
+
+{{ include "exonode.nodes" (dict "root" . "name" $name "service" $name "standby" true "replicas" 1
+  "settings" $settings "storage" $storage "pod" $pod) }}
+{{- end }}
