@@ -460,7 +460,8 @@ func TestRestartCosigns(t *testing.T) {
 			n2.down.Store(!crashes) // it signs only before a crash
 			c.grow(5)
 			c.await("n1", n2.Size())
-			synctest.Wait() // n2 has verified them
+			n2.replayer.await(t.Context(), n2.Size())
+			synctest.Wait()
 			crashed := n2.disk.clone()
 			n2.stop()
 			if crashes {

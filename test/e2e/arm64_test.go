@@ -69,6 +69,9 @@ func TestMixedArchitectures(t *testing.T) {
 	dir := t.TempDir()
 	result, err := chaos.Run(t.Context(), chaos.RunConfig{Scenario: scenario, Seed: 1, Binary: program, Dir: dir, Environment: "development"})
 	must(t, err)
+	if missed := result.History.Missed; len(missed) > 0 {
+		t.Errorf("steps that did not happen: %+v", missed)
+	}
 	verdicts, _ := check.Evaluate(result.History, result.Final, scenario.Limits)
 	for _, v := range verdicts {
 		t.Logf("%s: %d checked", v.Name, v.Checked)
