@@ -59,7 +59,7 @@ LAZYGC := GOGC=400 GOMEMLIMIT=3GiB
 
 # With a profile, every package is compiled a second time, which takes two minutes on two cores. Only releases
 # and measurements are worth that. The profile isn't named default.pgo, because go install would then use it.
-PGO ?= $(if $(filter bench bench-peers bench-distant sizing,$(MAKECMDGOALS)),cmd/exonode/release.pgo,off)
+PGO ?= $(if $(filter bench bench-peers bench-distant bench-long sizing,$(MAKECMDGOALS)),cmd/exonode/release.pgo,off)
 
 # "make lint" runs vet, and nobody debugs test binaries from here. This halves the time for linking.
 GOTEST := $(GO) test -vet=off -ldflags='-s -w'
@@ -403,7 +403,7 @@ integrations: ## run the recipes of docs/connect with real programs, and kill th
 	cd test/integrations && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v . -args -kills=$(KILLS)
 
 ##@ Measurements
-.PHONY: bench guard-bench siem-bench bench-smoke bench-peers bench-distant sizing pgo
+.PHONY: bench guard-bench siem-bench bench-smoke bench-peers bench-distant bench-long sizing pgo
 
 bench: build ## measure throughput and latency of three node processes, verification, and the limits of the machine
 	$(BIN) bench $(ARGS)
@@ -428,6 +428,10 @@ bench-peers: build $(AGAINST:%=bin/peers/%) bin/peers/etcd bin/peers/nats-server
 bench-distant: build ## measure searches, verify, backup and a new node with 100 ms per request to the archive, and print Markdown (needs micromamba)
 	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
 	@bin/peers/peers -exonode $(BIN) -parts distant -s3-tools "$$(scripts/s3.sh)" $(ARGS)
+
+bench-long: build ## measure one node at 10 and 100 million events, resumably (ARGS="-keep DIR"; takes hours)
+	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
+	@bin/peers/peers -exonode $(BIN) -parts long $(ARGS)
 
 # The other commit is built with its own profile, as its release was.
 $(AGAINST:%=bin/peers/%):
