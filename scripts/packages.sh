@@ -15,12 +15,12 @@ test)
 	skip='cmd/exonode/internal/(cli|cli/(audit|cluster|events|nodes|submit)|credential|founders|livechain|period|preflight)|audit/evidence|server/describe'
 	skip+='|client/(anchor|clienttest|monitor|tiledir)|gates/(explain|facts|policyfile|rules)'
 	skip+='|internal/(intake|intake/logtime|plaintext|proofs/verifier)|node/(clocks|raftstore|rotation|signing|single|tokenuse|webhook)'
-	skip+='|internal/(cluster/(members|rejoin|runs)|records/(about|calls|erasures|forecast)|search/(index|spelling))'
+	skip+='|internal/(cluster/(copies|handover|members|rafthost|rejoin|runs)|records/(about|calls|erasures|forecast)|search/(index|spelling))'
 	skip+='|internal/storage/(erasure|lastcopy|losses)|node/internal/(access|backedup|journal|purge|reads)'
 	# Helpers without a feature of their own run in the tests of their callers.
 	skip+='|internal/([a-z]+/)?(backoff|codec|conns|durable|eddsa|framed|lanes|latency|logtail|outfile|pagecache|plural|raftlog)'
 	skip+='|internal/([a-z]+/)?(reread|smallfile|wait|wording|yamldoc)|chaos/(history|lab)|gates/fields|ledger/segments|node/shared'
-	skip+='|internal/([a-z]+/)?(hostinfo|httpanswer|ordered|provenance|seqlist)'
+	skip+='|internal/([a-z]+/)?(certfile|diskspace|hostinfo|httpanswer|ordered|outbound|provenance|seqlist)'
 	# These are our own tools, need other programs, or tell rare stories.
 	skip+='|scripts/.*|bench/limits|catalog/internal/gen|internal/testkit/(corrupt|property)|ledger/ledgertest|transport/transporttest'
 	skip+='|test/(crash|manual|mcp|nightly|planted|python|replay|s3|stories)'
