@@ -28,6 +28,10 @@ func (c *Client) Append(ctx context.Context, ev chain.Event) (Ack, error) {
 		c.answered(ev.Kind, Ack{}, err)
 		return Ack{}, err
 	}
+	if deadline, ok := ctx.Deadline(); ok {
+		margin := min(time.Until(deadline)/10, time.Second)
+		k.lastTry = deadline.Add(-margin)
+	}
 	ack, err := c.sendOn(ctx, c.roads.forCall(k), k)
 	if errors.Is(err, errAboveRate) {
 		k.settled = false
@@ -35,6 +39,12 @@ func (c *Client) Append(ctx context.Context, ev chain.Event) (Ack, error) {
 	}
 	c.answered(ev.Kind, ack, err)
 	return ack, err
+}
+
+// tooLate reports whether a call should rather wait for its deadline than be retried. So far, the event is certainly not
+// written. If the deadline fell within another attempt, its caller could no longer know that.
+func (k *call) tooLate() bool {
+	return !k.sent && !k.lastTry.IsZero() && time.Now().After(k.lastTry)
 }
 
 // sendOn makes a call on a road, and then leaves the road.

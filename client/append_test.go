@@ -316,6 +316,27 @@ func TestNoLeaderIsDetermined(t *testing.T) {
 	})
 }
 
+// TestDeadlineKeepsRefusal checks that a deadline doesn't fall within a retry, wherever it lies between two attempts.
+func TestDeadlineKeepsRefusal(t *testing.T) {
+	for timeout := 3 * time.Second; timeout < 5*time.Second; timeout += 130 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			cl := newCluster(t, address(0))
+			c := cl.client(nil)
+			defer cl.stop()
+			defer c.Close()
+			cl.nodes[address(0)].onMessage = func(int, []*exonodev1.Event) fault {
+				return fault{code: api.NoLeader, delay: 250 * time.Millisecond}
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			_, err := c.Append(ctx, testEvent(0))
+			if inc, ok := errors.AsType[*client.IncompleteError](err); !ok || inc.Sent || api.CodeOf(inc.Last) != api.NoLeader {
+				t.Errorf("after %v: %v", timeout, err)
+			}
+		})
+	}
+}
+
 // TestUnknownOutcome checks that the error gives the last failure's reason, but not that attempt's
 // outcome.
 func TestUnknownOutcome(t *testing.T) {

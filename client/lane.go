@@ -24,6 +24,8 @@ type call struct {
 	event  *chain.Event // set if Config.VerifyAcks is
 	// since is when the call began, if RetryFor limits it. It is zero if the context does.
 	since time.Time
+	// lastTry, unless zero, is shortly before the caller stops waiting; see tooLate.
+	lastTry time.Time
 
 	// done receives one value once ack and err are set.
 	done chan struct{}
@@ -259,7 +261,7 @@ func (l *lane) take(buf []byte) ([]byte, int) {
 	}
 	for l.queue.len() > 0 && n < maxMessageEvents && l.inflight.len() < l.c.cfg.MaxInFlight {
 		k := l.queue.front()
-		if k.dropped {
+		if k.dropped || l.failure != nil && k.tooLate() {
 			l.queue.pop()
 			continue
 		}
