@@ -36,9 +36,10 @@ func succeed(t *testing.T, n *clienttest.Node, stdin string, args ...string) (st
 
 // hardEvents have the values that encoders and spreadsheets like to change.
 var hardEvents = []string{
+	// This one comes first, since its priority would let it overtake others by chance.
+	`"data":-5,"subject":"=1+1","priority":1`,
 	`"data":{"z":12345678901234567890123,"a":1.10,"a":-0,"e":1e400,"half":"\ud800","html":"<&>\u003c"},"time":"2026-01-31T12:00:00.123456789+02:00"`,
 	`"data":{"raw":"` + "\u2028\u202e\u200d" + `"},"subject":"a, \"b\"; ü"`,
-	`"data":-5,"subject":"=1+1","priority":1`,
 	`"data":"=1+1","subject":"'=1+1","extensions":{"n":-2147483648,"b":true,"s":"<&>","digits":"1"}`,
 	`"data":"a\r\n\u0000\t\"b\" ","content_type":"text/plain; charset=utf-8","subject":"'tis"`,
 	`"data_base64":"/wA=","content_type":"application/octet-stream","data_schema":"urn:x"`,
