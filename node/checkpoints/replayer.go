@@ -23,7 +23,7 @@ const maxAhead = 30 * time.Second
 // entries follow.
 const notifyEvery = 1024
 
-// gatherTime is how long the replayer lets new entries gather while nobody waits for it. Waking up costs more than
+// gatherTime is how long the replayer waits for more entries, unless a caller needs them. Waking up costs more than
 // replaying an entry.
 const gatherTime = 20 * time.Millisecond
 
