@@ -213,6 +213,7 @@ func (n *Node) Run(ctx context.Context) error {
 	run("fence", n.runFenced)
 	work("scrub", n.store.dir.RunScrubs)
 	work("unrepaired", n.store.dir.WatchUnrepaired)
+	work("tallies", n.prepareTallies)
 	work("compression", n.runCompression)
 	work("archive", n.runArchive)
 	run("peer listener", n.net.trans.Run)

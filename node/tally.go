@@ -42,6 +42,14 @@ func (n *Node) openTallies(counter *tallies.Counter) *tallies.Recorder {
 	return recorder
 }
 
+// prepareTallies counts the entries that the node had at its start.
+func (n *Node) prepareTallies(ctx context.Context) error {
+	if err := n.notary.counter.Prepare(ctx, n.store.view().Head().Size); err != nil {
+		n.log.Debug("failed to count ahead of the next tally, which will count again", "error", err)
+	}
+	return nil
+}
+
 // commitTally commits one of a tally's two entries. Monitors have only headers, so the subject says everything.
 func (n *Node) commitTally(ctx context.Context, kind, id, subject string) error {
 	payload, _ := json.Marshal(catalog.ChainTally{NodeID: n.id}) // a string always encodes

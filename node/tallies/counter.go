@@ -41,6 +41,18 @@ type lane struct {
 	kept []*counted // newest last
 }
 
+// enter waits for the lane's turn. Unless it fails, leave must follow.
+func (l *lane) enter(ctx context.Context) error {
+	select {
+	case l.turn <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (l *lane) leave() { <-l.turn }
+
 // counted has the counts of the first size entries. It is immutable.
 type counted struct {
 	size   uint64
@@ -62,16 +74,37 @@ func (c *Counter) Root(ctx context.Context, begin uint64) (chain.Hash, error) {
 	return tree.Root(), nil
 }
 
+// Prepare counts the whole strides among the first size entries. A node calls it after its start, so that its next tally
+// has little left to count: checkpoints wait for that.
+func (c *Counter) Prepare(ctx context.Context, size uint64) error {
+	if size < stride {
+		return nil
+	}
+	if err := c.voting.enter(ctx); err != nil {
+		return err
+	}
+	defer c.voting.leave()
+	index := c.Index(ctx)
+	end := size - size%stride
+	for at := c.nearest(size); at.size < end; {
+		next, err := at.towards(index, end)
+		if err != nil {
+			return err
+		}
+		c.keep(&c.voting, next)
+		at = next
+	}
+	return nil
+}
+
 func (c *Counter) tree(ctx context.Context, l *lane, begin uint64) (*tally.Tree, error) {
 	if at := c.nearest(begin); at.hasTree(begin) {
 		return at.tree, nil
 	}
-	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := l.enter(ctx); err != nil {
+		return nil, err
 	}
+	defer l.leave()
 	at := c.nearest(begin)
 	if at.hasTree(begin) {
 		return at.tree, nil

@@ -105,3 +105,24 @@ func TestCounterTakesTheShortestWay(t *testing.T) {
 		}
 	}
 }
+
+// TestPreparedTallyCountsLittle checks that the first tally after a start takes no longer in a longer chain.
+func TestPreparedTallyCountsLittle(t *testing.T) {
+	for _, size := range []uint64{7, stride + 7, 60*stride + 7} {
+		c, x := longCounter(t)
+		counts, _ := x.CountWorkspaces(0, size)
+		if err := c.Prepare(t.Context(), size-2); err != nil {
+			t.Fatal(err)
+		}
+		x.counted = 0
+		root, err := c.Root(t.Context(), size)
+		if err != nil || root != tally.NewTree(x.header, "", counts).Root() || x.counted != 7 {
+			t.Errorf("%d entries: root %v after counting %d, want 7: %v", size, root, x.counted, err)
+		}
+
+		x.counted = 0
+		if err := c.Prepare(t.Context(), size); err != nil || x.counted > 0 {
+			t.Errorf("%d entries: preparing after a tally counted %d: %v", size, x.counted, err)
+		}
+	}
+}
