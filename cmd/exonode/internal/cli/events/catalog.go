@@ -29,33 +29,54 @@ func kindsCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list [PREFIX]",
 		Short: "List the kinds of events",
-		Long: `List the kinds that this cluster has registered, those that its policy adds, and the
-built-in kinds of which you can read an entry.
+		Long: `List the kinds that this cluster has registered, those that its policy adds, and those of
+which you can read an entry.
 
-With --all or -o json, the command lists the other built-in kinds too. It also does so if
-the node can't tell you which kinds are in use.`,
+With --all, the command lists the other built-in kinds too. It also does so if the node
+can't tell you which kinds are in use. With -o json, it lists all built-in and registered
+kinds, whether or not they are in use.`,
 		Example: "  exonode catalog list\n  exonode catalog list --all agent.",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Online(func(ctx context.Context, c *client.Client, args []string) error {
-			kinds, err := a.Narrowed(c.Reader, "kinds").Kinds(ctx, strings.TrimSuffix(strings.Join(args, ""), "*"))
-			if err != nil {
-				return err
-			}
-			shown := kinds
-			if !all && a.Output != "json" {
-				shown = usedKinds(ctx, c, kinds)
-			}
-			err = cli.ShowTable(a, shown, []string{"KIND", "GATE", "VERSION", "FROM"}, func(k client.Kind) []string {
-				return []string{k.Name, cli.OrDash(k.Gate), fmt.Sprint(k.SchemaVersion), origin(k)}
-			})
-			if hidden := len(kinds) - len(shown); err == nil && hidden > 0 {
-				a.Note("--all lists %s", plural.Of(hidden, "more built-in kind"))
-			}
-			return err
+			return listKinds(ctx, a, c, strings.TrimSuffix(strings.Join(args, ""), "*"), all)
 		}),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "also list the built-in kinds that are not in use")
 	return cmd
+}
+
+func listKinds(ctx context.Context, a *cli.App, c *client.Client, prefix string, all bool) error {
+	kinds, err := a.Narrowed(c.Reader, "kinds").Kinds(ctx, prefix)
+	if err != nil {
+		return err
+	}
+	if a.Output == "json" {
+		return a.Show(kinds, nil)
+	}
+	shown := kinds
+	if !all {
+		shown = usedKinds(ctx, c, kinds)
+	}
+	covered, unregistered, more := unlistedKinds(ctx, c, prefix, kinds)
+	var rows [][]string
+	for _, k := range slices.Concat(shown, covered) {
+		rows = append(rows, []string{k.Name, cli.OrDash(k.Gate), fmt.Sprint(k.SchemaVersion), origin(k)})
+	}
+	for _, name := range unregistered {
+		rows = append(rows, []string{name, "-", "-", "not registered"})
+	}
+	slices.SortFunc(rows, slices.Compare)
+	rows = slices.Insert(rows, 0, []string{"KIND", "GATE", "VERSION", "FROM"})
+	if err := a.Show(kinds, func(p *cli.Page) { p.Table(rows) }); err != nil {
+		return err
+	}
+	if hidden := len(kinds) - len(shown); hidden > 0 {
+		a.Note("--all lists %s", plural.Of(hidden, "more built-in kind"))
+	}
+	if more {
+		a.Note("kinds without a registration of their own may be missing, since so many are in use: give a longer prefix")
+	}
+	return nil
 }
 
 func origin(k client.Kind) string {

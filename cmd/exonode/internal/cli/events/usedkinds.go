@@ -48,3 +48,34 @@ func builtInFamilies(kinds []client.Kind) (families []string) {
 	}
 	return slices.Compact(families)
 }
+
+// unlistedKinds returns the kinds that are in use, but not in a list from the catalog. A pattern covers some of them. The
+// others aren't registered, or were retired. more is set if there may be further ones. It leaves out what the node can't
+// tell in time.
+func unlistedKinds(ctx context.Context, c *client.Client, prefix string, listed []client.Kind) (covered []client.Kind, unregistered []string, more bool) {
+	if cli.CheckRole(ctx, c, cli.EntryReaders()) != nil {
+		return nil, nil, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, cli.AskTimeout)
+	defer cancel()
+	used, more, err := c.SuggestKinds(ctx, prefix)
+	if err != nil {
+		return nil, nil, false
+	}
+	names := cli.NamesOfKinds(listed)
+	for _, name := range used {
+		if slices.Contains(names, name) {
+			continue
+		}
+		kinds, err := c.Kinds(ctx, name) // this includes a kind that only a pattern covers
+		switch {
+		case err != nil:
+			return covered, unregistered, false
+		case len(kinds) > 0 && kinds[0].Name == name:
+			covered = append(covered, kinds[0])
+		default:
+			unregistered = append(unregistered, name)
+		}
+	}
+	return covered, unregistered, more
+}
