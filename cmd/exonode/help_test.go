@@ -90,6 +90,27 @@ func TestHelpLeadsWithCommonFlags(t *testing.T) {
 	}
 }
 
+// TestHelpReachesTheUsageOnItsFirstScreen also checks that no line of a description is lost.
+func TestHelpReachesTheUsageOnItsFirstScreen(t *testing.T) {
+	eachCommand(newApp(nil, nil, nil).Root(), func(c *cobra.Command, words string) {
+		if !c.HasParent() || c.IsAdditionalHelpTopicCommand() {
+			return
+		}
+		var help strings.Builder
+		c.SetOut(&help)
+		c.HelpFunc()(c, nil)
+		lead, _, _ := strings.Cut(help.String(), "\nUsage:\n")
+		if n := strings.Count(lead, "\n"); n > 20 {
+			t.Errorf("%s has %d lines before its usage", words, n)
+		}
+		for line := range strings.Lines(c.Long) {
+			if !strings.Contains(help.String(), line) {
+				t.Errorf("the help of %s lacks %q", words, line)
+			}
+		}
+	})
+}
+
 func TestNodeSettingsAreGrouped(t *testing.T) {
 	if help := helpOf(t, "serve --help"); !regexp.MustCompile(`\nOther flags:\n  -h, --help .*\n\n`).MatchString(help) {
 		t.Errorf("a setting is in no group:\n%s", help)

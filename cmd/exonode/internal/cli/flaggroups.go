@@ -15,7 +15,7 @@ type FlagGroup struct {
 // FlagGroups arranges the help of commands that have many flags. A flag appears in the first group that names it.
 // TestHelpLeadsWithCommonFlags fails if such a command is missing.
 var FlagGroups = map[string][]FlagGroup{
-	"audit report": {commonFlags("from to out sample word")},
+	"audit report": {commonFlags("from to out payloads sample word")},
 	"bench":        {commonFlags("quick addr nodes writers payload duration")},
 	"chaos test":   {commonFlags("scenario seed duration nodes")},
 	"check":        nodeFlags,
@@ -45,8 +45,8 @@ var FlagGroups = map[string][]FlagGroup{
 
 // nodeFlags has all settings of a node.
 var nodeFlags = []FlagGroup{
-	commonFlags("cluster data-dir name bootstrap-expect seeds api-listen tls-cert tls-key"),
-	flagGroup("Peers", "advertise peer-listen gossip-listen mdns standby"),
+	commonFlags("cluster data-dir name bootstrap-expect seeds mdns api-listen tls-cert tls-key"),
+	flagGroup("Peers", "advertise peer-listen gossip-listen standby"),
 	flagGroup("Access", "api-insecure api-open private-metrics public-log without-token kubernetes-account"),
 	flagGroup("Storage", "archive archive-lock local-window segment-age scrub-interval no-repair"),
 	flagGroup("Other systems", "forward hooks webhook-url webhook-format webhook-secret-file console-url"),

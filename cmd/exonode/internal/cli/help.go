@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -9,6 +10,9 @@ import (
 
 // CommonCommands are the commands that the program's help shows, in the order in which a new user needs them.
 var CommonCommands = []string{"dev", "submit", "list", "tail", "ui", "verify", "export", "chaos", "init", "serve", "status", "backup"}
+
+// leadLines is how much of a command's description may come before its usage.
+const leadLines = 16
 
 const settingsHelp = `Some flags, such as --addr, are settings. A setting can also come from the environment
 (EXONODE_ADDR) or from a YAML file (addr: ...). Flags override the environment, which
@@ -23,10 +27,9 @@ func addHelp(root *cobra.Command) {
 	template := withFlagGroups(root.UsageTemplate())
 	template = strings.Replace(template, "{{rpad .CommandPath .CommandPathPadding}}", "exonode help {{rpad .Name .NamePadding}}", 1)
 	root.SetUsageTemplate(template)
-	commandHelp := root.HelpFunc()
-	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if cmd != root {
-			commandHelp(cmd, args)
+			fmt.Fprint(cmd.OutOrStdout(), commandHelp(cmd))
 			return
 		}
 		fmt.Fprint(cmd.OutOrStdout(), overview(root))
@@ -47,6 +50,36 @@ func helpTopic(name, short string, text func() string) *cobra.Command {
 		fmt.Fprintln(cmd.OutOrStdout(), strings.TrimSpace(text()))
 	})
 	return topic
+}
+
+// commandHelp returns a command's help. Most of a long description follows the examples and flags.
+func commandHelp(cmd *cobra.Command) string {
+	lead, details := splitDescription(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short)))
+	help := lead + "\n\n" + cmd.UsageString()
+	if details != "" {
+		help += "\nDetails:\n\n" + details + "\n"
+	}
+	return help
+}
+
+// splitDescription returns the paragraphs that fit into leadLines, but at least the first, and then the others. An
+// indented block belongs to the paragraph before it.
+func splitDescription(text string) (lead, details string) {
+	lines := strings.Split(text, "\n")
+	if len(lines) <= leadLines {
+		return text, ""
+	}
+	end := 0
+	for i := 1; i+1 < len(lines); i++ {
+		betweenParagraphs := lines[i] == "" && !strings.HasPrefix(lines[i+1], " ")
+		if betweenParagraphs && (end == 0 || i <= leadLines) {
+			end = i
+		}
+	}
+	if end == 0 {
+		return text, ""
+	}
+	return strings.Join(lines[:end], "\n"), strings.Join(lines[end+1:], "\n")
 }
 
 // overview returns the program's help, which must fit on one screen.
