@@ -136,7 +136,8 @@ func explainSource(err error) error {
 
 	switch {
 	case errors.As(err, &newer):
-		return cli.Failf(cli.CodeSource, fmt.Sprintf("build Exonode with that version:\n  GOTOOLCHAIN=go%s go run github.com/exonode/exonode/cmd/exonode@latest audit code", newer.Want), "%w", err)
+		hint := fmt.Sprintf("build Exonode with that version, in your clone of it:\n  GOTOOLCHAIN=go%s go install ./cmd/...", newer.Want)
+		return cli.Failf(cli.CodeSource, hint, "%w", err)
 	case cli.Is[*source.ConfigError](err):
 		return cli.Misuse(cli.CodeConfiguration, "see `exonode audit code --help`", err)
 	case errors.Is(err, source.ErrNoGo):
