@@ -47,7 +47,7 @@ type StorageStatus struct {
 
 	// Refusals are the processes with a member's identity that the node refuses, or nil.
 	Refusals *[]Refusal `json:"refusals,omitempty"`
-	// Bar is set if the node's disk is older than its peers know it to be, and the node can't join again.
+	// Bar is set if the node's disk seems to have gone back to an earlier state, and the node can't join again.
 	Bar *Bar `json:"bar,omitempty"`
 	// RevertedAt is when the node set such a disk's state aside, to join again. It is zero unless this process did.
 	RevertedAt time.Time `json:"reverted_at,omitzero"`

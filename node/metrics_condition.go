@@ -41,7 +41,7 @@ func (c *condition) Collect(ch chan<- prometheus.Metric) {
 	flag("exonode_join_impossible", "1 if a recorded loss includes data that a new node needs, so that no node can join.", c.store.blockingLoss() != nil)
 	gauge("exonode_node_copies", "Hosts that this node has found to use another's identity, within the last ten minutes.", lengthOf(s.Copies))
 	gauge("exonode_refused_peers", "Processes with a member's identity that this node refuses, such as those of a cloned cluster.", lengthOf(s.Refusals))
-	flag("exonode_barred", "1 if the node's disk is older than its peers know it to be, and it can't join again. It then serves only its status.", s.Bar != nil)
+	flag("exonode_barred", "1 if the node's disk seems to have gone back to an earlier state, and it can't join again. It then serves only its status.", s.Bar != nil)
 	gauge("exonode_unindexed_entries", "Entries that the search index has yet to reach. Searches over them are slower.", float64(s.Unindexed))
 	left := math.Inf(1)
 	if s.DiskFullSeconds > 0 {

@@ -200,7 +200,7 @@ func (n *network) unlessFenced(h transport.Handler) transport.Handler {
 		case state.Forked != "":
 			return nil, &transport.RemoteError{Code: "unavailable", Message: "the node's chain differs from a final checkpoint or from its leader's"}
 		case state.Barred:
-			return nil, &transport.RemoteError{Code: "unavailable", Message: "the node's disk is older than its peers know it to be"}
+			return nil, &transport.RemoteError{Code: "unavailable", Message: "the node's disk seems to have gone back to an earlier state"}
 		}
 		return h(ctx, from, request)
 	}

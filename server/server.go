@@ -50,9 +50,9 @@ type Config struct {
 	Node Node
 	// Maintenance serves the routes for operators. If it is nil, they are unimplemented.
 	Maintenance Maintenance
-	// Forked, if not nil, is closed when the node's chain turns out to differ from a final checkpoint, or its disk to be
-	// older than its peers know it to be. The server
-	// then ends all requests, and serves only status, metrics, liveness and diagnostics.
+	// Forked, if not nil, is closed when the node's chain turns out to differ from a final checkpoint, or its disk to have
+	// gone back to an earlier state. The server then
+	// ends all requests, and serves only status, metrics, liveness and diagnostics.
 	Forked <-chan struct{}
 	// History, if not nil, returns the history in which the node acknowledges events, or the zero value if it doesn't
 	// know that yet. Once known, it must not change.

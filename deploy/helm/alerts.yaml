@@ -166,7 +166,7 @@ groups:
         for: 2m
         labels: {severity: critical, code: disk_reverted}
         annotations:
-          summary: The disk of {{ $labels.instance }} is older than its peers know it to be, so the node has stopped serving.
+          summary: The disk of {{ $labels.instance }} seems to have gone back to an earlier state, so the node has stopped serving.
           description: It went back to a snapshot, or is a copy. `exonode status` says how the node can join again.
 
       - alert: ExonodePeerRefused

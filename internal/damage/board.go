@@ -21,7 +21,7 @@ type State struct {
 	RevertedAt time.Time
 	// Forked says how the node's chain differs from a final checkpoint or from its leader's, or is "".
 	Forked string
-	// Barred is set if the node has started on a disk that is older than its peers know it to be.
+	// Barred is set if the node has started on a disk that seems to have gone back to an earlier state.
 	Barred bool
 }
 

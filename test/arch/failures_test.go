@@ -27,7 +27,7 @@ var failureTests = map[string]struct{ file, name string }{
 	"refused to sign a checkpoint":          {"test/stories/forks_test.go", "TestForkedStore"},
 	"starting a new, empty ledger":          {"test/e2e/failures_test.go", "TestAllDisksLost"},
 
-	"this node's disk is older than its peers know it to be":               {"test/stories/copies_test.go", "TestRevertedNode"},
+	"this node's disk seems to have gone back to an earlier state":         {"test/stories/copies_test.go", "TestRevertedNode"},
 	"a member runs, but gossip does not reach it":                          {"test/e2e/rotation_test.go", "TestUnusedSecret"},
 	"is damaged, so this node's signing history is lost":                   {"test/e2e/failures_test.go", "TestDamagedHistory"},
 	"the chain has other cosigning keys for this node than its own":        {"node/checkpoints/voters_test.go", "TestNamed"},

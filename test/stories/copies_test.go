@@ -41,7 +41,7 @@ func TestRevertedNode(t *testing.T) {
 		n2.Start() // it knows only what it has saved
 		n3.Start()
 		fenced(t, n3, barred)
-		logged(t, n3, "this node's disk is older than its peers know it to be")
+		logged(t, n3, "this node's disk seems to have gone back to an earlier state")
 
 		// The bar outlasts a restart, and the accuser's silence.
 		n2.Stop()
@@ -115,7 +115,7 @@ func TestSnapshotOfFounder(t *testing.T) {
 		reverted := t.AddNode(founder, joiner)
 		reverted.SetDisk(snapshot)
 		reverted.Start()
-		logged(t, reverted, "older than its peers know it to be", "caught up, and deleted the state")
+		logged(t, reverted, "gone back to an earlier state", "caught up, and deleted the state")
 	})
 }
 

@@ -4377,7 +4377,7 @@ type StorageStatus struct {
 	Unindexed uint64 `protobuf:"varint,23,opt,name=unindexed,proto3" json:"unindexed,omitempty"`
 	// The processes with a member's identity that the node refuses.
 	Refusals []*NodeRefusal `protobuf:"bytes,40,rep,name=refusals,proto3" json:"refusals,omitempty"`
-	// Set if the node's disk is older than its peers know it to be, and the node can't join again. A barred node serves
+	// Set if the node's disk seems to have gone back to an earlier state, and the node can't join again. A barred node serves
 	// only its status.
 	Bar *NodeBar `protobuf:"bytes,41,opt,name=bar,proto3" json:"bar,omitempty"`
 	// When the node set such a disk's state aside, to join again; unset unless this process did.

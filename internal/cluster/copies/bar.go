@@ -212,6 +212,6 @@ func (d *Detector) barStatus() *api.Bar {
 // ErrBarred says why a barred node isn't ready.
 var ErrBarred = &api.Error{
 	Code:    api.NotReady,
-	Message: "the node is barred, since its disk is older than its peers know it to be",
+	Message: "the node is barred, since its disk seems to have gone back to an earlier state",
 	Hint:    "use another node, and run `exonode status`",
 }

@@ -17,7 +17,7 @@ var (
 	ErrRestart      = errors.New("restarting to repair damage")
 	ErrForked       = errors.New("this node's chain has forked")
 	ErrCopy         = errors.New("this node runs on a copy of another node's data directory")
-	ErrOlderDisk    = errors.New("this node's disk is older than its peers know it to be")
+	ErrOlderDisk    = errors.New("this node's disk seems to have gone back to an earlier state")
 	ErrRestoring    = errors.New("a restore from a backup was interrupted")
 	ErrRecovering   = errors.New("a recovery after quorum loss was interrupted")
 	ErrEpoch        = errors.New("cannot start the new epoch")
