@@ -254,7 +254,7 @@ bin/released/%:
 manual-test: build ## run the commands of the README, the tutorial and the guides as written (needs root, iproute2, procps, curl, openssl, python3 and npm; ARGS="-run /START")
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m $(ARGS) ./test/manual -args -binary="$(CURDIR)/$(BIN)"
 
-proxy-test: build ## run the commands through real proxies, also as docs/run/deploy.md configures them (needs nginx, haproxy, caddy, openssl, and traefik or micromamba)
+proxy-test: build ## run the commands through real proxies, also as docs/run/PROXIES.md configures them (needs nginx, haproxy, caddy, openssl, and traefik or micromamba)
 	export PATH="$$PATH:$$(scripts/traefik.sh)"; \
 	$(INMEM) $(GOTEST) -tags proxy -count=1 -timeout 20m $(ARGS) ./test/proxy -args -binary="$(CURDIR)/$(BIN)"
 
@@ -326,7 +326,7 @@ damage: ## damage the files of nodes in seeded trials (TRIALS=100 SEED=1)
 netns: ## test hosts in network namespaces with real multicast (needs root, iproute2, iptables and avahi-daemon; ARGS="-run NAME")
 	$(GOTEST) -tags netns -count=1 -timeout 40m $(ARGS) ./test/netns
 
-bridges-kill: ## kill slogbridge and the agent KILLS=100 times, and the leader as well
+bridges-kill: ## kill slogbridge and the relay KILLS=100 times, and the leader as well
 	$(INMEM) $(GOTEST) -count=1 -timeout 60m -v ./test/bridges -args -kills=$(KILLS)
 
 ##@ Planted bugs

@@ -324,7 +324,7 @@ func (d *Durable) settle(ctx context.Context, p parcel, ack Ack, err error) erro
 	case err == nil:
 	case wraps[*IncompleteError](err):
 		return err
-	case api.CodeOf(err) == api.Queued: // by an agent, which delivers it
+	case api.CodeOf(err) == api.Queued: // by a relay, which delivers it
 	case errors.As(err, &refused):
 		d.c.log.Warn("queued event refused; storing it as a dead letter", "source", p.event.Source, "id", p.event.ID, "code", string(refused.Code))
 		if err := d.opt.DeadLetter(DeadLetter{Event: p.event, Err: refused}); err != nil {

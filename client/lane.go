@@ -370,7 +370,7 @@ func (l *lane) answer(settled []*call, acks []framed.Ack, ep *endpoint) ([]*call
 
 // lastWord returns the caller's error for a refused event. If an earlier attempt is open and the
 // refusal names no entry, the outcome is still unknown: the earlier attempt may have committed the
-// event. An agent that has queued the event delivers it in any case.
+// event. A relay that has queued the event delivers it in any case.
 func lastWord(k *call, e *api.Error, open bool) error {
 	if open && !e.HasSequence && e.Code != api.Queued {
 		return &IncompleteError{Key: k.key, Sent: true, Cause: e}

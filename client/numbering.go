@@ -119,7 +119,7 @@ func (d *Durable) account(ctx context.Context, p *parcel, ack Ack, refused *api.
 		s.Entry = &seq
 	case refused == nil && p.numbered:
 		return nil
-	case refused == nil && ack.Hash != (chain.Hash{}): // otherwise an agent has it, and there is no entry yet
+	case refused == nil && ack.Hash != (chain.Hash{}): // otherwise a relay has it, and there is no entry yet
 		s.Entry = &ack.Sequence
 	}
 	if refused != nil {
@@ -134,7 +134,7 @@ func (d *Durable) account(ctx context.Context, p *parcel, ack Ack, refused *api.
 	case wraps[*IncompleteError](err):
 		return err
 	case code == api.Conflict, code == api.NotComparable, code == api.Queued:
-		return nil // queued by an agent, or explained before a crash, when the reason was another one
+		return nil // queued by a relay, or explained before a crash, when the reason was another one
 	case err != nil:
 		d.c.log.Warn("failed to record what became of a queued event; its number is missing in the chain",
 			"item", p.item.String(), "source", p.event.Source, "id", p.event.ID, "error", err)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// An agent on the same host listens on a Unix socket, with an address such as unix:/run/exonode.sock.
+// A relay on the same host listens on a Unix socket, with an address such as unix:/run/exonode.sock.
 // A URL can't have such a host, so the client uses a name that encodes the path, and decodes it to
 // connect.
 

@@ -152,8 +152,8 @@ func (l *lab) proxy(t *testing.T, program, config string) string {
 
 // fromGuide returns the guide's configuration for a program: the first block under its heading.
 func fromGuide(t *testing.T, program string) string {
-	page, err := os.ReadFile("../../docs/run/deploy.md")
-	block := regexp.MustCompile("(?si)### " + program + "\n.*?```[a-z]+\n(.*?)```").FindSubmatch(page)
+	page, err := os.ReadFile("../../docs/run/PROXIES.md")
+	block := regexp.MustCompile("(?si)## " + program + "\n.*?```[a-z]+\n(.*?)```").FindSubmatch(page)
 	if block == nil {
 		t.Fatalf("the guide has no configuration for %s: %v", program, err)
 	}
