@@ -95,6 +95,7 @@ func (l *longRun) steps(length int) []step {
 		{"erasure", l.measureErasure},
 		always,
 		{"small part", l.measureSmallPart},
+		{"scrub", l.measureScrub},
 		{"full backup", l.measureFullBackup},
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 )
 
@@ -50,17 +49,10 @@ func (l *longRun) measureLargePart(ctx context.Context) ([]figure, error) {
 	}, nil
 }
 
-// measureSmallPart times the usual work of a following backup. Its events match no question.
+// measureSmallPart times the usual work of a following backup.
 func (l *longRun) measureSmallPart(ctx context.Context) (figures []figure, _ error) {
-	events := func(yield func(chain.Event, error) bool) {
-		for i := range smallPart {
-			if !yield(chain.Event{Workspace: "extra", Source: "shop", Kind: kinds[0], Payload: l.year.plainEvent(i).Payload}, nil) {
-				return
-			}
-		}
-	}
 	for range l.rounds {
-		if _, err := l.node.client.Pump(ctx, events, client.PumpOptions{}); err != nil {
+		if _, err := l.node.client.Pump(ctx, l.extraEvents(), client.PumpOptions{}); err != nil {
 			return nil, err
 		}
 		p, err := l.addPart(ctx)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"iter"
 	"time"
 
 	"github.com/exonode/exonode/chain"
@@ -34,6 +35,18 @@ func (y year) longEvent(i int) (_ chain.Event, ip string) {
 	e.Subject = person(n)
 	e.SetActor(person(n))
 	return e, ip
+}
+
+// extraEvents returns as many new events as a small part has. They match no question.
+func (l *longRun) extraEvents() iter.Seq2[chain.Event, error] {
+	return func(yield func(chain.Event, error) bool) {
+		for i := range smallPart {
+			e := chain.Event{Workspace: "extra", Source: "shop", Kind: kinds[0], Payload: l.year.plainEvent(i).Payload}
+			if !yield(e, nil) {
+				return
+			}
+		}
+	}
 }
 
 // expect computes the answers to early questions from the events themselves, for a chain of some length.

@@ -56,16 +56,37 @@ func (l *longRun) measureRestart(ctx context.Context) (figures []figure, _ error
 				return nil, err
 			}
 			ready := time.Since(started)
+			if _, err := l.node.client.Pump(ctx, l.extraEvents(), client.PumpOptions{}); err != nil {
+				return nil, err
+			}
+			written := time.Since(started) - ready
 			if _, err := l.settle(ctx); err != nil {
 				return nil, err
 			}
 			figures = append(figures,
-				figure{"restart, node's CPU s until idle", float64(l.node.ticks()) / 100},
+				figure{fmt.Sprintf("the first %d writes after a start, ms", smallPart), written.Seconds() * 1000},
 				figure{"restart, node's peak MB", l.peakMB()},
 				figure{"restart after a " + end.name + ", s", ready.Seconds()})
 		}
 	}
 	return figures, nil
+}
+
+// measureScrub counts the processor time from a start until the node has checked its files.
+func (l *longRun) measureScrub(ctx context.Context) ([]figure, error) {
+	if err := l.restartIdle(ctx); err != nil {
+		return nil, err
+	}
+	for wait.For(ctx, time.Second) {
+		status, err := l.node.client.Status(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if status.Storage != nil && !status.Storage.ScrubEnded.IsZero() {
+			return []figure{{"a start and its scrub, node's CPU s", float64(l.node.ticks()) / 100}}, nil
+		}
+	}
+	return nil, ctx.Err()
 }
 
 func (l *longRun) measureQuestions(ctx context.Context) ([]figure, error) {
