@@ -50,6 +50,7 @@ func TestUpgradeFromReleaseAndBack(t *testing.T) {
 		for range 2 {
 			n, err := c.AddStandby()
 			must(t, err)
+			c.client = c.newClient(0)
 			c.start(n.Name)
 			c.statusSays(n.Name, 0, "is healthy")
 		}
