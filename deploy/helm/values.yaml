@@ -25,8 +25,8 @@ replicas: 3
 spread: machines
 
 # Flags of `exonode serve`, without their dashes: see "Node settings" in docs/CLI.md. A list repeats its flag.
-settings:
-  log-format: json
+# The chart sets bootstrap-expect, seeds and `log-format: json`, unless you do. $(VARIABLE) is not expanded here.
+settings: {}
 
 # Each node's volume. The class needs `volumeBindingMode: WaitForFirstConsumer`. Kubernetes refuses later changes to
 # these values, so enlarge the volume claims themselves.

@@ -113,6 +113,13 @@ backup: {settings: {keep: null, every: 5m}}`)
 	}
 }
 
+// Deleting the last line under `settings:` leaves null, for which Helm drops the defaults in values.yaml.
+func TestChartTakesEmptySettings(t *testing.T) {
+	if diff := cmp.Diff(render(t, "exonode", ""), render(t, "exonode", "settings:")); diff != "" {
+		t.Errorf("an empty key changes the pods:\n%s", diff)
+	}
+}
+
 func TestChartShapesPods(t *testing.T) {
 	const (
 		voter   = "StatefulSet/exonode.spec.template.spec."

@@ -2,7 +2,7 @@
 {{- $voters := include "exonode.name" . -}}
 {{- $name := print $voters "-standby" -}}
 
-{{- $settings := dict "seeds" (print $voters "-peers") -}}
+{{- $settings := dict "log-format" "json" "seeds" (print $voters "-peers") -}}
 {{- include "exonode.override" (list $settings .Values.settings) -}}
 {{- $settings = omit $settings "bootstrap-expect" "archive" "archive-lock" "local-window" -}}
 {{- include "exonode.override" (list $settings .Values.standby.settings) -}}

@@ -1,6 +1,6 @@
 {{- $name := include "exonode.name" . -}}
 {{- $peers := print $name "-peers" -}}
-{{- $settings := dict "seeds" $peers "bootstrap-expect" .Values.replicas -}}
+{{- $settings := dict "log-format" "json" "seeds" $peers "bootstrap-expect" .Values.replicas -}}
 {{- include "exonode.override" (list $settings .Values.settings) -}}
 {{ include "exonode.nodes" (dict "root" . "name" $name "service" $peers "standby" false "replicas" .Values.replicas
   "settings" $settings "storage" .Values.storage "pod" .Values.pod) }}
