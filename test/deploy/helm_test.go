@@ -40,8 +40,12 @@ func TestHelm(t *testing.T) {
 		{"ran a second release", g.runSecondRelease},
 		{"changed the settings", g.changeSettings},
 		{"rolled a wrong setting back", g.rollBack},
+		{"replaced a volume", g.replaceVolume},
 		{"installed again over the volumes", g.reinstall},
 		{"let the standby take over", g.takeOver},
+		{"made it a standby again", g.renewStandby},
+		{"restored the backup", g.restore},
+		{"replaced the certificate", g.replaceCertificate},
 	} {
 		step.run()
 		t.Logf("%3.0fs: %s", time.Since(began).Seconds(), step.name)
@@ -140,6 +144,14 @@ func (g *helmGuide) rollBack() {
 	})
 }
 
+func (g *helmGuide) replaceVolume() {
+	g.underLoad("the replacement of a volume", func() {
+		g.sh("kubectl delete pvc/data-exonode-1 pod/exonode-1")
+		g.awaitEndpoints(3)
+		g.awaitVoters(3)
+	})
+}
+
 func (g *helmGuide) reinstall() {
 	g.unchanged("secrets exonode-cluster exonode-tls", func() {
 		g.sh("helm uninstall exonode; kubectl wait pods --all --for=delete --timeout=1m")
@@ -164,6 +176,54 @@ helm upgrade exonode deploy/helm --values values.yaml --force-conflicts --wait \
   --set 'settings.bootstrap-expect=0,settings.seeds={exonode-peers,exonode-standby}'`)
 	g.awaitEvent("first-event")
 	g.awaitEvent("after-the-takeover")
+}
+
+// renewStandby leaves no voter outside the StatefulSet that restarts one pod at a time.
+func (g *helmGuide) renewStandby() {
+	g.awaitVoters(4)
+	_, err := g.shell(g.block("cluster remove"))
+	approve := regexp.MustCompile(`exonode request approve \d+`).FindString(fmt.Sprint(err))
+	if approve == "" {
+		g.t.Fatalf("the removal asked for no approval: %v", err)
+	}
+	g.sh(approve + " --yes --tls-ca ca.crt --token-file credentials/bob.token --key-file credentials/bob.key")
+	g.awaitVoters(3)
+	g.broken.Store("exonode-standby-0", true) // or the kubelet would report its exit
+	g.sh(g.block("kubectl delete pvc/"))
+	g.broken.Clear()
+	g.awaitStandby()
+	g.awaitVoters(3)
+}
+
+func (g *helmGuide) restore() {
+	g.write("claim.yaml", `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-exonode-0},
+  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Gi}}}}`)
+	args := fmt.Sprintf("args: [restore, %[1]s/backups, --identity=%[1]s/backup.key, --cluster=%[1]s/cluster.json, --data-dir=/var/lib/exonode/data]", g.dir)
+	pod := regexp.MustCompile(`args: .*`).ReplaceAllLiteralString(g.block("kind: Pod"), args)
+	g.write("restore.yaml", strings.Replace(pod, "data-exonode-standby-0", "data-exonode-0", 1))
+	g.sh(`helm uninstall exonode
+kubectl wait pods --all --for=delete --timeout=1m
+kubectl delete pvc --all
+kubectl create -f claim.yaml -f restore.yaml
+kubectl wait pod/recover '--for=jsonpath={.status.phase}=Succeeded'
+kubectl delete pod recover
+helm install exonode deploy/helm --values values.yaml --wait`)
+	g.awaitVoters(3)
+	g.awaitEvent("first-event")
+}
+
+// replaceCertificate checks only the Secret, since the kubelet doesn't update the files of running pods.
+func (g *helmGuide) replaceCertificate() {
+	const get = "kubectl get secret exonode-tls -o 'jsonpath={.data}'"
+	first := g.sh(get)
+	g.sh("kubectl delete secret exonode-tls; helm upgrade exonode deploy/helm --values values.yaml")
+	if g.sh(get) == first {
+		g.t.Error("the upgrade issued no new certificate")
+	}
+	g.sh("helm rollback exonode")
+	if g.sh(get) != first {
+		g.t.Error("the rollback didn't restore the certificate")
+	}
 }
 
 // block returns the guide's first block of code that contains a text.
@@ -218,6 +278,11 @@ func (g *helmGuide) await(script, want string) {
 func (g *helmGuide) awaitStandby() {
 	g.t.Helper()
 	g.await("exonode status"+asAnn, "exonode-standby-0 lacks no entries")
+}
+
+func (g *helmGuide) awaitVoters(want int) {
+	g.t.Helper()
+	g.await("echo voters=$(exonode cluster members -o json"+asAnn+` | grep -o '"suffrage": *"voter"' | wc -l)`, fmt.Sprintf("voters=%d\n", want))
 }
 
 func (g *helmGuide) awaitEvent(id string) {
