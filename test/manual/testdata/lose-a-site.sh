@@ -1,6 +1,6 @@
 . "$ROOT/test/manual/testdata/fixtures.sh"
 HOSTS=4 production
-mount -t tmpfs none /var/tmp
+replace /var/tmp/rehearsal "$TMPDIR/rehearsal"
 refund kept
 start host4 'serve --standby'
 exonode ready --addr host4:7482 --wait
