@@ -54,16 +54,16 @@ func TestUpgradeFromReleaseAndBack(t *testing.T) {
 			c.start(n.Name)
 			c.statusSays(n.Name, 0, "is healthy")
 		}
+		c.identify()
 		c.cli(0, "n1", "cluster", "promote", "n4", "--yes")
-		c.promoted("n4", c.status("n4").NodeID)
+		c.promoted("n4", c.ids["n4"])
 		c.cli(0, "n1", "submit", "--kind=app.view", "--actor=staff/7", "--data={}")
 		c.contains(c.cli(0, "n1", "redact", "--person=staff/7", "--reason=ticket", "--yes"), "Done")
 		c.followOnce("n1", filepath.Join(t.TempDir(), "store"))
 
-		leaver := c.status("n5").NodeID
 		c.stop("n5")
 		c.cli(0, "n1", "cluster", "remove", "n5", "--yes")
-		c.gone("n5", leaver)
+		c.gone("n5", c.ids["n5"])
 	})
 	restart(false, "n1", "n2", "n3", "n4")
 
