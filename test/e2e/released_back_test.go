@@ -59,11 +59,13 @@ func TestUpgradeFromReleaseAndBack(t *testing.T) {
 		c.promoted("n4", c.ids["n4"])
 		c.cli(0, "n1", "submit", "--kind=app.view", "--actor=staff/7", "--data={}")
 		c.contains(c.cli(0, "n1", "redact", "--person=staff/7", "--reason=ticket", "--yes"), "Done")
-		c.followOnce("n1", filepath.Join(t.TempDir(), "store"))
+		store := filepath.Join(t.TempDir(), "store")
+		c.followOnce("n1", store)
 
 		c.stop("n5")
 		c.cli(0, "n1", "cluster", "remove", "n5", "--yes")
 		c.gone("n5", c.ids["n5"])
+		c.cli(0, "n1", "backup", "unfollow", store)
 	})
 	restart(false, "n1", "n2", "n3", "n4")
 

@@ -221,8 +221,11 @@ func removeCommand(a *cli.App) *cobra.Command {
 		Long: `Permanently remove a node that is lost or untrusted. For a healthy node, use "exonode
 cluster leave" instead. A removed node cannot rejoin under the same identity.
 
-If the policy requires approval, as in production, the command prints the number of a
-request. The node is removed once that request is approved.
+The disk of a removed voter still contains the log's signing key. Destroy the disk, or run
+"exonode cluster rotate-log-key" after the removal.
+
+While the archive disagrees with the chain, a node may have the last copy of some entries.
+The command then refuses a node that answers. If you remove one that doesn't, keep its disk.
 
 A running voter keeps voting until a final checkpoint confirms the remaining voters. That
 usually takes seconds, during which "exonode status" shows the node as "removing". If
@@ -230,11 +233,8 @@ checkpoints have stalled, the cluster removes a dead voter without this wait. So
 remove a dead voter that may come back: the cluster may need its signature for later
 checkpoints.
 
-While the archive disagrees with the chain, a node may have the last copy of some entries.
-The command then refuses a node that answers. If you remove one that doesn't, keep its disk.
-
-The disk of a removed voter still contains the log's signing key. Destroy the disk, or run
-"exonode cluster rotate-log-key" after the removal.`,
+If the policy requires approval, as in production, the command prints the number of a
+request. The node is removed once that request is approved.`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteOnline(cli.NodeWords),
 		RunE: a.Online(func(ctx context.Context, c *client.Client, args []string) error {

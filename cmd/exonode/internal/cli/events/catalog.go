@@ -63,7 +63,7 @@ func listKinds(ctx context.Context, a *cli.App, c *client.Client, prefix string,
 		rows = append(rows, []string{k.Name, cli.OrDash(k.Gate), fmt.Sprint(k.SchemaVersion), origin(k)})
 	}
 	for _, name := range unregistered {
-		rows = append(rows, []string{name, "-", "-", "not registered"})
+		rows = append(rows, []string{name, "-", "-", "not registered, or retired"})
 	}
 	slices.SortFunc(rows, slices.Compare)
 	rows = slices.Insert(rows, 0, []string{"KIND", "GATE", "VERSION", "FROM"})

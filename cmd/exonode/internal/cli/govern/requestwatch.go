@@ -40,7 +40,8 @@ the cluster restarts. If you log in again or replace the token file, it uses the
 token.
 
 With --exec, the shell runs your command once per request. It gets the request as JSON on
-standard input, and these environment variables:
+standard input, and these environment variables. Always quote them, because the requester
+chooses their text.
 
   EXONODE_REQUEST            the request's number
   EXONODE_REQUEST_KIND       its kind
@@ -51,8 +52,7 @@ standard input, and these environment variables:
   EXONODE_REQUEST_SUMMARY    the command or the amount to approve
   EXONODE_REQUEST_COMMAND    the command that approves the request
 
-Always quote these variables, because the requester chooses their text. If your command
-fails or takes over a minute, it runs again a minute later.`,
+If your command fails or takes over a minute, it runs again a minute later.`,
 		Example: `  exonode request watch --exec 'notify-send "$EXONODE_REQUEST_TEXT"'`,
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

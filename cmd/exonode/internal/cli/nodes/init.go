@@ -48,6 +48,10 @@ people are and what needs approval. It then writes policy.yaml, and a token and 
 each person. If no event needs approval, answer "none": erasures, releases of legal holds,
 new tokens and roles, and changes to the policy still wait for a second person.
 
+A cluster that is created without principals stays open for ever: anyone who reaches its
+API may do everything. Its nodes therefore accept calls only from their own machine,
+unless you start them with --api-open.
+
 Name three people or more. Two can run a cluster, but if one of them leaves, the other
 needs "exonode cluster recover" to lock them out.
 
@@ -66,11 +70,7 @@ names. These members may submit events and read entries. If nobody has one of th
 init creates a further principal with that role. The role emergency is the exception.
 
 Members who can sign in with "exonode login" get no files. If an item of "sign_in" names a
-principal, such as ci, that principal gets no files either. It may submit events.
-
-A cluster that is created without principals stays open for ever: anyone who reaches its
-API may do everything. Its nodes therefore accept calls only from their own machine,
-unless you start them with --api-open.`,
+principal, such as ci, that principal gets no files either. It may submit events.`,
 		Example: `  exonode init
   exonode init --people ann,bob,cho --protect none
   exonode init --policy policy.yaml
