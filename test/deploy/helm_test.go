@@ -137,7 +137,7 @@ func (g *helmGuide) rollBack() {
 		g.broken.Store("exonode-2", true) // or the kubelet would report their exits
 		g.broken.Store("exonode-standby-0", true)
 		g.submit("exonode", "despite-a-mistake")
-		g.sh(g.block("helm rollback"))
+		g.replacePods("exonode-2 exonode-standby-0", g.block("helm rollback"))
 		g.broken.Clear()
 		g.awaitEndpoints(3)
 		g.awaitStandby()
@@ -146,7 +146,7 @@ func (g *helmGuide) rollBack() {
 
 func (g *helmGuide) replaceVolume() {
 	g.underLoad("the replacement of a volume", func() {
-		g.sh("kubectl delete pvc/data-exonode-1 pod/exonode-1")
+		g.replacePods("exonode-1", "kubectl delete pvc/data-exonode-1 pod/exonode-1 --wait=false")
 		g.awaitEndpoints(3)
 		g.awaitVoters(3)
 	})
@@ -189,7 +189,7 @@ func (g *helmGuide) renewStandby() {
 	g.sh(approve + " --yes --tls-ca ca.crt --token-file credentials/bob.token --key-file credentials/bob.key")
 	g.awaitVoters(3)
 	g.broken.Store("exonode-standby-0", true) // or the kubelet would report its exit
-	g.sh(g.block("kubectl delete pvc/"))
+	g.replacePods("exonode-standby-0", g.block("kubectl delete pvc/"))
 	g.broken.Clear()
 	g.awaitStandby()
 	g.awaitVoters(3)
@@ -273,6 +273,18 @@ func (g *helmGuide) await(script, want string) {
 		}
 		return err
 	})
+}
+
+// replacePods runs a script that deletes some pods, and waits until they are gone. kubectl's own wait can hang if a
+// StatefulSet reuses the name at once (kubernetes/kubernetes#135562).
+func (g *helmGuide) replacePods(names, script string) {
+	g.t.Helper()
+	const uids = " -o 'jsonpath={..metadata.uid}'"
+	old := g.sh("kubectl get pods " + names + uids)
+	g.sh(script)
+	for uid := range strings.FieldsSeq(old) {
+		g.await("now=$(kubectl get pods"+uids+"); [[ $now != *"+uid+"* ]]", "")
+	}
 }
 
 func (g *helmGuide) awaitStandby() {
