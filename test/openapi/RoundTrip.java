@@ -27,8 +27,8 @@ public class RoundTrip {
     }
 
     static Entry record(CloudEvent event) throws ApiException {
-        long sequence = events.submitEvents(event, "shapes", null, null, null).getSequence();
-        var again = events.submitEvents(event, "shapes", null, null, null);
+        long sequence = events.submitEvents(event, "shapes", null, null, null, null).getSequence();
+        var again = events.submitEvents(event, "shapes", null, null, null, null);
         expect(again.getSequence(), sequence);
         expect(again.getDuplicate(), true);
         return entries.getEntry(sequence, null, null);
