@@ -163,11 +163,9 @@ func (s *Store) findAll(keys []chain.Key, slots []chain.Slot) (err error) {
 	}
 	slices.SortFunc(order, func(a, b sought) int { return bytes.Compare(a.digest[:idSize], b.digest[:idSize]) })
 	table := appendTable(nil, mainSpace, tableID)
-	iter, err := s.db.NewIter(&pebble.IterOptions{
-		LowerBound: table, UpperBound: keyAfter(bytes.Clone(table)),
-		// An absent key is not worth a block of the last level either.
-		UseL6Filters: true,
-	})
+	// UseL6Filters stays off. In a long chain, the last level's filters don't fit into the cache, and
+	// each is much larger than the block that it would save.
+	iter, err := s.db.NewIter(&pebble.IterOptions{LowerBound: table, UpperBound: keyAfter(bytes.Clone(table))})
 	if err != nil {
 		return err
 	}

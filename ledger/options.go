@@ -89,7 +89,7 @@ func (o Options) pebble(readOnly bool, fatal func(error), opening *atomic.Bool) 
 		p.Levels[i].BlockSize = 16 << 10
 		p.Levels[i].IndexBlockSize = 64 << 10
 		// To commit each event exactly once, the store looks up an absent ID for every event. A
-		// filter on every level, including the last, answers without a read.
+		// filter answers without a read, except in the last level (see findAll).
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 		p.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.FastestCompression }
 	}
