@@ -29,7 +29,12 @@ case ${1-} in
 	for file in $(git ls-files '*/go.mod' ':!*/testdata/*' ':!test/integrations/otelcol/*'); do
 		module=$(dirname "$file")
 		# A module without code only pins the versions of other programs.
-		[ -z "$(git ls-files "$module/*.go")" ] || lint "$module" ./...
+		[ -n "$(git ls-files "$module/*.go")" ] || continue
+		lint "$module" ./...
+		# Vet doesn't load a module's tools, so it misses a library that only they need.
+		if grep -q '^tool ' "$file"; then
+			"${GO:-go}" list -C "$module" -deps tool >/dev/null
+		fi
 	done
 	;;
 *)
