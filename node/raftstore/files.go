@@ -28,7 +28,7 @@ type Model struct {
 	Files  Files
 	// Dead is called after a write has failed and Config.Fatal has returned. It stands in for the end
 	// of the process, since raft would panic if it continued. Dead returns once the node is
-	// disconnected. The write then counts as done.
+	// disconnected. The write then counts as done, unless it is an append to the log.
 	Dead func()
 	// NoLatch makes the guard return a failure and forget it, without calling Config.Fatal or Dead.
 	// Simulations use it to show why the latch is needed. Overlap still remembers its own failures.

@@ -41,6 +41,11 @@ func (g *Guard) Err() error {
 	if g.dead != nil {
 		return nil
 	}
+	return g.latched()
+}
+
+// latched returns the failure, even in a simulation.
+func (g *Guard) latched() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.failed
@@ -168,7 +173,11 @@ func (l *Log) StoreLog(log *raft.Log) error { return l.StoreLogs([]*raft.Log{log
 // StoreLogs implements raft.LogStore. It returns after the entries are fsynced.
 func (l *Log) StoreLogs(logs []*raft.Log) error {
 	stored := withSums(l.key, logs)
-	return l.guard.do("append to the raft log", func() error { return l.under.StoreLogs(stored) })
+	if err := l.guard.do("append to the raft log", func() error { return l.under.StoreLogs(stored) }); err != nil {
+		return err
+	}
+	// A simulation must report a failed append too. Otherwise, raft panics when it reads the entries back.
+	return l.guard.latched()
 }
 
 // DeleteRange implements raft.LogStore.
