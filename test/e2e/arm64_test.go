@@ -38,20 +38,21 @@ exec "$native" "$@"
 `
 
 // mixedScenario kills each node, and lets both architectures lead. It limits no rate, since emulation is slow.
+// A transfer fails until its target has caught up. On a 2 GHz Xeon, an emulated node needs 13 s for that after a restart.
 const mixedScenario = `
 title: Nodes of two architectures
 nodes: 3
-length: 80s
+length: 110s
 args: ["--snapshot-logs", "200", "--timing", "lan", "--segment-age", "5s"]
-workload: {pause: 50ms}
+workload: {pause: 100ms}
 steps:
 - {at: 2s, do: transfer n1}
 - {at: 10s, do: kill n1, for: 3s}
 - {at: 20s, do: kill n2, for: 3s}
-- {at: 35s, do: transfer n2}
-- {at: 42s, do: isolate leader, for: 5s}
-- {at: 55s, do: kill n2, for: 3s}
-- {at: 65s, do: kill n3, for: 3s}
+- {at: 65s, do: transfer n2}
+- {at: 72s, do: isolate leader, for: 5s}
+- {at: 85s, do: kill n2, for: 3s}
+- {at: 95s, do: kill n3, for: 3s}
 limits:
   overall: {rate: 0, silence: 1h}
   fault: {rate: 0, silence: 1h}
