@@ -15,3 +15,6 @@ func FrameEnds(b []byte) (all, writes []int64) {
 		at = next
 	}
 }
+
+// Simulate makes the guard behave as with Model.Dead.
+func (g *Guard) Simulate(dead func()) { g.dead = dead }

@@ -92,6 +92,20 @@ func TestGuardFirstErrorLatches(t *testing.T) {
 	}
 }
 
+// Raft reads back the entries of a successful append, and panics if they are missing.
+func TestSimulatedNodeReportsFailedAppend(t *testing.T) {
+	guard, err := raftstore.NewGuard(time.Minute, func(error) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	guard.Simulate(func() {})
+	under := &slowLog{InmemStore: raft.NewInmemStore(), fail: errors.New("no space left on device")}
+	log := raftstore.NewLog(under, guard, raftstore.Key{})
+	if err := log.StoreLog(&raft.Log{Index: 1}); !errors.Is(err, under.fail) {
+		t.Errorf("got %v, want the store's error", err)
+	}
+}
+
 func TestLogForwardsExactErrors(t *testing.T) {
 	guard, err := raftstore.NewGuard(time.Minute, func(error) {})
 	if err != nil {
