@@ -122,7 +122,8 @@ func (s *Service) fetchKey(ctx context.Context, view *fsm.View) {
 		}
 		key := ed25519.NewKeyFromSeed(seed)
 		if !bytes.Equal(key.Public().(ed25519.PublicKey), view.Genesis().LogKey[:]) {
-			s.cfg.Log.Warn("a member sent the wrong signing key for this log", "member", id)
+			// That is normal while either node catches up with a rotation.
+			s.cfg.Log.Info("ignored a member's signing key, since this node's chain names another", "member", id)
 			continue
 		}
 		if err := s.keepKey(key); err != nil {

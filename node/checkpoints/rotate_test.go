@@ -2,7 +2,9 @@ package checkpoints
 
 import (
 	"errors"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -79,6 +81,27 @@ func TestRotate(t *testing.T) {
 		time.Sleep(time.Minute)
 		if followed, err = c.follow(c.members["n1"].Size(), old); err != nil || !same(followed.Policy, c.policy()) || len(followed.Changes) != 3 || followed.Unconfirmed != 0 {
 			t.Errorf("after two more: %v, %v", followed, err)
+		}
+	})
+}
+
+// A node that catches up may ask for a key that the others have already replaced. That is no fault of theirs.
+func TestFetchKeyBehindARotation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		time.Sleep(time.Minute)
+		n3 := c.members["n3"]
+		behind := n3.fsm.View()
+		n3.down.Store(true)
+		c.rotate()
+		n3.stop()
+		n3.down.Store(false)
+
+		var log strings.Builder
+		n3.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+		n3.fetchKey(t.Context(), behind)
+		if got := log.String(); !strings.Contains(got, "ignored a member's signing key") || strings.Contains(got, "level=WARN") {
+			t.Errorf("the log must report the other key, without a warning:\n%s", got)
 		}
 	})
 }
