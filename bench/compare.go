@@ -14,8 +14,7 @@ import (
 )
 
 // Comparison measures the cost of a feature. It compares the event rate with the feature to the
-// rate without it. Both are measured in turns, so other load on the machine and leftover work from
-// earlier rounds affect both.
+// rate without it. Both are measured in turns, so other load on the machine affects both.
 type Comparison struct {
 	Name string `json:"name"`
 	// With and Without are the medians of the rounds.
@@ -33,8 +32,8 @@ type Comparison struct {
 // Side is one side of a comparison.
 type Side struct {
 	PerSecond float64 `json:"events_per_second"`
-	// CPU is the processor time per event in microseconds, for all processes. It is absent if this
-	// process didn't start them.
+	// CPU is the processor time per event in microseconds, for all processes, and includes the work that
+	// they put off. It is absent if this process didn't start them.
 	CPU float64 `json:"cpu_us_per_event,omitempty"`
 }
 
@@ -107,32 +106,32 @@ func (b *bench) compare(ctx context.Context, admin *client.Client, c Comparison)
 	return nil
 }
 
-// measure measures both sides in turns. The side that starts alternates, so that both are affected
-// equally by the previous round.
+// measure measures both sides in turns. The side that starts alternates.
 func (c *Comparison) measure(ctx context.Context, with, without contender) error {
-	var rows [2][]Row
+	var rounds [2][]Side
 	sides := [2]contender{with, without}
+	for _, s := range sides {
+		if err := s.rest(ctx, c.Name); err != nil {
+			return err
+		}
+	}
 	for c.Rounds = range comparedRounds {
 		for n := range sides {
 			i := (n + c.Rounds) % 2
-			s := sides[i]
-			if err := s.leaderFirst(ctx, s.admin); err != nil {
-				return err
-			}
-			row, err := s.cell(ctx, s.turn, fmt.Sprintf("%s-%d-%d-", c.Name, c.Rounds, i))
+			round, err := sides[i].round(ctx, fmt.Sprintf("%s-%d-%d-", c.Name, c.Rounds, i))
 			if err != nil {
 				return err
 			}
-			rows[i] = append(rows[i], row)
+			rounds[i] = append(rounds[i], round)
 		}
 	}
 	c.Rounds++
-	c.With = medians(rows[0])
-	c.Without = medians(rows[1])
+	c.With = medians(rounds[0])
+	c.Without = medians(rounds[1])
 	c.Share = 100 * c.With.PerSecond / c.Without.PerSecond
 	var shares []float64
-	for i := range rows[0] {
-		shares = append(shares, 100*rows[0][i].PerSecond/rows[1][i].PerSecond)
+	for i := range rounds[0] {
+		shares = append(shares, 100*rounds[0][i].PerSecond/rounds[1][i].PerSecond)
 	}
 	slices.Sort(shares)
 	c.Low = shares[len(shares)/4]
@@ -140,10 +139,38 @@ func (c *Comparison) measure(ctx context.Context, with, without contender) error
 	return nil
 }
 
-func medians(rows []Row) Side {
+// round measures one round. It ends once the nodes are idle: the work that they put off, such as checking verdicts,
+// would otherwise slow the other side.
+func (s contender) round(ctx context.Context, prefix string) (Side, error) {
+	if err := s.leaderFirst(ctx, s.admin); err != nil {
+		return Side{}, err
+	}
+	ackedBefore := s.acked.count
+	usedBefore := cpuOf(s.procs)
+	row, err := s.cell(ctx, s.turn, prefix)
+	if err != nil {
+		return Side{}, err
+	}
+	if err := s.rest(ctx, row.Name); err != nil {
+		return Side{}, err
+	}
+	events := s.acked.count - ackedBefore
+	used := cpuOf(s.procs) - usedBefore
+	return Side{PerSecond: row.PerSecond, CPU: microsPer(used, events)}, nil
+}
+
+// rest waits until the nodes are idle, if this process started them.
+func (s contender) rest(ctx context.Context, name string) error {
+	if len(s.procs) == 0 {
+		return nil
+	}
+	return s.awaitIdle(ctx, name, s.nodes())
+}
+
+func medians(rounds []Side) Side {
 	return Side{
-		PerSecond: median(rows, func(r Row) float64 { return r.PerSecond }),
-		CPU:       median(rows, func(r Row) float64 { return r.CPU.total() }),
+		PerSecond: median(rounds, func(s Side) float64 { return s.PerSecond }),
+		CPU:       median(rounds, func(s Side) float64 { return s.CPU }),
 	}
 }
 
