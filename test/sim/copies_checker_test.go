@@ -23,13 +23,14 @@ import (
 // This file checks twins: two disks with one identity, the original and its copy. It knows nothing of the nodes' marks. It
 // watches links, votes, leaders and entries, and works out what each peer could have known.
 
-// The situations that a long run must reach.
+// The situations that a run counts. A long run must reach most of them.
 const (
 	cloneTold     = "the clone was told"
 	originalTold  = "the clone took the seat, and the original was told"
 	olderRejoined = "an older disk rejoined under a new ID"
 	olderKeptOut  = "an older disk reached a peer that knew better"
 	forkExcused   = "excused: the chain forked before any twin was stopped, through peers that could not know"
+	misledExcused = "excused: a peer heard a deposed leader, and stopped only the twin with the newer entries"
 	readsExcused  = "excused: there were two quorums without a fork, so reads before the first stop may be stale"
 )
 
@@ -69,6 +70,8 @@ type twins struct {
 	// copyCounted is when a peer first counted the copy, and split is set once the committed logs differ.
 	copyCounted time.Duration
 	split       bool
+	// misled is set if a peer heard a deposed leader when the first twin lost its seat.
+	misled bool
 	// judged is set after the last look at a cluster that has forked. played is set once the plan has ended.
 	judged, played bool
 	reached        map[string]bool
@@ -424,6 +427,7 @@ func (w *twins) unseated(m *machine, err error) {
 		if w.diverged == 0 && w.parted(tw, w.twin[1-i]) {
 			w.diverged = w.firstOut
 		}
+		w.misled = slices.ContainsFunc(w.peers, func(p *peer) bool { return w.hearsDeposed(p, tw, w.twin[1-i]) })
 	}
 	tw.told, tw.older = tw.told || told, tw.older || !told
 	exposed := slices.ContainsFunc(w.peers, func(p *peer) bool { return p.exposed })
@@ -446,6 +450,21 @@ func (w *twins) parted(stopped, other *twin) bool {
 	end := stopped.m.logEnd()
 	votedLater := standingOf(stopped.m, nil).voteTerm > standingOf(other.m, nil).voteTerm
 	return votedLater || end.index > w.image.index && other.m.logEnd().before(end)
+}
+
+// hearsDeposed reports whether a peer that reaches the stopped twin also hears a leader of an earlier term than that twin's
+// new entries. It takes that leader for a working cluster, so it lets the other twin vote. The caller holds w.mu.
+func (w *twins) hearsDeposed(p *peer, stopped, other *twin) bool {
+	own := standingOf(p.m, p.m.running())
+	end := stopped.m.logEnd()
+	if own.leader == "" || own.term >= end.term || end.index <= w.image.index {
+		return false
+	}
+	leader := other.m
+	if i := slices.IndexFunc(w.peers, func(q *peer) bool { return q.id == own.leader }); i >= 0 {
+		leader = w.peers[i].m
+	}
+	return w.c.net.linked(p.m, stopped.m) && w.c.net.linked(p.m, leader)
 }
 
 // follow implements Config.started. It compares a node's entries with those of all other nodes.
@@ -501,21 +520,24 @@ func (w *twins) excuseReads(h *history.History) {
 	}
 }
 
-// judge completes the problems and situations, after the run. A fork is excused only if the logs diverged before any twin was
-// stopped, and a peer counted the copy. check has made sure that this peer didn't reach the original, and hadn't seen more of it.
-// A loss is never excused.
+// judge completes the problems and situations, after the run. A fork is excused only if a peer counted the copy, and if the logs
+// diverged before any twin was stopped, or a deposed leader misled a peer. check has made sure that the first peer didn't reach the
+// original, and hadn't seen more of it. A loss is never excused.
 func (w *twins) judge(o *Outcome) {
 	counted := slices.ContainsFunc(w.peers, func(p *peer) bool { return p.of[1].counted })
 	if w.forked > 0 {
 		w.problems = append(w.problems, o.Losses...)
 	}
+	afterStop := w.firstOut > 0 && w.firstOut <= w.forked && w.diverged == 0
 	switch {
 	case w.forked == 0:
 		w.problems = append(w.problems, o.Problems...)
-	case w.firstOut > 0 && w.firstOut <= w.forked && w.diverged == 0:
+	case afterStop && !w.misled:
 		w.problems = append(w.problems, fmt.Sprintf("%v: the chain forks, although a twin was stopped at %v", w.forked, w.firstOut))
 	case !counted:
 		w.problems = append(w.problems, fmt.Sprintf("%v: the chain forks, although no peer counted the copy", w.forked))
+	case len(w.problems) == 0 && afterStop:
+		w.reached[misledExcused] = true
 	case len(w.problems) == 0:
 		w.reached[forkExcused] = true
 	}

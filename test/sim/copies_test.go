@@ -69,6 +69,21 @@ func TestForkExcuse(t *testing.T) {
 	}
 }
 
+// TestMisledPeer checks that a deposed leader excuses a fork after a stop, but only if some peer had counted the copy.
+func TestMisledPeer(t *testing.T) {
+	for _, counted := range []bool{true, false} {
+		w := newTwins(twinPlan{})
+		w.firstOut = 1
+		w.forked = 2
+		w.misled = true
+		w.peers = []*peer{{of: [2]contact{1: {counted: counted}}}}
+		w.judge(new(Outcome))
+		if w.reached[misledExcused] != counted || (len(w.problems) == 0) != counted {
+			t.Errorf("counted %t: reached %v, with the problems %q", counted, w.reached, w.problems)
+		}
+	}
+}
+
 // TestLossHasNoExcuse checks that an excused fork doesn't excuse a loss.
 func TestLossHasNoExcuse(t *testing.T) {
 	w := newTwins(twinPlan{})
