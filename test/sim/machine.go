@@ -142,8 +142,8 @@ func (m *machine) boot() error {
 	m.c.lives.Go(func() {
 		l.err = n.Run(ctx)
 		cancel()
-		close(l.done)
 		m.ended(l)
+		close(l.done) // last, so that whoever waits for it finds the machine down, and can start it again
 	})
 	m.c.lives.Go(func() { m.supervise(l) })
 	return nil
