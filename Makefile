@@ -304,10 +304,11 @@ sim-standby: ## simulate three voters and a distant standby: first its absence a
 	@$(call SIM,TestStandby)
 
 # The loop ends with its parent, however that ends.
-sim-replay: ## run SEEDS=1-100 of each simulation twice beside a busy loop, and compare their timelines
+sim-replay: SIMS = sim sim-copies sim-clusters sim-archive sim-names sim-standby
+sim-replay: ## run SEEDS=1-100 of each simulation twice beside a busy loop, and compare their timelines (SIMS=sim-names)
 	@$(call SIM,TestTimersReplay)
 	while kill -0 $$$$ 2>/dev/null; do :; done & \
-	$(MAKE) -k sim sim-copies sim-clusters sim-archive sim-names sim-standby RUNS=2 LENGTH=5s PACE=1s; exit $$?
+	$(MAKE) -k $(SIMS) RUNS=2 LENGTH=5s PACE=1s; exit $$?
 
 traps: ## reproduce known problems of our dependencies, with and without our fixes
 	cd test/sim && TMPDIR=$(MEMDIR) $(GOTEST) -count=1 -timeout 20m -run TestTrap -v . -args -before
