@@ -143,7 +143,7 @@ func (m *machine) boot() error {
 		l.err = n.Run(ctx)
 		cancel()
 		m.ended(l)
-		close(l.done) // last, so that whoever waits for it finds the machine down, and can start it again
+		close(l.done) // must follow ended, or a start right after a stop could do nothing
 	})
 	m.c.lives.Go(func() { m.supervise(l) })
 	return nil
