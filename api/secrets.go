@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // keyBegins occurs in the Base64 of every private key that `exonode key new` writes: Ed25519 in PKCS #8
@@ -15,7 +16,9 @@ const clusterSecret = "exosecret1"
 
 // secrets matches a token (exo_<id>_<secret>), a cluster's secret, and a private key in PEM form. It also
 // matches the rest of a secret that was truncated, quoted or copied without its first and last line.
-var secrets = regexp.MustCompile(`(exo_[a-z0-9]{8,26}_)[^\s"'\\` + "`" + `]{32,}|(` + clusterSecret + `)[a-z2-7]{16,}|-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*?)(?:-----END [A-Z ]*PRIVATE KEY-----|$)|M[A-Za-z0-9]{2}CAQ[AE]` + keyBegins + `[A-Za-z0-9+/]+=*`)
+var secrets = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(exo_[a-z0-9]{8,26}_)[^\s"'\\` + "`" + `]{32,}|(` + clusterSecret + `)[a-z2-7]{16,}|-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*?)(?:-----END [A-Z ]*PRIVATE KEY-----|$)|M[A-Za-z0-9]{2}CAQ[AE]` + keyBegins + `[A-Za-z0-9+/]+=*`)
+})
 
 // mayHave reports whether a text may contain a secret. It saves most texts the slow search.
 func mayHave(text string) bool {
@@ -28,7 +31,7 @@ func Blank(text string) string {
 	if !mayHave(text) {
 		return text
 	}
-	return secrets.ReplaceAllString(text, "$1$2[secret]")
+	return secrets().ReplaceAllString(text, "$1$2[secret]")
 }
 
 // maxText is the maximum size of a text in an error, in bytes.
@@ -51,7 +54,7 @@ func CheckSecrets(text string) error {
 	if !mayHave(text) {
 		return nil
 	}
-	found := secrets.FindString(text)
+	found := secrets().FindString(text)
 	if found == "" {
 		return nil
 	}

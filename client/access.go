@@ -72,21 +72,21 @@ type Identity struct {
 
 // WhoAmI returns the caller's identity, as the cluster sees it.
 func (r Reader) WhoAmI(ctx context.Context) (Identity, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).WhoAmI, &exonodev1.WhoAmIRequest{})
+	res, err := invoke(ctx, r, repeatable, (*services).WhoAmI, &exonodev1.WhoAmIRequest{})
 	return Identity{Principal: principal(res.GetPrincipal()), Open: res.GetOpen(), ChainID: res.GetChainId()}, err
 }
 
 // Principals returns the principals, sorted by name. If at isn't nil, it returns them as they were
 // after that entry.
 func (r Reader) Principals(ctx context.Context, at *uint64) ([]Principal, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).ListPrincipals, &exonodev1.ListPrincipalsRequest{At: at})
+	res, err := invoke(ctx, r, repeatable, (*services).ListPrincipals, &exonodev1.ListPrincipalsRequest{At: at})
 	return listOf(res.GetPrincipals(), err, principal)
 }
 
 // PrincipalsWithUse returns the current principals, with the last use of each token. The node asks all
 // members for that.
 func (r Reader) PrincipalsWithUse(ctx context.Context) ([]Principal, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).ListPrincipals, &exonodev1.ListPrincipalsRequest{TokenUse: true})
+	res, err := invoke(ctx, r, repeatable, (*services).ListPrincipals, &exonodev1.ListPrincipalsRequest{TokenUse: true})
 	return listOf(res.GetPrincipals(), err, principal)
 }
 
@@ -133,12 +133,12 @@ func (c *Client) GrantFor(ctx context.Context, principal, role, scope string, tt
 	if rest := ttl % time.Second; rest != 0 {
 		seconds += int64(rest / rest.Abs())
 	}
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).Grant, &exonodev1.GrantRequest{Principal: principal, Role: role, Scope: scope, TtlSeconds: seconds}))
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).Grant, &exonodev1.GrantRequest{Principal: principal, Role: role, Scope: scope, TtlSeconds: seconds}))
 }
 
 // Revoke takes a role from a principal. Role and scope must be those of the grant.
 func (c *Client) Revoke(ctx context.Context, principal, role, scope string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).Revoke, &exonodev1.RevokeRequest{Principal: principal, Role: role, Scope: scope}))
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).Revoke, &exonodev1.RevokeRequest{Principal: principal, Role: role, Scope: scope}))
 }
 
 // NewToken describes a token that the caller has generated. The cluster only gets its hash.
@@ -151,14 +151,14 @@ type NewToken struct {
 
 // IssueToken registers a token, so that the cluster accepts it.
 func (c *Client) IssueToken(ctx context.Context, t NewToken) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).IssueToken, &exonodev1.IssueTokenRequest{
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).IssueToken, &exonodev1.IssueTokenRequest{
 		Principal: t.Principal, Name: t.Name, TokenId: t.ID, TokenHash: t.Hash[:], TtlSeconds: int64(t.TTL / time.Second),
 	}))
 }
 
 // RevokeToken revokes a token.
 func (c *Client) RevokeToken(ctx context.Context, id string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).RevokeToken, &exonodev1.RevokeTokenRequest{TokenId: id}))
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).RevokeToken, &exonodev1.RevokeTokenRequest{TokenId: id}))
 }
 
 // NewKey is a public key, with the signatures that prove who owns it (see docs/FORMAT.md).
@@ -173,14 +173,14 @@ type NewKey struct {
 
 // RegisterKey registers a principal's signing key.
 func (c *Client) RegisterKey(ctx context.Context, k NewKey) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).RegisterKey, &exonodev1.RegisterKeyRequest{
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).RegisterKey, &exonodev1.RegisterKeyRequest{
 		Principal: k.Principal, KeyId: k.ID, PublicKey: k.Public, Proof: k.Proof, VoucherId: k.VoucherID, VoucherProof: k.VoucherProof,
 	}))
 }
 
 // RevokeKey revokes a signing key. The chain records the reason.
 func (c *Client) RevokeKey(ctx context.Context, principal, id, reason string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).RevokeKey, &exonodev1.RevokeKeyRequest{Principal: principal, KeyId: id, Reason: reason}))
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).RevokeKey, &exonodev1.RevokeKeyRequest{Principal: principal, KeyId: id, Reason: reason}))
 }
 
 // Suspend suspends a principal's grants until a time. If until is zero, the suspension lasts until
@@ -190,10 +190,10 @@ func (c *Client) Suspend(ctx context.Context, principal, scope string, until tim
 	if !until.IsZero() {
 		ns = until.UnixNano()
 	}
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).Suspend, &exonodev1.SuspendRequest{Principal: principal, Scope: scope, UntilUnixNano: ns}))
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).Suspend, &exonodev1.SuspendRequest{Principal: principal, Scope: scope, UntilUnixNano: ns}))
 }
 
 // Restore lifts a suspension.
 func (c *Client) Restore(ctx context.Context, principal, scope string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).Restore, &exonodev1.RestoreRequest{Principal: principal, Scope: scope}))
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).Restore, &exonodev1.RestoreRequest{Principal: principal, Scope: scope}))
 }

@@ -129,7 +129,7 @@ func (c *Client) authorize(ctx context.Context, a Action, call string) (Permit, 
 	// This can be repeated: the same call gets the same permit.
 	res, err := try(ctx, c.Reader, idempotent, func(ctx context.Context, ep *endpoint) (*exonodev1.AuthorizeResponse, error) {
 		ctx, info := connect.NewClientContext(ctx)
-		res, err := ep.Authorize(ctx, req)
+		res, err := ep.rpc().Authorize(ctx, req)
 		if err == nil {
 			c.acknowledgedCall(ep, info.ResponseHeader(), res.GetSequence())
 		}
@@ -348,7 +348,7 @@ func (a *Action) payload(outcome []byte) ([]byte, error) {
 // Permits returns the permits whose outcome was not reported, oldest first. It lists only those
 // that the caller is allowed to see.
 func (r Reader) Permits(ctx context.Context) ([]Permit, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).ListPermits, &exonodev1.ListPermitsRequest{Consistency: r.consistency()})
+	res, err := invoke(ctx, r, repeatable, (*services).ListPermits, &exonodev1.ListPermitsRequest{Consistency: r.consistency()})
 	return listOf(res.GetPermits(), err, func(p *exonodev1.Permit) Permit {
 		return Permit{
 			Sequence: p.GetSequence(), Principal: p.GetPrincipal(), Workspace: p.GetWorkspace(), Kind: p.GetKind(), Subject: p.GetSubject(),

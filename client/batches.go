@@ -44,7 +44,7 @@ func (s *batchStream) Receive(acks []framed.Ack) ([]framed.Ack, error) {
 	}
 	for {
 		size, events := s.next()
-		res, err := s.ep.batch.CallUnary(s.ctx, connect.NewRequest(&rawRequest{bytes: s.pending[:size]}))
+		res, err := s.ep.rpc().batch.CallUnary(s.ctx, connect.NewRequest(&rawRequest{bytes: s.pending[:size]}))
 		err = fromConnect(err)
 		switch {
 		case api.CodeOf(err) == api.QueueFull: // wait, as a node's stream does

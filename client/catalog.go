@@ -23,7 +23,7 @@ type Kind struct {
 
 // Kinds returns the kinds whose names begin with prefix, sorted.
 func (r Reader) Kinds(ctx context.Context, prefix string) ([]Kind, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).ListKinds, &exonodev1.ListKindsRequest{Prefix: prefix})
+	res, err := invoke(ctx, r, repeatable, (*services).ListKinds, &exonodev1.ListKindsRequest{Prefix: prefix})
 	return listOf(res.GetKinds(), err, func(p *exonodev1.Kind) Kind {
 		return Kind{
 			Name: p.GetName(), Gate: p.GetGate(), Schema: p.GetSchema(), Subsystem: p.GetSubsystem(), Item: p.GetItem(),
@@ -40,7 +40,7 @@ func (r Reader) Kinds(ctx context.Context, prefix string) ([]Kind, error) {
 // removing a kind's gate requires a legislator's approval. Registering the same kind again has no
 // effect, so the call is retried if its outcome is unknown.
 func (c *Client) RegisterKind(ctx context.Context, name, gate, schema string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, idempotent, (*endpoint).RegisterKind, &exonodev1.RegisterKindRequest{
+	return sequenceOf(invoke(ctx, c.Reader, idempotent, (*services).RegisterKind, &exonodev1.RegisterKindRequest{
 		Kind: &exonodev1.Kind{Name: name, Gate: gate, Schema: schema},
 	}))
 }
@@ -48,5 +48,5 @@ func (c *Client) RegisterKind(ctx context.Context, name, gate, schema string) (u
 // RetireKind retires a registered kind: the cluster refuses new events of it. The chain records the
 // reason.
 func (c *Client) RetireKind(ctx context.Context, name, reason string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).RetireKind, &exonodev1.RetireKindRequest{Name: name, Reason: reason}))
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).RetireKind, &exonodev1.RetireKindRequest{Name: name, Reason: reason}))
 }

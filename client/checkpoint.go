@@ -21,7 +21,7 @@ import (
 // trust.
 func (r Reader) Checkpoint(ctx context.Context, minSize uint64) (*checkpoint.Note, error) {
 	req := &exonodev1.GetCheckpointRequest{MinSize: minSize, Witnessed: r.witnessed}
-	return fetch(ctx, r, preferCurrent(r, (*endpoint).GetCheckpoint), req, func(res *exonodev1.GetCheckpointResponse, address string) (*checkpoint.Note, error) {
+	return fetch(ctx, r, preferCurrent(r, (*services).GetCheckpoint), req, func(res *exonodev1.GetCheckpointResponse, address string) (*checkpoint.Note, error) {
 		n, err := checkpoint.ParseNote(res.GetNote())
 		if err != nil {
 			return nil, &VerifyError{address, minSize, err.Error()}
@@ -36,11 +36,11 @@ func (r Reader) Checkpoint(ctx context.Context, minSize uint64) (*checkpoint.Not
 
 // preferCurrent returns a method for one call. It passes over the first answers of stale nodes, since a load balancer
 // may have a current one.
-func preferCurrent[Req, Res any](r Reader, method func(*endpoint, context.Context, *Req) (*Res, error)) func(*endpoint, context.Context, *Req) (*Res, error) {
+func preferCurrent[Req, Res any](r Reader, method func(*services, context.Context, *Req) (*Res, error)) func(*services, context.Context, *Req) (*Res, error) {
 	passed := 0
-	return func(ep *endpoint, ctx context.Context, req *Req) (*Res, error) {
+	return func(node *services, ctx context.Context, req *Req) (*Res, error) {
 		ctx, call := connect.NewClientContext(ctx)
-		res, err := method(ep, ctx, req)
+		res, err := method(node, ctx, req)
 		stale := err == nil && call.ResponseHeader().Get(api.StaleHeader) != ""
 		mayPass := r.level != Stale && len(r.c.endpoints) == 1 && passed < 3
 		if stale && mayPass {
@@ -55,7 +55,7 @@ func preferCurrent[Req, Res any](r Reader, method func(*endpoint, context.Contex
 // caller trusts the node that answers, unless it verifies the policy by other means.
 func (r Reader) TrustPolicy(ctx context.Context) (*checkpoint.Policy, error) {
 	req := &exonodev1.GetTrustPolicyRequest{}
-	return fetch(ctx, r, preferCurrent(r, (*endpoint).GetTrustPolicy), req, func(res *exonodev1.GetTrustPolicyResponse, address string) (*checkpoint.Policy, error) {
+	return fetch(ctx, r, preferCurrent(r, (*services).GetTrustPolicy), req, func(res *exonodev1.GetTrustPolicyResponse, address string) (*checkpoint.Policy, error) {
 		p, err := checkpoint.ParsePolicy([]byte(res.GetPolicy()))
 		if err != nil {
 			return nil, &VerifyError{address, 0, err.Error()}

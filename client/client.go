@@ -9,13 +9,10 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"connectrpc.com/connect"
 
 	"github.com/exonode/exonode/api"
-	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/internal/auditrun"
 )
 
@@ -52,26 +49,6 @@ type Client struct {
 	wg     sync.WaitGroup
 }
 
-// endpoint is the API of one node. It has the methods of all services, so that a method expression
-// such as (*endpoint).Grant names a call at any node.
-type endpoint struct {
-	address string // host:port, or unix:PATH
-	base    string // its URL without a trailing slash
-	stream  *connect.Client[rawRequest, exonodev1.AppendStreamResponse]
-	batch   *connect.Client[rawRequest, exonodev1.AppendBatchResponse]
-	// silent is when the address last left an upgrade unanswered, or nil.
-	silent atomic.Pointer[time.Time]
-	exonodev1connect.LedgerServiceClient
-	exonodev1connect.ClusterServiceClient
-	exonodev1connect.ArchiveServiceClient
-	exonodev1connect.CatalogServiceClient
-	exonodev1connect.AccessServiceClient
-	exonodev1connect.GovernanceServiceClient
-	exonodev1connect.RedactionServiceClient
-	exonodev1connect.PolicyServiceClient
-	exonodev1connect.SignInServiceClient
-}
-
 // New returns a client. It connects on first use, so New doesn't report unreachable nodes. The
 // caller must close the client.
 func New(cfg Config) (*Client, error) {
@@ -91,35 +68,8 @@ func New(cfg Config) (*Client, error) {
 	}
 	c.detector = &proxyDetector{next: AskForSigns(rt), wait: cfg.ProxyWait}
 	c.http = &http.Client{Transport: c.detector}
-	hc := authorized{c, c.http}
-	streams := authorized{c, &http.Client{Transport: coalescer{c.detector}}}
-	// Calls use the Connect protocol. gRPC needs trailers, which many proxies drop.
-	options := []connect.ClientOption{
-		connect.WithCodec(codec{}),
-		// Responses are small or don't compress well. Decompressing them would cost more than the
-		// network does.
-		connect.WithAcceptCompression("gzip", nil, nil),
-		connect.WithReadMaxBytes(maxReadBytes),
-	}
 	for _, u := range urls {
-		base := u.String()
-		c.endpoints = append(c.endpoints, &endpoint{
-			address:                 shown(u.Host),
-			base:                    strings.TrimSuffix(base, "/"),
-			LedgerServiceClient:     exonodev1connect.NewLedgerServiceClient(hc, base, options...),
-			ClusterServiceClient:    exonodev1connect.NewClusterServiceClient(hc, base, options...),
-			ArchiveServiceClient:    exonodev1connect.NewArchiveServiceClient(hc, base, options...),
-			CatalogServiceClient:    exonodev1connect.NewCatalogServiceClient(hc, base, options...),
-			AccessServiceClient:     exonodev1connect.NewAccessServiceClient(hc, base, options...),
-			GovernanceServiceClient: exonodev1connect.NewGovernanceServiceClient(hc, base, options...),
-			RedactionServiceClient:  exonodev1connect.NewRedactionServiceClient(hc, base, options...),
-			PolicyServiceClient:     exonodev1connect.NewPolicyServiceClient(hc, base, options...),
-			SignInServiceClient:     exonodev1connect.NewSignInServiceClient(hc, base, options...),
-			stream: connect.NewClient[rawRequest, exonodev1.AppendStreamResponse](streams,
-				base+exonodev1connect.LedgerServiceAppendStreamProcedure, connect.WithGRPC(), connect.WithClientOptions(options...)),
-			batch: connect.NewClient[rawRequest, exonodev1.AppendBatchResponse](hc,
-				base+exonodev1connect.LedgerServiceAppendBatchProcedure, options...),
-		})
+		c.endpoints = append(c.endpoints, c.newEndpoint(u))
 	}
 	if mode, _, _ := auditrun.Running(); mode == auditrun.Away && auditrun.Counted(c.endpoints[0].address) {
 		c.away = true

@@ -78,7 +78,7 @@ type RequestOutcome struct {
 // DescribeRequest returns a node's account of a request, also after it has ended. It verifies nothing: before you
 // sign, use [Reader.RequestedCall].
 func (r Reader) DescribeRequest(ctx context.Context, sequence uint64) (Description, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).DescribeRequest, &exonodev1.DescribeRequestRequest{Sequence: sequence, Consistency: r.consistency()})
+	res, err := invoke(ctx, r, repeatable, (*services).DescribeRequest, &exonodev1.DescribeRequestRequest{Sequence: sequence, Consistency: r.consistency()})
 	if err != nil {
 		return Description{}, err
 	}

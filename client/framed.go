@@ -68,7 +68,7 @@ func (c *Client) openStream(ctx context.Context, ep *endpoint) (appendStream, er
 	if !streams {
 		return batches, nil
 	}
-	return rpcStream{ep.stream.CallBidiStream(ctx)}, nil
+	return rpcStream{ep.rpc().stream.CallBidiStream(ctx)}, nil
 }
 
 // upgrade opens a connection with the framed protocol. It first asks for the mark, since some proxies count an upgrade as

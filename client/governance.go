@@ -110,7 +110,7 @@ func requestFrom(p *exonodev1.Request) Request {
 // Requests returns the pending requests, oldest first. It lists only those that the caller is
 // allowed to see.
 func (r Reader) Requests(ctx context.Context) ([]Request, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).ListRequests, &exonodev1.ListRequestsRequest{Consistency: r.consistency()})
+	res, err := invoke(ctx, r, repeatable, (*services).ListRequests, &exonodev1.ListRequestsRequest{Consistency: r.consistency()})
 	return listOf(res.GetRequests(), err, requestFrom)
 }
 
@@ -123,7 +123,7 @@ func (r Reader) Request(ctx context.Context, sequence uint64) (Request, error) {
 
 func (r Reader) request(ctx context.Context, sequence uint64) (*exonodev1.GetRequestResponse, error) {
 	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (*exonodev1.GetRequestResponse, error) {
-		res, err := ep.GetRequest(ctx, &exonodev1.GetRequestRequest{Sequence: sequence, Consistency: r.consistency()})
+		res, err := ep.rpc().GetRequest(ctx, &exonodev1.GetRequestRequest{Sequence: sequence, Consistency: r.consistency()})
 		if err == nil && res.GetRequest().GetSequence() != sequence {
 			err = &VerifyError{ep.address, sequence, "the node returned another request"}
 		}
@@ -143,7 +143,7 @@ func (r Reader) Requested(ctx context.Context, sequence uint64) (Entry, error) {
 // call's arguments. Check that the permit names that entry.
 func (r Reader) RequestedCall(ctx context.Context, sequence uint64) (request Entry, call *Entry, err error) {
 	req := &exonodev1.GetRequestedRequest{Sequence: sequence, Consistency: r.consistency()}
-	request, err = fetch(ctx, r, (*endpoint).GetRequested, req, func(res *exonodev1.GetRequestedResponse, address string) (Entry, error) {
+	request, err = fetch(ctx, r, (*services).GetRequested, req, func(res *exonodev1.GetRequestedResponse, address string) (Entry, error) {
 		if res.GetCall() != nil {
 			e, err := checkEntry(res.GetCall(), address)
 			if err != nil {
@@ -206,7 +206,7 @@ func (c *Client) Decide(ctx context.Context, r Request, d Decision) (Decided, er
 }
 
 func (c *Client) decide(ctx context.Context, req *exonodev1.DecideRequest) (Decided, error) {
-	res, err := invoke(ctx, c.Reader, once, (*endpoint).Decide, req)
+	res, err := invoke(ctx, c.Reader, once, (*services).Decide, req)
 	return Decided{Sequence: res.GetSequence(), Final: res.GetDecided()}, err
 }
 
@@ -252,13 +252,13 @@ func otherDecision(message string, r *Request, word string) string {
 //
 // If the caller has rejected the request of a guarded call, Withdraw takes that rejection back.
 func (c *Client) Withdraw(ctx context.Context, request uint64, reason string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).Withdraw, &exonodev1.WithdrawRequest{Sequence: request, Reason: reason}))
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).Withdraw, &exonodev1.WithdrawRequest{Sequence: request, Reason: reason}))
 }
 
 // Veto stays a request, and records the reason. The request ends once the veto is confirmed. If
 // confirmed is false, another judge has to approve the request whose sequence is returned.
 func (c *Client) Veto(ctx context.Context, request uint64, reason string) (sequence uint64, confirmed bool, err error) {
-	res, err := invoke(ctx, c.Reader, once, (*endpoint).Veto, &exonodev1.VetoRequest{Sequence: request, Reason: reason})
+	res, err := invoke(ctx, c.Reader, once, (*services).Veto, &exonodev1.VetoRequest{Sequence: request, Reason: reason})
 	return res.GetSequence(), res.GetConfirmed(), err
 }
 
@@ -280,7 +280,7 @@ type Emergency struct {
 func (c *Client) DeclareEmergency(ctx context.Context, ev *chain.Event, e Emergency) (sequence uint64, review string, err error) {
 	c.fill(ev)
 	salt(ev)
-	res, err := invoke(ctx, c.Reader, once, (*endpoint).DeclareEmergency, &exonodev1.DeclareEmergencyRequest{
+	res, err := invoke(ctx, c.Reader, once, (*services).DeclareEmergency, &exonodev1.DeclareEmergencyRequest{
 		Event: api.EventToProto(ev), Reason: e.Reason, ReviewSeconds: int64(e.Review / time.Second),
 	})
 	if seq := res.GetSequence(); seq != 0 {
@@ -304,7 +304,7 @@ type Review struct {
 // Reviews returns the open reviews, oldest first. It lists only those that the caller is allowed to
 // see.
 func (r Reader) Reviews(ctx context.Context) ([]Review, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).ListReviews, &exonodev1.ListReviewsRequest{Consistency: r.consistency()})
+	res, err := invoke(ctx, r, repeatable, (*services).ListReviews, &exonodev1.ListReviewsRequest{Consistency: r.consistency()})
 	return listOf(res.GetReviews(), err, func(p *exonodev1.Review) Review {
 		return Review{
 			ID: p.GetReviewId(), Sequence: p.GetSequence(), Principal: p.GetPrincipal(), Operation: p.GetOperation(),
@@ -315,5 +315,5 @@ func (r Reader) Reviews(ctx context.Context) ([]Review, error) {
 
 // CloseReview records the verdict on an emergency operation, and returns the sequence of the entry.
 func (c *Client) CloseReview(ctx context.Context, id, verdict, reason string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).CloseReview, &exonodev1.CloseReviewRequest{ReviewId: id, Verdict: verdict, Reason: reason}))
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).CloseReview, &exonodev1.CloseReviewRequest{ReviewId: id, Verdict: verdict, Reason: reason}))
 }

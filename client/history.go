@@ -188,7 +188,7 @@ func (s *streamHistory) ask(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(askTimeout, s.c.cfg.Stall/4))
 	defer cancel()
-	res, _ := s.ep.Head(ctx, new(exonodev1.HeadRequest)) // after an error, there is no head
+	res, _ := s.ep.rpc().Head(ctx, new(exonodev1.HeadRequest)) // after an error, there is no head
 	head, err := fromHead(res.GetHead())
 	if err != nil || head.Size == 0 {
 		s.pause = min(max(2*s.pause, time.Second), time.Minute)

@@ -57,7 +57,7 @@ func (c *Client) PreviewHold(ctx context.Context, r HoldRequest) (PlacedHold, er
 
 func (c *Client) placeHold(ctx context.Context, r HoldRequest, preview bool) (PlacedHold, error) {
 	req := &exonodev1.PlaceHoldRequest{Id: r.ID, Reason: r.Reason, Selection: r.Selection, Preview: preview}
-	res, err := invoke(ctx, c.Reader, lengthy, (*endpoint).PlaceHold, req)
+	res, err := invoke(ctx, c.Reader, lengthy, (*services).PlaceHold, req)
 	if err != nil {
 		return PlacedHold{ID: r.ID}, err
 	}
@@ -78,7 +78,7 @@ func (c *Client) placeHold(ctx context.Context, r HoldRequest, preview bool) (Pl
 
 // HeldEntries returns an active hold, and the entries that it lists, in ascending order. A hold with filters lists none.
 func (r Reader) HeldEntries(ctx context.Context, id string) (Hold, []uint64, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).ListHolds, &exonodev1.ListHoldsRequest{SkipCoverage: true, EntriesOf: id})
+	res, err := invoke(ctx, r, repeatable, (*services).ListHolds, &exonodev1.ListHoldsRequest{SkipCoverage: true, EntriesOf: id})
 	if err != nil {
 		return Hold{}, nil, err
 	}

@@ -51,7 +51,7 @@ func (r Reader) List(ctx context.Context, q ListQuery) iter.Seq2[Entry, error] {
 		order := order{reverse: q.Reverse, from: q.From, to: q.To}
 		var scanned, total uint64
 		for {
-			entries, err := fetch(ctx, r, (*endpoint).List, req, func(res *exonodev1.ListResponse, address string) ([]Entry, error) {
+			entries, err := fetch(ctx, r, (*services).List, req, func(res *exonodev1.ListResponse, address string) ([]Entry, error) {
 				r.c.observe(res.GetChainSize())
 				req.PageToken = res.GetNextPageToken() // an error of the check ends the listing
 				scanned = res.GetScanned()
@@ -349,7 +349,7 @@ func (w *watch) session(ctx context.Context, ep *endpoint, yield func(Entry, err
 		ctx, call = connect.NewClientContext(ctx)
 		call.RequestHeader().Set("Accept", "*/*, "+api.PollType)
 	}
-	stream, err := ep.Watch(ctx, req)
+	stream, err := ep.rpc().Watch(ctx, req)
 	if err != nil {
 		return 0, silenced(ctx, err)
 	}

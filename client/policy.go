@@ -31,7 +31,7 @@ func (r Reader) PolicyAt(ctx context.Context, sequence uint64) (Policy, error) {
 }
 
 func (r Reader) policy(ctx context.Context, req *exonodev1.GetPolicyRequest) (Policy, error) {
-	return fetch(ctx, r, (*endpoint).GetPolicy, req, func(res *exonodev1.GetPolicyResponse, address string) (Policy, error) {
+	return fetch(ctx, r, (*services).GetPolicy, req, func(res *exonodev1.GetPolicyResponse, address string) (Policy, error) {
 		p := Policy{Document: res.GetPolicy(), Revision: res.GetRevision(), Sequence: res.GetSequence()}
 		if len(res.GetHash()) != len(p.Hash) || chain.PolicyHash([]byte(p.Document)) != chain.Hash(res.GetHash()) {
 			return p, &VerifyError{address, p.Sequence, fmt.Sprintf("its policy does not match the hash %x", res.GetHash())}
@@ -59,7 +59,7 @@ type Amendment struct {
 // amendment needs approval, the error is an [*api.Error] with the code api.Escalated, whose
 // Sequence identifies the request.
 func (c *Client) Amend(ctx context.Context, a Amendment) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, idempotent, (*endpoint).Amend, &exonodev1.AmendRequest{
+	return sequenceOf(invoke(ctx, c.Reader, idempotent, (*services).Amend, &exonodev1.AmendRequest{
 		Id: a.ID, Policy: a.Document, FromRevision: a.From, Reason: a.Reason, Supersede: a.Supersede,
 	}))
 }

@@ -68,7 +68,7 @@ func (r Reader) consistency() *exonodev1.Consistency {
 // the code api.NotFound.
 func (r Reader) Get(ctx context.Context, sequence uint64) (Entry, error) {
 	req := &exonodev1.GetRequest{Sequence: sequence, Consistency: r.consistency(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW}
-	return fetch(ctx, r, (*endpoint).Get, req, func(res *exonodev1.GetResponse, address string) (Entry, error) {
+	return fetch(ctx, r, (*services).Get, req, func(res *exonodev1.GetResponse, address string) (Entry, error) {
 		return r.entry(res.GetEntry(), sequence, address)
 	})
 }
@@ -94,7 +94,7 @@ func (r Reader) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
 	req := &exonodev1.LookupRequest{
 		Workspace: key.Workspace, Source: key.Source, Id: key.ID, Consistency: r.consistency(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW,
 	}
-	l, err := fetch(ctx, r, (*endpoint).Lookup, req, func(res *exonodev1.LookupResponse, address string) (Lookup, error) {
+	l, err := fetch(ctx, r, (*services).Lookup, req, func(res *exonodev1.LookupResponse, address string) (Lookup, error) {
 		l := Lookup{State: LookupState(res.GetState())}
 		if l.State > Closed {
 			return l, fmt.Errorf("%s returned the unknown state %d; use a newer client", address, l.State)
@@ -136,7 +136,7 @@ func (r Reader) headFrom(ctx context.Context) (Head, *endpoint, error) {
 	var from *endpoint
 	h, err := try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (Head, error) {
 		from = ep
-		res, err := ep.Head(ctx, &exonodev1.HeadRequest{Consistency: r.consistency()})
+		res, err := ep.rpc().Head(ctx, &exonodev1.HeadRequest{Consistency: r.consistency()})
 		if err != nil {
 			return Head{}, err
 		}
@@ -166,7 +166,7 @@ type Proof struct {
 // InclusionProof doesn't.
 func (r Reader) InclusionProof(ctx context.Context, sequence, size uint64) (Proof, error) {
 	req := &exonodev1.GetInclusionProofRequest{Sequence: sequence, TreeSize: size, Consistency: r.consistency()}
-	return fetch(ctx, r, (*endpoint).GetInclusionProof, req, func(res *exonodev1.GetInclusionProofResponse, address string) (Proof, error) {
+	return fetch(ctx, r, (*services).GetInclusionProof, req, func(res *exonodev1.GetInclusionProofResponse, address string) (Proof, error) {
 		p := Proof{From: res.GetSequence(), Size: res.GetTreeSize()}
 		if p.From != sequence || size != 0 && p.Size != size {
 			return p, &VerifyError{address, sequence, fmt.Sprintf("the proof is for entry %d in a tree of size %d", p.From, p.Size)}
@@ -184,7 +184,7 @@ func (r Reader) InclusionProof(ctx context.Context, sequence, size uint64) (Proo
 // ConsistencyProof doesn't.
 func (r Reader) ConsistencyProof(ctx context.Context, from, to uint64) (Proof, error) {
 	req := &exonodev1.GetConsistencyProofRequest{SizeFrom: from, SizeTo: to, Consistency: r.consistency()}
-	return fetch(ctx, r, (*endpoint).GetConsistencyProof, req, func(res *exonodev1.GetConsistencyProofResponse, address string) (Proof, error) {
+	return fetch(ctx, r, (*services).GetConsistencyProof, req, func(res *exonodev1.GetConsistencyProofResponse, address string) (Proof, error) {
 		p := Proof{From: res.GetSizeFrom(), Size: res.GetSizeTo()}
 		if p.From != from || to != 0 && p.Size != to {
 			return p, &VerifyError{address, from, fmt.Sprintf("the proof is for trees of size %d and %d", p.From, p.Size)}
@@ -228,7 +228,7 @@ func (r Reader) ClusterAnswer(ctx context.Context) (Status, *exonodev1.StatusRes
 
 func (r Reader) status(ctx context.Context, ask bool) (s Status, res *exonodev1.StatusResponse, err error) {
 	s, err = try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (_ Status, err error) {
-		res, err = ep.Status(ctx, &exonodev1.StatusRequest{AskMembers: ask})
+		res, err = ep.rpc().Status(ctx, &exonodev1.StatusRequest{AskMembers: ask})
 		return fromStatus(res, ep.address), err
 	})
 	return s, res, err
@@ -236,32 +236,32 @@ func (r Reader) status(ctx context.Context, ask bool) (s Status, res *exonodev1.
 
 // Members returns the cluster's servers, as the node that answers knows them.
 func (r Reader) Members(ctx context.Context) ([]Member, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).Members, &exonodev1.MembersRequest{})
+	res, err := invoke(ctx, r, repeatable, (*services).Members, &exonodev1.MembersRequest{})
 	return listOf(res.GetMembers(), err, fromMember)
 }
 
 // Remove permanently removes a node from the cluster.
 func (c *Client) Remove(ctx context.Context, nodeID string) error {
-	_, err := invoke(ctx, c.Reader, once, (*endpoint).Remove, &exonodev1.RemoveRequest{NodeId: nodeID})
+	_, err := invoke(ctx, c.Reader, once, (*services).Remove, &exonodev1.RemoveRequest{NodeId: nodeID})
 	return err
 }
 
 // RotateLogKey rotates the log's signing key, and returns the new public key.
 func (c *Client) RotateLogKey(ctx context.Context) (ed25519.PublicKey, error) {
-	res, err := invoke(ctx, c.Reader, once, (*endpoint).RotateLogKey, &exonodev1.RotateLogKeyRequest{})
+	res, err := invoke(ctx, c.Reader, once, (*services).RotateLogKey, &exonodev1.RotateLogKeyRequest{})
 	return res.GetPublicKey(), err
 }
 
 // Transfer transfers leadership to a node. If nodeID is "", the leader chooses the most suitable
 // one.
 func (c *Client) Transfer(ctx context.Context, nodeID string) error {
-	_, err := invoke(ctx, c.Reader, once, (*endpoint).Transfer, &exonodev1.TransferRequest{NodeId: nodeID})
+	_, err := invoke(ctx, c.Reader, once, (*services).Transfer, &exonodev1.TransferRequest{NodeId: nodeID})
 	return err
 }
 
 // Promote makes a standby a voter. It is safe to repeat.
 func (c *Client) Promote(ctx context.Context, nodeID string) error {
-	_, err := invoke(ctx, c.Reader, once, (*endpoint).Promote, &exonodev1.PromoteRequest{NodeId: nodeID})
+	_, err := invoke(ctx, c.Reader, once, (*services).Promote, &exonodev1.PromoteRequest{NodeId: nodeID})
 	return err
 }
 
@@ -272,6 +272,6 @@ func (c *Client) Leave(ctx context.Context, address, nodeID string) error {
 	if err != nil {
 		return err
 	}
-	_, err = invoke(ctx, r, once, (*endpoint).Leave, &exonodev1.LeaveRequest{NodeId: nodeID})
+	_, err = invoke(ctx, r, once, (*services).Leave, &exonodev1.LeaveRequest{NodeId: nodeID})
 	return err
 }

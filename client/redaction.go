@@ -32,7 +32,7 @@ type Redaction struct {
 // from the disks. Redacting the same entries again has no effect, so the call is retried if its
 // outcome is unknown.
 func (c *Client) Redact(ctx context.Context, reason string, seqs ...uint64) ([]Redaction, error) {
-	res, err := invoke(ctx, c.Reader, idempotent, (*endpoint).Redact, &exonodev1.RedactRequest{Sequences: seqs, Reason: reason})
+	res, err := invoke(ctx, c.Reader, idempotent, (*services).Redact, &exonodev1.RedactRequest{Sequences: seqs, Reason: reason})
 	return listOf(res.GetRedactions(), err, func(p *exonodev1.Redaction) Redaction {
 		return Redaction{Target: p.GetTarget(), Sequence: p.GetSequence(), Kept: p.GetKept(), Stays: p.GetStays()}
 	})
@@ -80,7 +80,7 @@ type ArchivePurge struct {
 // Copies is like Purged, but also looks for other copies. first is the oldest of the redacted entries. It can take
 // seconds, so poll with Purged.
 func (r Reader) Copies(ctx context.Context, first, sequence uint64) (Copies, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).GetPurge, &exonodev1.GetPurgeRequest{Sequence: sequence, FirstErased: first})
+	res, err := invoke(ctx, r, repeatable, (*services).GetPurge, &exonodev1.GetPurgeRequest{Sequence: sequence, FirstErased: first})
 	c := Copies{Searched: res.GetSearched(), OutOfReach: res.GetOutOfReach()}
 	for _, a := range res.GetArchives() {
 		c.Archives = append(c.Archives, ArchivePurge{Location: a.GetLocation(), Done: a.GetDone(), Problem: a.GetProblem()})
@@ -162,7 +162,7 @@ func (c *Client) addHold(ctx context.Context, h Hold, count bool) (CountedHold, 
 	if !h.To.IsZero() {
 		req.To = timestamppb.New(h.To)
 	}
-	res, err := invoke(ctx, c.Reader, idempotent, (*endpoint).AddHold, &exonodev1.AddHoldRequest{Hold: req, SkipCoverage: !count})
+	res, err := invoke(ctx, c.Reader, idempotent, (*services).AddHold, &exonodev1.AddHoldRequest{Hold: req, SkipCoverage: !count})
 	if err != nil {
 		return CountedHold{Hold: h}, 0, err
 	}
@@ -172,18 +172,18 @@ func (c *Client) addHold(ctx context.Context, h Hold, count bool) (CountedHold, 
 // ReleaseHold releases a legal hold, and returns the sequence of the chain.release entry. The chain
 // records the reason. The caller needs the judge role.
 func (c *Client) ReleaseHold(ctx context.Context, id, reason string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, idempotent, (*endpoint).ReleaseHold, &exonodev1.ReleaseHoldRequest{Id: id, Reason: reason}))
+	return sequenceOf(invoke(ctx, c.Reader, idempotent, (*services).ReleaseHold, &exonodev1.ReleaseHoldRequest{Id: id, Reason: reason}))
 }
 
 // Holds returns the legal holds in force, sorted by id.
 func (r Reader) Holds(ctx context.Context) ([]Hold, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).ListHolds, &exonodev1.ListHoldsRequest{SkipCoverage: true})
+	res, err := invoke(ctx, r, repeatable, (*services).ListHolds, &exonodev1.ListHoldsRequest{SkipCoverage: true})
 	return listOf(res.GetHolds(), err, holdOf)
 }
 
 // CountedHolds is like Holds, but also counts what each hold covers, which can take seconds.
 func (r Reader) CountedHolds(ctx context.Context) ([]CountedHold, error) {
-	res, err := invoke(ctx, r, repeatable, (*endpoint).ListHolds, &exonodev1.ListHoldsRequest{})
+	res, err := invoke(ctx, r, repeatable, (*services).ListHolds, &exonodev1.ListHoldsRequest{})
 	holds, err := listOf(res.GetHolds(), err, func(p *exonodev1.Hold) CountedHold { return CountedHold{holdOf(p), coverageOf(nil)} })
 	for i := range min(len(holds), len(res.GetCoverage())) {
 		holds[i].Covers = coverageOf(res.GetCoverage()[i])
@@ -207,7 +207,7 @@ func holdOf(p *exonodev1.Hold) Hold {
 // ResumeExpiry lets payloads expire again after the chain's time has jumped, and returns the sequence of the
 // chain.expire.resume entry. The chain records the reason. The caller needs the operator role.
 func (c *Client) ResumeExpiry(ctx context.Context, reason string) (uint64, error) {
-	return sequenceOf(invoke(ctx, c.Reader, once, (*endpoint).ResumeExpiry, &exonodev1.ResumeExpiryRequest{Reason: reason}))
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).ResumeExpiry, &exonodev1.ResumeExpiryRequest{Reason: reason}))
 }
 
 // RecordLoss records that the data of archived entries is lost for good, and returns the sequence of the chain.loss
@@ -218,5 +218,5 @@ func (c *Client) RecordLoss(ctx context.Context, reason string, ranges ...chain.
 	for _, r := range ranges {
 		req.Ranges = append(req.Ranges, &exonodev1.LostRange{First: r.First, Last: r.Last, Headers: r.Headers})
 	}
-	return sequenceOf(invoke(ctx, c.Reader, idempotent, (*endpoint).RecordLoss, req))
+	return sequenceOf(invoke(ctx, c.Reader, idempotent, (*services).RecordLoss, req))
 }

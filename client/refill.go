@@ -23,7 +23,7 @@ func (c *Client) RefillArchive(ctx context.Context, r api.Refill) (api.Refilled,
 	ctx, cancel := c.attach(ctx)
 	defer cancel()
 	endpoints, at := c.route()
-	stream, err := endpoints[at%len(endpoints)].RefillArchive(ctx)
+	stream, err := endpoints[at%len(endpoints)].rpc().RefillArchive(ctx)
 	if err != nil {
 		return api.Refilled{}, fromConnect(err)
 	}

@@ -46,9 +46,9 @@ var errOpen = &api.Error{
 }
 
 // invoke is try for a method whose response needs no verification. The response is nil after an error.
-func invoke[Req, Res any](ctx context.Context, r Reader, m mode, method func(*endpoint, context.Context, *Req) (*Res, error), req *Req) (*Res, error) {
+func invoke[Req, Res any](ctx context.Context, r Reader, m mode, method func(*services, context.Context, *Req) (*Res, error), req *Req) (*Res, error) {
 	return try(ctx, r, m, func(ctx context.Context, ep *endpoint) (*Res, error) {
-		res, err := method(ep, ctx, req)
+		res, err := method(ep.rpc(), ctx, req)
 		r.note(res)
 		return res, err
 	})
@@ -56,9 +56,9 @@ func invoke[Req, Res any](ctx context.Context, r Reader, m mode, method func(*en
 
 // fetch is invoke for a repeatable method whose response needs verification. check gets the address of
 // the node that sent it. If check returns a *VerifyError, no other node is asked.
-func fetch[Req, Res, T any](ctx context.Context, r Reader, method func(*endpoint, context.Context, *Req) (*Res, error), req *Req, check func(res *Res, address string) (T, error)) (T, error) {
+func fetch[Req, Res, T any](ctx context.Context, r Reader, method func(*services, context.Context, *Req) (*Res, error), req *Req, check func(res *Res, address string) (T, error)) (T, error) {
 	return try(ctx, r, repeatable, func(ctx context.Context, ep *endpoint) (zero T, _ error) {
-		res, err := method(ep, ctx, req)
+		res, err := method(ep.rpc(), ctx, req)
 		if err != nil {
 			return zero, err
 		}

@@ -14,7 +14,7 @@ import (
 // ClusterStatus shows the progress. The scrub is complete once the member's Storage.ScrubbedSince(before.At)
 // is true. To repair itself, a node may restart, or join again under a new ID.
 func (c *Client) Scrub(ctx context.Context, nodeID string) (before *api.StorageStatus, err error) {
-	res, err := invoke(ctx, c.Reader, once, (*endpoint).Scrub, &exonodev1.ScrubRequest{NodeId: nodeID})
+	res, err := invoke(ctx, c.Reader, once, (*services).Scrub, &exonodev1.ScrubRequest{NodeId: nodeID})
 	if err == nil && res.GetStorage() == nil {
 		err = errors.New("the response to Scrub lacks the node's state")
 	}

@@ -20,7 +20,7 @@ type Provider struct {
 
 // Providers returns the providers that the policy names for people. It needs no token.
 func (c *Client) Providers(ctx context.Context) ([]Provider, error) {
-	res, err := invoke(ctx, c.Reader, repeatable, (*endpoint).ListProviders, &exonodev1.ListProvidersRequest{})
+	res, err := invoke(ctx, c.Reader, repeatable, (*services).ListProviders, &exonodev1.ListProvidersRequest{})
 	var providers []Provider
 	for _, p := range res.GetProviders() {
 		providers = append(providers, Provider{Issuer: p.GetIssuer(), Audience: p.GetAudience(), Groups: p.GetGroups()})
@@ -57,7 +57,7 @@ func (c *Client) SignInWithAccessToken(ctx context.Context, idToken, accessToken
 	// A retry may leave an unused token behind. Its secret is lost, and it expires.
 	var notReady error
 	res, err := try(ctx, c.Reader, repeatable, func(ctx context.Context, ep *endpoint) (*exonodev1.SignInResponse, error) {
-		res, err := ep.SignIn(ctx, &exonodev1.SignInRequest{IdToken: idToken, AccessToken: accessToken})
+		res, err := ep.rpc().SignIn(ctx, &exonodev1.SignInRequest{IdToken: idToken, AccessToken: accessToken})
 		if err != nil && api.CodeOf(fromConnect(err)) == api.NotReady {
 			notReady = fromConnect(err)
 		}

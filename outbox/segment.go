@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // A segment is a file. It is named after the ID of its first item, as 16 hexadecimal digits and
@@ -39,7 +40,7 @@ const (
 	segmentSuffix = ".seg"
 )
 
-var crcTable = crc32.MakeTable(crc32.Castagnoli)
+var crcTable = sync.OnceValue(func() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) })
 
 func segmentName(first uint64) string { return fmt.Sprintf("%016x", first) + segmentSuffix }
 
@@ -59,7 +60,7 @@ func appendSegmentHeader(b []byte, first, acked uint64, salt uint32) []byte {
 	b = binary.LittleEndian.AppendUint64(b, first)
 	b = binary.LittleEndian.AppendUint64(b, acked)
 	b = binary.LittleEndian.AppendUint32(b, salt)
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], crcTable))
+	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], crcTable()))
 }
 
 func appendBatchHeader(b []byte, salt, body uint32, first, acked uint64, count uint32) []byte {
@@ -74,7 +75,7 @@ func appendBatchHeader(b []byte, salt, body uint32, first, acked uint64, count u
 
 // batchCRC returns the CRC of a batch header's first 28 bytes and the salt.
 func batchCRC(head []byte, salt uint32) uint32 {
-	return crc32.Update(crc32.Checksum(head, crcTable), crcTable, binary.LittleEndian.AppendUint32(nil, salt))
+	return crc32.Update(crc32.Checksum(head, crcTable()), crcTable(), binary.LittleEndian.AppendUint32(nil, salt))
 }
 
 func appendRecord(b []byte, id uint64, data []byte) []byte {
@@ -87,7 +88,7 @@ func recordCRC(id uint64, size uint32, data []byte) uint32 {
 	var head [12]byte
 	binary.LittleEndian.PutUint64(head[:], id)
 	binary.LittleEndian.PutUint32(head[8:], size)
-	return crc32.Update(crc32.Checksum(head[:], crcTable), crcTable, data)
+	return crc32.Update(crc32.Checksum(head[:], crcTable()), crcTable(), data)
 }
 
 // CorruptError reports damage that no crash explains. Items after it can't be trusted. Restore the
@@ -127,7 +128,7 @@ var errTorn = errors.New("torn")
 func parseSegment(data []byte) (parsed, error) {
 	var p parsed
 	if len(data) < segmentHeader || string(data[:8]) != segmentMagic ||
-		binary.LittleEndian.Uint32(data[28:]) != crc32.Checksum(data[:28], crcTable) {
+		binary.LittleEndian.Uint32(data[28:]) != crc32.Checksum(data[:28], crcTable()) {
 		if len(data) <= segmentHeader {
 			return p, fmt.Errorf("segment header: %w", errTorn)
 		}

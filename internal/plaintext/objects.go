@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"sync"
 )
 
 // objects splits a text into its top-level JSON objects. There may be one per line, several on one
@@ -88,7 +89,9 @@ func (o *objects) withRaw(p Record) Record {
 }
 
 // scalar matches an element of an array that is neither an object nor an array, and what follows it.
-var scalar = regexp.MustCompile(`^("(?:[^"\\\n]|\\.)*"|-?\d[\d.eE+-]*|true|false|null)\s*([,\]])`)
+var scalar = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^("(?:[^"\\\n]|\\.)*"|-?\d[\d.eE+-]*|true|false|null)\s*([,\]])`)
+})
 
 // element reads such an element, so that it doesn't take the rest of its line with it. A line such as
 // "[1] started" has none.
@@ -97,7 +100,7 @@ func (o *objects) element(p *Record) bool {
 		return false
 	}
 	b, _ := o.r.Peek(o.r.Buffered())
-	m := scalar.FindSubmatch(b)
+	m := scalar().FindSubmatch(b)
 	if m == nil {
 		return false
 	}
@@ -178,7 +181,7 @@ func (o *objects) object(p Record) (_ Record, entered bool, _ error) {
 			return p, false, err
 		case o.enter(b[:n]):
 			return p, true, nil
-		case broken && o.Whole && multilineObject.Match(b): // its inner objects must not pass for records
+		case broken && o.Whole && multilineObject().Match(b): // its inner objects must not pass for records
 			for err == nil {
 				o.take(len(b))
 				b, err = o.more(0)
@@ -202,7 +205,7 @@ func (o *objects) object(p Record) (_ Record, entered bool, _ error) {
 }
 
 // multilineObject matches the start of an object that is written over several lines.
-var multilineObject = regexp.MustCompile(`^\{\s*\n`)
+var multilineObject = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\{\s*\n`) })
 
 // skip skips an object that is too large. Its first n bytes are buffered.
 func (o *objects) skip(p Record, depth *nesting, n int, state nestingState) (Record, error) {

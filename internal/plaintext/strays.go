@@ -64,16 +64,15 @@ const maxStrays = 10
 
 // mistaken are texts that people mistake for events, with patterns for their first line.
 var mistaken = []struct {
-	line             *regexp.Regexp
-	problem, command string
+	line, problem, command string
 }{
-	{regexp.MustCompile(`^<\d+>|^[A-Z][a-z][a-z] [ \d]\d \d\d:\d\d|^\d{4}[-/]\d\d[-/]\d\d[ T]`), "is a text log, not JSON", submitText},
-	{regexp.MustCompile(`^<`), "is XML, not JSON: convert it to JSON lines first", ""},
-	{regexp.MustCompile(`^(---|- |[a-z]\w*:( |$))`), "is YAML, not JSON: convert it to JSON lines first", ""},
-	{regexp.MustCompile(`^("[^"]*"|[\w.-]+)(,("[^"]*"|[\w.-]*))+$`), "is CSV, not JSON", submitCSV},
-	{regexp.MustCompile(`^("[^"]*"|[\w.-]+)(;("[^"]*"|[\w.-]*))+$`), "is CSV, not JSON", submitCSV},
-	{regexp.MustCompile(`^("[^"]*"|[\w.-]+)(\t("[^"]*"|[\w.-]*))+$`), "is CSV, not JSON", submitCSV},
-	{regexp.MustCompile(`^`), "has no JSON objects", submitText},
+	{`^<\d+>|^[A-Z][a-z][a-z] [ \d]\d \d\d:\d\d|^\d{4}[-/]\d\d[-/]\d\d[ T]`, "is a text log, not JSON", submitText},
+	{`^<`, "is XML, not JSON: convert it to JSON lines first", ""},
+	{`^(---|- |[a-z]\w*:( |$))`, "is YAML, not JSON: convert it to JSON lines first", ""},
+	{`^("[^"]*"|[\w.-]+)(,("[^"]*"|[\w.-]*))+$`, "is CSV, not JSON", submitCSV},
+	{`^("[^"]*"|[\w.-]+)(;("[^"]*"|[\w.-]*))+$`, "is CSV, not JSON", submitCSV},
+	{`^("[^"]*"|[\w.-]+)(\t("[^"]*"|[\w.-]*))+$`, "is CSV, not JSON", submitCSV},
+	{`^`, "has no JSON objects", submitText},
 }
 
 const (
@@ -85,7 +84,7 @@ const (
 func otherFormat(line []byte) error {
 	line = bytes.TrimSpace(line)
 	for _, f := range mistaken {
-		if f.line.Match(line) {
+		if regexp.MustCompile(f.line).Match(line) {
 			return &FormatError{f.problem, f.command}
 		}
 	}

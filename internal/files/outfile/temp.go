@@ -20,9 +20,9 @@ var Reached = func(step string) {}
 
 var (
 	// tempNames match what create makes. Their owner holds a lock on them, which ends with its process.
-	tempNames = regexp.MustCompile(`^\.?exonode-([a-z-]+-)?[A-Z2-7]{10}\.tmp$`)
+	tempNames = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\.?exonode-([a-z-]+-)?[A-Z2-7]{10}\.tmp$`) })
 	// unlockedNames match the temporary files of earlier releases, which took no locks.
-	unlockedNames = regexp.MustCompile(`^\.exonode-[A-Z2-7]{26}$`)
+	unlockedNames = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\.exonode-[A-Z2-7]{26}$`) })
 )
 
 // errBusy means that another open file has the lock.
@@ -46,9 +46,9 @@ func RemoveLeftovers(dir string) {
 	}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		if tempNames.MatchString(e.Name()) {
+		if tempNames().MatchString(e.Name()) {
 			removeAbandoned(path)
-		} else if unlockedNames.MatchString(e.Name()) {
+		} else if unlockedNames().MatchString(e.Name()) {
 			if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > time.Hour {
 				_ = os.Remove(path)
 			}

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
@@ -110,11 +111,13 @@ func (c *config) complete(command []string) (err error) {
 }
 
 var (
-	launcher = regexp.MustCompile(`(?i)^(npx|npm|pnpm|yarn|bunx?|node|deno|tsx|uvx?|pipx|py|python[\d.]*|docker|podman|java|dotnet|go|env|cmd|sh|bash|/[cds]|run|exec|dlx|tool)(\.exe|\.cmd)?$`)
+	launcher = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i)^(npx|npm|pnpm|yarn|bunx?|node|deno|tsx|uvx?|pipx|py|python[\d.]*|docker|podman|java|dotnet|go|env|cmd|sh|bash|/[cds]|run|exec|dlx|tool)(\.exe|\.cmd)?$`)
+	})
 	// valueFlags are the launchers' flags whose value is a word of its own, and isn't the server.
 	valueFlags = strings.Fields("-c -e -p -u -v -w -cp --env --env-file --volume --mount --name --network --user --directory --project --from --with --python --package")
-	version    = regexp.MustCompile(`(.)(@|==|:\w)[^/\\]*$`)
-	plainName  = regexp.MustCompile(`^([A-Za-z]:)?[\pL\pN@/\\._~ -]+$`)
+	version    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(.)(@|==|:\w)[^/\\]*$`) })
+	plainName  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([A-Za-z]:)?[\pL\pN@/\\._~ -]+$`) })
 )
 
 // guessName returns the first word of a command that is no launcher or flag, without its version. What the server
@@ -122,10 +125,10 @@ var (
 func guessName(command []string) string {
 	for i, word := range command {
 		base := word[strings.LastIndexAny(word, `/\`)+1:]
-		if launcher.MatchString(word) || launcher.MatchString(base) || strings.HasPrefix(word, "-") || i > 0 && slices.Contains(valueFlags, command[i-1]) {
+		if launcher().MatchString(word) || launcher().MatchString(base) || strings.HasPrefix(word, "-") || i > 0 && slices.Contains(valueFlags, command[i-1]) {
 			continue
 		}
-		if name := version.ReplaceAllString(word, "$1"); plainName.MatchString(name) {
+		if name := version().ReplaceAllString(word, "$1"); plainName().MatchString(name) {
 			return name
 		}
 	}
@@ -143,12 +146,12 @@ func secrets(s *guard.Settings) (all []string) {
 	if info, err := os.Stat(s.TokenFile); err == nil && info.Mode().IsRegular() {
 		token, _ := os.ReadFile(s.TokenFile) // Connect has read it
 		// PowerShell saves UTF-16, in which a zero byte goes with each of a token's characters.
-		all = append(all, tokenText.FindString(strings.ReplaceAll(string(token), "\x00", "")))
+		all = append(all, tokenText().FindString(strings.ReplaceAll(string(token), "\x00", "")))
 	}
 	return slices.DeleteFunc(all, func(secret string) bool { return secret == "" })
 }
 
-var tokenText = regexp.MustCompile(`exo_[\w-]+`)
+var tokenText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`exo_[\w-]+`) })
 
 // withoutSecrets returns the server's environment: without the guard's settings, and without any variable that
 // contains a secret. It returns an error if the command contains one.

@@ -98,7 +98,9 @@ func idOf(value []byte) requestID {
 }
 
 // toolsKey matches every spelling of the key "tools". A line without it can't hold a list of tools.
-var toolsKey = regexp.MustCompile(`(?i)"(t|\\u00[57]4)(o|\\u00[46]f){2}(l|\\u00[46]c)(s|\\u00[57]3|\\u017f)("|\\u0000)`)
+var toolsKey = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i)"(t|\\u00[57]4)(o|\\u00[46]f){2}(l|\\u00[46]c)(s|\\u00[57]3|\\u017f)("|\\u0000)`)
+})
 
 // response returns the line of a response with one member, result or error. id may be nil.
 func response(id []byte, member string, value any) []byte {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/exonode/exonode/internal/durable"
@@ -24,16 +25,16 @@ type pins struct {
 	Tools map[string]any `json:"tools"`
 }
 
-var unsafeInName = regexp.MustCompile(`[^A-Za-z0-9_-]+`)
+var unsafeInName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[^A-Za-z0-9_-]+`) })
 
 // pinsPrefix begins the names of a server's files. The hash tells apart names such as "a/b" and "a:b".
 func pinsPrefix(server string) string {
-	readable := strings.Trim(unsafeInName.ReplaceAllString(server, "-"), "-")
+	readable := strings.Trim(unsafeInName().ReplaceAllString(server, "-"), "-")
 	return readable[max(0, len(readable)-60):] + "-" + digest([]byte(server))[:8] + "."
 }
 
 func pinsFile(dir, server, chain string) string {
-	return filepath.Join(dir, pinsPrefix(server)+unsafeInName.ReplaceAllString(chain, "-")+".json")
+	return filepath.Join(dir, pinsPrefix(server)+unsafeInName().ReplaceAllString(chain, "-")+".json")
 }
 
 // readPins returns empty pins if the file doesn't exist. A damaged one is an error: it would let changes pass.

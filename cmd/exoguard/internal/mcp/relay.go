@@ -244,7 +244,7 @@ func (r *relay) serverLine(line []byte) error {
 	value := trimLoosely(line)
 	if is(value, '[') { // the answer to a batch, which can't have asked for tools
 		for _, element := range parts(value) {
-			if _, result, err := parseServer(element); err != nil && toolsKey.Match(line) || is(result["tools"], '[') {
+			if _, result, err := parseServer(element); err != nil && toolsKey().Match(line) || is(result["tools"], '[') {
 				r.withhold(line, message{}, errors.New("it is a batch"))
 				return nil
 			}
@@ -252,7 +252,7 @@ func (r *relay) serverLine(line []byte) error {
 		return r.toClient.send(line)
 	}
 	m, result, err := parseServer(value)
-	if err != nil && toolsKey.Match(line) {
+	if err != nil && toolsKey().Match(line) {
 		r.withhold(line, m, err)
 		return nil
 	}
