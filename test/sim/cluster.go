@@ -48,8 +48,7 @@ type Config struct {
 	Bug Bug
 	// Steps, if not nil, replaces the seeded faults. Traps use it.
 	Steps func(*cluster)
-	// Silence is the longest permitted time without an acknowledged append. Default: 80 s, or ten times
-	// Think if that is longer, since slow clients may send no append for 80 s.
+	// Silence is the longest permitted time without an acknowledged append. Default: 80 s.
 	Silence time.Duration
 	// Checkpoints is the interval between a leader's checkpoints. Default: 10 s.
 	Checkpoints time.Duration
@@ -211,7 +210,7 @@ func (c Config) withDefaults() Config {
 		c.Think = 500 * time.Millisecond
 	}
 	if c.Silence == 0 {
-		c.Silence = max(2*longest, 10*c.Think)
+		c.Silence = 2 * longest
 	}
 	if c.SnapshotLogs == 0 {
 		c.SnapshotLogs = 100
