@@ -20,6 +20,9 @@ const checkEvery = time.Second
 // Set holds the files of one program. The zero value is usable, and a nil Set reports nothing. Safe for
 // concurrent use.
 type Set struct {
+	// Now is the clock by which certificates are valid. nil means time.Now. Set it before the first file is loaded.
+	Now func() time.Time
+
 	parent *Set // of a branch
 
 	recording sync.Mutex // guards record and listed, and is held while record runs
@@ -33,6 +36,17 @@ type Set struct {
 	flags  []flagged
 	// warned has the content that caused the last warning, by Source.What.
 	warned map[string]digest
+}
+
+// Time returns the time of the set's clock. A branch has its parent's clock.
+func (s *Set) Time() time.Time {
+	switch {
+	case s == nil:
+		return time.Now()
+	case s.Now == nil:
+		return s.parent.Time()
+	}
+	return s.Now()
 }
 
 // OnChange sets the function that learns of each replacement. err is nil if the replacement is in use.

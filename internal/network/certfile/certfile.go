@@ -29,7 +29,7 @@ func (p *Pair) Certificate() *tls.Certificate { return p.file.Value() }
 // Load reads a server's certificate and key, in PEM form. ca, if not "", is a file with authorities that
 // clients trust.
 func Load(set *reread.Set, cert, key, ca string) (*Pair, error) {
-	source := pair(cert, key)
+	source := pair(set, cert, key)
 	var served *tls.Certificate // without a trial, each certificate that passes Check takes over
 	parse := source.Parse
 	source.Parse = func(b [][]byte) (*tls.Certificate, error) {
@@ -44,14 +44,15 @@ func Load(set *reread.Set, cert, key, ca string) (*Pair, error) {
 		if uses := c.Leaf.ExtKeyUsage; len(uses) > 0 && !slices.ContainsFunc(uses, serves) {
 			return errors.New("it is not for servers: its extended key usage lacks serverAuth")
 		}
-		if err := valid(c); err != nil {
+		now := set.Time()
+		if err := valid(c, now); err != nil {
 			return err
 		}
-		if time.Now().Before(served.Leaf.NotAfter) {
+		if now.Before(served.Leaf.NotAfter) {
 			if old := names(served.Leaf); len(old) > 0 && !covers(c.Leaf, old) && !covers(served.Leaf, names(c.Leaf)) {
 				return fmt.Errorf("it has none of the names that clients use (%s); to change all names, restart the node", strings.Join(old, ", "))
 			}
-			if trustIn(c, ca) < trustIn(served, ca) {
+			if trustIn(c, ca, now) < trustIn(served, ca, now) {
 				return fmt.Errorf("its issuer %q is unknown, or an intermediate certificate is missing; to move to that authority, add it to the node's --tls-ca, or restart the node", c.Leaf.Issuer)
 			}
 		}
@@ -75,7 +76,7 @@ const (
 )
 
 // trustIn judges a certificate. It reads the file of authorities anew, since they are often replaced together.
-func trustIn(c *tls.Certificate, ca string) trust {
+func trustIn(c *tls.Certificate, ca string, now time.Time) trust {
 	intermediates := x509.NewCertPool()
 	for _, der := range c.Certificate[1:] {
 		if cert, err := x509.ParseCertificate(der); err == nil {
@@ -89,7 +90,7 @@ func trustIn(c *tls.Certificate, ca string) trust {
 		}
 	}
 	for _, roots := range pools {
-		if _, err := c.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates}); err == nil {
+		if _, err := c.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, CurrentTime: now}); err == nil {
 			return knownAuthority
 		}
 	}
@@ -113,10 +114,11 @@ func covers(c *x509.Certificate, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return c.VerifyHostname(name) == nil })
 }
 
-func pair(cert, key string) reread.Source[*tls.Certificate] {
+func pair(set *reread.Set, cert, key string) reread.Source[*tls.Certificate] {
 	first := true
 	return reread.Source[*tls.Certificate]{
-		What: "certificate in " + cert, Paths: []string{cert, key}, Check: valid,
+		What: "certificate in " + cert, Paths: []string{cert, key},
+		Check: func(c *tls.Certificate) error { return valid(c, set.Time()) },
 		Describe: func(c *tls.Certificate, _ [][]byte) []reread.Setting {
 			name := fmt.Sprintf("certificate %x in %s, valid until %s", sha256.Sum256(c.Leaf.Raw), cert, c.Leaf.NotAfter.Format(time.RFC3339))
 			return []reread.Setting{{Name: name, Private: string(bytes.Join(c.Certificate, nil))}}
@@ -135,8 +137,8 @@ func pair(cert, key string) reread.Source[*tls.Certificate] {
 	}
 }
 
-func valid(c *tls.Certificate) error {
-	switch now := time.Now(); {
+func valid(c *tls.Certificate, now time.Time) error {
+	switch {
 	case now.Before(c.Leaf.NotBefore):
 		return fmt.Errorf("it is not valid before %s", c.Leaf.NotBefore.Format(time.RFC3339))
 	case now.After(c.Leaf.NotAfter):

@@ -20,6 +20,8 @@ type Client struct {
 	roots *reread.File[*x509.CertPool]
 	// pinned is the digest of the only certificate to trust, or nil.
 	pinned *[sha256.Size]byte
+	// now is the clock by which the server's certificate must be valid, or nil for time.Now.
+	now func() time.Time
 
 	mu      sync.Mutex // guards configs
 	configs map[parts]*tls.Config
@@ -37,7 +39,7 @@ func NewClient() *Client {
 
 // LoadPair reads the client's certificate and key, in PEM form. After an error, the client is unchanged.
 func (c *Client) LoadPair(set *reread.Set, cert, key string) error {
-	source := pair(cert, key)
+	source := pair(set, cert, key)
 	source.Trial = true
 	loaded, err := reread.Load(set, source)
 	if err != nil {
@@ -54,6 +56,7 @@ func (c *Client) LoadAuthorities(set *reread.Set, path string) error {
 		return err
 	}
 	c.roots = loaded
+	c.now = set.Time
 	return nil
 }
 
@@ -72,7 +75,7 @@ func (c *Client) config(p parts) *tls.Config {
 		if len(c.configs) == keep {
 			clear(c.configs)
 		}
-		cfg := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: p.roots}
+		cfg := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: p.roots, Time: c.now}
 		if p.pair != nil { // with Certificates, package tls might withhold it
 			cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return p.pair, nil }
 		}

@@ -27,6 +27,8 @@ type Follower struct {
 	// Say gets progress, and Warn gets each new problem. The follower goes on after all of them.
 	Say  func(format string, args ...any)
 	Warn func(what string, err error)
+	// Now is the clock by which series are dated, renewed and deleted. nil means time.Now.
+	Now func() time.Time
 
 	// changed wakes the upkeep when the current series is another.
 	changed chan struct{}
@@ -41,6 +43,13 @@ type Follower struct {
 	damaged []string
 	// overdue says why a series is kept beyond its period, or is "".
 	overdue string
+}
+
+func (f *Follower) now() time.Time {
+	if f.Now == nil {
+		return time.Now()
+	}
+	return f.Now()
 }
 
 // Run follows the chain until ctx ends. It retries after every error but ErrPlaintext.
@@ -104,7 +113,7 @@ func (f *Follower) round(ctx context.Context) (_ *Series, err error) {
 			return nil, err
 		}
 	}
-	if err := s.extend(ctx, f.Store, f.Keys, src); err != nil {
+	if err := s.extend(ctx, f.Store, f.Keys, src, f.now); err != nil {
 		return nil, f.noteDamage(s, err)
 	}
 	f.current = s
@@ -168,7 +177,7 @@ func (f *Follower) empty(ctx context.Context, src *Source, all []Series) (*Serie
 			return newest, nil
 		}
 	}
-	s, err := begin(ctx, f.Store, f.Keys, src, all)
+	s, err := begin(ctx, f.Store, f.Keys, src, all, f.now())
 	return &s, err
 }
 

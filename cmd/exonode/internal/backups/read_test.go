@@ -160,8 +160,8 @@ func fill(t testing.TB, parts uint64) (*Series, bucket.Store) {
 		t.Fatal(err)
 	}
 	src, _ := (&world{entries: []string{"a"}}).open(t.Context())
-	s, err := begin(t.Context(), store, Keys{}, src, nil)
-	err = errors.Join(err, s.extend(t.Context(), store, Keys{}, src))
+	s, err := begin(t.Context(), store, Keys{}, src, nil, time.Now())
+	err = errors.Join(err, s.extend(t.Context(), store, Keys{}, src, time.Now))
 	record, readErr := os.ReadFile(filepath.Join(store.String(), s.indexName(0)))
 	for ; s.parts < parts && err == nil; s.parts++ {
 		path := filepath.Join(store.String(), s.indexName(s.parts))

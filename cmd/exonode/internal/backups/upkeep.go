@@ -35,14 +35,14 @@ func (f *Follower) runUpkeep(ctx context.Context) {
 			pause = checkEvery // the round that finds a series wakes this loop
 			continue
 		}
-		u := upkeep{Follower: f, series: *f.current, next: time.Now().Add(checkEvery)}
+		u := upkeep{Follower: f, series: *f.current, next: f.now().Add(checkEvery)}
 		f.mu.Unlock()
 		err := u.run(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		f.noteUpkeep(&u, err)
-		pause = time.Until(u.next)
+		pause = u.next.Sub(f.now())
 		if err == nil {
 			retry = firstUpkeepRetry
 			continue
@@ -85,7 +85,7 @@ func (u *upkeep) margin() time.Duration { return min(u.Keep/4, checkEvery) }
 
 // reached reports whether a time has come. If not, it plans a pass for then.
 func (u *upkeep) reached(at time.Time) bool {
-	if !at.After(time.Now()) {
+	if !at.After(u.now()) {
 		return true
 	}
 	u.plan(at)
@@ -132,7 +132,7 @@ func (u *upkeep) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.extend(ctx, u.Store, u.Keys, src); err != nil {
+	if err := s.extend(ctx, u.Store, u.Keys, src, u.now); err != nil {
 		src.Avoid()
 		return err
 	}
@@ -181,7 +181,7 @@ func (u *upkeep) prune(ctx context.Context) error {
 		if u.refusal == nil {
 			return nil
 		}
-		u.nextDeletion = time.Now().Add(u.margin()) // each attempt reads whole series
+		u.nextDeletion = u.now().Add(u.margin()) // each attempt reads whole series
 		u.plan(u.nextDeletion)
 	}
 	u.problems = slices.Insert(u.problems, 0, u.refusal.Error())

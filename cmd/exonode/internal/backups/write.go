@@ -75,8 +75,8 @@ func (src *Source) treeAfter(s *Series) (*chain.Tree, error) {
 func randomName() string { return strings.ToLower(rand.Text()[:8]) }
 
 // begin creates a series without parts, beside the others.
-func begin(ctx context.Context, store bucket.Store, keys Keys, src *Source, others []Series) (Series, error) {
-	now := time.Now().UTC()
+func begin(ctx context.Context, store bucket.Store, keys Keys, src *Source, others []Series, now time.Time) (Series, error) {
+	now = now.UTC()
 	s := Series{
 		ID:     now.Format(idTime) + "-" + randomName(),
 		header: header{Chain: src.Chain, Epoch: src.Epoch, Began: now, Base: src.End, Keys: keys.fingerprints},
@@ -106,7 +106,7 @@ func begin(ctx context.Context, store bucket.Store, keys Keys, src *Source, othe
 }
 
 // extend adds a part, unless nothing is new. After an error, the store may have the part all the same.
-func (s *Series) extend(ctx context.Context, store bucket.Store, keys Keys, src *Source) error {
+func (s *Series) extend(ctx context.Context, store bucket.Store, keys Keys, src *Source, now func() time.Time) error {
 	tree, err := src.treeAfter(s)
 	if err != nil {
 		return err
@@ -121,7 +121,7 @@ func (s *Series) extend(ctx context.Context, store bucket.Store, keys Keys, src 
 		return nil
 	}
 	next := index{File: s.name("data", s.parts) + "-" + randomName() + ".zst"}
-	next.Since = cmp.Or(s.last.Since, time.Now().UTC())
+	next.Since = cmp.Or(s.last.Since, now().UTC())
 	if len(s.Keys) > 0 {
 		next.File += ".age"
 	}
@@ -139,7 +139,7 @@ func (s *Series) extend(ctx context.Context, store bucket.Store, keys Keys, src 
 	}
 	next.Lost += s.last.Lost
 	next.LastLoss = cmp.Or(next.LastLoss, s.last.LastLoss)
-	next.Written = time.Now().UTC()
+	next.Written = now().UTC()
 	// This is the commit point. A crash before it leaves a file that readers ignore, and that is deleted with the series.
 	if err := createRecord(ctx, store, s.indexName(s.parts), next); err != nil {
 		return err

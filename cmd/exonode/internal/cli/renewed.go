@@ -30,7 +30,7 @@ func (a *App) Keeper(token *reread.File[string], probe renew.Probe) (*renew.Keep
 // ClientTLS returns the configuration of --tls-ca, --client-cert and --client-key as they are now. If none is set, it
 // returns nil: https addresses then use the system's certificate authorities.
 func (a *App) ClientTLS() (*tls.Config, error) {
-	secure, err := a.tlsFiles(nil)
+	secure, err := a.tlsFiles(&reread.Set{Now: a.Now})
 	if err != nil {
 		return nil, err
 	}

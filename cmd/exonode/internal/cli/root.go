@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
 	"github.com/exonode/exonode/internal/network/proxyflag"
 	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/node"
 )
 
 // App is one run of the program: its streams, and the flags that every command
@@ -26,6 +27,8 @@ type App struct {
 	// Version and Build name the release and the commit of the program.
 	Version, Build string
 	Groups         []Group
+	// NewNode, if not nil, replaces node.New in serve. A test uses it to set the node's clock.
+	NewNode func(node.Config) (*node.Node, error)
 
 	// The shared flags set these fields.
 	ConfigFile string
@@ -55,6 +58,9 @@ type App struct {
 	// beside has the places of nodes in which the command may write.
 	beside []nodeuser.Place
 }
+
+// Now returns the time by which certificates, tokens and backups age. A test replaces it through Files.Now.
+func (a *App) Now() time.Time { return a.Files.Time() }
 
 // Group is a section of `exonode help commands`.
 type Group struct {

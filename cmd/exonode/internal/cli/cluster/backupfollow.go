@@ -47,7 +47,7 @@ and the status then say so.`,
   exonode backup follow s3://acme-backups/exonode --recipient "$(cat backup.pub)" --keep 30d`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			f := new(backups.Follower)
+			f := &backups.Follower{Now: a.Now}
 			f.Every, err = policyfile.ParseDuration(every)
 			if err != nil || f.Every < time.Second || f.Every > 24*time.Hour {
 				return cli.Usagef("--every is %q: want 1s to 24h, such as 10s or 5m", every)

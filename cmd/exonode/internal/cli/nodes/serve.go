@@ -144,7 +144,7 @@ docs/run/deploy.md.`,
 			}
 			defer stopTracing()
 			cfg.API.Tracer = tracer
-			n, err := boot(ctx, cfg)
+			n, err := boot(ctx, a, cfg)
 			if err != nil {
 				return stored(err)
 			}
@@ -321,14 +321,18 @@ func hasAny(err error, of ...error) bool {
 }
 
 // boot opens a node. A signal ends it at any point, like a crash, from which a node can always restart.
-func boot(ctx context.Context, cfg node.Config) (*node.Node, error) {
+func boot(ctx context.Context, a *cli.App, cfg node.Config) (*node.Node, error) {
+	open := node.New
+	if a.NewNode != nil {
+		open = a.NewNode
+	}
 	type outcome struct {
 		n   *node.Node
 		err error
 	}
 	done := make(chan outcome, 1)
 	go func() { // ends with the process if nobody waits for it
-		n, err := node.New(cfg)
+		n, err := open(cfg)
 		done <- outcome{n, err}
 	}()
 	select {
