@@ -149,11 +149,8 @@ func (s *State) checkSweepSize() error {
 
 // full reports whether the sweeps in the state have outgrown their limits.
 func (r *retention) full() bool {
-	open := 0
-	for _, sweep := range r.expiry.Sweeps() {
-		open += len(sweep.Open)
-	}
-	return open > maxKeptOpen || len(codec.Encode(nil, codec.Compact, r.code)) > maxKeptBytes
+	open, size := r.kept()
+	return open > maxKeptOpen || size > maxKeptBytes
 }
 
 // codeHeldLists codes the list of each hold, which is empty for a hold with filters.

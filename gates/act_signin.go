@@ -27,6 +27,12 @@ type session struct {
 	teams []string // sorted
 }
 
+// sessionName is the name of a session's token.
+const sessionName = "sign-in"
+
+// IsSession reports whether a token comes from a sign-in. Only those, and the tokens of a genesis or a recovery, have no issuer.
+func (t *Token) IsSession() bool { return t.By == "" && t.Sequence != 0 && t.Name == sessionName }
+
 // Limits on sessions. If a principal reaches its own limit, its oldest session ends.
 const (
 	// MaxSessions leaves room for the tokens that operators issue.
@@ -40,7 +46,7 @@ const (
 // that the policy allows the result.
 func foldSignIn(s *State, f *Fact) error {
 	x := session{token: f.Text("token_id"), item: f.Hex32("item"), teams: fields.Texts[string](f.Reader, "teams")}
-	t := Token{ID: x.token, Principal: f.Text("principal"), Name: "sign-in", Hash: f.Hex32("token_hash"), Expires: f.expiry(), Sequence: f.Sequence}
+	t := Token{ID: x.token, Principal: f.Text("principal"), Name: sessionName, Hash: f.Hex32("token_hash"), Expires: f.expiry(), Sequence: f.Sequence}
 	issuer := f.Text("issuer")
 	subject := f.Text("subject")
 	if err := cmp.Or(f.Err, f.checkSubject(s)); err != nil {

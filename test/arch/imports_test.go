@@ -75,7 +75,7 @@ var may = map[string][]string{
 	// A node, and its parts
 	"node/single": {"node"},
 	"node": {
-		"node/acts", "node/clocks", "node/forward", "node/rotation", "node/tallies", "node/tokenuse", "node/internal/backedup",
+		"node/acts", "node/clocks", "node/forward", "node/rotation", "node/tallies", "node/tokenuse", "node/internal/backedup", "node/internal/expired",
 		"node/internal/access", "node/internal/journal", "node/internal/purge", "internal/cluster/copies",
 		"discovery", "internal/logtail", "api/health",
 	},
@@ -102,6 +102,7 @@ var may = map[string][]string{
 	"node/signing":              {"chain", "internal/durable"},
 	"node/tallies":              {"internal/nodeapi", "internal/helpers/wait"},
 	"node/internal/backedup":    {"node/shared", "internal/nodeapi"},
+	"node/internal/expired":     {"node/shared", "gates"},
 	"node/tokenuse":             {"node/shared", "internal/nodeapi"},
 	"node/webhook":              {"catalog", "node/shared", "chain", "internal/helpers/backoff", "internal/network/httpanswer", "internal/network/outbound", "internal/reread", "internal/wording"},
 	"server":                    {"api/health", "internal/records/erasures", "internal/records/calls", "internal/proofs/extract", "internal/records/forecast", "internal/intake", "internal/storage/losses", "internal/nodeapi", "internal/network/conns", "internal/network/framed", "internal/network/httpgzip", "internal/helpers/latency", "internal/helpers/logdedup", "internal/search/spelling", "internal/wording"},
@@ -109,7 +110,9 @@ var may = map[string][]string{
 	"internal/storage/losses":   {"internal/storage/lastcopy"},
 	"internal/records/erasures": {"api", "internal/records/about", "internal/search/spelling"},
 	"internal/records/calls":    {"api", "fsm"},
-	"internal/nodeapi":          {"api", "fsm", "internal/seek"},
+	"internal/nodeapi":          {"api", "fsm", "internal/seek", "internal/runout", "internal/undelivered"},
+	"internal/runout":           {"gates", "internal/wording", "internal/storage/diskspace"},
+	"internal/undelivered":      {"api", "node/shared"},
 	"internal/proofs/verifier":  {"api", "fsm", "internal/proofs/extract", "internal/files/outfile"},
 	"fsm":                       {"internal/records/holds", "internal/helpers/backoff"},
 	"internal/records/holds":    {"gates"},
