@@ -34,6 +34,7 @@ type Set struct {
 	checks []func(ctx context.Context, asked bool)
 	files  []loaded
 	flags  []flagged
+	dates  []func() []Dated
 	// warned has the content that caused the last warning, by Source.What.
 	warned map[string]digest
 }

@@ -7,7 +7,11 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/internal/network/certfile"
+	"github.com/exonode/exonode/internal/reread"
 )
+
+// Dates returns the certificates and authorities with which the node reaches the destination.
+func (d *Destination) Dates() []reread.Dated { return d.files.Dates() }
 
 // setsTLS reports whether there is a setting that only TLS uses.
 func (s *settings) setsTLS() bool {

@@ -63,6 +63,7 @@ func Load(set *reread.Set, cert, key, ca string) (*Pair, error) {
 	if err != nil {
 		return nil, err
 	}
+	set.AddDates(func() []reread.Dated { return ServerDates(file.Value(), cert, ca, set.Time()) })
 	return &Pair{file}, nil
 }
 
@@ -75,13 +76,24 @@ const (
 	knownAuthority         // one of the system's, or in the file
 )
 
-// trustIn judges a certificate. It reads the file of authorities anew, since they are often replaced together.
+// trustIn judges a certificate.
 func trustIn(c *tls.Certificate, ca string, now time.Time) trust {
+	if chainsOf(c, ca, now) != nil {
+		return knownAuthority
+	}
+	if c.Leaf.CheckSignature(c.Leaf.SignatureAlgorithm, c.Leaf.RawTBSCertificate, c.Leaf.Signature) == nil {
+		return selfSigned
+	}
+	return unknownAuthority
+}
+
+// chainsOf returns the valid chains from a certificate to an authority of the system, or in the file ca. It reads that file
+// anew, since the two are often replaced together.
+func chainsOf(c *tls.Certificate, ca string, now time.Time) (all [][]*x509.Certificate) {
+	sent := presented(c)
 	intermediates := x509.NewCertPool()
-	for _, der := range c.Certificate[1:] {
-		if cert, err := x509.ParseCertificate(der); err == nil {
-			intermediates.AddCert(cert)
-		}
+	for _, cert := range sent[1:] {
+		intermediates.AddCert(cert)
 	}
 	pools := []*x509.CertPool{nil} // the system's
 	if info, err := os.Stat(ca); err == nil && info.Mode().IsRegular() {
@@ -90,14 +102,10 @@ func trustIn(c *tls.Certificate, ca string, now time.Time) trust {
 		}
 	}
 	for _, roots := range pools {
-		if _, err := c.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, CurrentTime: now}); err == nil {
-			return knownAuthority
-		}
+		chains, _ := sent[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, CurrentTime: now}) // or else there are none
+		all = append(all, chains...)
 	}
-	if c.Leaf.CheckSignature(c.Leaf.SignatureAlgorithm, c.Leaf.RawTBSCertificate, c.Leaf.Signature) == nil {
-		return selfSigned
-	}
-	return unknownAuthority
+	return all
 }
 
 // names returns the host names and addresses of a certificate.

@@ -46,6 +46,7 @@ func (c *Client) LoadPair(set *reread.Set, cert, key string) error {
 		return err
 	}
 	c.pair = loaded
+	set.AddDates(func() []reread.Dated { return clientDates(loaded.Value(), cert) })
 	return nil
 }
 
@@ -56,6 +57,7 @@ func (c *Client) LoadAuthorities(set *reread.Set, path string) error {
 		return err
 	}
 	c.roots = loaded
+	set.AddDates(func() []reread.Dated { return authorityDates(path) })
 	c.now = set.Time
 	return nil
 }
