@@ -48,6 +48,14 @@ const WorkspaceRate Reason = "workspace_rate"
 // their workspace's rate. Otherwise it refuses the whole batch, or slows the stream down.
 const PartialHeader = "Exonode-Partial"
 
+// HandlesHeader lists error codes, separated by commas, after which a sender records an event in another form. Nodes
+// don't report those refusals as undelivered events.
+const HandlesHeader = "Exonode-Handles"
+
+// WarningHeader has a sentence for people, in the response to a change that leaves too few people for some duty, now or
+// once their tokens expire. It may occur several times.
+const WarningHeader = "Exonode-Warning"
+
 // NotUTF8 is a reason of Malformed: convert the text to UTF-8.
 const NotUTF8 Reason = "not_utf8"
 

@@ -2,6 +2,9 @@ package client
 
 import (
 	"context"
+	"crypto/sha256"
+	"crypto/x509"
+	"fmt"
 	"time"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -50,6 +53,11 @@ type Token struct {
 	// [Reader.PrincipalsWithUse] sets them.
 	LastUsed         time.Time `json:"last_used,omitzero"`
 	UseUnknownBefore time.Time `json:"use_unknown_before,omitzero"`
+	// CertificateExpires is the end of the certificate that was last seen with this key, or zero. Only
+	// [Reader.PrincipalsWithUse] sets it.
+	CertificateExpires time.Time `json:"certificate_expires,omitzero"`
+	// Expired is set if the token or that certificate has expired by the cluster's clock. Nodes up to 0.4.0 never set it.
+	Expired bool `json:"expired,omitempty"`
 }
 
 // Suspension suspends a principal's grants. Scope is such as "workspace=prod gate=tool.execute"; an
@@ -99,13 +107,21 @@ func principal(p *exonodev1.Principal) Principal {
 		out.Keys = append(out.Keys, Key{ID: k.GetId(), Public: k.GetPublicKey(), Revoked: k.GetRevoked(), Sequence: k.GetSequence()})
 	}
 	for _, t := range p.GetTokens() {
-		out.Tokens = append(out.Tokens, Token{
-			ID: t.GetId(), Name: t.GetName(), Expires: unix(t.GetExpiresUnixNano()), Sequence: t.GetSequence(), By: t.GetIssuedBy(),
-			LastUsed: unix(t.GetLastUsedUnixNano()), UseUnknownBefore: unix(t.GetUseUnknownBeforeUnixNano()),
-		})
+		out.Tokens = append(out.Tokens, token(t))
 	}
 	for _, x := range p.GetSuspensions() {
 		out.Suspensions = append(out.Suspensions, Suspension{Scope: x.GetScope(), Rule: x.GetRule(), Until: unix(x.GetUntilUnixNano()), Sequence: x.GetSequence()})
+	}
+	return out
+}
+
+func token(t *exonodev1.Token) Token {
+	out := Token{
+		ID: t.GetId(), Name: t.GetName(), Expires: unix(t.GetExpiresUnixNano()), Sequence: t.GetSequence(), By: t.GetIssuedBy(),
+		LastUsed: unix(t.GetLastUsedUnixNano()), UseUnknownBefore: unix(t.GetUseUnknownBeforeUnixNano()), Expired: t.GetExpired(),
+	}
+	if seconds := t.GetCertificateExpiresUnix(); seconds != 0 {
+		out.CertificateExpires = time.Unix(seconds, 0).UTC()
 	}
 	return out
 }
@@ -147,6 +163,15 @@ type NewToken struct {
 	Hash                [32]byte // see docs/FORMAT.md; for client certificates, too
 	// TTL is rounded down to whole seconds. 0 means that the token never expires.
 	TTL time.Duration
+}
+
+// RegisterCertificate registers the key of a client certificate as a principal's token, and returns the sequence of the entry.
+// A renewed certificate with the same key needs no new registration. ttl is as in NewToken.
+func (c *Client) RegisterCertificate(ctx context.Context, principal, name string, cert *x509.Certificate, ttl time.Duration) (uint64, error) {
+	hash := sha256.Sum256(cert.RawSubjectPublicKeyInfo) // see docs/FORMAT.md
+	return sequenceOf(invoke(ctx, c.Reader, once, (*services).IssueToken, &exonodev1.IssueTokenRequest{
+		Principal: principal, Name: name, TokenId: fmt.Sprintf("cert%x", hash[:8]), TokenHash: hash[:], TtlSeconds: int64(ttl / time.Second), Certificate: cert.Raw,
+	}))
 }
 
 // IssueToken registers a token, so that the cluster accepts it.

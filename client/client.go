@@ -130,6 +130,9 @@ func (c *Client) authorizeRequest(r *http.Request) error {
 	if r.Context().Value(sharedLaneKey{}) != nil {
 		r.Header.Set(api.PartialHeader, "true")
 	}
+	for _, code := range c.cfg.Handles {
+		r.Header.Add(api.HandlesHeader, string(code))
+	}
 	var token string
 	if c.cfg.Token != nil {
 		var err error
@@ -161,5 +164,11 @@ func (a authorized) Do(r *http.Request) (*http.Response, error) {
 		return nil, connect.NewError(connect.CodeUnauthenticated, err)
 	}
 	//exonode:exempt it only carries RPCs, and the cluster records what they change
-	return a.http.Do(r)
+	res, err := a.http.Do(r)
+	if err == nil && a.c.cfg.OnWarning != nil {
+		for _, text := range res.Header.Values(api.WarningHeader) {
+			a.c.cfg.OnWarning(text)
+		}
+	}
+	return res, err
 }

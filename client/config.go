@@ -80,6 +80,12 @@ type Config struct {
 	// minute for each history. It must be safe for concurrent use, and must neither block nor wait for this client.
 	// If it is nil, the client writes a warning to Logger, or to standard error if that is nil too.
 	OnHistoryChange func(HistoryChange)
+	// OnWarning, if not nil, is called if a change has left too few people for some duty, now or once their tokens expire.
+	// The text is for people. The function must be safe for concurrent use.
+	OnWarning func(text string)
+	// Handles lists the errors after which this program records an event in another form, such as api.Conflict if it
+	// then chooses another ID. The cluster's status doesn't report those refusals as lost events.
+	Handles []api.Code
 	// Observer is called for events on the streams. Its fields may be nil.
 	Observer Observer
 	// Rand generates ids and the jitter of retries. If it is nil, the client uses the runtime's

@@ -49,6 +49,8 @@ type Request struct {
 	// Teams are the approvals that the policy's protect list still requires. One approval can count
 	// for several.
 	Teams []TeamNeed `json:"teams,omitempty"`
+	// Stuck is set if too few people can give the missing approvals at the moment, as after a departure.
+	Stuck bool `json:"stuck,omitempty"`
 	// Facts are the payload's fields that the policy read, as JSON texts. Unknown ones are "".
 	Facts map[string]string `json:"facts,omitempty"`
 	// Summary is the command, or the amount and other fields, if the caller may see the event. A long one is
@@ -92,7 +94,7 @@ func requestFrom(p *exonodev1.Request) Request {
 		Kind: p.GetKind(), Subject: p.GetSubject(), Digest: p.GetDigest(), Gate: p.GetGate(), Actor: p.GetActor(), OnBehalfOf: p.GetOnBehalfOf(),
 		Opened: unix(p.GetOpenedUnixNano()), Expires: unix(p.GetExpiresUnixNano()), Commits: unix(p.GetCommitsUnixNano()),
 		Missing: int(p.GetMissing()), MissingBranches: p.GetMissingBranches(), Roles: p.GetRoles(), Facts: p.GetFacts(),
-		Summary: p.GetSummary(),
+		Summary: p.GetSummary(), Stuck: p.GetStuck(),
 	}
 	for _, t := range p.GetTeams() {
 		r.Teams = append(r.Teams, TeamNeed{Teams: t.GetTeams(), Missing: int(t.GetMissing()), Who: t.GetWho(), SignsIn: t.GetSignsIn()})

@@ -1,14 +1,9 @@
 package node
 
-import (
-	"time"
+import "github.com/exonode/exonode/node/internal/access"
 
-	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/node/internal/access"
-)
-
-// newAccess connects package access to the node. used notes each use of a valid token.
-func newAccess(s *storage, used func(gates.Token, time.Time)) *access.Access {
+// newAccess connects package access to the node.
+func newAccess(s *storage, tokens *tokens) *access.Access {
 	return access.New(access.Config{
 		Open:      len(s.cfg.Cluster.Genesis.Grants) == 0,
 		Anonymous: s.cfg.API.Anonymous,
@@ -16,7 +11,7 @@ func newAccess(s *storage, used func(gates.Token, time.Time)) *access.Access {
 		Waiting:   func() string { return s.waiting.Load().(string) },
 		Now:       s.clock.Now,
 		Record:    s.journal.Write,
-		Used:      used,
+		Tokens:    tokens,
 		Log:       s.log,
 	})
 }

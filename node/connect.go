@@ -19,7 +19,6 @@ import (
 	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tallies"
-	"github.com/exonode/exonode/node/tokenuse"
 	"github.com/exonode/exonode/node/webhook"
 	"github.com/exonode/exonode/server"
 )
@@ -47,9 +46,8 @@ func (n *Node) connect() (err error) {
 	n.clocks = clocks.New(clocks.Config{
 		Now: n.faults.Now, Voters: members.OtherVoters, Ask: n.net.askClock, Log: n.log, Trusting: n.cfg.Platform.Without.Clocks,
 	})
-	tokenUse := sharing(n.net, "tokens", datadir.TokensFile, func(r tokenuse.Record) tokenuse.Record { return n.tokens.Add(r) })
-	n.tokens = tokenuse.Open(tokenUse, &tokenChain{store: store})
-	n.access = newAccess(store, n.tokens.Note)
+	n.tokens = openTokens(n.net, store)
+	n.access = newAccess(store, n.tokens)
 	n.pipeline = pipeline.New(pipeline.Config{
 		NodeID:   n.id,
 		Log:      host,
@@ -119,8 +117,17 @@ func (n *Node) connect() (err error) {
 	if err := n.net.openMembership(); err != nil {
 		return err
 	}
+	n.upkeep = (&upkeep{
+		process:     p,
+		store:       store,
+		members:     members,
+		net:         n.net,
+		pipeline:    n.pipeline,
+		tokens:      n.tokens,
+		checkpoints: checkpoints,
+	}).init()
 	progress := sharing(n.net, "webhook", datadir.WebhookFile, func(p webhook.Progress) webhook.Progress { return n.webhook.Add(p) })
-	n.webhook = webhook.Open(progress, webhookDocket{n.reader, store, n.Acts, n.consoleURL}, n.cfg.Webhook)
+	n.webhook = webhook.Open(progress, webhookDocket{n.reader, store, n.Acts, n.consoleURL, n.upkeep}, n.cfg.Webhook)
 	n.openForwarder()
 	n.leadership = &leadership{
 		process:     p,
@@ -148,7 +155,8 @@ func (n *Node) connect() (err error) {
 		reader:      n.reader,
 		pipeline:    n.pipeline,
 		access:      n.access,
-		tokens:      n.tokens,
+		tokens:      n.tokens.use,
+		upkeep:      n.upkeep,
 		forwarder:   n.forwarder,
 		clocks:      n.clocks,
 		checkpoints: checkpoints,

@@ -48,7 +48,7 @@ func (n *Node) newMetrics(registry *prometheus.Registry) *metrics {
 	}
 	registry.MustRegister(
 		m.snapshots, m.snapshotBytes, m.commits, m.syncs, m.leaderChanges, &vitals{process: n.process, host: n.host, store: n.store}, shadowRules{n.pipeline.Shadows}, n.forwarder,
-		n.condition, crashCounts{n.net}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+		n.condition, crashCounts{n.net}, n.upkeep.metrics, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 	stats := n.pipeline.Stats()
 	for _, c := range []struct {

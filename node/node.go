@@ -29,7 +29,6 @@ import (
 	"github.com/exonode/exonode/node/internal/reads"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tallies"
-	"github.com/exonode/exonode/node/tokenuse"
 	"github.com/exonode/exonode/node/webhook"
 	"github.com/exonode/exonode/server"
 )
@@ -49,7 +48,7 @@ type Node struct {
 	purge      *purge.Purge
 	webhook    *webhook.Sender
 	forwarder  *forward.Forwarder
-	tokens     *tokenuse.Tracker
+	tokens     *tokens
 	tallies    *tallies.Prover
 	server     *server.Server
 
@@ -58,6 +57,7 @@ type Node struct {
 	*acts.Acts
 	*operator
 	*notary
+	*upkeep
 }
 
 // reader lets Node embed a Reader without exporting the field.
@@ -83,7 +83,7 @@ func New(cfg Config) (*Node, error) {
 // open is one attempt of New. known is the damage that earlier attempts have met.
 func open(cfg Config, known []*damage.Error) (_ *Node, err error) {
 	n := &Node{process: &process{started: time.Now(), board: damage.NewBoard()}}
-	n.store = &storage{process: n.process, reconfigured: make(chan struct{}, 1)}
+	n.store = &storage{process: n.process, reconfigured: make(chan struct{}, 1), tokensChanged: make(chan struct{}, 1)}
 	if fatal := cfg.Fatal; fatal != nil { // nothing calls it before the directory is locked
 		cfg.Fatal = func(err error) { fatal(n.store.dir.Failed(err, n.phase.Load() == Stopping)) }
 	}
@@ -295,8 +295,11 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	run("purge", n.purge.Run)
 	run("access", n.access.Run)
 	if !n.access.Open() {
-		run("token use", n.tokens.Run)
+		run("token use", n.tokens.use.Run)
+		run("expired tokens", n.tokens.expired.Run)
+		run("dropped tokens", n.tokens.expired.Follow)
 	}
+	run("undelivered", n.upkeep.undelivered.Run)
 	run("backups", n.operator.backups.Run)
 	if n.cfg.Webhook != nil {
 		run("webhook", n.webhook.Run)
@@ -324,7 +327,7 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	run("repairs", n.store.recordRepairs)
 	run("emptied files", n.store.findEmptiedFiles)
 	run("hashed IDs", n.store.warnOfHashedIDs)
-	n.tokens.Begin(time.Since(n.started))
+	n.tokens.use.Begin(time.Since(n.started))
 	n.enter(Ready)
 	head := n.store.head()
 	return n.journal.Record("ready", "", catalog.BootReady{
@@ -339,7 +342,7 @@ func (n *Node) Submit(ctx context.Context, caller nodeapi.Caller, events []chain
 
 // TokenUse implements nodeapi.Tokens.
 func (n *Node) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, error) {
-	return n.tokens.TokenUse(ctx)
+	return n.tokens.use.TokenUse(ctx)
 }
 
 // APIAddr returns the address where clients reach this node, as host:port.

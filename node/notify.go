@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/internal/runout"
 	"github.com/exonode/exonode/internal/wording"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/internal/reads"
@@ -30,6 +31,7 @@ type webhookDocket struct {
 	storage *storage
 	acts    *acts.Acts
 	console func() string
+	upkeep  *upkeep
 }
 
 // consoleURL returns the address of the console for links.
@@ -123,7 +125,7 @@ func (d webhookDocket) Describe(ctx context.Context, request uint64) (r webhook.
 		}
 	}
 	if pending, ok := view.Gates().Request(request); ok {
-		describeNeeds(&r, view.Gates(), &pending)
+		describeNeeds(&r, view.Gates(), &pending, d.upkeep.Roster(view.Gates()))
 		return r, nil
 	}
 	err = d.describeEnd(ctx, &r, chain.Key{Workspace: asked.Workspace, Source: asked.Source, ID: asked.ID})
@@ -131,8 +133,9 @@ func (d webhookDocket) Describe(ctx context.Context, request uint64) (r webhook.
 }
 
 // describeNeeds adds what a pending request lacks, and who can approve it.
-func describeNeeds(r *webhook.Request, state gates.State, pending *gates.Request) {
+func describeNeeds(r *webhook.Request, state gates.State, pending *gates.Request, roster runout.Roster) {
 	p := server.RequestToProto(state, pending)
+	nodeapi.NarrowRequest(p, state, pending, roster)
 	r.Facts = p.GetFacts()
 	if p.GetState() != "open" {
 		return
@@ -140,9 +143,9 @@ func describeNeeds(r *webhook.Request, state gates.State, pending *gates.Request
 	for _, t := range p.GetTeams() {
 		r.Teams = append(r.Teams, wording.Team{Teams: t.GetTeams(), Missing: int(t.GetMissing()), Who: t.GetWho(), SignsIn: t.GetSignsIn()})
 	}
-	r.Lacks = wording.Needs{Missing: int(p.GetMissing()), Roles: p.GetRoles(), Branches: p.GetMissingBranches(), Teams: r.Teams}.String()
+	r.Lacks = wording.Needs{Missing: int(p.GetMissing()), Roles: p.GetRoles(), Branches: p.GetMissingBranches(), Teams: r.Teams, Stuck: p.GetStuck()}.String()
 	r.Reasons = reasons(state, pending)
-	r.Approvers = approvers(state, pending)
+	r.Approvers = roster.Able(pending, approvers(state, pending))
 	first := ""
 	if len(r.Approvers) > 0 {
 		first = r.Approvers[0]

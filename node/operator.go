@@ -41,6 +41,7 @@ type operator struct {
 	pipeline    *pipeline.Pipeline
 	access      *access.Access
 	tokens      *tokenuse.Tracker
+	upkeep      *upkeep
 	condition   *condition
 	webhook     *webhook.Sender
 	forwarder   *forward.Forwarder

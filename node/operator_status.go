@@ -146,6 +146,12 @@ func (n *network) describe(m *nodeapi.Member) {
 
 // AskMembers implements nodeapi.Operator.
 func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
+	o.askMembers(ctx, status)
+	status.Upkeep = o.upkeep.lists(ctx)
+}
+
+// askMembers takes at most askFor.
+func (o *operator) askMembers(ctx context.Context, status *nodeapi.Status) {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -161,6 +167,7 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 		o.backups.Sync(ctx) // this node may have been away
 		o.addBackupsTo(status)
 	})
+	wg.Go(func() { o.upkeep.sync(ctx) })
 	var lags map[string]api.StandbyLag
 	var crashes map[string]uint64
 	wg.Go(func() { crashes, _ = o.store.crashes(ctx) }) // the status does without entries that it can't read

@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/cluster/rafthost"
 	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/storage/datadir"
@@ -37,6 +38,9 @@ type storage struct {
 	configIndex  uint64
 	recorded     []fsm.Node
 	reconfigured chan struct{}
+	// tokens are those of the last applied state. Only raft's goroutine uses them. tokensChanged signals a change.
+	tokens        []gates.Token
+	tokensChanged chan struct{}
 	// marked is the rules version that keepOlderOut last saw. After the start, only raft's goroutine uses it.
 	marked uint64
 	// lossCheck is the newest result of checkLosses, or nil.
@@ -161,10 +165,14 @@ func (s *storage) applied(v *fsm.View) {
 	}
 	s.configIndex = index
 	s.recorded = nodes
+	if tokens := v.Gates().Tokens(); !sameSlice(s.tokens, tokens) {
+		s.tokens = tokens
+		wait.Wake(s.tokensChanged, struct{}{})
+	}
 }
 
 // sameSlice reports whether two slices have the same length, and begin at the same element.
-func sameSlice(a, b []fsm.Node) bool {
+func sameSlice[T any](a, b []T) bool {
 	if len(a) != len(b) {
 		return false
 	}

@@ -272,10 +272,12 @@ func (s *Server) authorized(r *http.Request, n need, known bool) (context.Contex
 // result of identifying the caller.
 func (s *Server) admit(r *http.Request, caller Caller, err error, n need, known bool) error {
 	access := s.cfg.Access
+	unidentified := err
 	unknown := err != nil
 	if !unknown && !access.Open() {
 		err = permitted(access.Rights(), caller.Principal, n, known)
 	}
+	s.noteAdmission(r, caller, unidentified, err)
 	if err != nil && !access.Open() {
 		host, _, _ := net.SplitHostPort(r.RemoteAddr)
 		err = access.Refused(caller, host, err)

@@ -1,11 +1,14 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/hex"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -13,6 +16,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // WhoAmI implements exonodev1connect.AccessServiceHandler.
@@ -20,6 +24,7 @@ func (s *service) WhoAmI(ctx context.Context, _ *exonodev1.WhoAmIRequest) (*exon
 	head, err := s.node.Head(ctx)
 	name := callerOf(ctx).Principal
 	me := cmp.Or(principals(s.node.View().Gates())[name], &exonodev1.Principal{Name: name})
+	markExpired(me, s.node.Now())
 	return &exonodev1.WhoAmIResponse{Principal: me, Open: s.node.access.Open(), ChainId: head.Chain.String(), Limited: s.node.limited(ctx)}, err
 }
 
@@ -47,7 +52,15 @@ func (s *service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincip
 			for _, t := range p.GetTokens() {
 				t.LastUsedUnixNano = use[t.GetId()].Last
 				t.UseUnknownBeforeUnixNano = use[t.GetId()].UnknownBefore
+				if expires := use[t.GetId()].CertificateExpires; !expires.IsZero() {
+					t.CertificateExpiresUnix = expires.Unix()
+				}
 			}
+		}
+	}
+	if req.At == nil {
+		for _, p := range all {
+			markExpired(p, s.node.Now())
 		}
 	}
 	limited := s.node.limited(ctx)
@@ -56,6 +69,15 @@ func (s *service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincip
 	}
 	byName := func(a, b *exonodev1.Principal) int { return cmp.Compare(a.GetName(), b.GetName()) }
 	return &exonodev1.ListPrincipalsResponse{Principals: slices.SortedFunc(maps.Values(all), byName), Partial: limited}, nil
+}
+
+// markExpired marks the tokens of a principal that have expired at a time.
+func markExpired(p *exonodev1.Principal, now time.Time) {
+	for _, t := range p.GetTokens() {
+		tokenExpired := t.GetExpiresUnixNano() != 0 && t.GetExpiresUnixNano() <= now.UnixNano()
+		certificateExpired := t.GetCertificateExpiresUnix() != 0 && now.After(time.Unix(t.GetCertificateExpiresUnix(), 0))
+		t.Expired = tokenExpired || certificateExpired
+	}
 }
 
 // principals returns, by name, everyone whom the state mentions in a grant, team, key, token or suspension.
@@ -122,15 +144,44 @@ func (s *service) IssueToken(ctx context.Context, req *exonodev1.IssueTokenReque
 	if req.GetTtlSeconds() < 0 {
 		return nil, &api.Error{Code: api.BadField, Field: "ttl_seconds", Message: "ttl_seconds is negative", Hint: "use 0 for a token that does not expire"}
 	}
+	cert, err := certificateOf(req)
+	if err != nil {
+		return nil, err
+	}
 	seq, err := s.seal(ctx, catalog.AuthTokenIssue{
 		TokenID: req.GetTokenId(), CredentialName: req.GetName(), AgentID: req.GetPrincipal(), TTLSecs: req.GetTtlSeconds(),
 		TokenHash: hex.EncodeToString(req.GetTokenHash()),
 	})
+	registers := cert != nil && (err == nil || api.CodeOf(err) == api.Escalated)
+	if upkeep, ok := s.cfg.Node.(nodeapi.Upkeeper); ok && registers {
+		upkeep.NoteCertificate(cert)
+	}
 	return &exonodev1.IssueTokenResponse{Sequence: seq}, err
+}
+
+// certificateOf returns the certificate that a request registers, or nil if it has none.
+func certificateOf(req *exonodev1.IssueTokenRequest) (*x509.Certificate, error) {
+	if len(req.GetCertificate()) == 0 {
+		return nil, nil
+	}
+	cert := Secret(req.GetCertificate()).Certificate()
+	if cert == nil {
+		return nil, &api.Error{Code: api.BadField, Field: "certificate", Message: "certificate is not an X.509 certificate", Hint: "send it in DER form"}
+	}
+	id, hash := gates.CertificateToken(cert.RawSubjectPublicKeyInfo)
+	if id != req.GetTokenId() || !bytes.Equal(hash[:], req.GetTokenHash()) {
+		return nil, &api.Error{Code: api.BadField, Field: "certificate", Message: "token_id and token_hash don't belong to the certificate's key", Hint: "see docs/FORMAT.md"}
+	}
+	return cert, nil
 }
 
 // RevokeToken implements exonodev1connect.AccessServiceHandler.
 func (s *service) RevokeToken(ctx context.Context, req *exonodev1.RevokeTokenRequest) (*exonodev1.RevokeTokenResponse, error) {
+	if upkeep, ok := s.cfg.Node.(nodeapi.Upkeeper); ok {
+		if seq, err := upkeep.RevokeExpired(ctx, callerOf(ctx), req.GetTokenId()); seq != 0 || err != nil {
+			return &exonodev1.RevokeTokenResponse{Sequence: seq}, err
+		}
+	}
 	seq, err := s.seal(ctx, catalog.AuthTokenRevoke{TokenID: req.GetTokenId()})
 	return &exonodev1.RevokeTokenResponse{Sequence: seq}, err
 }

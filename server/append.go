@@ -21,6 +21,8 @@ type submission struct {
 	events  []chain.Event
 	pending Pending // nil unless the node has events
 	weight  int64
+	// about describes all events, for the count of refusals.
+	about subjects
 }
 
 // newSubmission converts the events of a message. An event that can't be converted gets its error in its Ack, like events
@@ -32,6 +34,7 @@ func newSubmission(list []*exonodev1.Event) submission {
 		if err := api.FillEvent(&s.events[i], list[i]); err != nil {
 			invalid[i] = err
 		}
+		s.about.add(i, &s.events[i])
 	}
 	s.refuse(invalid)
 	return s
@@ -129,10 +132,12 @@ func (s *service) results(ctx context.Context, sub submission) ([]Ack, error) {
 		return nil, err
 	}
 	if err := sub.submit(ctx, s.node, lineAfter(nodeapi.Line{}, sub.events)); err != nil {
+		noteFullQueue(ctx, err, sub.events)
 		return nil, err
 	}
 	acks, err := sub.wait(ctx)
 	s.metrics.acks(acks)
+	consignmentOf(ctx).answered(acks, sub.about)
 	return acks, err
 }
 
@@ -140,6 +145,7 @@ func (s *service) results(ctx context.Context, sub submission) ([]Ack, error) {
 func (s *service) Append(ctx context.Context, req *exonodev1.AppendRequest) (*exonodev1.AppendResponse, error) {
 	sub := newSubmission([]*exonodev1.Event{req.GetEvent()})
 	if err := sub.refused[0]; err != nil {
+		consignmentOf(ctx).answered([]Ack{{Err: err}}, sub.about)
 		return nil, err
 	}
 	acks, err := s.results(ctx, sub)

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/undelivered"
 )
 
 const (
@@ -168,7 +169,10 @@ func (a *appendStream) keepRate(ctx context.Context, s *submission) error {
 	if takesPartial(ctx) {
 		return s.admit(ctx, a.rates)
 	}
-	return a.rates.pace(ctx, s.events, a.sleep)
+	return a.rates.pace(ctx, s.events, func(ctx context.Context, d time.Duration) error {
+		consignmentOf(ctx).slowed(undelivered.WorkspaceRate, s.events)
+		return a.sleep(ctx, d)
+	})
 }
 
 // moveTo changes the stream's line. Lines overtake each other, so it first waits for the results of all earlier events.
@@ -213,6 +217,7 @@ func (a *appendStream) wait(ctx context.Context) error {
 			acks = slices.Repeat([]Ack{{Err: err}}, s.count)
 		}
 		a.metrics.acks(acks)
+		consignmentOf(ctx).answered(acks, s.about)
 		a.window.Release(s.weight)
 		select {
 		case a.acks <- acks:

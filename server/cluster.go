@@ -42,6 +42,9 @@ func (s *service) status(ctx context.Context, ask bool) (Status, error) {
 		hidden := func(w nodeapi.WorkspaceLoad) bool { return !v.covers(chain.Filter{Workspace: w.Workspace}) }
 		status.Busiest = slices.DeleteFunc(status.Busiest, hidden)
 	}
+	if status.Upkeep != nil && !s.node.seesPeople(ctx) {
+		status.Upkeep = status.Upkeep.Nameless()
+	}
 	if s.node.limited(ctx) {
 		status = nodeapi.ForFailover(status)
 	}

@@ -35,7 +35,10 @@ func (s *service) requestFor(ctx context.Context, state gates.State, r *gates.Re
 	if out.GetState() != "open" {
 		return out
 	}
-	needs := wording.Needs{Missing: int(out.GetMissing()), Roles: out.GetRoles(), Branches: out.GetMissingBranches()}
+	if roster, known := s.node.roster(state); known {
+		nodeapi.NarrowRequest(out, state, r, roster)
+	}
+	needs := wording.Needs{Missing: int(out.GetMissing()), Roles: out.GetRoles(), Branches: out.GetMissingBranches(), Stuck: out.GetStuck()}
 	for _, t := range out.GetTeams() {
 		needs.Teams = append(needs.Teams, wording.Team{Teams: t.GetTeams(), Missing: int(t.GetMissing()), Who: t.GetWho(), SignsIn: t.GetSignsIn()})
 	}
@@ -70,6 +73,9 @@ func (s *service) DescribeRequest(ctx context.Context, req *exonodev1.DescribeRe
 	}
 	if s.node.visibility(ctx).governs() {
 		out.Deciders = state.Deciders(&r)
+	}
+	if roster, known := s.node.roster(state); known {
+		out.Deciders = roster.Able(&r, out.Deciders)
 	}
 	if err := state.Awaits(&r, who); err != nil {
 		out.Refusal = err.Error()

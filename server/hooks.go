@@ -108,6 +108,7 @@ func (s *service) postHook(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	consignmentOf(r.Context()).throughHook(name)
 	caller, body, err := s.delivery(w, r, &hook)
 	if err != nil {
 		if api.CodeOf(err) == api.TooLarge {
@@ -243,6 +244,7 @@ func (s *service) delivery(w http.ResponseWriter, r *http.Request, hook *Hook) (
 	if err != nil {
 		return caller, nil, s.admit(r, Caller{Credential: "signature"}, err, submits, true)
 	}
+	consignmentOf(r.Context()).signedForHook()
 	_ = try(hook.Token, hook.Tokens, func(token Secret) error { // admit reports a missing role
 		if caller, err = access.Identify(token); err != nil || access.Open() {
 			return err

@@ -154,7 +154,13 @@ func (s *service) record(ctx context.Context, from *intake.Source, items []*inta
 			}
 		}
 	}
-	s.metrics.acks(acksOf(outcomes))
+	var about subjects
+	for i, it := range items {
+		about.add(i, &it.Event)
+	}
+	acks := acksOf(outcomes)
+	s.metrics.acks(acks)
+	consignmentOf(ctx).answered(acks, about)
 	return outcomes, nil
 }
 
@@ -250,7 +256,9 @@ func (s *service) submitAll(ctx context.Context, events []chain.Event) (acks []A
 		if api.CodeOf(err) == api.QueueFull && len(part) > 1 {
 			size = len(part) / 2
 			continue
-		} else if api.CodeOf(err) == api.QueueFull && len(acks) > 0 {
+		}
+		noteFullQueue(ctx, err, events)
+		if api.CodeOf(err) == api.QueueFull && len(acks) > 0 {
 			return nil, &api.Error{Code: api.QueueFull, Message: "the node's queue is full", Hint: "retry after the given delay, which adds only the missing records", RetryAfterMillis: api.AsError(err).RetryAfterMillis}
 		} else if err != nil {
 			return nil, err

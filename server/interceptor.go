@@ -18,6 +18,7 @@ type interceptor struct {
 	*Server
 	refused  *refusals
 	presence *presence
+	node     *guarded
 }
 
 // notActs lists the unary writes that don't use viaLeader. Events have their own limit, and the others need no leader.
@@ -44,8 +45,22 @@ func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			}
 			return res, checkNamesKnown(req.Header(), res.Any())
 		}
-		return viaLeader(ctx, i.presence, func(ctx context.Context) (connect.AnyResponse, error) { return next(ctx, req) })
+		return i.act(ctx, next, req)
 	}
+}
+
+// act serves a call that needs the leader. If that changes people or the policy, the response warns of the consequences.
+func (i *interceptor) act(ctx context.Context, next connect.UnaryFunc, req connect.AnyRequest) (connect.AnyResponse, error) {
+	call := func(ctx context.Context) (connect.AnyResponse, error) { return next(ctx, req) }
+	if need := needs[req.Spec().Procedure]; need.records || need.public {
+		return viaLeader(ctx, i.presence, call)
+	}
+	warn := i.node.watchingDuties(ctx)
+	res, err := viaLeader(ctx, i.presence, call)
+	if err == nil {
+		warn(res.Header())
+	}
+	return res, err
 }
 
 // finish recovers from a panic, counts the call, and converts its error to Connect's. It must be deferred.
@@ -55,6 +70,7 @@ func (s *Server) finish(ctx context.Context, procedure string, err *error) {
 	}
 	code := "ok"
 	if *err = interrupted(ctx, *err); *err != nil {
+		consignmentOf(ctx).failed(*err)
 		code = string(api.AsError(*err).Code)
 		*err = api.ToConnect(*err)
 	}

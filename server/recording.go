@@ -12,8 +12,8 @@ var errRehearsal = &api.Error{
 	Hint: "use the addresses of the real cluster; if this is the real one, restart its nodes without --rehearsal",
 }
 
-// recording applies two rules to the routes of mux that record applications' events: a rehearsal refuses them, and
-// their responses name the node's history.
+// recording applies three rules to the routes of mux that record applications' events: a rehearsal refuses them, their
+// responses name the node's history, and their refusals are counted.
 //
 // It must come before authorization. A rehearsal doesn't know the tokens that were issued after its backup, and a
 // client tries no other address once its token is refused.
@@ -30,6 +30,6 @@ func (s *Server) recording(mux *http.ServeMux, next http.Handler) http.Handler {
 		if history := s.cfg.History(); history != (api.History{}) {
 			w.Header().Set(api.HistoryHeader, history.Header())
 		}
-		next.ServeHTTP(w, r)
+		s.consigning(w, r, next)
 	})
 }

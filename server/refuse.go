@@ -40,6 +40,7 @@ func isRPC(path string) bool {
 // The path decides, because plain requests can have the content types of RPCs.
 func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 	err = interrupted(r.Context(), err)
+	consignmentOf(r.Context()).failed(err)
 	if r.URL.Path == otlp.Path {
 		otlp.WriteError(w, r, statusOf(w, err), api.AsError(err))
 		return

@@ -26,7 +26,8 @@ func (s *Server) routes() http.Handler {
 	refused := new(refusals)
 	received := newBodies()
 	present := &presence{node: s.cfg.Node, running: &s.readers, stopping: s.stopping}
-	interceptors := []connect.Interceptor{&interceptor{s, refused, present}}
+	node := &guarded{Node: s.cfg.Node, access: s.cfg.Access, tracer: s.cfg.Tracer, presence: present}
+	interceptors := []connect.Interceptor{&interceptor{s, refused, present, node}}
 	if s.cfg.Tracer != nil {
 		interceptors = append(interceptors, tracedRPCs(s.cfg.Tracer))
 	}
@@ -44,10 +45,9 @@ func (s *Server) routes() http.Handler {
 		}
 	}
 	options := upTo(s.cfg.MaxRequest)
-	rpc := &service{Server: s, node: &guarded{Node: s.cfg.Node, access: s.cfg.Access, tracer: s.cfg.Tracer}, watchers: newWatchers(s.cfg.Node, &s.readers)}
+	rpc := &service{Server: s, node: node, watchers: newWatchers(s.cfg.Node, &s.readers)}
 	rpc.bodies = received
 	rpc.rates = newRates(&s.cfg)
-	rpc.node.presence = present
 	rpc.checking = make(turn, 1)
 	rpc.trying = make(turn, 1)
 	rpc.counting = make(turn, 1)

@@ -110,6 +110,13 @@ const (
 	CodeTokensUnused   Code = "tokens_unused"
 )
 
+// Senders, and things that run out.
+const (
+	CodeEventsRefused Code = "events_refused"
+	CodeEventsSlowed  Code = "events_slowed"
+	CodeRunningOut    Code = "running_out"
+)
+
 // Only the alerts in deploy/monitoring have these codes, since they need a history of metrics.
 const (
 	CodeLeaderFlapping      Code = "leader_flapping"
@@ -140,6 +147,7 @@ func Codes() []Code {
 		CodeForwardFailing, CodeForwardLagging, CodeForwardTooLarge, CodeForwardSkipped, CodeForwardFraming, CodeForwardDiffers, CodeForwardUnknown,
 		CodeFileUnusable, CodeSourceUnreadable, CodeWebhookFailing,
 		CodeAddressSilent, CodeAPIUnreachable, CodeRehearsal, CodeClusterOpen, CodeTokensUnused,
+		CodeEventsRefused, CodeEventsSlowed, CodeRunningOut,
 		CodeLeaderFlapping, CodeSlowCommits, CodeSlowDisk, CodeLedgerReplaced, CodeChainShrunk,
 		CodeScrubOverdue, CodeCertificateExpiring, CodeMixedBuilds,
 	}

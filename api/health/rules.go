@@ -33,6 +33,8 @@ var rules = []func(*cluster) []Problem{
 	archives,
 	withoutArchive,
 	compression,
+	runningOut,
+	undelivered,
 	joining,
 	strangers,
 	unreachable,

@@ -44,10 +44,18 @@ type unreadable struct {
 	Pieces int `json:"pieces,omitempty"`
 }
 
+// ProbeCause is the cause of an event that only asks whether its ID is taken. No chain has it, so the event is always refused.
+const ProbeCause = 1 << 62
+
+// SpoiltCodes returns the codes of the errors that Spoilt accepts.
+func SpoiltCodes() []api.Code {
+	return []api.Code{api.Malformed, api.BadField, api.PayloadInvalid, api.TooLarge, api.EffectRange}
+}
+
 // Spoilt reports whether a refusal is about the form of a record. Other refusals are decisions of the
 // cluster, such as those of a scope, a gate or the catalog, which an unreadable entry must not bypass.
 func Spoilt(err error) bool {
-	return slices.Contains([]api.Code{api.Malformed, api.BadField, api.PayloadInvalid, api.TooLarge, api.EffectRange}, api.CodeOf(err))
+	return slices.Contains(SpoiltCodes(), api.CodeOf(err))
 }
 
 // Unreadable returns the events that record an item's bytes, with the reason why it has no event of its own.

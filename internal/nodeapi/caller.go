@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
+	"time"
 )
 
 // Caller is an authenticated caller.
@@ -53,5 +54,10 @@ type Tokens interface {
 	TokenUse(ctx context.Context) (map[string]TokenUse, error)
 }
 
-// TokenUse is a token's last use; see exonode.v1.Token. Times are in Unix nanoseconds, or 0.
-type TokenUse struct{ Last, UnknownBefore int64 }
+// TokenUse is what the members have seen of a token; see exonode.v1.Token.
+type TokenUse struct {
+	// Last and UnknownBefore are in Unix nanoseconds, or 0.
+	Last, UnknownBefore int64
+	// CertificateExpires is zero unless a certificate with the token's key has been seen.
+	CertificateExpires time.Time
+}

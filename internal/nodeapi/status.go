@@ -84,6 +84,8 @@ type Status struct {
 	Busiest []WorkspaceLoad `json:"-"`
 	// Recoveries has the restores and recoveries whose reviews are open, oldest first.
 	Recoveries []OpenRecovery `json:"-"`
+	// Upkeep is nil unless AskMembers has set it.
+	Upkeep *Upkeep `json:"-"`
 }
 
 // OpenRecovery is a restore or a recovery whose review is open. Its message in exonode.proto explains the fields.
@@ -269,6 +271,7 @@ func StatusToProto(s Status) *exonodev1.StatusResponse {
 		OtherWarning:       s.OtherWarning,
 		OtherWarningCode:   s.OtherWarningCode,
 		BackupMissing:      s.BackupMissing,
+		Upkeep:             upkeepToProto(s.Upkeep),
 	}
 	for _, b := range s.Backups {
 		p.Backups = append(p.Backups, &exonodev1.Backup{

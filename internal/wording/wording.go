@@ -19,6 +19,8 @@ type Needs struct {
 	// An approver needs one of Roles, and each of Branches must approve.
 	Roles, Branches []string
 	Teams           []Team
+	// Stuck is set if too few people can give the approvals.
+	Stuck bool
 }
 
 // Team is a number of approvals that some teams still have to give, and who could give them.
@@ -32,6 +34,13 @@ type Team struct {
 
 // String returns a phrase such as "2 approvals by finance (eve, joe, kim)".
 func (n Needs) String() string {
+	if n.Stuck {
+		return n.approvals() + ", but can't be approved: too few people are able to, so tell an operator"
+	}
+	return n.approvals()
+}
+
+func (n Needs) approvals() string {
 	var parts []string
 	for _, t := range n.Teams {
 		text := plural.Of(t.Missing, "approval")

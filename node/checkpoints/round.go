@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/runout"
 	"github.com/exonode/exonode/node/signing"
 )
 
@@ -73,10 +74,13 @@ func (s *Service) round(ctx context.Context, wg *sync.WaitGroup, asked bool) {
 // replaces the previous call's time. 0 means none.
 func (s *Service) AdvanceTo(time int64) { s.awaited.Store(time) }
 
-// due reports whether a deadline, or a caller of AdvanceTo, needs a checkpoint of size entries in the chain.
+// due reports whether a deadline, a caller of AdvanceTo, or the clearing of expired tokens needs a checkpoint of size
+// entries in the chain.
 func (s *Service) due(view *fsm.View, size uint64) bool {
-	now := s.cfg.Now().UnixNano()
-	return view.Gates().WantsCheckpoint(size, now) || view.Gates().WantsCheckpointFor(s.awaited.Load(), size, now)
+	now := s.cfg.Now()
+	state := view.Gates()
+	deadlines := []int64{state.Due().Next, s.awaited.Load(), runout.ClearingDeadline(state, now)}
+	return slices.ContainsFunc(deadlines, func(next int64) bool { return state.WantsCheckpointFor(next, size, now.UnixNano()) })
 }
 
 // askOutside sends a final checkpoint to the outside witnesses if this node leads. All

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"sync"
 	"time"
 
 	"github.com/exonode/exonode/gates"
@@ -14,7 +15,7 @@ import (
 )
 
 const (
-	// resolution is how long further uses of a token go unrecorded, which keeps writes rare.
+	// resolution is how long further uses of a token go unrecorded, unless its end is near. That keeps writes rare.
 	resolution = time.Hour
 	// forgottenAfter is how long a token without expiry may go unused before the status names it.
 	forgottenAfter = 90 * 24 * time.Hour
@@ -26,12 +27,33 @@ type Record struct {
 	Since int64 `json:"since"`
 	// Tokens has the last uses by token ID.
 	Tokens map[string]use `json:"tokens"`
+	// Certificates has the validity of client certificates by token ID.
+	Certificates map[string]certificate `json:"certificates,omitempty"`
 }
 
 type use struct {
 	// Issued is the entry that issued the token. A certificate keeps its ID if it is registered again.
 	Issued uint64 `json:"issued"`
 	At     int64  `json:"at"`
+	// First is the first use. It is 0 if that is At, or if an earlier release has written the record.
+	First int64 `json:"first,omitempty"`
+}
+
+func (u use) first() int64 { return cmp.Or(u.First, u.At) }
+
+// with merges two records of a token's uses. Those of a later registration replace the others.
+func (u use) with(other use) use {
+	switch {
+	case u.At == 0 || other.Issued > u.Issued:
+		return other
+	case other.Issued < u.Issued:
+		return u
+	}
+	merged := use{Issued: u.Issued, At: max(u.At, other.At)}
+	if first := min(u.first(), other.first()); first < merged.At {
+		merged.First = first
+	}
+	return merged
 }
 
 // Chain is the part of the chain that a Tracker reads. It must be safe for concurrent use.
@@ -48,11 +70,16 @@ type Chain interface {
 type Tracker struct {
 	*shared.Value[Record]
 	chain Chain
+	noted chan struct{}
+
+	mu sync.Mutex // guards pending
+	// pending has the repeated uses that the shared record lacks.
+	pending map[string]use
 }
 
 // Open reads what this node has recorded. The caller then calls Run and Begin.
 func Open(cfg shared.Config[Record], chain Chain) *Tracker {
-	t := &Tracker{chain: chain}
+	t := &Tracker{chain: chain, noted: make(chan struct{}, 1), pending: make(map[string]use)}
 	t.Value = shared.Open(cfg, t.merge)
 	return t
 }
@@ -63,9 +90,7 @@ func (t *Tracker) merge(a, b Record) Record {
 	tokens, size := t.chain.Tokens()
 	for _, r := range []Record{a, b} {
 		for id, u := range r.Tokens {
-			if old := m.Tokens[id]; u.Issued > old.Issued || u.Issued == old.Issued && u.At > old.At {
-				m.Tokens[id] = u
-			}
+			m.Tokens[id] = m.Tokens[id].with(u)
 		}
 	}
 	valid := make(map[string]bool, len(tokens))
@@ -74,6 +99,7 @@ func (t *Tracker) merge(a, b Record) Record {
 	}
 	// A node that lags keeps the uses of tokens that it doesn't know yet.
 	maps.DeleteFunc(m.Tokens, func(id string, u use) bool { return u.Issued < size && !valid[id] })
+	m.Certificates = mergeCertificates(a.Certificates, b.Certificates, valid, t.chain.Now())
 	return m
 }
 
@@ -85,8 +111,14 @@ func (t *Tracker) Begin(uptime time.Duration) {
 
 // Note records a use of a token. Most calls only look up a map.
 func (t *Tracker) Note(token gates.Token, now time.Time) {
-	if now.UnixNano()-t.Get().last(&token) >= int64(resolution) {
-		t.Add(Record{Tokens: map[string]use{token.ID: {token.Sequence, now.UnixNano()}}})
+	record := t.Get()
+	at := now.UnixNano()
+	last := record.last(&token)
+	switch {
+	case last == 0:
+		t.Add(Record{Tokens: map[string]use{token.ID: {Issued: token.Sequence, At: at}}})
+	case at-last >= int64(record.unrecorded(&token, last)):
+		t.noteAgain(&token, at)
 	}
 }
 
@@ -113,6 +145,7 @@ func (t *Tracker) issued(ctx context.Context, token *gates.Token) (int64, error)
 
 // TokenUse implements nodeapi.Tokens.
 func (t *Tracker) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, error) {
+	t.flush()
 	t.Sync(ctx)
 	record := t.Get()
 	all := make(map[string]nodeapi.TokenUse)
@@ -122,6 +155,7 @@ func (t *Tracker) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, er
 	tokens, _ := t.chain.Tokens()
 	for _, token := range tokens {
 		u := nodeapi.TokenUse{Last: record.last(&token)}
+		u.CertificateExpires = record.Certificates[token.ID].Until
 		if u.Last == 0 {
 			// Operators must be able to list and revoke tokens even if an entry can't be read.
 			if issued, err := t.issued(ctx, &token); err != nil || issued < since {
@@ -135,6 +169,7 @@ func (t *Tracker) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, er
 
 // Forgotten returns the tokens that never expire and were not used for 90 days.
 func (t *Tracker) Forgotten(ctx context.Context) (found []gates.Token) {
+	t.flush()
 	t.Sync(ctx)
 	record := t.Get()
 	limit := t.chain.Now().Add(-forgottenAfter).UnixNano()

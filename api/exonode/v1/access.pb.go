@@ -285,8 +285,13 @@ type Token struct {
 	LastUsedUnixNano int64 `protobuf:"varint,6,opt,name=last_used_unix_nano,json=lastUsedUnixNano,proto3" json:"last_used_unix_nano,omitempty"`
 	// When the cluster began to record uses, if the token is older and has no recorded use.
 	UseUnknownBeforeUnixNano int64 `protobuf:"varint,7,opt,name=use_unknown_before_unix_nano,json=useUnknownBeforeUnixNano,proto3" json:"use_unknown_before_unix_nano,omitempty"`
-	unknownFields            protoimpl.UnknownFields
-	sizeCache                protoimpl.SizeCache
+	// Set if the token has expired, or its certificate as far as that is known. It is never set for an earlier entry.
+	Expired bool `protobuf:"varint,8,opt,name=expired,proto3" json:"expired,omitempty"`
+	// When the certificate expires that was last seen with this key, in Unix seconds; 0 if none was. It is set only with
+	// ListPrincipalsRequest.token_use.
+	CertificateExpiresUnix int64 `protobuf:"varint,9,opt,name=certificate_expires_unix,json=certificateExpiresUnix,proto3" json:"certificate_expires_unix,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *Token) Reset() {
@@ -364,6 +369,20 @@ func (x *Token) GetLastUsedUnixNano() int64 {
 func (x *Token) GetUseUnknownBeforeUnixNano() int64 {
 	if x != nil {
 		return x.UseUnknownBeforeUnixNano
+	}
+	return 0
+}
+
+func (x *Token) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
+}
+
+func (x *Token) GetCertificateExpiresUnix() int64 {
+	if x != nil {
+		return x.CertificateExpiresUnix
 	}
 	return 0
 }
@@ -902,7 +921,9 @@ type IssueTokenRequest struct {
 	// token_hash is SHA-256 as docs/FORMAT.md says, 32 bytes.
 	TokenHash []byte `protobuf:"bytes,4,opt,name=token_hash,json=tokenHash,proto3" json:"token_hash,omitempty"`
 	// ttl_seconds counts from the entry's time; 0 is for ever.
-	TtlSeconds    int64 `protobuf:"varint,5,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"`
+	TtlSeconds int64 `protobuf:"varint,5,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"`
+	// The client certificate (DER) whose key has this hash, if any. The chain doesn't keep it, but the nodes note its dates.
+	Certificate   []byte `protobuf:"bytes,6,opt,name=certificate,proto3" json:"certificate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -970,6 +991,13 @@ func (x *IssueTokenRequest) GetTtlSeconds() int64 {
 		return x.TtlSeconds
 	}
 	return 0
+}
+
+func (x *IssueTokenRequest) GetCertificate() []byte {
+	if x != nil {
+		return x.Certificate
+	}
+	return nil
 }
 
 // IssueTokenResponse answers an IssueTokenRequest.
@@ -1594,7 +1622,7 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"public_key\x18\x02 \x01(\fR\tpublicKey\x12\x18\n" +
 	"\arevoked\x18\x03 \x01(\bR\arevoked\x12\x1a\n" +
-	"\bsequence\x18\x04 \x01(\x04R\bsequence\"\xff\x01\n" +
+	"\bsequence\x18\x04 \x01(\x04R\bsequence\"\xd3\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12*\n" +
@@ -1602,7 +1630,9 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\bsequence\x18\x04 \x01(\x04R\bsequence\x12\x1b\n" +
 	"\tissued_by\x18\x05 \x01(\tR\bissuedBy\x12-\n" +
 	"\x13last_used_unix_nano\x18\x06 \x01(\x03R\x10lastUsedUnixNano\x12>\n" +
-	"\x1cuse_unknown_before_unix_nano\x18\a \x01(\x03R\x18useUnknownBeforeUnixNano\"z\n" +
+	"\x1cuse_unknown_before_unix_nano\x18\a \x01(\x03R\x18useUnknownBeforeUnixNano\x12\x18\n" +
+	"\aexpired\x18\b \x01(\bR\aexpired\x128\n" +
+	"\x18certificate_expires_unix\x18\t \x01(\x03R\x16certificateExpiresUnix\"z\n" +
 	"\n" +
 	"Suspension\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x12\n" +
@@ -1637,7 +1667,7 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x14\n" +
 	"\x05scope\x18\x03 \x01(\tR\x05scope\",\n" +
 	"\x0eRevokeResponse\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence\"\xa0\x01\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\"\xc2\x01\n" +
 	"\x11IssueTokenRequest\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
@@ -1645,7 +1675,8 @@ const file_exonode_v1_access_proto_rawDesc = "" +
 	"\n" +
 	"token_hash\x18\x04 \x01(\fR\ttokenHash\x12\x1f\n" +
 	"\vttl_seconds\x18\x05 \x01(\x03R\n" +
-	"ttlSeconds\"0\n" +
+	"ttlSeconds\x12 \n" +
+	"\vcertificate\x18\x06 \x01(\fR\vcertificate\"0\n" +
 	"\x12IssueTokenResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\"/\n" +
 	"\x12RevokeTokenRequest\x12\x19\n" +

@@ -3582,7 +3582,9 @@ type StatusResponse struct {
 	// The three workspaces with the most recent events, as far as the caller may see them. It is set only with ask_members.
 	BusiestWorkspaces []*WorkspaceLoad `protobuf:"bytes,39,rep,name=busiest_workspaces,json=busiestWorkspaces,proto3" json:"busiest_workspaces,omitempty"`
 	// The restores and recoveries whose reviews are open, oldest first.
-	Recoveries    []*OpenRecovery `protobuf:"bytes,40,rep,name=recoveries,proto3" json:"recoveries,omitempty"`
+	Recoveries []*OpenRecovery `protobuf:"bytes,40,rep,name=recoveries,proto3" json:"recoveries,omitempty"`
+	// What needs an operator's attention as time passes. It is set only with ask_members, and not by builds up to 0.4.0.
+	Upkeep        *Upkeep `protobuf:"bytes,41,opt,name=upkeep,proto3" json:"upkeep,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3897,6 +3899,322 @@ func (x *StatusResponse) GetRecoveries() []*OpenRecovery {
 	return nil
 }
 
+func (x *StatusResponse) GetUpkeep() *Upkeep {
+	if x != nil {
+		return x.Upkeep
+	}
+	return nil
+}
+
+// Upkeep has two lists about the whole cluster. Callers who may not list tokens get a summary without names.
+type Upkeep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What runs out soon, or has run out: warnings first.
+	RunningOut []*RunningOut `protobuf:"bytes,1,rep,name=running_out,json=runningOut,proto3" json:"running_out,omitempty"`
+	// The senders whose events were refused or slowed down in the last week, the latest first.
+	Undelivered   []*Undelivered `protobuf:"bytes,2,rep,name=undelivered,proto3" json:"undelivered,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Upkeep) Reset() {
+	*x = Upkeep{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Upkeep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Upkeep) ProtoMessage() {}
+
+func (x *Upkeep) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Upkeep.ProtoReflect.Descriptor instead.
+func (*Upkeep) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *Upkeep) GetRunningOut() []*RunningOut {
+	if x != nil {
+		return x.RunningOut
+	}
+	return nil
+}
+
+func (x *Upkeep) GetUndelivered() []*Undelivered {
+	if x != nil {
+		return x.Undelivered
+	}
+	return nil
+}
+
+// RunningOut is something with an end. It has either a date, or a remaining amount.
+type RunningOut struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One of administrators, approvers, node_certificate, token, client_certificate, grant and limit. Later builds may add others.
+	What string `protobuf:"bytes,1,opt,name=what,proto3" json:"what,omitempty"`
+	// Set if the whole cluster will be harmed within a week.
+	Warning bool `protobuf:"varint,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	// The token's ID, the grant's role, what can't be approved, or the name of the certificate or limit.
+	Subject string `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`
+	// The principal that it belongs to, if any.
+	Principal string `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The name of the node that it belongs to, if any.
+	Node string `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
+	// When it ends.
+	Expires *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expires,proto3" json:"expires,omitempty"`
+	// How much of the limit remains. For people: how many can still act.
+	Left uint64 `protobuf:"varint,7,opt,name=left,proto3" json:"left,omitempty"`
+	// The limit. For people: how many it takes.
+	Limit uint64 `protobuf:"varint,8,opt,name=limit,proto3" json:"limit,omitempty"`
+	// A sentence for people, without a full stop.
+	Problem string `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`
+	// What to do, in whole sentences.
+	Remedy        string `protobuf:"bytes,10,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunningOut) Reset() {
+	*x = RunningOut{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunningOut) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunningOut) ProtoMessage() {}
+
+func (x *RunningOut) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunningOut.ProtoReflect.Descriptor instead.
+func (*RunningOut) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *RunningOut) GetWhat() string {
+	if x != nil {
+		return x.What
+	}
+	return ""
+}
+
+func (x *RunningOut) GetWarning() bool {
+	if x != nil {
+		return x.Warning
+	}
+	return false
+}
+
+func (x *RunningOut) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *RunningOut) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *RunningOut) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *RunningOut) GetExpires() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Expires
+	}
+	return nil
+}
+
+func (x *RunningOut) GetLeft() uint64 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *RunningOut) GetLimit() uint64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *RunningOut) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *RunningOut) GetRemedy() string {
+	if x != nil {
+		return x.Remedy
+	}
+	return ""
+}
+
+// Undelivered counts what one sender couldn't deliver for one reason, on all nodes. Each retry counts again.
+type Undelivered struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sender. It may be empty for a hook.
+	Principal string `protobuf:"bytes,1,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The hook through which the events came, if any.
+	Hook string `protobuf:"bytes,2,opt,name=hook,proto3" json:"hook,omitempty"`
+	// Why; docs/API.md lists the reasons.
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Set if the sender only had to wait or retry.
+	Slowed bool `protobuf:"varint,4,opt,name=slowed,proto3" json:"slowed,omitempty"`
+	// The number of single events.
+	Events uint64 `protobuf:"varint,5,opt,name=events,proto3" json:"events,omitempty"`
+	// The number of requests that failed as a whole, with any number of events.
+	Requests uint64 `protobuf:"varint,6,opt,name=requests,proto3" json:"requests,omitempty"`
+	// When that began.
+	First *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=first,proto3" json:"first,omitempty"`
+	// When it last happened.
+	Last *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=last,proto3" json:"last,omitempty"`
+	// A sentence for people, without a full stop.
+	Problem string `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`
+	// What to do, in whole sentences.
+	Remedy        string `protobuf:"bytes,10,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Undelivered) Reset() {
+	*x = Undelivered{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Undelivered) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Undelivered) ProtoMessage() {}
+
+func (x *Undelivered) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Undelivered.ProtoReflect.Descriptor instead.
+func (*Undelivered) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *Undelivered) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *Undelivered) GetHook() string {
+	if x != nil {
+		return x.Hook
+	}
+	return ""
+}
+
+func (x *Undelivered) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Undelivered) GetSlowed() bool {
+	if x != nil {
+		return x.Slowed
+	}
+	return false
+}
+
+func (x *Undelivered) GetEvents() uint64 {
+	if x != nil {
+		return x.Events
+	}
+	return 0
+}
+
+func (x *Undelivered) GetRequests() uint64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *Undelivered) GetFirst() *timestamppb.Timestamp {
+	if x != nil {
+		return x.First
+	}
+	return nil
+}
+
+func (x *Undelivered) GetLast() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *Undelivered) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *Undelivered) GetRemedy() string {
+	if x != nil {
+		return x.Remedy
+	}
+	return ""
+}
+
 // OpenRecovery is a restore or a recovery whose review is open.
 type OpenRecovery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3912,7 +4230,7 @@ type OpenRecovery struct {
 
 func (x *OpenRecovery) Reset() {
 	*x = OpenRecovery{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3924,7 +4242,7 @@ func (x *OpenRecovery) String() string {
 func (*OpenRecovery) ProtoMessage() {}
 
 func (x *OpenRecovery) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[39]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3937,7 +4255,7 @@ func (x *OpenRecovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRecovery.ProtoReflect.Descriptor instead.
 func (*OpenRecovery) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{39}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *OpenRecovery) GetSequence() uint64 {
@@ -3974,7 +4292,7 @@ type WorkspaceLoad struct {
 
 func (x *WorkspaceLoad) Reset() {
 	*x = WorkspaceLoad{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3986,7 +4304,7 @@ func (x *WorkspaceLoad) String() string {
 func (*WorkspaceLoad) ProtoMessage() {}
 
 func (x *WorkspaceLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3999,7 +4317,7 @@ func (x *WorkspaceLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkspaceLoad.ProtoReflect.Descriptor instead.
 func (*WorkspaceLoad) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *WorkspaceLoad) GetWorkspace() string {
@@ -4035,7 +4353,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4047,7 +4365,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4060,7 +4378,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Backup) GetLocation() string {
@@ -4113,7 +4431,7 @@ type TimeJump struct {
 
 func (x *TimeJump) Reset() {
 	*x = TimeJump{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4125,7 +4443,7 @@ func (x *TimeJump) String() string {
 func (*TimeJump) ProtoMessage() {}
 
 func (x *TimeJump) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4138,7 +4456,7 @@ func (x *TimeJump) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeJump.ProtoReflect.Descriptor instead.
 func (*TimeJump) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TimeJump) GetSequence() uint64 {
@@ -4183,7 +4501,7 @@ type UnreadableSource struct {
 
 func (x *UnreadableSource) Reset() {
 	*x = UnreadableSource{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4195,7 +4513,7 @@ func (x *UnreadableSource) String() string {
 func (*UnreadableSource) ProtoMessage() {}
 
 func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4208,7 +4526,7 @@ func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableSource.ProtoReflect.Descriptor instead.
 func (*UnreadableSource) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *UnreadableSource) GetWorkspace() string {
@@ -4270,7 +4588,7 @@ type WebhookFailure struct {
 
 func (x *WebhookFailure) Reset() {
 	*x = WebhookFailure{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4282,7 +4600,7 @@ func (x *WebhookFailure) String() string {
 func (*WebhookFailure) ProtoMessage() {}
 
 func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4295,7 +4613,7 @@ func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookFailure.ProtoReflect.Descriptor instead.
 func (*WebhookFailure) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *WebhookFailure) GetOrigin() string {
@@ -4392,7 +4710,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4404,7 +4722,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4417,7 +4735,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StorageStatus) GetAt() *timestamppb.Timestamp {
@@ -4624,7 +4942,7 @@ type NodeRefusal struct {
 
 func (x *NodeRefusal) Reset() {
 	*x = NodeRefusal{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4636,7 +4954,7 @@ func (x *NodeRefusal) String() string {
 func (*NodeRefusal) ProtoMessage() {}
 
 func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4649,7 +4967,7 @@ func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRefusal.ProtoReflect.Descriptor instead.
 func (*NodeRefusal) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *NodeRefusal) GetNodeId() string {
@@ -4694,7 +5012,7 @@ type NodeBar struct {
 
 func (x *NodeBar) Reset() {
 	*x = NodeBar{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4706,7 +5024,7 @@ func (x *NodeBar) String() string {
 func (*NodeBar) ProtoMessage() {}
 
 func (x *NodeBar) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4719,7 +5037,7 @@ func (x *NodeBar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBar.ProtoReflect.Descriptor instead.
 func (*NodeBar) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *NodeBar) GetAccuser() string {
@@ -4777,7 +5095,7 @@ type ChainSplit struct {
 
 func (x *ChainSplit) Reset() {
 	*x = ChainSplit{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4789,7 +5107,7 @@ func (x *ChainSplit) String() string {
 func (*ChainSplit) ProtoMessage() {}
 
 func (x *ChainSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4802,7 +5120,7 @@ func (x *ChainSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChainSplit.ProtoReflect.Descriptor instead.
 func (*ChainSplit) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ChainSplit) GetSequence() uint64 {
@@ -4832,7 +5150,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4844,7 +5162,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4857,7 +5175,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LogPosition) GetTerm() uint64 {
@@ -4891,7 +5209,7 @@ type NodeCopy struct {
 
 func (x *NodeCopy) Reset() {
 	*x = NodeCopy{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4903,7 +5221,7 @@ func (x *NodeCopy) String() string {
 func (*NodeCopy) ProtoMessage() {}
 
 func (x *NodeCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4916,7 +5234,7 @@ func (x *NodeCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCopy.ProtoReflect.Descriptor instead.
 func (*NodeCopy) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *NodeCopy) GetNodeId() string {
@@ -4972,7 +5290,7 @@ type DiskUsage struct {
 
 func (x *DiskUsage) Reset() {
 	*x = DiskUsage{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4984,7 +5302,7 @@ func (x *DiskUsage) String() string {
 func (*DiskUsage) ProtoMessage() {}
 
 func (x *DiskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4997,7 +5315,7 @@ func (x *DiskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsage.ProtoReflect.Descriptor instead.
 func (*DiskUsage) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DiskUsage) GetPlain() *Tier {
@@ -5069,7 +5387,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5081,7 +5399,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5094,7 +5412,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Tier) GetEntries() uint64 {
@@ -5125,7 +5443,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5137,7 +5455,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5150,7 +5468,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Growth) GetBytesPerDay() int64 {
@@ -5186,7 +5504,7 @@ type ArchiveStatus struct {
 
 func (x *ArchiveStatus) Reset() {
 	*x = ArchiveStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5198,7 +5516,7 @@ func (x *ArchiveStatus) String() string {
 func (*ArchiveStatus) ProtoMessage() {}
 
 func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5211,7 +5529,7 @@ func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveStatus.ProtoReflect.Descriptor instead.
 func (*ArchiveStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ArchiveStatus) GetLocation() string {
@@ -5266,7 +5584,7 @@ type RefillArchiveRequest struct {
 
 func (x *RefillArchiveRequest) Reset() {
 	*x = RefillArchiveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5278,7 +5596,7 @@ func (x *RefillArchiveRequest) String() string {
 func (*RefillArchiveRequest) ProtoMessage() {}
 
 func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5291,7 +5609,7 @@ func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveRequest.ProtoReflect.Descriptor instead.
 func (*RefillArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RefillArchiveRequest) GetRestoreErased() bool {
@@ -5337,7 +5655,7 @@ type RefillArchiveResponse struct {
 
 func (x *RefillArchiveResponse) Reset() {
 	*x = RefillArchiveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5349,7 +5667,7 @@ func (x *RefillArchiveResponse) String() string {
 func (*RefillArchiveResponse) ProtoMessage() {}
 
 func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5362,7 +5680,7 @@ func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveResponse.ProtoReflect.Descriptor instead.
 func (*RefillArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RefillArchiveResponse) GetEntries() uint64 {
@@ -5405,7 +5723,7 @@ type ArchiveFault struct {
 
 func (x *ArchiveFault) Reset() {
 	*x = ArchiveFault{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5417,7 +5735,7 @@ func (x *ArchiveFault) String() string {
 func (*ArchiveFault) ProtoMessage() {}
 
 func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5430,7 +5748,7 @@ func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveFault.ProtoReflect.Descriptor instead.
 func (*ArchiveFault) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ArchiveFault) GetFirst() uint64 {
@@ -5483,7 +5801,7 @@ type ArchiveProblem struct {
 
 func (x *ArchiveProblem) Reset() {
 	*x = ArchiveProblem{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5495,7 +5813,7 @@ func (x *ArchiveProblem) String() string {
 func (*ArchiveProblem) ProtoMessage() {}
 
 func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5508,7 +5826,7 @@ func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
 func (*ArchiveProblem) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ArchiveProblem) GetKind() string {
@@ -5563,7 +5881,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5575,7 +5893,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5588,7 +5906,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Destination) GetName() string {
@@ -5710,7 +6028,7 @@ type Joiner struct {
 
 func (x *Joiner) Reset() {
 	*x = Joiner{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5722,7 +6040,7 @@ func (x *Joiner) String() string {
 func (*Joiner) ProtoMessage() {}
 
 func (x *Joiner) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5735,7 +6053,7 @@ func (x *Joiner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Joiner.ProtoReflect.Descriptor instead.
 func (*Joiner) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Joiner) GetNodeId() string {
@@ -5793,7 +6111,7 @@ type BlockingLoss struct {
 
 func (x *BlockingLoss) Reset() {
 	*x = BlockingLoss{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5805,7 +6123,7 @@ func (x *BlockingLoss) String() string {
 func (*BlockingLoss) ProtoMessage() {}
 
 func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5818,7 +6136,7 @@ func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockingLoss.ProtoReflect.Descriptor instead.
 func (*BlockingLoss) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *BlockingLoss) GetDescription() string {
@@ -5848,7 +6166,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5860,7 +6178,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5873,7 +6191,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -5914,7 +6232,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5926,7 +6244,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5939,7 +6257,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -6004,7 +6322,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6016,7 +6334,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6029,7 +6347,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -6099,7 +6417,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6111,7 +6429,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6124,7 +6442,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Member) GetNodeId() string {
@@ -6294,7 +6612,7 @@ type StandbyLag struct {
 
 func (x *StandbyLag) Reset() {
 	*x = StandbyLag{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6306,7 +6624,7 @@ func (x *StandbyLag) String() string {
 func (*StandbyLag) ProtoMessage() {}
 
 func (x *StandbyLag) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6319,7 +6637,7 @@ func (x *StandbyLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyLag.ProtoReflect.Descriptor instead.
 func (*StandbyLag) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *StandbyLag) GetEntries() uint64 {
@@ -6345,7 +6663,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6357,7 +6675,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6370,7 +6688,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -6384,7 +6702,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6396,7 +6714,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6409,7 +6727,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -6430,7 +6748,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6442,7 +6760,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6455,7 +6773,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -6474,7 +6792,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6486,7 +6804,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6499,7 +6817,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -6513,7 +6831,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6525,7 +6843,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6538,7 +6856,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -6557,7 +6875,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6569,7 +6887,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6582,7 +6900,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -6596,7 +6914,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6608,7 +6926,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6621,7 +6939,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -6640,7 +6958,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6652,7 +6970,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6665,7 +6983,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
 }
 
 // PromoteRequest asks to make a standby a voter.
@@ -6679,7 +6997,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6691,7 +7009,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6704,7 +7022,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PromoteRequest) GetNodeId() string {
@@ -6723,7 +7041,7 @@ type PromoteResponse struct {
 
 func (x *PromoteResponse) Reset() {
 	*x = PromoteResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6735,7 +7053,7 @@ func (x *PromoteResponse) String() string {
 func (*PromoteResponse) ProtoMessage() {}
 
 func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6748,7 +7066,7 @@ func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteResponse.ProtoReflect.Descriptor instead.
 func (*PromoteResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -6760,7 +7078,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6772,7 +7090,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6785,7 +7103,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -6799,7 +7117,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6811,7 +7129,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6824,7 +7142,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -6845,7 +7163,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6857,7 +7175,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6870,7 +7188,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -6892,7 +7210,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6904,7 +7222,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6917,7 +7235,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -6950,7 +7268,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6962,7 +7280,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6975,7 +7293,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Kind) GetName() string {
@@ -7038,7 +7356,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7050,7 +7368,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7063,7 +7381,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -7086,7 +7404,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7098,7 +7416,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7111,7 +7429,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -7140,7 +7458,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7152,7 +7470,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7165,7 +7483,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -7186,7 +7504,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7198,7 +7516,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7211,7 +7529,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -7234,7 +7552,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7246,7 +7564,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7259,7 +7577,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -7287,7 +7605,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7299,7 +7617,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7312,7 +7630,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{87}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -7578,7 +7896,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\xb2\x0e\n" +
+	"askMembers\"\xde\x0e\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -7625,10 +7943,40 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x12busiest_workspaces\x18' \x03(\v2\x19.exonode.v1.WorkspaceLoadR\x11busiestWorkspaces\x128\n" +
 	"\n" +
 	"recoveries\x18( \x03(\v2\x18.exonode.v1.OpenRecoveryR\n" +
-	"recoveries\x1aE\n" +
+	"recoveries\x12*\n" +
+	"\x06upkeep\x18) \x01(\v2\x12.exonode.v1.UpkeepR\x06upkeep\x1aE\n" +
 	"\x17IncompatibleBuildsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +
+	"\x06Upkeep\x127\n" +
+	"\vrunning_out\x18\x01 \x03(\v2\x16.exonode.v1.RunningOutR\n" +
+	"runningOut\x129\n" +
+	"\vundelivered\x18\x02 \x03(\v2\x17.exonode.v1.UndeliveredR\vundelivered\"\x98\x02\n" +
+	"\n" +
+	"RunningOut\x12\x12\n" +
+	"\x04what\x18\x01 \x01(\tR\x04what\x12\x18\n" +
+	"\awarning\x18\x02 \x01(\bR\awarning\x12\x18\n" +
+	"\asubject\x18\x03 \x01(\tR\asubject\x12\x1c\n" +
+	"\tprincipal\x18\x04 \x01(\tR\tprincipal\x12\x12\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\x124\n" +
+	"\aexpires\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x12\n" +
+	"\x04left\x18\a \x01(\x04R\x04left\x12\x14\n" +
+	"\x05limit\x18\b \x01(\x04R\x05limit\x12\x18\n" +
+	"\aproblem\x18\t \x01(\tR\aproblem\x12\x16\n" +
+	"\x06remedy\x18\n" +
+	" \x01(\tR\x06remedy\"\xb7\x02\n" +
+	"\vUndelivered\x12\x1c\n" +
+	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x12\n" +
+	"\x04hook\x18\x02 \x01(\tR\x04hook\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06slowed\x18\x04 \x01(\bR\x06slowed\x12\x16\n" +
+	"\x06events\x18\x05 \x01(\x04R\x06events\x12\x1a\n" +
+	"\brequests\x18\x06 \x01(\x04R\brequests\x120\n" +
+	"\x05first\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05first\x12.\n" +
+	"\x04last\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x04last\x12\x18\n" +
+	"\aproblem\x18\t \x01(\tR\aproblem\x12\x16\n" +
+	"\x06remedy\x18\n" +
+	" \x01(\tR\x06remedy\"|\n" +
 	"\fOpenRecovery\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1b\n" +
 	"\treview_id\x18\x02 \x01(\tR\breviewId\x123\n" +
@@ -7954,7 +8302,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -8000,65 +8348,68 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*GetTrustPolicyResponse)(nil),      // 41: exonode.v1.GetTrustPolicyResponse
 	(*StatusRequest)(nil),               // 42: exonode.v1.StatusRequest
 	(*StatusResponse)(nil),              // 43: exonode.v1.StatusResponse
-	(*OpenRecovery)(nil),                // 44: exonode.v1.OpenRecovery
-	(*WorkspaceLoad)(nil),               // 45: exonode.v1.WorkspaceLoad
-	(*Backup)(nil),                      // 46: exonode.v1.Backup
-	(*TimeJump)(nil),                    // 47: exonode.v1.TimeJump
-	(*UnreadableSource)(nil),            // 48: exonode.v1.UnreadableSource
-	(*WebhookFailure)(nil),              // 49: exonode.v1.WebhookFailure
-	(*StorageStatus)(nil),               // 50: exonode.v1.StorageStatus
-	(*NodeRefusal)(nil),                 // 51: exonode.v1.NodeRefusal
-	(*NodeBar)(nil),                     // 52: exonode.v1.NodeBar
-	(*ChainSplit)(nil),                  // 53: exonode.v1.ChainSplit
-	(*LogPosition)(nil),                 // 54: exonode.v1.LogPosition
-	(*NodeCopy)(nil),                    // 55: exonode.v1.NodeCopy
-	(*DiskUsage)(nil),                   // 56: exonode.v1.DiskUsage
-	(*Tier)(nil),                        // 57: exonode.v1.Tier
-	(*Growth)(nil),                      // 58: exonode.v1.Growth
-	(*ArchiveStatus)(nil),               // 59: exonode.v1.ArchiveStatus
-	(*RefillArchiveRequest)(nil),        // 60: exonode.v1.RefillArchiveRequest
-	(*RefillArchiveResponse)(nil),       // 61: exonode.v1.RefillArchiveResponse
-	(*ArchiveFault)(nil),                // 62: exonode.v1.ArchiveFault
-	(*ArchiveProblem)(nil),              // 63: exonode.v1.ArchiveProblem
-	(*Destination)(nil),                 // 64: exonode.v1.Destination
-	(*Joiner)(nil),                      // 65: exonode.v1.Joiner
-	(*BlockingLoss)(nil),                // 66: exonode.v1.BlockingLoss
-	(*ForgottenToken)(nil),              // 67: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 68: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 69: exonode.v1.Progress
-	(*Member)(nil),                      // 70: exonode.v1.Member
-	(*StandbyLag)(nil),                  // 71: exonode.v1.StandbyLag
-	(*MembersRequest)(nil),              // 72: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 73: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 74: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 75: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 76: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 77: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 78: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 79: exonode.v1.TransferResponse
-	(*PromoteRequest)(nil),              // 80: exonode.v1.PromoteRequest
-	(*PromoteResponse)(nil),             // 81: exonode.v1.PromoteResponse
-	(*RotateLogKeyRequest)(nil),         // 82: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 83: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 84: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 85: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 86: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 87: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 88: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 89: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 90: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 91: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 92: exonode.v1.RetireKindResponse
-	nil,                                 // 93: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 94: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 95: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 96: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 97: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 98: google.protobuf.Duration
+	(*Upkeep)(nil),                      // 44: exonode.v1.Upkeep
+	(*RunningOut)(nil),                  // 45: exonode.v1.RunningOut
+	(*Undelivered)(nil),                 // 46: exonode.v1.Undelivered
+	(*OpenRecovery)(nil),                // 47: exonode.v1.OpenRecovery
+	(*WorkspaceLoad)(nil),               // 48: exonode.v1.WorkspaceLoad
+	(*Backup)(nil),                      // 49: exonode.v1.Backup
+	(*TimeJump)(nil),                    // 50: exonode.v1.TimeJump
+	(*UnreadableSource)(nil),            // 51: exonode.v1.UnreadableSource
+	(*WebhookFailure)(nil),              // 52: exonode.v1.WebhookFailure
+	(*StorageStatus)(nil),               // 53: exonode.v1.StorageStatus
+	(*NodeRefusal)(nil),                 // 54: exonode.v1.NodeRefusal
+	(*NodeBar)(nil),                     // 55: exonode.v1.NodeBar
+	(*ChainSplit)(nil),                  // 56: exonode.v1.ChainSplit
+	(*LogPosition)(nil),                 // 57: exonode.v1.LogPosition
+	(*NodeCopy)(nil),                    // 58: exonode.v1.NodeCopy
+	(*DiskUsage)(nil),                   // 59: exonode.v1.DiskUsage
+	(*Tier)(nil),                        // 60: exonode.v1.Tier
+	(*Growth)(nil),                      // 61: exonode.v1.Growth
+	(*ArchiveStatus)(nil),               // 62: exonode.v1.ArchiveStatus
+	(*RefillArchiveRequest)(nil),        // 63: exonode.v1.RefillArchiveRequest
+	(*RefillArchiveResponse)(nil),       // 64: exonode.v1.RefillArchiveResponse
+	(*ArchiveFault)(nil),                // 65: exonode.v1.ArchiveFault
+	(*ArchiveProblem)(nil),              // 66: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 67: exonode.v1.Destination
+	(*Joiner)(nil),                      // 68: exonode.v1.Joiner
+	(*BlockingLoss)(nil),                // 69: exonode.v1.BlockingLoss
+	(*ForgottenToken)(nil),              // 70: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 71: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 72: exonode.v1.Progress
+	(*Member)(nil),                      // 73: exonode.v1.Member
+	(*StandbyLag)(nil),                  // 74: exonode.v1.StandbyLag
+	(*MembersRequest)(nil),              // 75: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 76: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 77: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 78: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 79: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 80: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 81: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 82: exonode.v1.TransferResponse
+	(*PromoteRequest)(nil),              // 83: exonode.v1.PromoteRequest
+	(*PromoteResponse)(nil),             // 84: exonode.v1.PromoteResponse
+	(*RotateLogKeyRequest)(nil),         // 85: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 86: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 87: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 88: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 89: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 90: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 91: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 92: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 93: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 94: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 95: exonode.v1.RetireKindResponse
+	nil,                                 // 96: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 97: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 98: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 99: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 100: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 101: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	93,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	96,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -8070,7 +8421,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	97,  // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	100, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -8084,17 +8435,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	97,  // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	97,  // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	97,  // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	97,  // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	100, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	100, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	100, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	100, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	98,  // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	101, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -8102,119 +8453,125 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	69,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	97,  // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	70,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	68,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	98,  // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	67,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	48,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
-	64,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
-	50,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
-	49,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
-	47,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	94,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	65,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
-	66,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
-	46,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
-	45,  // 60: exonode.v1.StatusResponse.busiest_workspaces:type_name -> exonode.v1.WorkspaceLoad
-	44,  // 61: exonode.v1.StatusResponse.recoveries:type_name -> exonode.v1.OpenRecovery
-	97,  // 62: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
-	98,  // 63: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
-	98,  // 64: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
-	97,  // 65: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	97,  // 66: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	98,  // 67: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	97,  // 68: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	97,  // 69: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	69,  // 70: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	97,  // 71: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	97,  // 72: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	97,  // 73: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	98,  // 74: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	56,  // 75: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	55,  // 76: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
-	51,  // 77: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
-	52,  // 78: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
-	97,  // 79: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
-	53,  // 80: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
-	54,  // 81: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
-	57,  // 82: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	57,  // 83: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	57,  // 84: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	58,  // 85: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	59,  // 86: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	63,  // 87: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	62,  // 88: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
-	17,  // 89: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
-	62,  // 90: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
-	98,  // 91: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	97,  // 92: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	95,  // 93: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	96,  // 94: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 95: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	98,  // 96: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	50,  // 97: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	98,  // 98: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
-	71,  // 99: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
-	70,  // 100: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	50,  // 101: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	86,  // 102: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	86,  // 103: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 104: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 105: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 106: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 107: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 108: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 109: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 110: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 111: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 112: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 113: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 114: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 115: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 116: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 117: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	72,  // 118: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	74,  // 119: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	76,  // 120: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	78,  // 121: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	80,  // 122: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
-	82,  // 123: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	84,  // 124: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	60,  // 125: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	87,  // 126: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	89,  // 127: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	91,  // 128: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 129: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 130: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 131: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 132: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 133: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 134: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 135: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 136: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 137: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 138: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 139: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 140: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 141: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	73,  // 142: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	75,  // 143: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	77,  // 144: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	79,  // 145: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	81,  // 146: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
-	83,  // 147: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	85,  // 148: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	61,  // 149: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	88,  // 150: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	90,  // 151: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	92,  // 152: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	129, // [129:153] is the sub-list for method output_type
-	105, // [105:129] is the sub-list for method input_type
-	105, // [105:105] is the sub-list for extension type_name
-	105, // [105:105] is the sub-list for extension extendee
-	0,   // [0:105] is the sub-list for field type_name
+	72,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	100, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	73,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	71,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	101, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	70,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	51,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
+	67,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	53,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
+	52,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
+	50,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
+	97,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	68,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
+	69,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
+	49,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
+	48,  // 60: exonode.v1.StatusResponse.busiest_workspaces:type_name -> exonode.v1.WorkspaceLoad
+	47,  // 61: exonode.v1.StatusResponse.recoveries:type_name -> exonode.v1.OpenRecovery
+	44,  // 62: exonode.v1.StatusResponse.upkeep:type_name -> exonode.v1.Upkeep
+	45,  // 63: exonode.v1.Upkeep.running_out:type_name -> exonode.v1.RunningOut
+	46,  // 64: exonode.v1.Upkeep.undelivered:type_name -> exonode.v1.Undelivered
+	100, // 65: exonode.v1.RunningOut.expires:type_name -> google.protobuf.Timestamp
+	100, // 66: exonode.v1.Undelivered.first:type_name -> google.protobuf.Timestamp
+	100, // 67: exonode.v1.Undelivered.last:type_name -> google.protobuf.Timestamp
+	100, // 68: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
+	101, // 69: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
+	101, // 70: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
+	100, // 71: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	100, // 72: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	101, // 73: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	100, // 74: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	100, // 75: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	72,  // 76: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	100, // 77: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	100, // 78: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	100, // 79: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	101, // 80: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	59,  // 81: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	58,  // 82: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
+	54,  // 83: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
+	55,  // 84: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
+	100, // 85: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
+	56,  // 86: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
+	57,  // 87: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
+	60,  // 88: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	60,  // 89: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	60,  // 90: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	61,  // 91: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	62,  // 92: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	66,  // 93: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	65,  // 94: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	17,  // 95: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
+	65,  // 96: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
+	101, // 97: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	100, // 98: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	98,  // 99: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	99,  // 100: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 101: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	101, // 102: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	53,  // 103: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	101, // 104: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
+	74,  // 105: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
+	73,  // 106: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	53,  // 107: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	89,  // 108: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	89,  // 109: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 110: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 111: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 112: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 113: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 114: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 115: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 116: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 117: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 118: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 119: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 120: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 121: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 122: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 123: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	75,  // 124: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	77,  // 125: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	79,  // 126: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	81,  // 127: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	83,  // 128: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
+	85,  // 129: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	87,  // 130: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	63,  // 131: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	90,  // 132: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	92,  // 133: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	94,  // 134: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 135: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 136: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 137: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 138: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 139: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 140: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 141: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 142: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 143: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 144: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 145: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 146: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 147: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	76,  // 148: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	78,  // 149: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	80,  // 150: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	82,  // 151: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	84,  // 152: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
+	86,  // 153: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	88,  // 154: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	64,  // 155: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	91,  // 156: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	93,  // 157: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	95,  // 158: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	135, // [135:159] is the sub-list for method output_type
+	111, // [111:135] is the sub-list for method input_type
+	111, // [111:111] is the sub-list for extension type_name
+	111, // [111:111] is the sub-list for extension extendee
+	0,   // [0:111] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -8237,7 +8594,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   92,
+			NumMessages:   95,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -77,7 +77,9 @@ type Request struct {
 	AwaitsCaller bool `protobuf:"varint,23,opt,name=awaits_caller,json=awaitsCaller,proto3" json:"awaits_caller,omitempty"`
 	// The command, or the amount and other fields, for callers who may see the event. A long one is shortened,
 	// and says so. It contains user input, including control characters.
-	Summary       string `protobuf:"bytes,24,opt,name=summary,proto3" json:"summary,omitempty"`
+	Summary string `protobuf:"bytes,24,opt,name=summary,proto3" json:"summary,omitempty"`
+	// Set if too few people can give the missing approvals at the moment, as after a departure.
+	Stuck         bool `protobuf:"varint,25,opt,name=stuck,proto3" json:"stuck,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -278,6 +280,13 @@ func (x *Request) GetSummary() string {
 		return x.Summary
 	}
 	return ""
+}
+
+func (x *Request) GetStuck() bool {
+	if x != nil {
+		return x.Stuck
+	}
+	return false
 }
 
 // TeamNeed is a number of approvals that a request still needs from some teams.
@@ -2603,7 +2612,7 @@ var File_exonode_v1_governance_proto protoreflect.FileDescriptor
 const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\n" +
 	"\x1bexonode/v1/governance.proto\x12\n" +
-	"exonode.v1\x1a\x18exonode/v1/exonode.proto\"\xab\x06\n" +
+	"exonode.v1\x1a\x18exonode/v1/exonode.proto\"\xc1\x06\n" +
 	"\aRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\tworkspace\x18\x02 \x01(\tR\tworkspace\x12\x16\n" +
@@ -2630,7 +2639,8 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\x05title\x18\x15 \x01(\tR\x05title\x12\x14\n" +
 	"\x05lacks\x18\x16 \x01(\tR\x05lacks\x12#\n" +
 	"\rawaits_caller\x18\x17 \x01(\bR\fawaitsCaller\x12\x18\n" +
-	"\asummary\x18\x18 \x01(\tR\asummary\x1a8\n" +
+	"\asummary\x18\x18 \x01(\tR\asummary\x12\x14\n" +
+	"\x05stuck\x18\x19 \x01(\bR\x05stuck\x1a8\n" +
 	"\n" +
 	"FactsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -32,6 +32,8 @@ const (
 	GrowthFile         = "growth.json"
 	BackupsFile        = "backups.json"
 	TokensFile         = "tokens.json"
+	ExpiredFile        = "expired.json"
+	UndeliveredFile    = "undelivered.json"
 	WebhookFile        = "webhook.json"
 	PositionsFile      = "positions.json"
 )
@@ -363,7 +365,23 @@ func init() { // the rows' functions use layout
 		{paths: GrowthFile, purpose: "the ledger's size at each hour of the last week", summed: true, remedy: damage.Reset},
 		{
 			paths:   TokensFile,
-			purpose: "when each token was last used",
+			purpose: "when each token was last used, and when client certificates expire",
+			stays:   true,
+			summed:  true,
+			remedy:  damage.Reset,
+			note:    ", then fetched from the peers",
+		},
+		{
+			paths:   ExpiredFile,
+			purpose: "the hashes of tokens that have expired lately",
+			stays:   true,
+			summed:  true,
+			remedy:  damage.Reset,
+			note:    ", then fetched from the peers",
+		},
+		{
+			paths:   UndeliveredFile,
+			purpose: "the senders whose events were refused in the last week",
 			stays:   true,
 			summed:  true,
 			remedy:  damage.Reset,

@@ -4,6 +4,7 @@ package access
 
 import (
 	"crypto/subtle"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -46,10 +47,18 @@ type Config struct {
 	// Waiting says what a starting node waits for. Now returns the chain's time.
 	Waiting func() string
 	Now     func() time.Time
-	// Record stores an event of the node durably. Used notes each use of a valid token.
+	// Record stores an event of the node durably.
 	Record func(kind, cause, subject string, payload any) error
-	Used   func(gates.Token, time.Time)
+	Tokens Tokens
 	Log    *slog.Logger
+}
+
+// Tokens is what a node knows of tokens beyond the folded state. Its methods must be safe for concurrent use, and not block.
+type Tokens interface {
+	// Lookup returns the token with an ID, unless it is unknown or revoked. It may have expired.
+	Lookup(state gates.State, id string) (gates.Token, bool)
+	// Presented notes that a caller has proved to hold a token, with a certificate unless that is nil.
+	Presented(token gates.Token, cert *x509.Certificate, valid bool, now time.Time)
 }
 
 // New returns an Access. It records repeated attempts only while Run runs.
@@ -86,7 +95,7 @@ func (unfounded) Holds(string, gates.Role, string, string, string) bool { return
 func (a *Access) founded() bool { return !a.cfg.View().Gates().Open() }
 
 // Identify implements server.Access. If it returns an error, the Caller still says whose token
-// was tried, and how.
+// was tried, and how. Only if that has expired is the caller known to hold it.
 func (a *Access) Identify(shown nodeapi.Secret) (nodeapi.Caller, error) {
 	if a.cfg.Open {
 		return nodeapi.Caller{Principal: "local"}, nil
@@ -127,18 +136,25 @@ func (a *Access) Identify(shown nodeapi.Secret) (nodeapi.Caller, error) {
 	default:
 		return refuse(api.CredentialUnknown, "the credential is not an Exonode token", "use a token that begins with exo_")
 	}
-	known, ok = a.cfg.View().Gates().Token(id)
-	now := a.cfg.Now()
-	switch {
-	case !ok || subtle.ConstantTimeCompare(hash[:], known.Hash[:]) != 1:
+	known, ok = a.cfg.Tokens.Lookup(a.cfg.View().Gates(), id)
+	if !ok || subtle.ConstantTimeCompare(hash[:], known.Hash[:]) != 1 {
 		return refuse(api.CredentialUnknown, "the "+what+" is unknown or revoked", hint)
-	case known.Expires != 0 && now.UnixNano() >= known.Expires:
-		return refuse(api.CredentialExpired, "the "+what+" has expired", hint)
-	case cert != nil && (now.Before(cert.NotBefore) || now.After(cert.NotAfter)):
-		return refuse(api.CredentialExpired, "the certificate has expired or is not valid yet", "renew the certificate; if it keeps its key, you need not register it again")
 	}
-	a.cfg.Used(known, now)
-	return nodeapi.Caller{Principal: known.Principal, Credential: method + ":" + id, Token: shown}, nil
+	now := a.cfg.Now()
+	expired := known.Expires != 0 && now.UnixNano() >= known.Expires
+	outOfDate := cert != nil && (now.Before(cert.NotBefore) || now.After(cert.NotAfter))
+	a.cfg.Tokens.Presented(known, cert, !expired && !outOfDate, now)
+	caller := nodeapi.Caller{Principal: known.Principal, Credential: method + ":" + id}
+	var err error
+	switch {
+	case expired:
+		_, err = refuse(api.CredentialExpired, "the "+what+" has expired", hint)
+	case outOfDate:
+		_, err = refuse(api.CredentialExpired, "the certificate has expired or is not valid yet", "renew the certificate; if it keeps its key, you need not register it again")
+	default:
+		caller.Token = shown
+	}
+	return caller, err
 }
 
 // SplitToken returns the parts of a token, exo_<id>_<secret>.

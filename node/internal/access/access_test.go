@@ -82,8 +82,8 @@ func newWatched(t *testing.T, logged []string, more ...gates.FirstToken) *watche
 		t.Fatal(err)
 	}
 	w.Access = New(Config{
-		Used: func(gates.Token, time.Time) {},
-		View: machine.View, Now: func() time.Time { return w.now }, Log: slog.New(slog.DiscardHandler), Waiting: func() string { return "for the cluster" },
+		Tokens: listedTokens{},
+		View:   machine.View, Now: func() time.Time { return w.now }, Log: slog.New(slog.DiscardHandler), Waiting: func() string { return "for the cluster" },
 		Record: func(kind, cause, subject string, payload any) error {
 			b, err := json.Marshal(payload)
 			w.records = append(w.records, kind+" "+string(b))
@@ -102,6 +102,12 @@ func newWatched(t *testing.T, logged []string, more ...gates.FirstToken) *watche
 	machine.ApplyBatch([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: servers}, {Index: 2, Term: 1, Type: raft.LogCommand, Data: command}})
 	return w
 }
+
+// listedTokens knows only the tokens of the folded state.
+type listedTokens struct{}
+
+func (listedTokens) Lookup(state gates.State, id string) (gates.Token, bool)   { return state.Token(id) }
+func (listedTokens) Presented(gates.Token, *x509.Certificate, bool, time.Time) {}
 
 func TestIdentify(t *testing.T) {
 	w := newWatched(t, nil)

@@ -22,7 +22,7 @@ func RequestState(r *client.Request) string {
 	case "over":
 		return "can no longer take effect: it expired, or circumstances changed"
 	}
-	needs := wording.Needs{Missing: r.Missing, Roles: r.Roles, Branches: r.MissingBranches}
+	needs := wording.Needs{Missing: r.Missing, Roles: r.Roles, Branches: r.MissingBranches, Stuck: r.Stuck}
 	for _, t := range r.Teams {
 		needs.Teams = append(needs.Teams, wording.Team(t))
 	}
@@ -44,7 +44,7 @@ func (a *App) WarnOfOutages(r client.Reader) client.Reader {
 // TellWaiting prints the request that a command waits for, and who can approve it.
 func (a *App) TellWaiting(r client.Request) {
 	a.Note("request %d waits until %s: it %s", r.Sequence, r.Expires.Format(time.RFC3339), RequestState(&r))
-	if r.State == "open" {
+	if r.State == "open" && !r.Stuck {
 		a.Note("  %s", ApproveCommandLine(&r))
 	}
 }

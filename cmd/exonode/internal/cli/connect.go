@@ -58,6 +58,7 @@ func (a *App) NewClient(cfg client.Config) (*client.Client, error) {
 	if cfg.Logger == nil && cfg.OnHistoryChange == nil {
 		cfg.OnHistoryChange = func(change client.HistoryChange) { a.Note("warning: %v", change) }
 	}
+	cfg.OnWarning = func(text string) { a.Note("warning: %s", Visible(text)) }
 	c, err := client.New(cfg)
 	if err != nil {
 		return nil, Misuse("", "", err)

@@ -48,6 +48,8 @@ type clusterView struct {
 	Backups      []reportedBackup  `json:"backups,omitempty"`
 	Busiest      []busyWorkspace   `json:"busiest_workspaces,omitempty"`
 	Recoveries   []openRecovery    `json:"recoveries,omitempty"`
+	RunningOut   []runningOutView  `json:"running_out,omitempty"`
+	Undelivered  []undeliveredView `json:"undelivered,omitempty"`
 	// Clusters is set if the addresses reach several clusters, and has each one's own view. Health then says that, and
 	// the other fields are those of the first cluster.
 	Clusters []*clusterView `json:"clusters,omitempty"`
@@ -327,6 +329,9 @@ func newClusterView(all []answer) *clusterView {
 	v.Backups = reportedBackups(shown.Answer.Status)
 	v.Busiest = busiestWorkspaces(shown.Answer.Status)
 	v.Recoveries = openRecoveries(shown.Answer.Status)
+	upkeep := health.Upkeep(said)
+	v.RunningOut = runningOutViews(upkeep)
+	v.Undelivered = undeliveredViews(upkeep)
 	if s.CatchUp != nil {
 		v.CatchUp = &catchUpView{s.CatchUp.Have, s.CatchUp.Want}
 	}

@@ -150,7 +150,7 @@ func describePrincipal(p client.Principal) [][]string {
 		lines = append(lines, []string{"key", k.ID + state})
 	}
 	for _, t := range p.Tokens {
-		lines = append(lines, []string{"token", fmt.Sprintf("%s %s, %s", t.ID, cli.OrDash(t.Name), expiry(t.Expires))})
+		lines = append(lines, []string{"token", fmt.Sprintf("%s %s, %s", t.ID, cli.OrDash(t.Name), validity(t))})
 	}
 	for _, x := range p.Suspensions {
 		why := "by a judge"

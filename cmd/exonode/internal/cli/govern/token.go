@@ -3,6 +3,7 @@ package govern
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -113,10 +114,10 @@ func registerCertificateCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			id, hash := gates.CertificateToken(cert.RawSubjectPublicKeyInfo)
+			id, _ := gates.CertificateToken(cert.RawSubjectPublicKeyInfo)
 			return changePeople(a, cmd, "registered "+id+" of "+args[0], func(ctx context.Context, c *client.Client) (uint64, error) {
 				doubtPrincipal(ctx, a, c, args[0])
-				return c.IssueToken(ctx, client.NewToken{ID: id, Principal: args[0], Name: name, Hash: hash, TTL: ttl})
+				return c.RegisterCertificate(ctx, args[0], name, cert, ttl)
 			})
 		},
 	}
@@ -148,7 +149,10 @@ func tokensCommand(a *cli.App) *cobra.Command {
 call with a token, on any node. It is accurate to within an hour.
 
 "not since TIME" means that the token hasn't been used since the cluster began to record
-use. It may have been used before then.`,
+use. It may have been used before then.
+
+For a certificate, VALID has the date of the one that the cluster saw last. The cluster
+clears expired tokens away after about 30 days, or sooner if they are in the way.`,
 		Example: "  exonode token list ci",
 		Args:    cobra.MaximumNArgs(1),
 	}
@@ -168,13 +172,31 @@ use. It may have been used before then.`,
 		pick := func(p client.Principal) client.Principal { return client.Principal{Name: p.Name, Tokens: p.Tokens} }
 		return showPrincipals(a, all, args, []string{"PRINCIPAL", "ID", "NAME", "VALID", "BY", "ENTRY", "LAST USED"}, pick, func(p client.Principal) (rows [][]string) {
 			for _, t := range p.Tokens {
-				rows = append(rows, []string{p.Name, t.ID, cli.OrDash(t.Name), expiry(t.Expires), cli.OrDash(t.By), fmt.Sprint(t.Sequence), used(t)})
+				rows = append(rows, []string{p.Name, t.ID, cli.OrDash(t.Name), validity(t), cli.OrDash(t.By), fmt.Sprint(t.Sequence), used(t)})
 			}
 			return rows
 		})
 	})
 	return cmd
 }
+
+// validity says how long a token or certificate works.
+func validity(t client.Token) string {
+	end := t.Expires
+	if !t.CertificateExpires.IsZero() && (end.IsZero() || t.CertificateExpires.Before(end)) {
+		end = t.CertificateExpires
+	}
+	switch {
+	case t.Expired:
+		return "expired " + end.Format(time.RFC3339)
+	case end.IsZero() && certificateID.MatchString(t.ID):
+		return "while its certificate is"
+	}
+	return expiry(end)
+}
+
+// certificateID matches the ID of a registered certificate.
+var certificateID = regexp.MustCompile(`^cert[0-9a-f]{16}$`)
 
 func lastUse(t client.Token) string {
 	switch {

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/intake"
 )
 
 // sharedSource is the default source of records whose ID means the same on every machine. It begins like a host's, so that
@@ -142,7 +143,7 @@ func (r *linesRun) probe(h *inputRecord) (chain.Event, error) {
 	probe := *ev
 	probe.Source = h.local.Source
 	probe.ID = h.local.ID
-	probe.Causes = []uint64{1 << 62}
+	probe.Causes = []uint64{intake.ProbeCause}
 	r.sign(&probe)
 	return probe, nil
 }

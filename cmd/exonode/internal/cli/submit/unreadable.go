@@ -31,6 +31,17 @@ type unrecorded struct {
 // maxUnrecorded limits their payloads, in bytes. Beyond it, --follow stops.
 const maxUnrecorded = 4 << 20
 
+// handles returns the refusals after which the run records an event in another form, so that it isn't lost.
+func (r *linesRun) handles() []api.Code {
+	switch {
+	case r.f.follow:
+		return append(intake.SpoiltCodes(), api.Conflict)
+	case r.mapping != nil:
+		return []api.Code{api.Conflict}
+	}
+	return nil
+}
+
 // submitExtra submits one event beside those of the pump.
 func (r *linesRun) submitExtra(ctx context.Context, ev chain.Event) (client.Ack, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.a.Timeout)

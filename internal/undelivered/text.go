@@ -1,0 +1,133 @@
+package undelivered
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/storage/diskspace"
+)
+
+// texts has each reason's cause and remedy. The words in braces stand for the fields of a Refusal.
+var texts = map[Reason]struct{ cause, remedy string }{
+	CredentialExpired: {
+		"its credential {token} has expired",
+		"Give it a new token (`exonode token issue {principal} --ttl DURATION --out FILE`), or renew its certificate or sign-in. " +
+			"If it should no longer send, run `exonode token revoke {token}`.",
+	},
+	HookToken: {
+		"the hook's token is unknown or revoked",
+		"On every node, put a submitter's token in the hook's token-file, or remove the hook.",
+	},
+	NotAllowed: {
+		"it lacks the role for them",
+		"If it should send them, run `exonode grant add {principal} submitter`, with a --scope that covers them. Otherwise, stop it, or revoke its token.",
+	},
+	UnknownKind: {
+		"their kind is not registered, or is retired",
+		"Register the kind (`exonode catalog register {kind}`), or correct the sender.",
+	},
+	Invalid: {
+		"they are malformed, or don't fit their kind's schema",
+		"Correct the sender or the schema. The sender's error names the field.",
+	},
+	TooLarge: {
+		"they are too large",
+		"Make it send smaller events or batches, or raise --max-payload on all nodes: see docs/LIMITS.md.",
+	},
+	Conflict: {
+		"other events already have their IDs",
+		"Make it give each event an ID of its own, and send the same content when it retries.",
+	},
+	Precondition: {
+		"a condition wasn't met, such as a signature, a permit or room for another request",
+		"The sender's error names the condition. `exonode list --workspace system --kind auth.decision` shows it too.",
+	},
+	Unavailable: {
+		"the cluster couldn't record them at that moment",
+		"Some senders never retry, so look for failed deliveries there.",
+	},
+	WorkspaceRate: {
+		"their workspace exceeded --workspace-rate",
+		"Our clients wait and retry, but other senders may not. If the load is intended, raise --workspace-rate.",
+	},
+	QueueFull: {
+		"a node's queue was full",
+		"Our clients wait and retry, but other senders may not. If this goes on, see docs/run/size.md.",
+	},
+}
+
+// describe sets the report's texts.
+func (r *Report) describe(now time.Time) {
+	text := texts[r.Reason]
+	fill := strings.NewReplacer("{principal}", cmp.Or(r.Principal, "NAME"), "{token}", cmp.Or(r.Token, "ID"), "{kind}", cmp.Or(r.Kind, "KIND")).Replace
+	r.Problem = fmt.Sprintf("the cluster %s %s from %s, because %s%s; %s",
+		r.verb(), r.count(), r.sender(), fill(cmp.Or(text.cause, "of "+string(r.Reason))), r.topic(), r.when(now))
+	r.Remedy = fill(text.remedy)
+	if r.Reason.Outcome() == Refused {
+		r.Remedy += " Then have the missing events sent again."
+	}
+	r.Remedy += " This notice ends a week after the last time."
+}
+
+func (r *Report) verb() string {
+	if r.Reason.Outcome() == Slowed {
+		return "slowed down"
+	}
+	return "refused"
+}
+
+// count returns a phrase such as "40 events". A request that is refused as a whole may have any number of them.
+func (r *Report) count() string {
+	var parts []string
+	if r.Events > 0 {
+		parts = append(parts, plural.Long(r.Events, "event"))
+	}
+	if r.Requests > 0 {
+		parts = append(parts, plural.Long(r.Requests, "request")+" to record events")
+	}
+	return strings.Join(parts, " and ")
+}
+
+func (r *Report) sender() string {
+	switch {
+	case r.Hook == "":
+		return r.Principal
+	case r.Principal == "":
+		return "hook " + r.Hook
+	}
+	return fmt.Sprintf("hook %s (%s)", r.Hook, r.Principal)
+}
+
+func (r *Report) topic() string {
+	switch {
+	case r.Workspace == "":
+		return ""
+	case r.Kind == "":
+		return fmt.Sprintf(" (the last was in workspace %s)", r.Workspace)
+	}
+	return fmt.Sprintf(" (the last was %s in workspace %s)", r.Kind, r.Workspace)
+}
+
+func (r *Report) when(now time.Time) string {
+	ago := diskspace.Roughly(max(now.Sub(r.Last), 0))
+	return fmt.Sprintf("that began at %s, and last happened %s ago", r.First.UTC().Format(time.RFC3339), ago)
+}
+
+// Nameless returns the reports for a caller who may not list principals: the latest of each outcome, without names or counts.
+func Nameless(reports []Report) (out []Report) {
+	for _, r := range reports {
+		if slices.ContainsFunc(out, func(o Report) bool { return o.Reason.Outcome() == r.Reason.Outcome() }) {
+			continue
+		}
+		out = append(out, Report{
+			Refusal: Refusal{Reason: r.Reason}, First: r.First, Last: r.Last,
+			Problem: fmt.Sprintf("the cluster %s a sender's events within the last week", r.verb()),
+			Remedy:  "Tell an operator, whose `exonode status` has the details.",
+		})
+	}
+	return out
+}

@@ -1,0 +1,73 @@
+package tokenuse
+
+import (
+	"context"
+	"time"
+
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/runout"
+)
+
+// This file records uses more finely as a token's end comes near, to tell whether it has been replaced.
+
+// flushEvery is the shortest time between two changes of the shared record by repeated uses.
+const flushEvery = time.Second
+
+// unrecorded returns how long further uses go unrecorded after one at a time.
+func (r Record) unrecorded(token *gates.Token, at int64) time.Duration {
+	gap := resolution
+	if token.Expires != 0 {
+		gap = min(gap, time.Duration(token.Expires-at)/64)
+	}
+	if c, known := r.Certificates[token.ID]; known {
+		gap = min(gap, c.Until.Sub(time.Unix(0, at))/64)
+	}
+	return max(gap, time.Second)
+}
+
+// noteAgain queues a repeated use. Each change of the shared record copies it, so many uses share one.
+func (t *Tracker) noteAgain(token *gates.Token, at int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.pending[token.ID] = use{Issued: token.Sequence, At: at}
+	wait.Wake(t.noted, struct{}{})
+}
+
+func (t *Tracker) flush() {
+	t.mu.Lock()
+	pending := t.pending
+	t.pending = make(map[string]use)
+	t.mu.Unlock()
+	if len(pending) > 0 {
+		t.Add(Record{Tokens: pending})
+	}
+}
+
+// Run saves the uses and passes them on, until ctx ends.
+func (t *Tracker) Run(ctx context.Context) error {
+	// The record stops last, so that it saves the last flush.
+	defer wait.Spawn(context.WithoutCancel(ctx), func(ctx context.Context) { _ = t.Value.Run(ctx) })() // it returns no error
+	defer t.flush()
+	for wait.On(ctx, t.noted) {
+		t.flush()
+		wait.For(ctx, flushEvery)
+	}
+	return nil
+}
+
+// Uses returns a function that says what this node knows of each token's use.
+func (t *Tracker) Uses() func(*gates.Token) runout.Use {
+	t.flush()
+	record := t.Get()
+	return func(token *gates.Token) runout.Use {
+		out := runout.Use{Certificate: record.Certificates[token.ID].Period}
+		if last := record.last(token); last != 0 {
+			out.First = time.Unix(0, record.Tokens[token.ID].first())
+			out.Last = time.Unix(0, last)
+			// A use right after the gap is recorded, but a sender may pause for as long again.
+			out.Unrecorded = out.Last.Add(2 * record.unrecorded(token, last))
+		}
+		return out
+	}
+}
