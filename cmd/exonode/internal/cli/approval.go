@@ -34,11 +34,17 @@ func RequestState(r *client.Request) string {
 func (a *App) WarnOfOutages(r client.Reader) client.Reader {
 	return r.OnOutage(func(err error) {
 		if err != nil {
-			a.Note("warning: no up-to-date node answers; will retry: %s", WhyNoAnswer(err))
+			a.warnOfOutage(err)
 		} else {
-			a.Note("connected again")
+			a.Note(connectedAgain)
 		}
 	})
+}
+
+const connectedAgain = "connected again"
+
+func (a *App) warnOfOutage(err error) {
+	a.Note("warning: no up-to-date node answers; will retry: %s", WhyNoAnswer(err))
 }
 
 // TellWaiting prints the request that a command waits for, and who can approve it.

@@ -18,6 +18,7 @@ import (
 
 // longRunning lists the commands that run until they are stopped, or for as long as their input lasts.
 // TestCommandsAreClassified fails for a new command until it is here, or in that test's list of the others.
+// A client that continues after errors reports them through a Job.
 var longRunning = []string{
 	"serve", "dev", "relay", "monitor", "anchor", "tail", "submit", "request watch", "backup follow",
 	"bench", "chaos up", "chaos supervise", "chaos run", "chaos test",

@@ -114,24 +114,47 @@ func follow(ctx context.Context, a *cli.App, f *backups.Follower, location strin
 		defer output.Unlock()
 		a.Note(format, args...)
 	}
+	// The follower announces problems and their end. It also warns of old series, which doesn't hold up new parts.
+	job := a.NewJob(cli.JobConfig{Undone: "no backup completed", Patience: f.Every})
+	defer job.Stop()
 	f.Warn = func(what string, err error) {
-		text, hint := cli.Describe(cli.ExplainLoss(err))
+		err = cli.ExplainLoss(err)
 		if errors.Is(err, backups.ErrHistory) {
-			hint = "check --addr; if the cluster itself has lost entries, keep these backups, and follow into another location"
+			const hint = "check --addr; if the cluster itself has lost entries, keep these backups, and follow into another location"
+			err = &cli.Failure{Hint: hint, Err: err}
 		}
+		text, hint := cli.Describe(err)
 		f.Say("warning: %s: %s", what, strings.TrimSuffix(text+"; "+hint, "; "))
+		job.Record(err)
 	}
 	nodes := &followedNodes{app: a, location: locationName(location)}
 	f.Open = func(ctx context.Context) (*backups.Source, error) {
 		if err := checkNoSeries(ctx, f.Store); err != nil {
 			return nil, err
 		}
-		return nodes.open(ctx)
+		source, err := nodes.open(ctx)
+		if err != nil {
+			return nil, err
+		}
+		recordSuccess(source, job)
+		return source, nil
 	}
 	if err := f.Run(patiently(ctx, a)); err != nil {
 		return cli.Usagef("%v: pass --recipient, or follow into another location to stop encrypting", err)
 	}
 	return nil
+}
+
+// recordSuccess tells a job when a round has succeeded. Its last step is the report to the node.
+func recordSuccess(source *backups.Source, job *cli.Job) {
+	report := source.Report
+	source.Report = func(ctx context.Context, r api.BackupReport) error {
+		if err := report(ctx, r); err != nil {
+			return err
+		}
+		job.Record(nil)
+		return nil
+	}
 }
 
 // checkNoSeries returns an error if `backup --series` has written to a store. New files would make its series unreadable.

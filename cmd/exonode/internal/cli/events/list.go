@@ -231,7 +231,9 @@ func tail(ctx context.Context, a *cli.App, r client.Reader, q client.WatchQuery,
 	} else {
 		defer a.SampleSearch(ctx, r, client.ListQuery{Filter: q.Filter, From: q.From}, cli.Progress{})()
 	}
-	for e, err := range a.WarnOfOutages(a.Narrowed(search, "entries")).Watch(ctx, q) {
+	watcher, stopReminders := a.RemindOfOutages(a.Narrowed(search, "entries"))
+	defer stopReminders()
+	for e, err := range watcher.Watch(ctx, q) {
 		if err != nil {
 			return err
 		}

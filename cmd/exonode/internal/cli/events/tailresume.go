@@ -98,7 +98,9 @@ func resumeTail(ctx context.Context, a *cli.App, r client.Reader, q client.Watch
 	var text bytes.Buffer
 	a.Stdout = &text
 	defer func() { a.Stdout = out.w }()
-	for e, failure := range a.WarnOfOutages(r).OnDoubts(a.DoubtsAtOnce(p.aside)).Watch(watching, q) {
+	watcher, stopReminders := a.RemindOfOutages(r)
+	defer stopReminders()
+	for e, failure := range watcher.OnDoubts(a.DoubtsAtOnce(p.aside)).Watch(watching, q) {
 		if err = failure; err == nil {
 			text.Reset()
 			err = p.print(&e)

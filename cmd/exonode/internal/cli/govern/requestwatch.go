@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -67,16 +68,23 @@ If your command fails or takes over a minute, it runs again a minute later.`,
 			}
 			name := func(ctx context.Context, r client.Request) *client.Request { return named(ctx, c, r) }
 			r := a.Narrowed(c.Reader, "requests")
-			list := func(ctx context.Context) ([]client.Request, error) {
-				ctx, giveUp := context.WithCancel(ctx) // so that an outage is reported before --timeout
-				defer giveUp()
-				return r.OnOutage(func(error) { giveUp() }).Requests(ctx)
-			}
+			list := func(ctx context.Context) ([]client.Request, error) { return listUntilOutage(ctx, r) }
 			return watchRequests(cmd.Context(), a, list, name, notify)
 		},
 	}
 	cmd.Flags().StringVar(&command, "exec", "", "shell `command` to run per request; its output goes to standard error")
 	return cmd
+}
+
+// listUntilOutage lists the requests. It returns the cause of an outage without waiting for --timeout.
+func listUntilOutage(ctx context.Context, r client.Reader) ([]client.Request, error) {
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	pending, err := r.OnOutage(giveUp).Requests(ctx)
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		return nil, context.Cause(ctx)
+	}
+	return pending, err
 }
 
 // notice is the output of watch for a request. For a permit, it has the workspace, kind and subject of the
@@ -110,27 +118,31 @@ func watchRequests(ctx context.Context, a *cli.App, list func(context.Context) (
 	retry := make(map[key]time.Time) // has all printed requests; zero once notify has succeeded
 	renewable := a.Renewable()
 	accepted := false
-	for away := false; ; wait.For(ctx, watchEvery) {
+	job := a.NewJob(cli.JobConfig{Undone: "no requests listed", Resumed: "connected again", Announce: func(err error) {
+		if api.CodeOf(err) == api.Unauthorized {
+			a.Note("can't list requests; will retry until the login or token file is renewed: %s", cli.WhyNoAnswer(err))
+		} else {
+			a.Note("can't list requests; will retry: %s", cli.WhyNoAnswer(err))
+		}
+	}})
+	defer job.Stop()
+	for ; ; wait.For(ctx, watchEvery) {
 		soon, cancel := context.WithTimeout(ctx, a.Timeout)
 		pending, err := list(soon)
 		cancel()
+		refused := api.CodeOf(err) == api.Unauthorized
+		mayBeRenewed := renewable && accepted
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case api.CodeOf(err) == api.Unauthorized && renewable && accepted:
-			if !away {
-				a.Note("can't list requests; will retry until the login or token file is renewed: %s", cli.WhyNoAnswer(err))
-			}
-			wait.For(ctx, refusedAgain)
-		case api.CodeOf(err) == api.Unauthorized, err != nil && cli.ExitStatus(err) == cli.ExitUsage:
+		case refused && !mayBeRenewed, cli.ExitStatus(err) == cli.ExitUsage:
 			return err
-		case err != nil && !away:
-			a.Note("can't list requests; will retry: %s", cli.WhyNoAnswer(err))
-		case err == nil && away:
-			a.Note("connected again")
 		}
-		away = err != nil
-		if away {
+		job.Record(err)
+		if refused {
+			wait.For(ctx, refusedAgain)
+		}
+		if err != nil {
 			continue
 		}
 		accepted = true

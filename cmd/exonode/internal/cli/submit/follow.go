@@ -21,7 +21,8 @@ const followEvery = 200 * time.Millisecond
 // unavailable.
 func (r *linesRun) follow(ctx context.Context) error {
 	files := r.state.Follow
-	outage := outage{note: r.a.Note}
+	outage := newOutage(r.a)
+	defer outage.job.Stop()
 	submit := func(log *logfollow.Reader, file *logfollow.File, grows bool) error {
 		return r.submitFollowed(ctx, log, file, grows)
 	}
@@ -90,27 +91,23 @@ func (r *linesRun) submitFollowed(ctx context.Context, log *logfollow.Reader, fi
 }
 
 // outage tracks whether the cluster is unavailable.
-type outage struct {
-	note  func(format string, args ...any)
-	begun bool
+type outage struct{ job *cli.Job }
+
+func newOutage(a *cli.App) outage {
+	announce := func(err error) { a.Note("the cluster is unavailable (%s): retrying", cli.CodeOf(err)) }
+	return outage{a.NewJob(cli.JobConfig{Undone: "nothing submitted", Resumed: "the cluster is available again", Announce: announce})}
 }
 
-// filter returns the error of a poll, unless a later poll can succeed. It reports when an outage begins and ends.
-func (o *outage) filter(err error) error {
+// filter returns the error of a poll, unless a later poll can succeed. It reports an outage until it ends.
+func (o outage) filter(err error) error {
 	path, isPath := errors.AsType[*fs.PathError](err)
 	switch {
 	case api.CodeOf(err) == api.Unauthorized: // a refused call also leaves its events incomplete
 		return err
 	case isPath && errors.Is(err, logfollow.ErrNotRegular):
 		return cli.Usagef("--follow needs a regular file, which %s is not", path.Path)
-	case cli.Is[*client.IncompleteError](err) || api.CodeOf(err).Retryable():
-		if !o.begun {
-			o.note("the cluster is unavailable (%s): retrying", cli.CodeOf(err))
-		}
-		o.begun = true
-	case err == nil && o.begun:
-		o.note("the cluster is available again")
-		o.begun = false
+	case err == nil, cli.Is[*client.IncompleteError](err), api.CodeOf(err).Retryable():
+		o.job.Record(err)
 	case !errors.Is(err, logfollow.ErrTruncated):
 		return err
 	}
