@@ -26,6 +26,9 @@ var (
 	ErrUnreachable = errors.New("the log can't be read")
 	// ErrRefused means that the log refuses to serve this reader. It comes with ErrUnreachable.
 	ErrRefused = errors.New("the log is not for everybody")
+	// ErrThrottled means that the log asks this reader to slow down, as a node does after many refusals. It comes
+	// with ErrUnreachable.
+	ErrThrottled = errors.New("the log limits this reader")
 	// ErrCheckpoint means that the log's checkpoint is malformed.
 	ErrCheckpoint = errors.New("the log's checkpoint can't be understood")
 	// ErrUnsigned means that no log in the policy signed the checkpoint.

@@ -98,9 +98,10 @@ func (h *HTTP) get(ctx context.Context, url string, limit int64) (b []byte, agai
 		return nil, false, fmt.Errorf("GET %s: %s: %w", url, resp.Status, fs.ErrNotExist)
 	case resp.StatusCode == http.StatusUnauthorized, resp.StatusCode == http.StatusForbidden:
 		return nil, false, fmt.Errorf("GET %s: %s: %w%s", url, resp.Status, ErrRefused, said(resp.Body))
+	case resp.StatusCode == http.StatusTooManyRequests:
+		return nil, true, fmt.Errorf("GET %s: %s: %w%s", url, resp.Status, ErrThrottled, said(resp.Body))
 	case resp.StatusCode != http.StatusOK:
-		again = resp.StatusCode >= 500 || resp.StatusCode == http.StatusTooManyRequests
-		return nil, again, fmt.Errorf("GET %s: %s", url, resp.Status)
+		return nil, resp.StatusCode >= 500, fmt.Errorf("GET %s: %s", url, resp.Status)
 	}
 	if b, err = readLimited(resp.Body, limit); err != nil {
 		return nil, !errors.Is(err, errTooLarge), fmt.Errorf("GET %s: %w", url, err)

@@ -205,7 +205,7 @@ var foreign = map[string][]string{
 	"github.com/hashicorp/raft-wal":       {"node/...", "internal/storage/datadir", "bench"},
 	"filippo.io/age":                      {exonode + "backups", exonode + "cli/cluster"},
 	"github.com/minio/minio-go":           {"internal/bucket"},
-	"github.com/prometheus/client_golang": {"server", "node/...", "internal/cluster/rafthost"},
+	"github.com/prometheus/client_golang": {"server", "node/...", "internal/cluster/rafthost", exonode + "cli/audit"},
 	"github.com/robfig/cron":              {exonode + "cli/..."},
 	"github.com/spf13/cobra":              {exonode + "cli/..."},
 	"go.opentelemetry.io":                 {"server", "node/...", exonode + "cli/..."},

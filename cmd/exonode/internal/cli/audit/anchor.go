@@ -33,7 +33,7 @@ func (f *anchorFlags) register(cmd *cobra.Command) {
 }
 
 // withAnchors calls do with the configuration for a log's anchors in the cluster at --addr.
-func withAnchors(ctx context.Context, a *cli.App, log string, f *anchorFlags, do func(*anchor.Config) error) error {
+func withAnchors(ctx context.Context, a *cli.App, log string, f *anchorFlags, do func(*anchor.Config, *outsideLog) error) error {
 	policy, err := a.PolicyFile(f.policy, true, nil)
 	if err != nil {
 		return err
@@ -49,13 +49,18 @@ func withAnchors(ctx context.Context, a *cli.App, log string, f *anchorFlags, do
 	defer c.Close()
 	cfg := &anchor.Config{Log: source, Policy: policy.Value(), Ledger: c, Workspace: f.workspace}
 	cfg.RenewWith(newSuccession(a, policy, source).policy)
-	err = do(cfg)
+	err = do(cfg, source)
 	if fork, ok := errors.AsType[*anchor.ForkError](err); ok {
 		return f.caught(fork)
 	}
 	if cli.Is[*cli.Failure](err) {
 		return err // it has a code already
 	}
+	return anchorFailure(err)
+}
+
+// anchorFailure gives an error its code and hint.
+func anchorFailure(err error) error {
 	if errors.Is(err, monitor.ErrRefused) {
 		const hint = "your token isn't sent to the log: start its nodes with `exonode serve --public-log`, or use a copy from `exonode export --tiles`"
 		return cli.Failf(cli.Code(api.Unauthorized), hint, "%w", err)
@@ -131,8 +136,8 @@ signed.
 
 The log misbehaves if it contradicts an anchor, or starts an epoch that its chain doesn't
 declare. In that case, the command writes an evidence file, prints its path and exits with
-status 1. After any other error, it prints the error and retries a minute later. See
-docs/audit/TRANSPARENCY.md.`,
+status 1. After any other error, it retries a minute later, and repeats the error until it
+succeeds. See docs/audit/TRANSPARENCY.md.`,
 		Example: `  exonode trust export --addr other:7482 > other.txt
   exonode anchor http://other:7482 --trust other.txt
   exonode anchor https://log.example/2026 --trust log.txt --cron "0 3 * * *"`,
@@ -142,7 +147,7 @@ docs/audit/TRANSPARENCY.md.`,
 			if err != nil {
 				return err
 			}
-			return withAnchors(cmd.Context(), a, args[0], &f, func(c *anchor.Config) error {
+			return withAnchors(cmd.Context(), a, args[0], &f, func(c *anchor.Config, log *outsideLog) error {
 				if once {
 					r, err := c.Once(cmd.Context()) // without a time limit: it compares all anchors
 					if err != nil {
@@ -150,7 +155,7 @@ docs/audit/TRANSPARENCY.md.`,
 					}
 					return printAnchored(a, r)
 				}
-				return keepAnchoring(cmd.Context(), a, c, schedule)
+				return keepAnchoring(cmd.Context(), a, c, log, schedule)
 			})
 		},
 	}
@@ -181,15 +186,17 @@ func anchorSchedule(every time.Duration, spec string) (anchor.Schedule, error) {
 }
 
 // keepAnchoring anchors checkpoints until ctx ends.
-func keepAnchoring(ctx context.Context, a *cli.App, c *anchor.Config, schedule anchor.Schedule) error {
+func keepAnchoring(ctx context.Context, a *cli.App, c *anchor.Config, log *outsideLog, schedule anchor.Schedule) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	var problems problems
+	job := newLogJob(a, "nothing anchored", "anchoring again")
+	defer job.Stop()
 	err := c.Run(ctx, schedule, func(r *anchor.Result, err error) {
-		problems.print(a, monitorFailure(err, ""))
 		if err != nil {
+			job.Record(anchorFailure(err))
 			return
 		}
+		job.Record(log.outdated())
 		if err := printAnchored(a, r); err != nil {
 			stop(err)
 		}
@@ -218,7 +225,7 @@ To prove that a checkpoint existed at a certain time, create a receipt for its a
 		Example: "  exonode anchor verify http://other:7482 --trust other.txt",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withAnchors(cmd.Context(), a, args[0], &f, func(c *anchor.Config) error {
+			return withAnchors(cmd.Context(), a, args[0], &f, func(c *anchor.Config, _ *outsideLog) error {
 				note, found, err := c.Verify(cmd.Context())
 				if err != nil {
 					return err

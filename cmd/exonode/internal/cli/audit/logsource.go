@@ -2,6 +2,7 @@ package audit
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -28,6 +29,26 @@ type outsideLog struct {
 	// url is "" for a directory, and credentials is nil then.
 	url         string
 	credentials client.Credentials
+}
+
+// errOutdated means that a round has succeeded, but with a checkpoint that may not be the log's newest.
+var errOutdated = errors.New("the node is cut off from its cluster, or behind it")
+
+// outdated returns an error if the last checkpoint came from a node that may lack newer ones.
+func (l *outsideLog) outdated() error {
+	if node, ok := l.Source.(interface{ Stale() bool }); ok && node.Stale() {
+		return cli.Failf(cli.CodeStale, "use another node, or a load balancer in front of all nodes", "%s: %w", l.url, errOutdated)
+	}
+	return nil
+}
+
+// newLogJob returns the job of a command that keeps reading a log. The caller must stop it.
+func newLogJob(a *cli.App, undone, resumed string) *cli.Job {
+	return a.NewJob(cli.JobConfig{Undone: undone, Resumed: resumed, Announce: func(err error) {
+		if !errors.Is(err, errOutdated) { // the source has warned of that
+			a.NoteError(err)
+		}
+	}})
 }
 
 // openLog returns the log at a URL or in a directory. Requests carry the token, if it is not "".

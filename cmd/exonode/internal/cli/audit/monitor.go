@@ -2,6 +2,7 @@ package audit
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -20,23 +21,11 @@ import (
 	"github.com/exonode/exonode/internal/reread"
 )
 
-// verifiedView is a verified checkpoint as the monitor prints it.
-type verifiedView struct {
-	Time     string     `json:"time"`
-	Origin   string     `json:"origin"`
-	Size     uint64     `json:"size"`
-	From     uint64     `json:"from"`
-	Root     chain.Hash `json:"root"`
-	Headers  bool       `json:"headers"`
-	Cosigned []string   `json:"cosigned"`
-	Epochs   []uint64   `json:"epochs,omitempty"`
-	Dropped  uint64     `json:"dropped,omitempty"`
-}
-
 // monitorCodes gives a monitor's errors their codes and hints.
 var monitorCodes = cli.ErrorCodes{
 	{monitor.ErrFalseTally, cli.CodeEquivocation, "keep that checkpoint and a copy of the log as proof: `exonode verify` names the same entry"},
 	{monitor.ErrRefused, cli.Code(api.Unauthorized), "use an auditor's token with --token-file, or start the log's nodes with `exonode serve --public-log`"},
+	{monitor.ErrThrottled, cli.Code(api.QueueFull), "a node limits a host that it has often refused: check the tokens of all programs on this host; for another log, raise --interval"},
 	{monitor.ErrUnreachable, cli.CodeUnreachable, "use the URL of a node or web server that serves /checkpoint and /tile/, or a directory with these files"},
 	{monitor.ErrCheckpoint, cli.CodeNoCheckpoint, "check the URL: a log serves its checkpoint at /checkpoint below it"},
 	{monitor.ErrUnsigned, cli.CodeUnsigned, "the trust file may be outdated, or for another log: " + renewPolicy},
@@ -75,8 +64,24 @@ func monitorFailure(err error, dir string) error {
 	return monitorCodes.Wrap(err, "")
 }
 
+// readFailure is monitorFailure for a monitor's round that found no misbehaviour. It has the remedies for credentials.
+func readFailure(a *cli.App, err error) error {
+	const role = "it needs the auditor role (`exonode grant add`)"
+	switch refused := errors.Is(err, monitor.ErrRefused); {
+	case refused && a.TokenFile != "":
+		hint := fmt.Sprintf("put a valid token in %s (`exonode token issue`); %s; a running monitor needs no restart", a.TokenFile, role)
+		return cli.Failf(cli.Code(api.Unauthorized), hint, "%w", err)
+	case refused && a.ClientCert != "":
+		hint := fmt.Sprintf("put a valid certificate in %s (`exonode token register`); %s; a running monitor needs no restart", a.ClientCert, role)
+		return cli.Failf(cli.Code(api.Unauthorized), hint, "%w", err)
+	case cli.Is[*tls.CertificateVerificationError](err):
+		return cli.Failf(cli.CodeUnreachable, "if the log's certificate has expired, ask its operators to renew it; otherwise, check the URL and --tls-ca", "%w", err)
+	}
+	return monitorFailure(err, "")
+}
+
 func monitorCommand(a *cli.App) *cobra.Command {
-	var policyFile, dir string
+	var policyFile, dir, listen string
 	var interval time.Duration
 	var once bool
 	cmd := &cobra.Command{
@@ -92,13 +97,16 @@ it notices if the log later shows a different history.
 
 The log misbehaves if it signs a different history, or starts an epoch that its chain
 doesn't declare. In that case, the monitor writes an evidence file to --state, prints its
-path, and exits with status 1. After any other problem, it prints the problem and
-continues. With --once, every problem ends it with status 1.
+path, and exits with status 1. After any other problem, it continues, and repeats the error
+until it verifies again. With --once, every problem ends it with status 1.
+
+To check that a running monitor verifies, pass --metrics-listen. Its /readyz fails if a
+verification is more than a minute overdue, and /metrics has the same for Prometheus.
 
 The monitor also recomputes each tally, on which complete extracts rest. If one is false, it
 saves the signed checkpoint in --state, and exits with status 1.
 
-You can replace the trust file while the monitor runs. If the monitor may read a node's
+You can replace the token and the trust file while the monitor runs. If it may read a node's
 entries, it also accepts new keys and voters by itself, as long as the chain proves the
 change. See docs/audit/TRANSPARENCY.md.`,
 		Example: `  exonode trust export > trust.txt
@@ -126,7 +134,8 @@ change. See docs/audit/TRANSPARENCY.md.`,
 			if err != nil {
 				return err
 			}
-			watch := &watch{App: a, dir: dir}
+			watch := newWatch(a, log, interval)
+			defer watch.job.Stop()
 			defer watch.end()
 			m, err := monitor.Open(monitor.Config{
 				Source: log, Policy: policy.Value(), Renew: newSuccession(a, policy, log).policy,
@@ -142,11 +151,19 @@ change. See docs/audit/TRANSPARENCY.md.`,
 			if once {
 				r, err := m.Round(cmd.Context())
 				watch.end()
-				if err != nil {
+				if cli.Is[*monitor.MisbehaviourError](err) {
 					return monitorFailure(err, dir)
+				}
+				if err != nil {
+					return readFailure(a, err)
 				}
 				return watch.verified(r)
 			}
+			stopServing, err := watch.health.serve(a, listen)
+			if err != nil {
+				return err
+			}
+			defer stopServing()
 			err = m.Run(cmd.Context(), interval, watch.report)
 			switch {
 			case watch.failed != nil:
@@ -162,6 +179,8 @@ change. See docs/audit/TRANSPARENCY.md.`,
 	cmd.Flags().StringVar(&dir, "state", "", "`directory` for verified state and evidence, created if missing")
 	cmd.Flags().DurationVar(&interval, "interval", 10*time.Second, "time between requests for the log's checkpoint")
 	cmd.Flags().BoolVar(&once, "once", false, "process the current checkpoint, then exit")
+	cmd.Flags().StringVar(&listen, "metrics-listen", "", "`address` on which to serve /metrics and /readyz, without TLS or a token")
+	cli.Exclusive(cmd, "once", "metrics-listen")
 	return cmd
 }
 
@@ -173,90 +192,6 @@ func given(flags ...string) error {
 		}
 	}
 	return nil
-}
-
-// problems prints the errors of a command that keeps running.
-type problems struct{ last string }
-
-// print prints an error once, and again if it changes or if there was a success (nil) in between.
-func (p *problems) print(a *cli.App, err error) {
-	text := ""
-	if err != nil {
-		text = a.Explain(err)
-	}
-	if text != "" && text != p.last {
-		a.Note("%s", text)
-	}
-	p.last = text
-}
-
-// watch prints a monitor's results. It is not safe for concurrent use.
-type watch struct {
-	*cli.App
-	dir      string
-	bar      cli.Progress
-	total    uint64 // of bar; 0 if there is none
-	any      bool   // a checkpoint was printed
-	problems problems
-	failed   error // error of standard output
-}
-
-// progress shows a bar if there is much to read.
-func (w *watch) progress(done, total uint64) {
-	if w.total == 0 && total > 10*chain.TileWidth {
-		w.bar = w.App.NewProgress("entries", int64(total), false)
-		w.total = total
-	}
-	if w.total > 0 {
-		w.bar.Set(done)
-	}
-}
-
-func (w *watch) end() {
-	if w.total > 0 {
-		w.bar.Done()
-	}
-	w.total = 0
-}
-
-func (w *watch) report(r *monitor.Result, err error) {
-	w.end()
-	w.problems.print(w.App, monitorFailure(err, w.dir))
-	if err != nil {
-		return
-	}
-	if w.failed == nil && (!w.any || r.From != r.Note.Checkpoint.Size || len(r.Epochs) > 0) {
-		w.failed = w.verified(r)
-	}
-}
-
-func (w *watch) verified(r *monitor.Result) error {
-	w.any = true
-	c := &r.Note.Checkpoint
-	v := verifiedView{
-		Time: time.Now().UTC().Format(time.RFC3339), Origin: c.Origin, Size: c.Size, From: r.From, Root: c.Root,
-		Headers: r.Headers, Cosigned: []string{}, Epochs: r.Epochs, Dropped: r.Dropped,
-	}
-	for _, by := range r.By.Cosigned {
-		v.Cosigned = append(v.Cosigned, by.Witness)
-	}
-	if w.Output == "json" {
-		return w.EmitLine(v)
-	}
-	what := "opaque leaves"
-	if v.Headers {
-		what = "headers"
-	}
-	return w.Show(v, func(p *cli.Page) {
-		p.Printf("%s verified %s of %s (%d new, %s), root %s, %s\n",
-			v.Time, plural.Of(v.Size, "entry"), v.Origin, v.Size-(v.From-v.Dropped), what, v.Root, plural.Of(len(v.Cosigned), "cosignature"))
-		for _, e := range v.Epochs {
-			p.Printf("  epoch %d began: the chain declares a recovery from quorum loss\n", e)
-		}
-		if v.Dropped > 0 {
-			p.Printf("  the recovery left %s behind that had been signed and verified\n", plural.Of(v.Dropped, "entry"))
-		}
-	})
 }
 
 func evidenceCommand(a *cli.App) *cobra.Command {

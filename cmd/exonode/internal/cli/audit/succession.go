@@ -151,3 +151,18 @@ func withoutOlderKeys(p *checkpoint.Policy) *checkpoint.Policy {
 	}
 	return &out
 }
+
+// problems prints why the keys can't be followed. The command's job repeats the error that results.
+type problems struct{ last string }
+
+// print prints an error once, and again if it changes or if there was a success (nil) in between.
+func (p *problems) print(a *cli.App, err error) {
+	text := ""
+	if err != nil {
+		text = a.Explain(err)
+	}
+	if text != "" && text != p.last {
+		a.Note("%s", text)
+	}
+	p.last = text
+}
