@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-BASELINE=64c7dd962776a9891e16804fe28869b86664986c
+BASELINE=e94d53ec4299b608e2de198807fa9024ac59ba7e
 APIDIFF=v0.0.0-20261211212107-2c960c75c82f
 
 module=$(go list -m)
