@@ -254,6 +254,21 @@ groups:
           summary: The API certificate of {{ $labels.instance }} expires within 14 days, or has expired.
           description: Renew the files of --tls-cert and --tls-key. The node reloads them.
 
+      - alert: ExonodeRunningOut
+        expr: max by (job, what, level) (exonode_running_out{job="exonode"}) > 0
+        for: 2m
+        labels: {severity: '{{ if eq $labels.level "warning" }}critical{{ else }}warning{{ end }}', code: running_out}
+        annotations:
+          summary: 'Something runs out, or has run out: {{ $labels.what }} ({{ $value }}).'
+          description: '`exonode status` names each item, with its date or remaining amount, and its remedy.'
+
+      - alert: ExonodeEventsUndelivered # a few waits are normal near --workspace-rate; a refusal never is
+        expr: max by (job, outcome) (exonode_undelivered_recent{job="exonode", outcome="refused"} > 0 or exonode_undelivered_recent{job="exonode", outcome="slowed"} >= 100)
+        labels: {severity: warning, code: 'events_{{ $labels.outcome }}'}
+        annotations:
+          summary: The cluster has {{ $labels.outcome }} {{ $value }} events or requests of known senders.
+          description: '`exonode status` names each sender, the reason and the remedy.'
+
       - alert: ExonodeCheckpointsBlocked
         expr: exonode_checkpoint_blocked{job="exonode"} == 1
         for: 2m

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/api/health"
+	"github.com/exonode/exonode/internal/undelivered"
 )
 
 const onlyAlert = "Status never reports it: Prometheus derives it from the history of metrics."
@@ -127,11 +128,21 @@ func TestAlertsHaveCodes(t *testing.T) {
 	if len(alerts) == 0 {
 		t.Fatal("found no alerts")
 	}
-	label := regexp.MustCompile(`(?m)^ +labels: \{.*\bcode: (\w+)`)
+	label := regexp.MustCompile(`(?m)^ +labels: \{.*\bcode: '?(\w+)(\{\{ \$labels\.outcome \}\})?`)
 	for _, alert := range alerts {
 		m := label.FindStringSubmatch(alert)
-		if m == nil || !slices.Contains(health.Codes(), health.Code(m[1])) {
-			t.Errorf("%s has no known code", strings.Fields(alert)[0])
+		if m == nil {
+			t.Errorf("%s has no code", strings.Fields(alert)[0])
+			continue
+		}
+		codes := []string{m[1]}
+		if m[2] != "" {
+			codes = []string{m[1] + undelivered.Refused, m[1] + undelivered.Slowed}
+		}
+		for _, code := range codes {
+			if !slices.Contains(health.Codes(), health.Code(code)) {
+				t.Errorf("%s has the unknown code %s", strings.Fields(alert)[0], code)
+			}
 		}
 	}
 }

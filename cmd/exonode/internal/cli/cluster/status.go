@@ -220,6 +220,7 @@ func newMemberView(m client.Member) memberView {
 
 func statusCommand(a *cli.App) *cobra.Command {
 	var details bool
+	var ignored []string
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's health, leader and members",
@@ -250,11 +251,15 @@ Exit status:
   also reach a restored or cloned cluster.
 - 2: The addresses reach unrelated clusters.
 - 4: The cluster works, but needs attention. For example, it has only two voters, a
-  damaged entry or an almost full disk.`,
+  damaged entry or an almost full disk, or its administrators' tokens end within a week.
+  With --ignore, the status is 0 if all warnings have the given codes.`,
 		Example: `  exonode status
   until exonode head >/dev/null 2>&1; do sleep 1; done   # wait until the cluster works`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := checkCodes(ignored); err != nil {
+				return err
+			}
 			v, misuse := clusterStatus(a, cmd)
 			if v == nil {
 				return misuse
@@ -263,17 +268,36 @@ Exit status:
 			if err := cmp.Or(a.Show(v, v.print), misuse); err != nil {
 				return err
 			}
-			if v.Health.State == health.Healthy || v.Health.State == health.Available {
-				return nil
-			}
-			if v.Health.State == health.Degraded {
-				return cli.WithStatus(cli.ExitPending, cli.ErrSilent)
-			}
-			return cli.ErrSilent
+			return verdictOf(&v.Health, ignored)
 		},
 	}
 	cmd.Flags().BoolVar(&details, "details", false, "show all details, even if the cluster is healthy")
+	cmd.Flags().StringSliceVar(&ignored, "ignore", nil, "problem `codes` whose warnings don't change the exit status, such as running_out")
 	return cmd
+}
+
+// checkCodes returns an error unless each text is a problem code.
+func checkCodes(texts []string) error {
+	for _, text := range texts {
+		if !slices.Contains(health.Codes(), health.Code(text)) {
+			return cli.Usagef("--ignore: %q is not a problem code: see docs/repair/TROUBLESHOOTING.md", text)
+		}
+	}
+	return nil
+}
+
+// verdictOf returns the error that gives a report's exit status, or nil. It overlooks the warnings with some codes.
+func verdictOf(report *health.Report, ignored []string) error {
+	counts := func(p health.Problem) bool {
+		return p.Severity == health.Warning && !slices.Contains(ignored, string(p.Code))
+	}
+	switch {
+	case report.State == health.Down:
+		return cli.ErrSilent
+	case slices.ContainsFunc(report.Problems, counts):
+		return cli.WithStatus(cli.ExitPending, cli.ErrSilent)
+	}
+	return nil
 }
 
 // clusterStatus returns the view to show, or nil. If the addresses reach unrelated clusters, it also returns an error.
