@@ -282,10 +282,31 @@ func (s *Server) admit(r *http.Request, caller Caller, err error, n need, known 
 		host, _, _ := net.SplitHostPort(r.RemoteAddr)
 		err = access.Refused(caller, host, err)
 	}
+	if doubt := s.doubtsRefusal(r, caller, unidentified); doubt != nil {
+		return doubt
+	}
 	if e, ok := errors.AsType[*api.Error](err); ok && unknown && e.Code == api.Unauthorized {
 		err = &statusError{err: e, status: http.StatusUnauthorized, header: map[string]string{"WWW-Authenticate": challenge(r)}}
 	}
 	return err
+}
+
+// doubtsRefusal returns an error that sends a caller to another node, if its token may be newer than what this node has.
+// Services replace their tokens every hour, and no client tries another node once its token is refused.
+func (s *Server) doubtsRefusal(r *http.Request, caller Caller, unidentified error) error {
+	neverSeen := api.ReasonOf(unidentified) == api.CredentialUnknown && caller.Principal == ""
+	looksLikeToken := strings.Contains(r.Header.Get("Authorization"), " exo_")
+	if !neverSeen || !looksLikeToken || unfenced[r.URL.Path] { // those paths are about this node
+		return nil
+	}
+	behind := api.AsError(s.cfg.Node.Ready())
+	if behind == nil {
+		return nil
+	}
+	return &api.Error{
+		Code: api.NotReady, Message: "this node doesn't know the token, but may be missing new entries: " + behind.Message,
+		Hint: "use another node; if the token is revoked, that will say so", RetryAfterMillis: 500,
+	}
 }
 
 // challenge returns the value of WWW-Authenticate (RFC 6750).
