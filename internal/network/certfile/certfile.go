@@ -98,7 +98,7 @@ func chainsOf(c *tls.Certificate, ca string, now time.Time) (all [][]*x509.Certi
 	pools := []*x509.CertPool{nil} // the system's
 	if info, err := os.Stat(ca); err == nil && info.Mode().IsRegular() {
 		if file, err := reread.Load(nil, authorities(ca)); err == nil {
-			pools = append(pools, file.Value())
+			pools = append(pools, file.Value().pool)
 		}
 	}
 	for _, roots := range pools {
@@ -179,23 +179,30 @@ func certificatesDigest(text []byte) []byte {
 	return sum.Sum(nil)
 }
 
-func authorities(path string) reread.Source[*x509.CertPool] {
+// bundle is the content of a file of authorities. It is zero for the system's.
+type bundle struct {
+	pool *x509.CertPool
+	// last is the authority that expires last. Only a handshake shows which one a server needs.
+	last *x509.Certificate
+}
+
+func authorities(path string) reread.Source[bundle] {
 	first := true
-	return reread.Source[*x509.CertPool]{
+	return reread.Source[bundle]{
 		What: "authorities in " + path, Paths: []string{path}, Trial: true,
-		Describe: func(_ *x509.CertPool, b [][]byte) []reread.Setting {
+		Describe: func(_ bundle, b [][]byte) []reread.Setting {
 			return []reread.Setting{{Name: fmt.Sprintf("authorities %x in %s", certificatesDigest(b[0]), path)}}
 		},
-		Parse: func(b [][]byte) (*x509.CertPool, error) {
-			pool := x509.NewCertPool()
-			if !pool.AppendCertsFromPEM(b[0]) {
-				return nil, fmt.Errorf("%s has no certificate in PEM form", path)
+		Parse: func(b [][]byte) (bundle, error) {
+			all := bundle{pool: x509.NewCertPool(), last: lastToExpire(b[0])}
+			if !all.pool.AppendCertsFromPEM(b[0]) {
+				return bundle{}, fmt.Errorf("%s has no certificate in PEM form", path)
 			}
 			if first {
 				first = false
-				return pool, nil
+				return all, nil
 			}
-			return pool, complete(b[0])
+			return all, complete(b[0])
 		},
 	}
 }

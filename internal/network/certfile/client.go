@@ -17,7 +17,7 @@ import (
 // once it has worked with the server. Safe for concurrent use, after the calls that load its files.
 type Client struct {
 	pair  *reread.File[*tls.Certificate]
-	roots *reread.File[*x509.CertPool]
+	roots *reread.File[bundle]
 	// pinned is the digest of the only certificate to trust, or nil.
 	pinned *[sha256.Size]byte
 	// now is the clock by which the server's certificate must be valid, or nil for time.Now.
@@ -34,7 +34,7 @@ type parts struct {
 
 // NewClient returns a client without a certificate, which trusts the system's authorities.
 func NewClient() *Client {
-	return &Client{pair: reread.Fixed[*tls.Certificate](nil), roots: reread.Fixed[*x509.CertPool](nil), configs: make(map[parts]*tls.Config)}
+	return &Client{pair: reread.Fixed[*tls.Certificate](nil), roots: reread.Fixed(bundle{}), configs: make(map[parts]*tls.Config)}
 }
 
 // LoadPair reads the client's certificate and key, in PEM form. After an error, the client is unchanged.
@@ -57,14 +57,17 @@ func (c *Client) LoadAuthorities(set *reread.Set, path string) error {
 		return err
 	}
 	c.roots = loaded
-	set.AddDates(func() []reread.Dated { return authorityDates(path) })
+	set.AddDates(func() []reread.Dated {
+		last := loaded.Value().last
+		return []reread.Dated{dated(last, "the trusted authority "+nameOf(last), path)}
+	})
 	c.now = set.Time
 	return nil
 }
 
 // Config returns the configuration in use, or nil if the client has no files. It returns the same
 // pointer until a replacement takes over. Don't change it.
-func (c *Client) Config() *tls.Config { return c.config(parts{c.pair.Value(), c.roots.Value()}) }
+func (c *Client) Config() *tls.Config { return c.config(parts{c.pair.Value(), c.roots.Value().pool}) }
 
 func (c *Client) config(p parts) *tls.Config {
 	if p == (parts{}) && c.pinned == nil {
@@ -93,7 +96,7 @@ func (c *Client) config(p parts) *tls.Config {
 // Try is reread.File.Try for both values. It tries the replacements first.
 func (c *Client) Try(use func(*tls.Config) error) error {
 	return c.pair.Try(func(pair *tls.Certificate) error {
-		return c.roots.Try(func(roots *x509.CertPool) error { return use(c.config(parts{pair, roots})) })
+		return c.roots.Try(func(roots bundle) error { return use(c.config(parts{pair, roots.pool})) })
 	})
 }
 

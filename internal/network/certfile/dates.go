@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
@@ -52,28 +51,15 @@ func clientDates(c *tls.Certificate, path string) (dates []reread.Dated) {
 	return dates
 }
 
-// authorityDates returns the authority in a file that expires last. Only a handshake shows which one a server needs, and a
-// bundle may have many that nobody does.
-func authorityDates(path string) []reread.Dated {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return nil
-	}
-	// A pool doesn't show its certificates, so read the file again. The set reports one that is unusable.
-	file, err := reread.Load(nil, reread.Source[[]byte]{Paths: []string{path}, Parse: func(b [][]byte) ([]byte, error) { return b[0], nil }})
-	if err != nil {
-		return nil
-	}
-	var last *x509.Certificate
-	for block, rest := pem.Decode(file.Value()); block != nil; block, rest = pem.Decode(rest) {
+// lastToExpire returns the certificate in PEM text that expires last, or nil.
+func lastToExpire(text []byte) (last *x509.Certificate) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err == nil && (last == nil || cert.NotAfter.After(last.NotAfter)) {
 			last = cert
 		}
 	}
-	if last == nil {
-		return nil
-	}
-	return []reread.Dated{dated(last, "the trusted authority "+nameOf(last), path)}
+	return last
 }
 
 // presented returns the certificates that a handshake sends, beginning with the leaf.
