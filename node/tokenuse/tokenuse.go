@@ -115,7 +115,7 @@ func (t *Tracker) Note(token gates.Token, now time.Time) {
 	at := now.UnixNano()
 	last := record.last(&token)
 	switch {
-	case last == 0:
+	case at-last >= int64(resolution):
 		t.Add(Record{Tokens: map[string]use{token.ID: {Issued: token.Sequence, At: at}}})
 	case at-last >= int64(record.unrecorded(&token, last)):
 		t.noteAgain(&token, at)

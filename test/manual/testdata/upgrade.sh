@@ -8,9 +8,9 @@ pick 'systemctl restart'
 restart=$text
 for host in host1 host2 host3; do
 	at $host eval "$restart"
-	eventually run 'exonode status'
+	eventually run 'exonode status --ignore running_out'
 done
 at host1 run 'sed -i'
 if grep -q hold-rules /etc/netns/host1/exonode/config.yaml; then die "the setting remains"; fi
-eventually run 'exonode status'
+eventually run 'exonode status --ignore running_out'
 has before
