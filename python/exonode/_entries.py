@@ -15,7 +15,7 @@ from typing import Any, Callable, Union
 from urllib.parse import urlencode
 
 from . import _json
-from ._errors import Refused, Unauthorized, Unavailable, from_json
+from ._errors import Refused, Unauthorized, Unavailable, from_json, refuses_credential
 from ._settings import log
 from ._transport import FAILURES, Node, Transport, failure, read
 
@@ -265,6 +265,10 @@ class Watch(Iterator[Entry]):
                     log.warning("the watch keeps trying: %s", error)
                     refusals = 0
                 self._closed.wait(0.1)
+            except Unauthorized as error:
+                if not refuses_credential(error):
+                    raise
+                self._closed.wait(0.1)  # the stream has outlived its token, and the next one gets the current token
             except ValueError:
                 if not self._closed.is_set():  # otherwise, another thread has just begun to close the stream
                     raise

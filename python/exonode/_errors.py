@@ -106,6 +106,12 @@ _TYPES: dict[str, type[Error]] = {
 }
 
 
+def refuses_credential(error: object) -> bool:
+    """Reports whether a node refused the credential itself. The request had no effect then."""
+    reasons = ("credential_missing", "credential_unknown", "credential_expired")
+    return isinstance(error, Unauthorized) and error.reason in reasons
+
+
 def from_json(said: Mapping[str, Any]) -> Error:
     """Returns the exception for a node's error."""
     error = _TYPES.get(said["code"], Refused)(said["message"])

@@ -11,7 +11,7 @@ from datetime import datetime
 from typing import Any
 
 from . import _json
-from ._errors import EncodingError, Error, Unavailable, from_json
+from ._errors import EncodingError, Error, Unavailable, from_json, refuses_credential
 from ._transport import MAX_BODY, Misdirected, Node, Transport, checked
 
 _BATCH_EVENTS, _BATCH_BYTES = 1000, MAX_BODY // 8
@@ -91,17 +91,21 @@ def submit(transport: Transport, events: Sequence[Event], workspace: str, source
         answers = response["results"]
         if len(answers) != len(todo):
             raise Misdirected(f"it answered {len(todo)} events with {len(answers)} results")
-        transient = None
+        transient = lapsed = None
         for i, said in zip(todo, answers):
             result = _result(events[i], said)
             if isinstance(result, Unavailable):
                 transient = result
+            elif isinstance(result, Error) and refuses_credential(result):  # the token ran out on the way to the leader
+                lapsed = result
             else:
                 results[i] = result
         sequences = [said["sequence"] for said in answers if "error" not in said]
         transport.histories.add(history, str(node.address), sequences)
         if transient:
             raise transient
+        if lapsed:
+            raise lapsed
 
     for batch in _batches(texts):
         try:

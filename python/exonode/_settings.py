@@ -112,9 +112,10 @@ class _Followed(Generic[T]):
         except OSError:
             return []
 
-    def __call__(self) -> T:
+    def __call__(self, refused: bool = False) -> T:
+        """refused: load the files even if they look unchanged, since the last attempt to read them may have failed."""
         stamps = self._stamps()
-        if stamps and stamps != self._seen:
+        if stamps and (refused or stamps != self._seen):
             with self._lock:
                 try:
                     self._value = self._load()
@@ -139,8 +140,8 @@ def _find_token(text: str, where: str) -> str:
     return words[0]
 
 
-def token(given: str | None, file: File | None) -> Callable[[], str]:
-    """Returns a function that gives the current token, or "" for none."""
+def token(given: str | None, file: File | None) -> Callable[[bool], str]:
+    """Returns a function that gives the current token, or "" for none. Pass it True after a refusal."""
     if given is not None and file is not None:
         raise SettingsError("give token or token_file, not both")
     path = file or (variable("TOKEN_FILE") if given is None else "")
@@ -148,7 +149,7 @@ def token(given: str | None, file: File | None) -> Callable[[], str]:
         return _Followed([path], lambda: _find_token(_read(path, "token file"), f"the token file {path}"))
     text, where = (variable("TOKEN"), "EXONODE_TOKEN") if given is None else (given, "token")
     found = text.strip() and _find_token(text, where)
-    return lambda: found
+    return lambda refused: found
 
 
 def tls(ca: File, cert: File, key: File) -> Callable[[], ssl.SSLContext]:

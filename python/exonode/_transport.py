@@ -17,7 +17,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Callable, TypeVar
 
 from . import _delayed, _json
-from ._errors import Error, Refused, Unavailable, from_json
+from ._errors import Error, Refused, Unavailable, from_json, refuses_credential
 from ._history import Histories
 from ._settings import Address, log
 
@@ -58,7 +58,8 @@ def _close(idle: Idle) -> None:
 class Node:
     """The connections to one address. Threads share them without a lock, since append and pop are atomic."""
 
-    def __init__(self, address: Address, token: Callable[[], str], tls: Callable[[], ssl.SSLContext] | None) -> None:
+    def __init__(self, address: Address, token: Callable[[bool], str],
+                 tls: Callable[[], ssl.SSLContext] | None) -> None:
         self.address, self._token, self._tls = address, token, tls if address.scheme == "https" else None
         self._idle: Idle = []
         self._all_idle = [self._idle]  # those of all the client's nodes
@@ -69,6 +70,16 @@ class Node:
 
     def share_network(self, nodes: Sequence[Node]) -> None:
         self._all_idle = [node._idle for node in nodes]
+
+    def with_token(self, attempt: Callable[[Node, float], T], limit: float) -> T:
+        """Calls attempt. If the node refuses the token and there is a new one, it calls attempt again."""
+        token = self._token(False)
+        try:
+            return attempt(self, limit)
+        except Error as error:
+            if not refuses_credential(error) or self._token(True) == token:
+                raise
+        return attempt(self, limit)
 
     @contextlib.contextmanager
     def _noticing_silence(self) -> Iterator[None]:
@@ -107,7 +118,7 @@ class Node:
             connection.sock.settimeout(limit)
         headers = {"User-Agent": _AGENT, **(headers or {})}
         headers["Accept"] = headers.get("Accept", "*/*") + ", " + _delayed.MEDIA_TYPE
-        if token := self._token():
+        if token := self._token(False):
             headers["Authorization"] = "Bearer " + token
         connection.request("GET" if body is None else "POST", path, body, headers)
         sock = connection.sock  # the connection forgets it if the response has no length
@@ -260,7 +271,7 @@ class Transport:
                 if left <= 0:
                     raise _unavailable(f"the cluster is unavailable after {self.timeout:g} s", failed)
                 try:
-                    return attempt(node, min(limit, left if count == 1 else max(left / 2, 0.05)))
+                    return node.with_token(attempt, min(limit, left if count == 1 else max(left / 2, 0.05)))
                 except FAILURES as error:
                     log.debug("request to %s failed: %s", node.address, error)
                     # The last attempt has little time, and its timeout says less than an earlier failure.

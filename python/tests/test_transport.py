@@ -11,7 +11,7 @@ from typing import Any
 from unittest import mock
 
 import exonode
-from fake import ACK, Case, error, in_turn
+from fake import ACK, Case, Request, accept, error, in_turn
 
 TOKEN = "exo_id_s3cret"
 STREAM = {"Content-Type": "text/event-stream"}
@@ -51,6 +51,50 @@ class Settings(Case):
         path.write_text(TOKEN)
         ledger.submit("a.b")
         self.assertEqual([r.headers["Authorization"] for r in seen], ["Bearer exo_old_1", "Bearer " + TOKEN])
+
+    def test_a_refused_token_is_read_again(self) -> None:
+        expired = error(401, "unauthorized", reason="credential_expired")
+        for name, refusal in (("request", expired), ("event", (200, {"results": [{"error": expired[1]}]}))):
+            path = self.file(b"exo_old_1")
+
+            def script(request: Request) -> object:
+                if request.headers["Authorization"] == "Bearer " + TOKEN:
+                    return accept(request)
+                path.write_text(TOKEN)
+                return refusal
+            address, seen = self.serve(script)
+            with self.subTest(name):
+                self.assertEqual(exonode.Client(address, token_file=path).submit("a.b").sequence, 7)
+                self.assertEqual([r.body for r in seen], [seen[0].body] * 2)
+
+    def test_a_refusal_repeats_a_failed_read(self) -> None:
+        address, seen = self.serve(in_turn(error(401, "unauthorized", reason="credential_unknown")))
+        path = self.file(b"exo_old_1")
+        ledger = exonode.Client(address, token_file=path)
+        path.write_text(TOKEN)
+        reads = [exonode.SettingsError("too many open files"), TOKEN]
+        with mock.patch("exonode._settings._read", side_effect=reads), self.assertLogs("exonode", "WARNING"):
+            ledger.submit("a.b")
+        self.assertEqual([r.headers["Authorization"] for r in seen], ["Bearer exo_old_1", "Bearer " + TOKEN])
+
+    def test_a_missing_file_keeps_the_token(self) -> None:
+        (address, seen), path = self.serve(), self.file(TOKEN.encode())
+        ledger = exonode.Client(address, token_file=path)
+        path.unlink()
+        ledger.submit("a.b")
+        self.assertEqual(seen[0].headers["Authorization"], "Bearer " + TOKEN)
+
+    def test_a_watch_outlives_its_token(self) -> None:
+        expired = error(401, "unauthorized", reason="credential_expired")
+        end = f"event: error\ndata: {json.dumps(expired[1])}\n\n".encode()
+        streams = [(200, b"id: 0-2\n\n" + message(n) + end, STREAM) for n in (1, 2)]
+        (address, seen), path = self.serve(in_turn(*streams, expired)), self.file(b"exo_old_1")
+        with exonode.Client(address, token_file=path).watch() as watch:
+            self.assertEqual(next(watch).sequence, 1)
+            path.write_text(TOKEN)
+            self.assertEqual(next(watch).sequence, 2)
+            self.assertRaises(exonode.Unauthorized, next, watch)  # nothing has replaced the second token
+        self.assertEqual((seen[1].headers["Authorization"], seen[1].headers["Last-Event-ID"]), ("Bearer " + TOKEN, "1-2"))
 
     def test_mistakes_are_named_without_secrets(self) -> None:
         for name, value, reason in [
