@@ -105,20 +105,25 @@ export function savedText(bytes) {
 
 /**
  * Returns a function that gives a value from files, and loads it again if they were replaced. It ignores a broken replacement.
+ * After a refusal, it also repeats a load that has failed.
  * @template T
  * @param {string[]} paths @param {() => T} load
  */
 function follow(paths, load) {
 	let seen = paths.map(stamp).join();
 	let value = load();
-	return () => {
+	let failed = false;
+	return (refused = false) => {
 		const current = paths.map(stamp).join();
-		if (current === seen) return value;
+		const changed = current !== seen;
+		if (!changed && !(refused && failed)) return value;
 		seen = current;
 		try {
 			value = load();
+			failed = false;
 		} catch (error) {
-			warn(`keeping the previous credential: ${error}`);
+			failed = true;
+			if (changed) warn(`keeping the previous credential: ${error}`);
 		}
 		return value;
 	};

@@ -8,6 +8,7 @@
 
 import { ExonodeError, Refused, Unavailable } from "./errors.js";
 import { errorOf, isAboveRate, Misdirected, notify, warn } from "./failures.js";
+import { refusesCredential } from "./transport.js";
 
 /** @typedef {Map<Encoded, api.Ack | ExonodeError>} Results */
 
@@ -95,14 +96,17 @@ export class Writer {
 		const said = (await answer.json("results")).results;
 		if (said?.length !== events.length) throw new Misdirected(`it answered ${events.length} events with ${said?.length} results`);
 		let transient;
+		let lapsed; // the token ran out on the way to the leader
 		for (const [i, event] of events.entries()) {
 			const result = resultOf(event.id, Object(said[i]));
 			if (aboveRate && isAboveRate(result)) aboveRate.set(event.workspace, result.retryAfterMs);
 			else if (result instanceof Unavailable) transient = result;
+			else if (refusesCredential(result)) lapsed = result;
 			else results.set(event, result);
 		}
 		this.#noteHistory(String(answer.headers["exonode-history"] ?? ""), address);
 		if (transient) throw transient;
+		if (lapsed) throw lapsed;
 	}
 
 	/**

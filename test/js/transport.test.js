@@ -4,8 +4,9 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import fs, { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { inspect } from "node:util";
@@ -162,6 +163,42 @@ test("a replaced token file is read, however it was saved", async (t) => {
 		await log.count();
 		assert.ok(!inspect(log, { showHidden: true, depth: 9 }).includes(token));
 	}
+});
+
+test("an event whose token expires on the way to the leader is sent again", async (t) => {
+	const tokenFile = join(temporary(t), "token");
+	writeFileSync(tokenFile, "exo_old");
+	const expired = { results: [{ error: { code: "unauthorized", reason: "credential_expired", message: "" } }] };
+	const answers = [expired, { results: [{ sequence: 7 }] }, expired];
+	const addr = await serve(t, (response) => {
+		writeFileSync(tokenFile, token);
+		json(response, 200, answers.shift());
+	});
+	const log = node.client({ addr, tokenFile });
+	assert.equal((await log.submit("doc.edit", 1)).sequence, 7);
+	await assert.rejects(log.submit("doc.edit", 2, { id: "late" }), { name: "Unauthorized", reason: "credential_expired", id: "late" });
+});
+
+test("a missing or empty token file keeps the token, and a refusal repeats a failed read", async (t) => {
+	const tokenFile = join(temporary(t), "token");
+	writeFileSync(tokenFile, token);
+	const log = node.client({ tokenFile });
+	rmSync(tokenFile);
+	await log.count();
+	writeFileSync(tokenFile, "");
+	await log.count();
+
+	writeFileSync(tokenFile, "exo_old");
+	await assert.rejects(log.count(), { reason: "credential_unknown" });
+	writeFileSync(tokenFile, token);
+	const read = t.mock.method(fs, "readFileSync");
+	read.mock.mockImplementationOnce(() => assert.fail("too many open files"));
+	syncBuiltinESMExports();
+	await log.count().finally(() => {
+		read.mock.restore();
+		syncBuiltinESMExports();
+	});
+	assert.equal(read.mock.callCount(), 2);
 });
 
 test("TLS trusts only the given authority, and presents the client's certificate", async (t) => {
