@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -22,9 +23,18 @@ const askFor = 3 * time.Second
 //
 // A valid credential may belong to the wrong principal, such as a reader's in the file of an agent. So while the
 // current credential works, another principal's must have all of its grants.
+//
+// A node that is cut off from its cluster doesn't know a new token. So after a failure, the next trial begins at
+// another address.
 func AtCluster(cfg client.Config) Probe {
+	var failures atomic.Uint32
 	return func(ctx context.Context, next, current *client.Credential) error {
+		cfg := cfg
+		cfg.Addresses = rotated(cfg.Addresses, failures.Load())
 		is, err := whoIs(ctx, cfg, next)
+		if err != nil {
+			failures.Add(1)
+		}
 		if err != nil || *next == *current {
 			return err
 		}
@@ -37,6 +47,15 @@ func AtCluster(cfg client.Config) Probe {
 		}
 		return nil
 	}
+}
+
+// rotated returns the addresses, with the first n moved to the end.
+func rotated(addresses []string, n uint32) []string {
+	if len(addresses) == 0 {
+		return nil
+	}
+	first := n % uint32(len(addresses))
+	return slices.Concat(addresses[first:], addresses[:first])
 }
 
 // lacks returns an error unless one principal may do what another may.
