@@ -36,7 +36,7 @@ var may = map[string][]string{
 	exonode + "cli/audit":   {exonode + "cli", exonode + "period", "audit", "node/single"},
 	exonode + "cli/cluster": {exonode + "cli", exonode + "preflight"},
 	exonode + "cli/events":  {exonode + "cli/submit", "audit"},
-	exonode + "cli/govern":  {exonode + "cli/hookfile", exonode + "enrol"},
+	exonode + "cli/govern":  {exonode + "cli/hookfile", exonode + "enrol", exonode + "renewal"},
 	exonode + "cli/nodes":   {exonode + "cli/hookfile", "bench", "bridge", exonode + "preflight"},
 	exonode + "cli":         {"node", "chaos", exonode + "backups", exonode + "founders", exonode + "livechain", exonode + "nodeuser", exonode + "permission", "internal/files/outfile", "internal/network/proxyflag", "internal/network/renew"},
 
@@ -56,6 +56,7 @@ var may = map[string][]string{
 	exonode + "permission":       nil,
 	"internal/files/outfile":     {"internal/durable"},
 	exonode + "preflight":        {"node"},
+	exonode + "renewal":          {"client", "internal/network/idtoken"},
 	"internal/network/proxyflag": {"client"},
 	"internal/network/renew":     {"client", "internal/network/certfile"},
 

@@ -45,6 +45,7 @@ func check(t *testing.T, err error) {
 // world is a cluster and its provider.
 type world struct {
 	dir, binary string
+	lab         *lab.Lab
 	addrs       []string
 	provider    *provider // nil in tests with Keycloak
 	// browse fills in the provider's pages as a user. code is set in the device flow.
@@ -54,6 +55,7 @@ type world struct {
 func start(t *testing.T, policy string) *world {
 	w := &world{dir: t.TempDir(), binary: processes.Binary(t)}
 	l := processes.New(t, lab.Config{Dir: filepath.Join(w.dir, "lab")})
+	w.lab = l
 	w.addrs = l.Addrs()
 	w.write(t, "policy.yaml", policy)
 	w.user(t, "founder").ok("init --policy policy.yaml --out cluster.json --principal olga=operator,auditor --principal abel=approver "+
@@ -166,6 +168,7 @@ func TestSignIn(t *testing.T) {
 	t.Run("an operator gets no say", w.operator)
 	t.Run("claims only in userinfo", w.userInfo)
 	t.Run("jobs", w.jobs)
+	t.Run("a service stays signed in", w.service)
 	t.Run("refusals", w.refusals)
 	t.Run("key rotation", w.rotation)
 	t.Run("removing an item", w.removal)

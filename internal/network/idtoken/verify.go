@@ -52,6 +52,7 @@ func (t Tokens) Check() error {
 type unverified struct {
 	Issuer string `json:"iss"`
 	Nonce  any    `json:"nonce"`
+	Expiry any    `json:"exp"`
 }
 
 func peek(token string) (claims unverified, err error) {
@@ -79,6 +80,13 @@ func Issuer(token string) (string, error) {
 		return "https://accounts.google.com", nil
 	}
 	return claims.Issuer, err
+}
+
+// Expired reports whether a token says that it has expired, without verifying it.
+func Expired(token string, now time.Time) bool {
+	claims, _ := peek(token) // a malformed token has no expiry
+	seconds, ok := claims.Expiry.(float64)
+	return ok && seconds <= float64(now.Unix())
 }
 
 // Verifier verifies ID tokens, and caches their providers' keys. The zero value is ready, and safe for concurrent use.

@@ -24,10 +24,14 @@ var longRunning = []string{
 	"bench", "chaos up", "chaos supervise", "chaos run", "chaos test",
 }
 
+// KeepRunning is the name of the flag that makes a short command a long-running one.
+const KeepRunning = "keep-running"
+
 // LongRunning reports whether SIGHUP makes a command read its files again, instead of ending it.
 func LongRunning(cmd *cobra.Command) bool {
 	_, path, _ := strings.Cut(cmd.CommandPath(), " ")
-	return slices.Contains(longRunning, path)
+	kept, _ := cmd.Flags().GetBool(KeepRunning) // most commands lack the flag
+	return kept || slices.Contains(longRunning, path)
 }
 
 // accompany follows a command's files, and handles SIGHUP for it, until unhook is called.

@@ -27,7 +27,7 @@ const loginFor = 10 * time.Minute
 type loginFlags struct {
 	idTokenFile, accessTokenFile, secretFile string
 	issuer, audience, redirect, out          string
-	device                                   bool
+	device, keepRunning                      bool
 	port                                     uint16
 }
 
@@ -71,15 +71,22 @@ EXONODE_CLIENT_SECRET.
 Jobs pass their ID token in --id-token-file or EXONODE_ID_TOKEN. A job in GitHub Actions
 needs only the permission "id-token: write". "exonode init" gives the role submitter to an
 item's principal, such as ci above. If you add the item later, run "exonode grant add ci
-submitter".`,
+submitter".
+
+A service adds --keep-running. The command then signs in again half-way through each
+session, and on SIGHUP. Each time, it reads --id-token-file again, and replaces the token in
+--out or the saved login. It reports each failure and retries. It gives up only if the
+cluster refuses its first sign-in, and the ID token hasn't expired.`,
 		Example: `  exonode login
-  exonode login --id-token-file /var/run/secrets/tokens/exonode --out job.token`,
+  exonode login --id-token-file /var/run/secrets/tokens/exonode --out job.token
+  exonode login --id-token-file /var/run/secrets/tokens/exonode --out app.token --keep-running`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return login(a, cmd, &f) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.idTokenFile, "id-token-file", "", "`file` with an ID token, or - for standard input")
 	flags.StringVar(&f.accessTokenFile, "access-token-file", "", "`file` with the access token that came with your ID token; the leader uses it to get claims that the ID token lacks")
+	flags.BoolVar(&f.keepRunning, cli.KeepRunning, false, "keep running, and replace the token before each session ends (needs --id-token-file)")
 	flags.StringVar(&f.secretFile, "client-secret-file", "", "`file` with the client secret, which only the provider receives")
 	flags.BoolVar(&f.device, "device", false, "sign in with a code, in a browser on another machine")
 	flags.StringVar(&f.issuer, "issuer", "", "`URL` of the provider (default: the first one in the policy that has a domain)")
@@ -95,6 +102,9 @@ submitter".`,
 func login(a *cli.App, cmd *cobra.Command, f *loginFlags) error {
 	if err := a.UseToken(""); err != nil { // an earlier token may have ended, and isn't needed
 		return err
+	}
+	if f.keepRunning {
+		return keepSignedIn(cmd.Context(), a, f)
 	}
 	c, err := a.Connect(cmd.Context())
 	if err != nil {
@@ -112,7 +122,7 @@ func login(a *cli.App, cmd *cobra.Command, f *loginFlags) error {
 	if f.out != "" {
 		err = a.WriteSecret(f.out, []byte(in.Token+"\n"))
 	} else {
-		err = a.SaveLogin(cmd.Context(), cli.SavedLogin{Token: in.Token, ID: in.TokenID, Expires: in.Expires})
+		err = saveLogin(cmd.Context(), a, in)
 	}
 	if err != nil {
 		return err
@@ -120,15 +130,30 @@ func login(a *cli.App, cmd *cobra.Command, f *loginFlags) error {
 	if in.Warning != "" {
 		a.Note("warning: %s", in.Warning)
 	}
+	warnIfOverridden(a, f)
+	shown, line := describeSession(in)
+	return a.Say(shown, "%s\n", line)
+}
+
+func saveLogin(ctx context.Context, a *cli.App, in client.SignedIn) error {
+	return a.SaveLogin(ctx, cli.SavedLogin{Token: in.Token, ID: in.TokenID, Expires: in.Expires})
+}
+
+// warnIfOverridden warns if commands will ignore the saved login.
+func warnIfOverridden(a *cli.App, f *loginFlags) {
 	if f.out == "" && a.HasCredential() {
 		a.Note("warning: a token or client certificate is set, and commands use it instead of this session")
 	}
+}
+
+// describeSession returns a sign-in's result, for JSON and as text.
+func describeSession(in client.SignedIn) (shown map[string]any, line string) {
 	teams := ""
 	if len(in.Teams) > 0 {
 		teams = " (team " + strings.Join(in.Teams, ", ") + ")"
 	}
-	shown := map[string]any{"id": in.TokenID, "principal": in.Principal, "teams": append([]string{}, in.Teams...), "expires": in.Expires, "sequence": in.Sequence}
-	return a.Say(shown, "signed in as %s%s %s\n", in.Principal, teams, expiry(in.Expires))
+	shown = map[string]any{"id": in.TokenID, "principal": in.Principal, "teams": append([]string{}, in.Teams...), "expires": in.Expires, "sequence": in.Sequence}
+	return shown, fmt.Sprintf("signed in as %s%s %s", in.Principal, teams, expiry(in.Expires))
 }
 
 // getTokens returns the tokens that the caller has, or else has a person sign in at the provider.
@@ -210,15 +235,23 @@ func providerFailed(err error) error {
 	return cli.Failf(codeSignIn, "`exonode login --help` says how to set up the provider", "%v", err)
 }
 
+// refuseIDTokenAsPath keeps an error about the file from printing the token.
+func refuseIDTokenAsPath(path string) error {
+	if _, notToken := idtoken.Issuer(path); notToken != nil {
+		return nil
+	}
+	return cli.Usagef("--id-token-file is an ID token, but must name a file: put the token itself into EXONODE_ID_TOKEN")
+}
+
 func readIDToken(a *cli.App, path string) (string, error) {
+	if err := refuseIDTokenAsPath(path); err != nil {
+		return "", err
+	}
 	var b []byte
 	var err error
-	switch _, notToken := idtoken.Issuer(path); {
-	case notToken == nil: // an error about the file would print the token
-		return "", cli.Usagef("--id-token-file is an ID token, but must name a file: put the token itself into EXONODE_ID_TOKEN")
-	case path == "-":
+	if path == "-" {
 		b, err = smallfile.TextOf(a.Stdin, "standard input", idtoken.MaxSize)
-	default:
+	} else {
 		b, err = smallfile.Text(path, idtoken.MaxSize)
 	}
 	if err != nil {
