@@ -349,7 +349,7 @@ overlay: ## write bin/planted/overlay.json, with which go build -overlay plants 
 ##@ Other languages and programs
 .PHONY: keycloak verify-python python-test js-test web-test alerts-test openapi-test java-test agents-test mcp-test interop bridges s3-test integrations
 
-keycloak: build ## test exonode login with Keycloak in its default and strict settings (needs Maven, Java and Python)
+keycloak: build ## test exonode login with Keycloak in its default and strict settings, and its renewals (needs Maven, Java, Node.js and Python)
 	test/signin/keycloak.sh -binary="$(CURDIR)/$(BIN)"
 
 verify-python: build ## test scripts/verify.py, which follows docs/FORMAT.md, also with the data of a demo cluster

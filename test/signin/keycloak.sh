@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Starts Keycloak on loopback, and tests exonode login with it. Needs Maven, Python and Java 17 or newer. Maven
-# keeps the download in its local repository. The arguments go to the test, such as -binary=PATH.
+# Starts Keycloak on loopback, and tests exonode login with it. Needs Maven, Node.js, Python and Java 17 or newer.
+# Maven keeps the download in its local repository. The arguments go to the test, such as -binary=PATH.
 set -euo pipefail
 cd "$(dirname "$0")"
 
