@@ -36,7 +36,7 @@
 #   docker compose up -d
 
 x-container: &container
-  image: ${EXONODE_IMAGE:-exonode:0.4.0}
+  image: ${EXONODE_IMAGE:-exonode:0.5.0-dev}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
