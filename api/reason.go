@@ -53,7 +53,7 @@ const PartialHeader = "Exonode-Partial"
 const HandlesHeader = "Exonode-Handles"
 
 // WarningHeader has a sentence for people, in the response to a change that leaves too few people for some duty, now or
-// once their tokens expire. It may occur several times.
+// once their tokens expire. A change that waits for approval has it too. It may occur several times.
 const WarningHeader = "Exonode-Warning"
 
 // NotUTF8 is a reason of Malformed: convert the text to UTF-8.

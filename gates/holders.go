@@ -77,8 +77,9 @@ func (s *State) capable(role Role, keyed bool, now int64) []string {
 			can[t.Principal] = true
 		}
 	}
+	acts := Acts()
 	for _, x := range s.Suspensions() {
-		if slices.ContainsFunc(Acts(), func(a *Act) bool { return x.stops(x.Principal, catalog.SystemWorkspace, a.Gate) }) && (role == Judge || x.lasts(now)) {
+		if slices.ContainsFunc(acts, func(a *Act) bool { return x.stops(x.Principal, catalog.SystemWorkspace, a.Gate) }) && (role == Judge || x.lasts(now)) {
 			delete(can, x.Principal)
 		}
 	}

@@ -94,10 +94,10 @@ func (u *upkeep) input(ctx context.Context, state gates.State) runout.Input {
 }
 
 // Consequences implements nodeapi.Upkeeper.
-func (u *upkeep) Consequences(ctx context.Context, before gates.State) []runout.Item {
+func (u *upkeep) Consequences(ctx context.Context, before, after gates.State) []runout.Item {
 	ctx, cancel := context.WithTimeout(ctx, reads.Optional)
 	defer cancel()
-	return runout.Consequences(u.input(ctx, before), u.input(ctx, u.store.view().Gates()))
+	return runout.Consequences(u.input(ctx, before), u.input(ctx, after))
 }
 
 // Roster implements nodeapi.Upkeeper.

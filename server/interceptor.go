@@ -57,8 +57,8 @@ func (i *interceptor) act(ctx context.Context, next connect.UnaryFunc, req conne
 	}
 	warn := i.node.watchingDuties(ctx)
 	res, err := viaLeader(ctx, i.presence, call)
-	if err == nil {
-		warn(res.Header())
+	if err == nil || api.CodeOf(err) == api.Escalated {
+		warn()
 	}
 	return res, err
 }

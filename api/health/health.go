@@ -156,6 +156,8 @@ func (r *Report) summary(c *cluster) string {
 		return "The cluster works but needs attention: its archive disagrees with the chain, so losing a node's disk could lose entries."
 	case r.State == Degraded && c.blockingLoss() != nil:
 		return "The cluster works but needs attention: entries are lost, so no node can join it."
+	case r.State == Degraded && !slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.Severity == Warning && p.Code != CodeRunningOut }):
+		return "The cluster works but needs attention: tokens or certificates that it can't do without are running out."
 	case r.State == Degraded && r.Survives == 0:
 		return "The cluster works but needs attention: it stops if another node fails."
 	case r.State == Degraded:

@@ -17,8 +17,8 @@ type Upkeeper interface {
 	NoteUndelivered(undelivered.Refusal)
 	// NoteCertificate records the dates of a client certificate that is being registered.
 	NoteCertificate(*x509.Certificate)
-	// Consequences returns the duties that have come into danger since an earlier state.
-	Consequences(ctx context.Context, before gates.State) []runout.Item
+	// Consequences returns the duties that have come into danger between two states.
+	Consequences(ctx context.Context, before, after gates.State) []runout.Item
 	// Roster returns who can approve requests in a state now.
 	Roster(gates.State) runout.Roster
 	// RevokeExpired revokes a token that has expired, and that an auth.token.revoke entry can no longer name. It returns

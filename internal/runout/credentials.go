@@ -59,10 +59,15 @@ func (p *people) needsRenewal(c *credential) bool {
 	return !slices.ContainsFunc(p.byPrincipal[c.Principal], func(next *credential) bool { return p.replaces(next, c) })
 }
 
+// succeeds reports whether a credential could take the place of an old one, and so gain time.
+func (c *credential) succeeds(old *credential, now time.Time) bool {
+	return c.Sequence > old.Sequence && !c.life.due(now) && c.life.Until.After(old.life.Until)
+}
+
 // replaces reports whether a credential has taken the place of an old one.
 func (p *people) replaces(next, old *credential) bool {
 	now := p.in.Now
-	if next.Sequence <= old.Sequence || next.life.due(now) || !next.life.Until.After(old.life.Until) {
+	if !next.succeeds(old, now) {
 		return false
 	}
 	// The old one has been silent since the first use of the next one. A program that switches tries both.
@@ -88,11 +93,16 @@ func (p *people) credentialItem(c *credential) Item {
 	}
 	item.Problem = c.describe(p.in.Now)
 	revoke := fmt.Sprintf("`exonode token revoke %s`", c.ID)
+	successors := slices.DeleteFunc(slices.Clone(p.byPrincipal[c.Principal]), func(next *credential) bool {
+		return !next.succeeds(c, p.in.Now) || next.IsSession()
+	})
 	switch {
 	case c.IsSession():
 		item.Remedy = "The job still uses it. Keep `exonode login --id-token-file FILE --keep-running` running beside the job, or read that command's log."
 	case c.endsByCertificate():
 		item.Remedy = fmt.Sprintf("Renew the certificate with the same key. One with a new key needs %s. If it is no longer needed, run %s.", c.registerCommand(), revoke)
+	case len(successors) > 0:
+		item.Remedy = fmt.Sprintf("Put token %s, which is newer, in its place. If that is another program's, issue one more. Then, or if it is no longer needed, run %s.", longestLived(successors).ID, revoke)
 	default:
 		item.Remedy = fmt.Sprintf("To replace it, %s, and put that in its place. Then, or if it is no longer needed, run %s.", c.renewal(), revoke)
 	}

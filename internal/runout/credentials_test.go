@@ -64,7 +64,7 @@ func TestSuccessorMustTakeOver(t *testing.T) {
 	w.says(w.shows("token shop")[0], "--ttl 90d")
 	next := w.issue("shop", 90*day)
 	w.pass(day)
-	w.shows("token shop") // nobody has put the new one in place
+	w.says(w.shows("token shop")[0], "Put token "+next) // nobody has put the new one in place
 
 	w.use(next) // someone tries it, but the application goes on with the old one
 	w.pass(time.Hour)

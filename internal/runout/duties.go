@@ -36,18 +36,19 @@ func (p *people) duties() []duty {
 	if state.Open() || state.Policy() == nil {
 		return nil
 	}
+	themselves := func(requester string) string { return requester }
 	list := []duty{
-		{what: Administrators, task: "issue a token and approve it", quorums: p.bestWay(gates.Operator, catalog.KindAuthTokenIssue)},
-		{what: Approvers, task: "amend the policy", subject: catalog.KindGovernanceAmend, quorums: p.bestWay(gates.Legislator, catalog.KindGovernanceAmend)},
-		{what: Approvers, task: "act as a judge", subject: catalog.KindAuthSuspend, quorums: p.bestWay(gates.Judge, catalog.KindAuthSuspend)},
+		{what: Administrators, task: "issue a token and approve it", quorums: p.bestWay(gates.Operator, catalog.KindAuthTokenIssue, themselves)},
+		{what: Approvers, task: "amend the policy", subject: catalog.KindGovernanceAmend, quorums: p.bestWay(gates.Legislator, catalog.KindGovernanceAmend, nil)},
+		{what: Approvers, task: "act as a judge", subject: catalog.KindAuthSuspend, quorums: p.bestWay(gates.Judge, catalog.KindAuthSuspend, nil)},
 	}
 	list = slices.Concat(list, p.protectedDuties(), p.approvalDuties())
 	return slices.DeleteFunc(list, func(d duty) bool { return d.quorums == nil })
 }
 
 // bestWay returns the quorums for an act by that holder of a role who can get it through for longest. It returns nil if
-// the cluster has no such holder.
-func (p *people) bestWay(role gates.Role, kind string) []quorum {
+// the cluster has no such holder. owner returns whose token a requester would issue, or is nil for other acts.
+func (p *people) bestWay(role gates.Role, kind string, owner func(requester string) string) []quorum {
 	state := p.in.State
 	at := place{catalog.SystemWorkspace, state.GateIn(catalog.SystemWorkspace, kind)}
 	by := p.in.Now.Add(gates.MaxStop) // a shorter suspension ends by itself, and locks nobody out
@@ -58,8 +59,8 @@ func (p *people) bestWay(role gates.Role, kind string) []quorum {
 			break
 		}
 		e := gates.Event{Workspace: at.workspace, Kind: kind, Principal: who.name, Time: p.in.Now.UnixNano()}
-		if kind == catalog.KindAuthTokenIssue {
-			e.Subject = gates.TokenSubject(who.name)
+		if owner != nil {
+			e.Subject = gates.TokenSubject(owner(who.name))
 		}
 		// The other holders stay in the list, so that an item can name them.
 		others := slices.DeleteFunc(slices.Clone(requesters.people), func(o person) bool {
@@ -75,6 +76,31 @@ func (p *people) bestWay(role gates.Role, kind string) []quorum {
 		}
 	}
 	return best.quorums
+}
+
+// rescue returns how long a judge can give the administrators new tokens. It is zero for other duties, and if the policy
+// doesn't separate the branches, since judges then can't.
+func (p *people) rescue(d *duty) Period {
+	if d.what != Administrators || p.approveThemselves() {
+		return Period{}
+	}
+	life := lasting
+	for _, q := range d.quorums {
+		if len(q.people) < q.count {
+			return Period{}
+		}
+		for _, who := range q.people[:q.count] {
+			if who.life == lasting {
+				continue
+			}
+			way := duty{quorums: p.bestWay(gates.Judge, catalog.KindAuthTokenIssue, func(string) string { return who.name })}
+			if way.quorums == nil || !who.needsToken {
+				return Period{}
+			}
+			life = shorter(life, way.life())
+		}
+	}
+	return life
 }
 
 // protectedDuties returns the approvals that the protect list requires.

@@ -1,6 +1,7 @@
 package runout
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -32,6 +33,8 @@ func (p *people) dutyItem(d *duty) (item Item, renewals []string) {
 	life := d.life()
 	weakest := d.weakest()
 	item = Item{What: d.what, Subject: d.subject}
+	rescue := p.rescue(d)
+	locksOut := d.what == Administrators && !rescue.Until.After(life.Until)
 	var causes []string
 	for _, who := range d.endangering(now) {
 		causes = append(causes, who.why)
@@ -43,7 +46,7 @@ func (p *people) dutyItem(d *duty) (item Item, renewals []string) {
 		causes = append(causes, fmt.Sprintf("it takes %s, and there are %d", plural.Of(weakest.count, "approver"), len(weakest.people)))
 	} else {
 		// A cluster that never had the people has chosen to do without them.
-		item.Warning = d.what == Administrators && life.pressing(now)
+		item.Warning = d.what == Administrators && life.pressing(now) && rescue.pressing(now)
 	}
 
 	if life.over(now) {
@@ -54,21 +57,25 @@ func (p *people) dutyItem(d *duty) (item Item, renewals []string) {
 		item.Expires = life.Until
 		item.Problem = fmt.Sprintf("from %s, too few people can %s", moment(life.Until, now), d.task)
 	}
-	if d.what == Administrators {
+	if locksOut {
 		item.Problem += ", which locks the administrators out"
 	}
 	item.Problem += ": " + strings.Join(causes, "; ")
 
 	renew := strings.Join(renewals, ", and ")
 	switch {
+	case d.what == Administrators && life.over(now) && !rescue.over(now):
+		item.Remedy = fmt.Sprintf("A judge can still help, with someone's approval. Ask one to %s.", cmp.Or(renew, "issue the missing tokens (`exonode token issue NAME --out FILE`)"))
 	case d.what == Administrators && life.over(now):
 		item.Remedy = `Appoint administrators by a recovery: see "When people are locked out" in docs/repair/recover.md.`
-	case d.what == Administrators:
+	case locksOut:
 		item.Remedy = fmt.Sprintf("Before then, %s. Afterwards, it takes a recovery, for which every node must stop.", renew)
+	case d.what == Administrators:
+		item.Remedy = fmt.Sprintf("Before then, %s. Afterwards, only a judge can do that.", renew)
 	case !life.Until.IsZero():
 		item.Remedy = fmt.Sprintf("For those who stay, %s.", renew)
 	case weakest.team:
-		item.Remedy = "Give a new member a token and a key, add them under teams in the policy, and run `exonode policy amend FILE`. Or restore a member's access: see docs/govern/change-policy.md."
+		item.Remedy = "Give a new member a token and a key, add them under teams in the policy, and run `exonode policy amend FILE --reason TEXT`. Or restore a member's access: see docs/govern/change-policy.md."
 	default:
 		item.Remedy = "Give another person the role, a token and a key, or restore a holder's access: see docs/run/tokens.md."
 	}

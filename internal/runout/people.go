@@ -81,6 +81,8 @@ type person struct {
 	life Period
 	// why says what ends it. renewal, if not "", says how to extend it.
 	why, renewal string
+	// needsToken is set if a new token would extend it.
+	needsToken bool
 }
 
 // part describes what a person must be able to do.
@@ -116,7 +118,7 @@ func (p *people) identified(name string) person {
 	}
 	c := longestLived(p.byPrincipal[name])
 	if c == nil {
-		return person{name: name, why: name + " has no token"}
+		return person{name: name, why: name + " has no token", needsToken: true}
 	}
-	return person{name: name, life: c.life, why: c.describe(p.in.Now), renewal: c.renewal()}
+	return person{name: name, life: c.life, why: c.describe(p.in.Now), renewal: c.renewal(), needsToken: true}
 }

@@ -43,7 +43,7 @@ func (r Roster) Stuck(request *gates.Request) bool {
 		needs.Teams = append(needs.Teams, t.TeamNeed)
 	}
 	if missing.Roles != nil {
-		needs.Count = missing.Approvals
+		needs.Count = max(missing.Approvals, len(missing.Branches))
 	}
 	if missing.Roles != nil && missing.Teams != nil { // Approvals may be the teams' number
 		needs.Count = 1

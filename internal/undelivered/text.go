@@ -107,14 +107,17 @@ func (r *Report) topic() string {
 	case r.Workspace == "":
 		return ""
 	case r.Kind == "":
-		return fmt.Sprintf(" (the last was in workspace %s)", r.Workspace)
+		return fmt.Sprintf(" (lately in workspace %s)", r.Workspace)
 	}
-	return fmt.Sprintf(" (the last was %s in workspace %s)", r.Kind, r.Workspace)
+	return fmt.Sprintf(" (lately %s in workspace %s)", r.Kind, r.Workspace)
 }
 
 func (r *Report) when(now time.Time) string {
-	ago := diskspace.Roughly(max(now.Sub(r.Last), 0))
-	return fmt.Sprintf("that began at %s, and last happened %s ago", r.First.UTC().Format(time.RFC3339), ago)
+	last := "just now"
+	if ago := now.Sub(r.Last); ago >= time.Second {
+		last = diskspace.Roughly(ago) + " ago"
+	}
+	return fmt.Sprintf("that counts all attempts since %s, and the last was %s", r.First.UTC().Format(time.RFC3339), last)
 }
 
 // Nameless returns the reports for a caller who may not list principals: the latest of each outcome, without names or counts.
