@@ -7,15 +7,19 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/server/console"
 )
 
 // The console keeps working if the node that served it fails: the page may call the other members, and they accept
 // its calls. No other origin gets that permission.
 
+// exposedHeaders are the response headers that the page may read from another member.
+const exposedHeaders = "Exonode-Stale, " + api.WarningHeader
+
 // withConsole serves the console's files, sends browsers there from "/", and accepts calls from the consoles of
 // other members. Links from any site may lead to the files, since they hold no data.
-func (s *Server) withConsole(api http.Handler) http.Handler {
+func (s *Server) withConsole(next http.Handler) http.Handler {
 	files := console.Handler(s.memberOrigins)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
@@ -27,11 +31,11 @@ func (s *Server) withConsole(api http.Handler) http.Handler {
 		case reads && (path+"/" == console.Prefix || path == "/" && strings.Contains(r.Header.Get("Accept"), "text/html")):
 			http.Redirect(w, r, console.Prefix, http.StatusFound)
 		case origin == "" || origin == scheme(r)+r.Host || !slices.Contains(s.memberOrigins(r), origin):
-			api.ServeHTTP(w, r)
+			next.ServeHTTP(w, r)
 		default:
 			h := w.Header()
 			h.Set("Access-Control-Allow-Origin", origin)
-			h.Set("Access-Control-Expose-Headers", "Exonode-Stale")
+			h.Set("Access-Control-Expose-Headers", exposedHeaders)
 			h.Add("Vary", "Origin")
 			if r.Method == http.MethodOptions && r.Header.Get("Access-Control-Request-Method") != "" {
 				h.Set("Access-Control-Allow-Headers", "Authorization, Connect-Timeout-Ms, Content-Type, Last-Event-ID, X-Exonode-Console")
@@ -41,7 +45,7 @@ func (s *Server) withConsole(api http.Handler) http.Handler {
 			}
 			r = r.Clone(r.Context())
 			r.Header.Set("Sec-Fetch-Site", "same-origin") // for the checks against foreign pages
-			api.ServeHTTP(w, r)
+			next.ServeHTTP(w, r)
 		}
 	})
 }

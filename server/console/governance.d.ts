@@ -32,6 +32,8 @@ declare namespace v1 {
 		digest?: string;
 		state?: "open" | "waiting" | "stayed" | "ready" | "over";
 		lacks?: string;
+		/** Too few people can give the missing approvals. */
+		stuck?: boolean;
 		summary?: string;
 		awaitsCaller?: boolean;
 		facts?: Record<string, string>;
@@ -142,6 +144,8 @@ declare namespace v1 {
 		name?: string;
 		issuedBy?: string;
 		expiresUnixNano?: string;
+		expired?: boolean;
+		certificateExpiresUnix?: string;
 		lastUsedUnixNano?: string;
 		useUnknownBeforeUnixNano?: string;
 	}

@@ -3,6 +3,7 @@
 
 import { ApiError, request } from "./request.js";
 import { connected, session, signOut, suspect } from "./session.js";
+import { showWarnings } from "./warnings.js";
 
 export { ApiError };
 
@@ -29,13 +30,18 @@ function withQuery(path, query) {
  * @returns {Promise<T>}
  */
 async function call(path, options, repeatable) {
+	/** @param {Response} response */
+	const read = (response) => {
+		showWarnings(response);
+		return options.read(response);
+	};
 	for (;;) {
 		if (repeatable) await connected(options.signal);
 		else if (session.state !== "connected") throw new ApiError("unreachable", "No node answers, so nothing was sent");
 		const { token } = session;
 		const givenUp = repeatable ? session.failover : session.afterGrace;
 		try {
-			return await request(session.base, path, { ...options, token, failover: givenUp.signal });
+			return await request(session.base, path, { ...options, read, token, failover: givenUp.signal });
 		} catch (error) {
 			if (!(error instanceof ApiError)) throw error;
 			if (error.status === 401)

@@ -73,6 +73,7 @@ export function showRequest(pane, sequence, signal) {
 		patch(
 			pane,
 			heading(exact(r.title), lead({ ...d, event: genuine ? event : undefined }), genuine && claim(event, r.actor)),
+			stuckNotice(r),
 			d.outcome && requestHistory(d, d.outcome),
 			genuine
 				? sections
@@ -164,6 +165,19 @@ function lead({ request: r, event, ending, outcome, eventSequence }) {
 	return r.kind === "governance.permit"
 		? `${who} asked for a permit to run this operation.`
 		: `${who} asked. Nothing takes effect without approval.`;
+}
+
+/**
+ * Says that too few people can approve a request. The element is always there, so that the later ones keep their places.
+ * @param {v1.Request} r
+ */
+function stuckNotice({ stuck }) {
+	return h(
+		"p",
+		{ class: "stuck", "data-key": "stuck", hidden: !stuck },
+		h("strong", null, "This request can't be approved now."),
+		" Too few people are able to give the missing approvals. Tell an operator.",
+	);
 }
 
 /** @param {v1.Event} event @param {string} sender */

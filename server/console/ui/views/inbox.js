@@ -132,6 +132,12 @@ const overdue = () => h("span", { class: "alarm" }, "overdue");
 
 const states = { waiting: "approved", ready: "approved", stayed: "blocked", over: "ending" };
 
+/** @param {v1.Request} r */
+function requestDue(r) {
+	if (r.stuck) return h("span", { class: "alarm" }, "can't be approved");
+	return r.state && r.state !== "open" ? states[r.state] : left(r.expiresUnixNano);
+}
+
 /**
  * Returns the requests and reviews.
  * @returns {InboxRow[]}
@@ -144,7 +150,7 @@ function entries() {
 			summary: r.summary,
 			mine: r.awaitsCaller,
 			by: `${who(r.actor)} asked ${ago(r.openedUnixNano)}`,
-			due: r.state && r.state !== "open" ? states[r.state] : left(r.expiresUnixNano),
+			due: requestDue(r),
 		})),
 		...docket.reviews.map((r) => ({
 			item: `review/${r.sequence}`,

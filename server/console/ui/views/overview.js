@@ -1,12 +1,13 @@
 // The Overview: is the cluster healthy, and if not, what must be done?
 
 import { get, local, poll, post, rpc } from "../api.js";
-import { canvas, command, h, icon, patch, prose, svg, tableHead, visible } from "../dom.js";
+import { canvas, h, patch, svg, tableHead, visible } from "../dom.js";
 import { ago, entryLink, list, number, plural } from "../format.js";
 import { byName, chart, map } from "../map.js";
 import { ask, changes, origins, session } from "../session.js";
 import { failure, loading, state } from "../states.js";
 import { disks } from "./overview-disks.js";
+import { problems } from "./overview-problems.js";
 
 /** @type {Record<string, MapNode["kind"]>} */
 const kinds = {
@@ -63,7 +64,7 @@ export function show(root, _, signal) {
 	function draw({ health, status }) {
 		nodes = health.nodes.sort(byName);
 		patch(error);
-		patch(top, headline(health), problems(health));
+		patch(top, headline(health), problems(health.problems));
 		patch(table, nodeTable(nodes, status));
 		patch(facts, finality(status, nodes), busiest(status));
 		patch(space, disks(nodes));
@@ -159,35 +160,6 @@ function headline({ summary, nodes, voters, voters_working }) {
 					? `${visible(leader.name)} leads, with ${voters_working} of ${plural(voters, "voter")}. Writes need ${quorum}.`
 					: `Writes are refused until ${quorum} of ${plural(voters, "voter")} elect a leader.`,
 			),
-	);
-}
-
-/** @param {Health} health */
-function problems({ problems }) {
-	return (
-		problems &&
-		h(
-			"ul",
-			{ class: "problems", "aria-label": "Problems" },
-			problems.map(({ code, severity, problem, remedy = "" }) => {
-				// Sentences that start with a node's name keep its spelling.
-				const title = problem.replace(/^(the|no|nothing|another|an?) /, (word) => word[0].toUpperCase() + word.slice(1));
-				// A final sentence that ends with a command stands apart, with the command ready to copy.
-				const [, advice = remedy, lead, last] = /^(.*\.) ([^.`]+) \(`(exonode [^`]+)`\)\.$/s.exec(remedy) ?? [];
-				return h(
-					"li",
-					{ class: severity },
-					h(
-						"div",
-						null,
-						h("h2", null, icon("warn"), h("span", null, h("span", { class: "unseen" }, `${severity}: `), prose(title))),
-						h("p", null, prose(advice)),
-						code && h("p", null, "Code: ", h("code", null, visible(code))),
-					),
-					last && h("div", null, h("p", null, prose(`${lead}:`)), command(visible(last))),
-				);
-			}),
-		)
 	);
 }
 

@@ -7,6 +7,7 @@ import { state } from "../states.js";
 import { docket, governing, isMe } from "./inbox-docket.js";
 import { exact, heading, keyLine, section } from "./inbox-parts.js";
 import { actForm } from "./people-acts.js";
+import { tokenExpiry } from "./people-tokens.js";
 
 import * as acts from "./people-acts.js";
 
@@ -154,7 +155,7 @@ export function showPerson(pane, name, people, signal) {
 						[h("code", null, t.id), " ", exact(t.name)],
 						t.issuedBy ?? "initial setup",
 						lastUse(people.use.get(t.id)),
-						expiry(t.expiresUnixNano),
+						tokenExpiry(t, people),
 						(operator || judge || me) && button("Tokens", acts.revokeToken(name, t.id)),
 					]),
 					"No token.",

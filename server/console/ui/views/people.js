@@ -8,6 +8,7 @@ import { failure, loading, notAllowed, state } from "../states.js";
 import { governing, isMe, refresh, updates } from "./inbox-docket.js";
 import { facts, heading, panes, row, section } from "./inbox-parts.js";
 import { showPerson } from "./people-person.js";
+import { hasExpired } from "./people-tokens.js";
 
 /** @type {Show} */
 export function show(root, route, signal) {
@@ -61,7 +62,7 @@ export function show(root, route, signal) {
 						rolesOf(p)
 							.map((role) => role.replace(":", " "))
 							.join(", ") || "no role",
-						p.suspensions && h("span", { class: "alarm" }, "suspended"),
+						mark(p, people),
 					),
 				),
 			),
@@ -83,7 +84,7 @@ export function show(root, route, signal) {
 		end = new AbortController();
 		pane.replaceChildren();
 		pane.scrollTop = root.scrollTop = 0;
-		update = chosen ? showPerson(pane, chosen, people, end.signal) : () => patch(pane, summary(people.all));
+		update = chosen ? showPerson(pane, chosen, people, end.signal) : () => patch(pane, summary(people));
 		draw();
 	}
 
@@ -107,10 +108,21 @@ export function show(root, route, signal) {
  */
 const rolesOf = (p) => [...new Set([...(p.grants ?? []).map((g) => g.role), ...(p.teams ?? []).map((team) => `team:${team}`)])];
 
-/** @param {v1.Principal[]} all */
-function summary(all) {
+/**
+ * Says why a principal can't act. An expired token beside a valid one has usually been replaced.
+ * @param {v1.Principal} p @param {People} people
+ */
+function mark(p, people) {
+	if (p.suspensions) return h("span", { class: "alarm" }, "suspended");
+	return p.tokens?.every((t) => hasExpired(t, people)) && h("span", { class: "alarm" }, "token expired");
+}
+
+/** @param {People} people */
+function summary(people) {
+	const { all } = people;
 	const suspended = all.filter((p) => p.suspensions).map((p) => p.name);
 	const tokens = all.flatMap((p) => p.tokens ?? []);
+	const expired = tokens.filter((t) => hasExpired(t, people));
 	const roles = [...new Set(all.flatMap(rolesOf))].sort();
 	/** @param {string[]} names */
 	const holders = (names) =>
@@ -134,6 +146,7 @@ function summary(all) {
 		heading(
 			`${plural(all.length, "principal")}. ${suspended.length ? `${suspended.length > 3 ? suspended.length : inWords(suspended)} ${suspended.length > 1 ? "are" : "is"}` : "None is"} suspended.`,
 			`They hold ${plural(tokens.length, "token")} and ${plural(all.flatMap((p) => p.keys ?? []).filter((k) => !k.revoked).length, "signing key")}.`,
+			expired.length > 0 && ` ${plural(expired.length, "token has", "tokens have")} expired.`,
 		),
 		section("Roles", holders(roles.filter((role) => !teams.includes(role)))),
 		teams.length > 0 && section("Teams", holders(teams)),
