@@ -367,9 +367,10 @@ web-test: ## test the JavaScript verifier in Node.js, and in a browser with MUST
 	$(GOTEST) -count=1 ./test/web -args -must=$(MUST)
 	$(GOTEST) -count=1 -run TestJavaScript ./test/e2e -args -must
 
-alerts-test: ## test the alert rules with Prometheus's promtool
+alerts-test: build ## test the alert rules with promtool, and with a Prometheus server that scrapes real clusters
 	@scripts/require.sh promtool
-	$(GOTEST) -count=1 -run TestPromtool ./test/e2e
+	@scripts/require.sh prometheus
+	$(call E2E_LONG,'^TestProm(tool|etheus)')
 
 openapi-test: SEED = 1
 openapi-test: build ## compare two nodes with their OpenAPI file, using schemathesis (SEED=1; installs it with pip)

@@ -235,3 +235,32 @@ tests:
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="ExonodeStandbyBehind", alertstate="firing"})', eval_time: 5m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="ExonodeStandbyBehind", alertstate="firing"})', eval_time: 9m, exp_samples: [{labels: '{}', value: 1}]}
+
+  - name: one event is refused, and the node that refused it stops; another workspace waits a little, and later a lot
+    interval: 1m
+    input_series:
+      - {series: 'exonode_undelivered_recent{job="exonode", instance="a", outcome="refused"}', values: 0x4 1 1 stale}
+      - {series: 'exonode_undelivered_recent{job="exonode", instance="b", outcome="refused"}', values: 0x4 1x4 0x20}
+      - {series: 'exonode_undelivered_recent{job="exonode", instance="a", outcome="slowed"}', values: 0 99x5 stale}
+      - {series: 'exonode_undelivered_recent{job="exonode", instance="b", outcome="slowed"}', values: 0 99x13 100 4276x4 0x9}
+    promql_expr_test:
+      - {expr: &undelivered 'count by (code) (ALERTS{alertname="ExonodeEventsUndelivered", alertstate="firing"})', eval_time: 4m, exp_samples: []}
+      - {expr: *undelivered, eval_time: 5m, exp_samples: [{labels: '{code="events_refused"}', value: 1}]}
+      - {expr: *undelivered, eval_time: 9m, exp_samples: [{labels: '{code="events_refused"}', value: 1}]}
+      - {expr: *undelivered, eval_time: 10m, exp_samples: []}
+      - {expr: *undelivered, eval_time: 15m, exp_samples: [{labels: '{code="events_slowed"}', value: 1}]}
+      - {expr: *undelivered, eval_time: 21m, exp_samples: []}
+
+  - name: a token is due for a moment; later the administrators' end comes near, until they renew their tokens
+    interval: 1m
+    input_series:
+      - {series: 'exonode_running_out{job="exonode", instance="a", what="token", level="notice"}', values: 0 1 1 0x27}
+      - {series: 'exonode_running_out{job="exonode", instance="a", what="administrators", level="notice"}', values: 0x4 1x9 0x15}
+      - {series: 'exonode_running_out{job="exonode", instance="b", what="administrators", level="notice"}', values: 0x4 1x9 0x15}
+      - {series: 'exonode_running_out{job="exonode", instance="a", what="administrators", level="warning"}', values: 0x14 1x9 0x5}
+      - {series: 'exonode_running_out{job="exonode", instance="b", what="administrators", level="warning"}', values: 0x14 1x9 0x5}
+    promql_expr_test:
+      - {expr: &running_out 'count by (what, severity) (ALERTS{alertname="ExonodeRunningOut", alertstate="firing"})', eval_time: 2m, exp_samples: []}
+      - {expr: *running_out, eval_time: 7m, exp_samples: [{labels: '{what="administrators", severity="warning"}', value: 1}]}
+      - {expr: *running_out, eval_time: 17m, exp_samples: [{labels: '{what="administrators", severity="critical"}', value: 1}]}
+      - {expr: *running_out, eval_time: 25m, exp_samples: []}

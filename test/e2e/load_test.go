@@ -47,12 +47,20 @@ type writer struct {
 
 // startLoad starts n writers, whose sources begin with a prefix.
 func (c *cluster) startLoad(prefix string, n int) *load {
+	var clients []*client.Client
+	for i := range n {
+		clients = append(clients, c.newClient(i))
+	}
+	return c.startLoadOf(prefix, clients...)
+}
+
+// startLoadOf is like startLoad, with a writer for each client.
+func (c *cluster) startLoadOf(prefix string, clients ...*client.Client) *load {
 	ctx, cancel := context.WithCancel(c.ctx)
 	l := &load{c: c, cancel: cancel, prefix: prefix, more: make(chan struct{})}
-	for i := range n {
+	for i, cl := range clients {
 		w := &writer{source: fmt.Sprintf("%s-%d", prefix, i)}
 		l.writers = append(l.writers, w)
-		cl := c.newClient(i)
 		l.wg.Go(func() { l.write(ctx, cl, w) })
 	}
 	c.t.Cleanup(func() { cancel(); l.wg.Wait() })
