@@ -116,7 +116,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 // No node may be taken for a copy, or for an older disk.
 func TestUpgradeFromReleaseWithoutAlarm(t *testing.T) {
 	long(t)
-	for _, commit := range []string{"a88cfd9c", "4c3aa112", "64c7dd96"} {
+	for _, commit := range []string{"a88cfd9c", "4c3aa112", "64c7dd96", "e94d53ec"} {
 		t.Run(commit, func(t *testing.T) { upgradeWithoutAlarm(t, commit) })
 	}
 }
