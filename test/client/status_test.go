@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/undelivered"
 )
 
 // The node's status, its message and the client's status are all promised, so they remain three types.
@@ -23,6 +25,7 @@ func TestStatusReachesClient(t *testing.T) {
 	var sent nodeapi.Status
 	fillFields(reflect.ValueOf(&sent).Elem(), new(int))
 	sent.Members[0].Suffrage = "nonvoter"
+	sent.Upkeep.Undelivered[0].Reason = undelivered.QueueFull
 	sent.ForgottenTokens = nil // the server adds them, depending on the caller
 
 	message := nodeapi.StatusToProto(sent)
@@ -49,6 +52,8 @@ func TestStatusReachesClient(t *testing.T) {
 	} {
 		delete(want, path)
 	}
+	// The command status and package api/health read these from the message.
+	maps.DeleteFunc(want, func(path, _ string) bool { return strings.HasPrefix(path, ".Upkeep.") })
 	all := maps.Clone(want)
 	maps.Copy(all, got)
 	for _, path := range slices.Sorted(maps.Keys(all)) {

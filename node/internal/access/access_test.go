@@ -192,13 +192,15 @@ func TestIdentifyCertificate(t *testing.T) {
 	for name, test := range map[string]struct {
 		shown nodeapi.Secret
 		want  string // part of the error; "" if it is accepted
+		// credential is what a refusal tells about the caller.
+		credential string
 	}{
-		"registered":     {certified(t, keys[0], began), ""},
-		"renewed":        {certified(t, keys[0], began.Add(time.Second)), ""},
-		"over":           {certified(t, keys[0], began.Add(-time.Hour)), "is not valid yet"},
-		"not yet":        {certified(t, keys[0], began.Add(time.Hour)), "is not valid yet"},
-		"expired token":  {certified(t, keys[1], began), "the certificate has expired"},
-		"not registered": {certified(t, keys[2], began), "the certificate is unknown or revoked"},
+		"registered":     {certified(t, keys[0], began), "", ""},
+		"renewed":        {certified(t, keys[0], began.Add(time.Second)), "", ""},
+		"over":           {certified(t, keys[0], began.Add(-time.Hour)), "is not valid yet", olga.Credential},
+		"not yet":        {certified(t, keys[0], began.Add(time.Hour)), "is not valid yet", olga.Credential},
+		"expired token":  {certified(t, keys[1], began), "the certificate has expired", "mtls:" + tokens[1].ID},
+		"not registered": {certified(t, keys[2], began), "the certificate is unknown or revoked", "mtls"},
 	} {
 		caller, err := w.Identify(test.shown)
 		again := w.Recheck(olga, test.shown)
@@ -208,7 +210,7 @@ func TestIdentifyCertificate(t *testing.T) {
 			}
 			continue
 		}
-		if api.CodeOf(err) != api.Unauthorized || !strings.Contains(err.Error(), test.want) || api.CodeOf(again) != api.Unauthorized || caller.Credential != "mtls" {
+		if api.CodeOf(err) != api.Unauthorized || !strings.Contains(err.Error(), test.want) || api.CodeOf(again) != api.Unauthorized || caller.Credential != test.credential {
 			t.Errorf("%s: %+v, %v, %v", name, caller, err, again)
 		}
 	}
