@@ -52,6 +52,10 @@ const PartialHeader = "Exonode-Partial"
 // don't report those refusals as undelivered events.
 const HandlesHeader = "Exonode-Handles"
 
+// SenderHeader, with the value "true", marks a call that precedes events. If its credential has expired, no event
+// follows, so nodes count the call as undelivered.
+const SenderHeader = "Exonode-Sender"
+
 // WarningHeader has a sentence for people, in the response to a change that leaves too few people for some duty, now or
 // once their tokens expire. A change that waits for approval has it too. It may occur several times.
 const WarningHeader = "Exonode-Warning"

@@ -130,6 +130,9 @@ func (c *Client) authorizeRequest(r *http.Request) error {
 	if r.Context().Value(sharedLaneKey{}) != nil {
 		r.Header.Set(api.PartialHeader, "true")
 	}
+	if c.cfg.Sender || r.Context().Value(senderKey{}) != nil {
+		r.Header.Set(api.SenderHeader, "true")
+	}
 	for _, code := range c.cfg.Handles {
 		r.Header.Add(api.HandlesHeader, string(code))
 	}

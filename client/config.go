@@ -86,6 +86,9 @@ type Config struct {
 	// Handles lists the errors after which this program records an event in another form, such as api.Conflict if it
 	// then chooses another ID. The cluster's status doesn't report those refusals as lost events.
 	Handles []api.Code
+	// Sender says that this program's other calls, such as WhoAmI, only prepare its events. If those fail because its
+	// credential has expired, the cluster then reports undelivered events.
+	Sender bool
 	// Observer is called for events on the streams. Its fields may be nil.
 	Observer Observer
 	// Rand generates ids and the jitter of retries. If it is nil, the client uses the runtime's

@@ -251,7 +251,7 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 		ep := endpoints[at%n]
 		used := c.credential()
 		next := w.Next
-		messages, err := w.session(ctx, ep, yield)
+		messages, err := w.session(ctx, ep, used, yield)
 		if w.stopped {
 			return nil
 		}
@@ -280,7 +280,7 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 			worked = true
 		}
 		if err == nil {
-			at-- // a poll has ended, and the same address gets the next one
+			at-- // the same address gets the next stream
 			continue
 		}
 		startsPolling := messages == 0 && errors.Is(err, errStalled) && !w.polled[ep]
@@ -330,8 +330,8 @@ func undelivered(sequence uint64, last error) error {
 }
 
 // session watches at one address until the stream ends. It returns the number of messages that it received.
-// The error is nil if a poll has ended, or if the caller broke out of the loop.
-func (w *watch) session(ctx context.Context, ep *endpoint, yield func(Entry, error) bool) (messages int, err error) {
+// The error is nil if a poll has ended, if the credential used was replaced, or if the caller broke out of the loop.
+func (w *watch) session(ctx context.Context, ep *endpoint, used *Credential, yield func(Entry, error) bool) (messages int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	limit := max(min(w.r.c.cfg.Stall, w.r.c.cfg.RetryFor), 2*watchHeartbeat)
@@ -366,6 +366,9 @@ func (w *watch) session(ctx context.Context, ep *endpoint, yield func(Entry, err
 		}
 		if err := w.deliver(stream.Msg(), ep, yield); err != nil || w.stopped {
 			return messages, err
+		}
+		if w.r.c.credential() != used { // otherwise, the cluster would take the old one for still in use
+			return messages, nil
 		}
 		silence.Reset(limit)
 	}

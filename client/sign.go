@@ -21,11 +21,14 @@ func (c *Client) Sign(ctx context.Context, ev *chain.Event, key ed25519.PrivateK
 	return nil
 }
 
+// senderKey marks the context of a call that precedes events, as Config.Sender does for all calls.
+type senderKey struct{}
+
 // Signer returns a function that signs events as Sign does. Only Signer itself contacts the
 // cluster, so the function can sign any number of events. Its signatures stay valid until a
 // recovery from quorum loss starts an epoch more than three numbers later.
 func (c *Client) Signer(ctx context.Context, key ed25519.PrivateKey) (func(*chain.Event), error) {
-	head, err := c.At(Stale).Head(ctx)
+	head, err := c.At(Stale).Head(context.WithValue(ctx, senderKey{}, true))
 	if err != nil {
 		return nil, fmt.Errorf("client: sign: %w", err)
 	}

@@ -10,7 +10,6 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
@@ -83,15 +82,12 @@ func (s *Server) unreadAbove(path string) int64 {
 	return 0
 }
 
-// preludes are the calls that senders make before their first event. If those are refused, no event follows.
-var preludes = []string{exonodev1connect.AccessServiceWhoAmIProcedure, exonodev1connect.LedgerServiceHeadProcedure}
-
 // noteAdmission tells a request's consignment about its caller, and counts a refusal. unidentified is the error of
 // identifying the caller, and refusal that or a later one.
 func (s *Server) noteAdmission(r *http.Request, caller Caller, unidentified, refusal error) {
 	c := consignmentOf(r.Context())
 	expired := api.ReasonOf(unidentified) == api.CredentialExpired
-	if expired && slices.Contains(preludes, r.URL.Path) && isApplication(s.cfg.Access.Rights(), caller.Principal) {
+	if expired && c == nil && r.Header.Get(api.SenderHeader) == "true" {
 		c = s.newConsignment(r)
 	}
 	if c == nil {
@@ -105,12 +101,6 @@ func (s *Server) noteAdmission(r *http.Request, caller Caller, unidentified, ref
 		c.mu.Unlock()
 	}
 	c.failed(refusal)
-}
-
-// isApplication reports whether a principal submits events, and has no role in governing the cluster.
-func isApplication(rights Rights, principal string) bool {
-	governs := slices.ContainsFunc(gates.SystemReaders(), func(role gates.Role) bool { return rights.Has(principal, role) })
-	return rights.Has(principal, gates.Submitter) && !governs
 }
 
 // throughHook notes the hook that a request names.
@@ -200,25 +190,22 @@ func (c *consignment) reasonOf(err error) undelivered.Reason {
 		return undelivered.HookToken
 	case reason == undelivered.Unavailable && c.sender.Hook == "": // other senders retry
 		return ""
-	case reason == undelivered.NotAllowed && c.suspended(): // a judge or a rule has decided that
-		return ""
 	case httpguts.HeaderValuesContainsToken(c.handled, string(code)):
 		return ""
 	}
 	return reason
 }
 
-func (c *consignment) suspended() bool {
-	return slices.ContainsFunc(c.node.View().Gates().Suspensions(), func(x gates.Suspension) bool { return x.Principal == c.sender.Principal })
-}
-
-// count passes a refusal on, if it has a reason and a known sender. The caller holds c.mu.
+// count passes a refusal on, if it has a reason and a known sender who isn't suspended. The caller holds c.mu.
 func (c *consignment) count(r undelivered.Refusal) {
 	known := c.sender.Principal != "" || c.signed
 	if r.Reason == "" || !known {
 		return
 	}
 	c.counted = true
+	if c.node.View().Gates().Stopped(c.sender.Principal, r.Workspace, r.Kind) != nil { // a judge or a rule has decided that
+		return
+	}
 	r.Principal = c.sender.Principal
 	r.Hook = c.sender.Hook
 	r.Token = c.sender.Token

@@ -262,8 +262,8 @@ func TestUndeliveredCases(t *testing.T) {
 				r.post("/v1/hooks/"+hook, "", "application/json", []byte(body), "X-Hub-Signature-256", "sha256="+hex.EncodeToString(mac(secret, body)))
 			}
 		}
-		call := func(procedure string) func() {
-			return func() { r.post(procedure, "late", "application/json", []byte("{}")) }
+		call := func(procedure string, header ...string) func() {
+			return func() { r.post(procedure, "late", "application/json", []byte("{}"), header...) }
 		}
 		large := func(size int) func() {
 			return func() { r.batch("submitter", []*exonodev1.Event{{Source: "test", Text: strings.Repeat("x", size)}}) }
@@ -280,7 +280,8 @@ func TestUndeliveredCases(t *testing.T) {
 			"a hook's expired token":     {signed("late", hookSecret), "", "submitter credential_expired 1"},
 			"a hook's unknown token":     {signed("guessed", hookSecret), "", " hook_token 1"},
 			"a wrong signature":          {signed("late", "other"), "", ""},
-			"a sender's first call":      {call(exonodev1connect.AccessServiceWhoAmIProcedure), "", "submitter credential_expired 1"},
+			"a sender's first call":      {call(exonodev1connect.AccessServiceWhoAmIProcedure, api.SenderHeader, "true"), "", "submitter credential_expired 1"},
+			"a reader's first call":      {call(exonodev1connect.AccessServiceWhoAmIProcedure), "", ""},
 			"a read":                     {call(exonodev1connect.LedgerServiceListProcedure), "", ""},
 			"a large message":            {large(5000), "", "submitter too_large 1"},
 			"a message that isn't read":  {large(50000), "", "submitter too_large 1"},

@@ -3,6 +3,7 @@ package undelivered
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,31 +16,31 @@ import (
 var texts = map[Reason]struct{ cause, remedy string }{
 	CredentialExpired: {
 		"its credential {token} has expired",
-		"Give it a new token (`exonode token issue {principal} --ttl DURATION --out FILE`), or renew its certificate or sign-in. " +
-			"If it should no longer send, run `exonode token revoke {token}`.",
+		"Unless that is done, give it a new token (`exonode token issue {principal} --ttl DURATION --out FILE`), or have it sign in again. " +
+			"If it should no longer send, revoke the old one (`exonode token revoke {token}`).",
 	},
 	HookToken: {
 		"the hook's token is unknown or revoked",
 		"On every node, put a submitter's token in the hook's token-file, or remove the hook.",
 	},
 	NotAllowed: {
-		"it lacks the role for them",
-		"If it should send them, run `exonode grant add {principal} submitter`, with a --scope that covers them. Otherwise, stop it, or revoke its token.",
+		"it lacks the role",
+		"If it should send, run `exonode grant add {principal} submitter`, with a --scope that covers its events. Otherwise, stop it, or revoke its token.",
 	},
 	UnknownKind: {
-		"their kind is not registered, or is retired",
+		"the kind is not registered, or is retired",
 		"Register the kind (`exonode catalog register {kind}`), or correct the sender.",
 	},
 	Invalid: {
-		"they are malformed, or don't fit their kind's schema",
+		"the input is malformed, or doesn't fit the kind's schema",
 		"Correct the sender or the schema. The sender's error names the field.",
 	},
 	TooLarge: {
-		"they are too large",
+		"the input is too large",
 		"Make it send smaller events or batches, or raise --max-payload on all nodes: see docs/LIMITS.md.",
 	},
 	Conflict: {
-		"other events already have their IDs",
+		"another event already has the same ID",
 		"Make it give each event an ID of its own, and send the same content when it retries.",
 	},
 	Precondition: {
@@ -47,11 +48,11 @@ var texts = map[Reason]struct{ cause, remedy string }{
 		"The sender's error names the condition. `exonode list --workspace system --kind auth.decision` shows it too.",
 	},
 	Unavailable: {
-		"the cluster couldn't record them at that moment",
+		"it couldn't record anything at that moment",
 		"Some senders never retry, so look for failed deliveries there.",
 	},
 	WorkspaceRate: {
-		"their workspace exceeded --workspace-rate",
+		"the workspace exceeded --workspace-rate",
 		"Our clients wait and retry, but other senders may not. If the load is intended, raise --workspace-rate.",
 	},
 	QueueFull: {
@@ -66,12 +67,26 @@ func (r *Report) describe(now time.Time) {
 	fill := strings.NewReplacer("{principal}", cmp.Or(r.Principal, "NAME"), "{token}", cmp.Or(r.Token, "ID"), "{kind}", cmp.Or(r.Kind, "KIND")).Replace
 	r.Problem = fmt.Sprintf("the cluster %s %s from %s, because %s%s; %s",
 		r.verb(), r.count(), r.sender(), fill(cmp.Or(text.cause, "of "+string(r.Reason))), r.topic(), r.when(now))
-	r.Remedy = fill(text.remedy)
+	r.Remedy = fill(r.remedy())
 	if r.Reason.Outcome() == Refused {
-		r.Remedy += " Then have the missing events sent again."
+		r.Remedy += " Then have the missing events sent again, unless the sender queues them, as a relay does."
 	}
 	r.Remedy += " This notice ends a week after the last time."
 }
+
+func (r *Report) remedy() string {
+	switch {
+	case r.Reason == CredentialExpired && r.Hook != "":
+		return "Issue a new token (`exonode token issue {principal} --ttl DURATION --out FILE`), and put it in the hook's token-file on every node."
+	case r.Reason == CredentialExpired && isCertificate.MatchString(r.Token):
+		return "Renew its certificate. If that has a new key, or if the registration has expired, run `exonode token register {principal} FILE`. " +
+			"If it should no longer send, run `exonode token revoke {token}`."
+	}
+	return texts[r.Reason].remedy
+}
+
+// isCertificate matches the IDs of gates.CertificateToken.
+var isCertificate = regexp.MustCompile(`^cert[0-9a-f]{16}$`)
 
 func (r *Report) verb() string {
 	if r.Reason.Outcome() == Slowed {

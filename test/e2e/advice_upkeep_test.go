@@ -127,7 +127,7 @@ func TestAdviceEventsOfUnknownKind(t *testing.T) {
 	c := startWithTokens(t, lab.Config{Nodes: 1, Policy: []byte("environment: development\nunknown_kinds: refuse\n")})
 	c.isRefused("submitter", "unknown_kind", "--kind", "invoice.send")
 	a := c.advice(health.CodeEventsRefused)
-	a.says("from submitter", "their kind is not registered")
+	a.says("from submitter", "the kind is not registered")
 	a.run("exonode catalog register")
 	c.sends("submitter", "--kind", "invoice.send")
 	a.exonode("catalog", "register", "app.advice.followed") // resolved submits that kind

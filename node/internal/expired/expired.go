@@ -122,12 +122,25 @@ func (s *snapshot) has(t *gates.Token) bool {
 	return found && s.tokens[i].Sequence == t.Sequence
 }
 
+// lapsed returns the token with an ID, if it has expired by a time.
+func (s *snapshot) lapsed(id string, by int64) (gates.Token, bool) {
+	i, found := slices.BinarySearchFunc(s.tokens, id, compareID)
+	if !found || s.tokens[i].Expires == 0 || s.tokens[i].Expires > by {
+		return gates.Token{}, false
+	}
+	return s.tokens[i], true
+}
+
 // Lookup returns the token with an ID, unless it is unknown or revoked. It may have expired.
 func (k *Keeper) Lookup(state gates.State, id string) (gates.Token, bool) {
 	t, listed := state.Token(id)
+	followed := k.followed.Load() // before the record, to which Follow adds first
 	e, remembered := k.Get()[id]
 	if listed && !(remembered && e.Issued == t.Sequence && t.Expires <= state.Covered()) {
 		return t, true
+	}
+	if t, dropped := followed.lapsed(id, k.chain.Covered()); dropped && !remembered {
+		return t, t.Expires <= k.chain.Now().UnixNano() // Follow is about to note it
 	}
 	// This node's clock must not revive a token that the chain has dropped.
 	if !remembered || e.Revoked || e.Expires > k.chain.Now().UnixNano() {

@@ -136,3 +136,12 @@ func TestBusyPrincipalDisplacesNoOther(t *testing.T) {
 		t.Errorf("the keeper has %d tokens; it knows the rare one: %t", len(k.Get()), knows(k, "rare"))
 	}
 }
+
+func TestTokenIsKnownWhileItIsDropped(t *testing.T) {
+	k, c := open(t)
+	c.change(t, k, c.token("lapsed", -2*time.Hour), c.token("revoked", time.Hour))
+	c.tokens = nil // the keeper hasn't followed yet
+	if !knows(k, "lapsed") || knows(k, "revoked") {
+		t.Errorf("it knows the lapsed token: %t, the revoked one: %t", knows(k, "lapsed"), knows(k, "revoked"))
+	}
+}

@@ -108,6 +108,7 @@ func (s *Settings) Connect(ctx context.Context, source string, stderr io.Writer)
 		cfg.Token = func(context.Context) (string, error) { return token, nil }
 	}
 	cfg.OnHistoryChange = func(change client.HistoryChange) { fmt.Fprintln(stderr, "exoguard: warning:", change) }
+	cfg.Sender = true
 	c, err := client.New(cfg)
 	if err != nil {
 		return nil, err

@@ -137,7 +137,7 @@ func runExec(ctx context.Context, a *cli.App, f *execFlags, args []string) error
 	defer stop()
 	// Without this, SIGPIPE would end exec once its reader is gone.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	c, err := a.Connect(ctx)
+	c, err := a.ConnectTo(ctx, a.Addrs, client.Config{Sender: true})
 	if err != nil {
 		return notRun(err)
 	}

@@ -167,7 +167,7 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 			r.exports = nil // the submission counts again
 		}
 	}
-	if r.c, err = a.ConnectTo(ctx, a.Addrs, client.Config{Handles: r.handles()}); err != nil {
+	if r.c, err = a.ConnectTo(ctx, a.Addrs, client.Config{Sender: true, Handles: r.handles()}); err != nil {
 		return err
 	}
 	defer r.c.Close()

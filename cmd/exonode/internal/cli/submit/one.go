@@ -101,7 +101,7 @@ func readData(data string, stdin io.Reader) (b []byte, err error) {
 func submitOne(a *cli.App, outer context.Context, f *submitFlags, ev chain.Event) error {
 	ctx, cancel := context.WithTimeout(outer, a.Timeout)
 	defer cancel()
-	c, err := a.Connect(ctx)
+	c, err := a.ConnectTo(ctx, a.Addrs, client.Config{Sender: true})
 	if err != nil {
 		return err
 	}
