@@ -287,6 +287,16 @@ func (p people) grantsOf(principal string) []Grant {
 	return all[from:to]
 }
 
+// NextLapse returns when the next of a principal's temporary grants ends after a time, or 0. Both are in Unix nanoseconds.
+func (p people) NextLapse(principal string, after int64) (next int64) {
+	for _, g := range p.grantsOf(principal) {
+		if g.Expires > after && (next == 0 || g.Expires < next) {
+			next = g.Expires
+		}
+	}
+	return next
+}
+
 // Separated returns an error that wraps ErrSeparation if a principal has roles in two branches.
 // A policy with static separation can't take effect then.
 func (p people) Separated() error {

@@ -44,11 +44,16 @@ func (t *tokens) Presented(token gates.Token, cert *x509.Certificate, valid bool
 	if cert != nil {
 		t.use.NoteCertificate(token.ID, runout.Validity(cert), now)
 	}
-	if valid {
-		t.use.Note(token, now)
-	} else {
+	if !valid {
 		t.expired.Tried(token, now)
+		return
 	}
+	// Use is recorded more finely near a token's end. The end of a grant needs that too.
+	lapse := t.chain.store.view().Gates().NextLapse(token.Principal, now.UnixNano())
+	if lapse != 0 && (token.Expires == 0 || lapse < token.Expires) {
+		token.Expires = lapse
+	}
+	t.use.Note(token, now)
 }
 
 // withExpired is a tokenuse.Chain in which expired tokens keep their record of use.

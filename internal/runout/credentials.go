@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/wording"
 )
 
 // expiredFor is how long the list keeps a credential that has expired without a successor.
@@ -56,29 +57,29 @@ func (p *people) needsRenewal(c *credential) bool {
 	if c.IsSession() && (c.life.over(now) || c.use.Last.Before(c.life.dueFrom()) || !p.isJob(c.Principal)) {
 		return false
 	}
-	return !slices.ContainsFunc(p.byPrincipal[c.Principal], func(next *credential) bool { return p.replaces(next, c) })
+	return !c.handedOver(now) && !p.replacedInTime(c)
+}
+
+// handedOver reports whether a credential has been silent since the first use of a later one. What has become of that
+// one doesn't matter: if it runs out, it shows itself.
+func (c *credential) handedOver(now time.Time) bool {
+	overlap := min(time.Minute, c.life.Until.Sub(c.life.dueFrom())/16) // a program that switches tries both
+	return c.use.Last.Before(c.use.Succeeded.Add(overlap)) && now.After(c.use.Unrecorded)
+}
+
+// replacedInTime reports whether both the last use of a credential and the issue of its successor came before its last quarter.
+func (p *people) replacedInTime(old *credential) bool {
+	inTime := old.life.dueFrom()
+	replaces := func(next *credential) bool {
+		forOtherJob := old.Name != "" && next.Name != "" && old.Name != next.Name
+		return next.succeeds(old, p.in.Now) && !forOtherJob && p.in.TimeOf(next.Sequence).Before(inTime)
+	}
+	return old.use.Last.Before(inTime) && slices.ContainsFunc(p.byPrincipal[old.Principal], replaces)
 }
 
 // succeeds reports whether a credential could take the place of an old one, and so gain time.
 func (c *credential) succeeds(old *credential, now time.Time) bool {
 	return c.Sequence > old.Sequence && !c.life.due(now) && c.life.Until.After(old.life.Until)
-}
-
-// replaces reports whether a credential has taken the place of an old one.
-func (p *people) replaces(next, old *credential) bool {
-	now := p.in.Now
-	if !next.succeeds(old, now) {
-		return false
-	}
-	// The old one has been silent since the first use of the next one. A program that switches tries both.
-	overlap := min(time.Minute, old.life.Until.Sub(old.life.dueFrom())/16)
-	handedOver := !next.use.First.IsZero() && old.use.Last.Before(next.use.First.Add(overlap))
-	if handedOver && now.After(old.use.Unrecorded) {
-		return true
-	}
-	// Or both the issue of the next one and the last use of the old one came in good time.
-	inTime := old.life.dueFrom()
-	return old.use.Last.Before(inTime) && p.in.TimeOf(next.Sequence).Before(inTime)
 }
 
 // isJob reports whether a principal signs in with the ID token of a platform.
@@ -135,7 +136,12 @@ func (c *credential) renewal() string {
 	case IsCertificate(c.Token):
 		return fmt.Sprintf("register a certificate with a new key (%s)", c.registerCommand())
 	}
-	return fmt.Sprintf("issue a new token (`exonode token issue %s --ttl %s --out FILE`)", c.Principal, c.life.length())
+	args := []string{"exonode", "token", "issue", c.Principal}
+	if c.Name != "" {
+		args = append(args, "--name", c.Name)
+	}
+	args = append(args, "--ttl", c.life.length(), "--out", "FILE")
+	return fmt.Sprintf("issue a new token (`%s`)", wording.Command(args))
 }
 
 func (c *credential) registerCommand() string {

@@ -2,6 +2,7 @@ package runout
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,6 +78,34 @@ func TestSuccessorMustTakeOver(t *testing.T) {
 	w.use(old) // a program that switches compares the two
 	w.pass(time.Minute)
 	w.shows()
+}
+
+func TestHandOverIsForGood(t *testing.T) {
+	w := newWorld(t)
+	w.use(w.issue("shop", 100*time.Hour))
+	var current string
+	for range 200 { // shorter tokens replace it, and each other
+		w.pass(30 * time.Minute)
+		current = w.issue("shop", time.Hour)
+		w.use(current)
+		w.shows()
+	}
+	w.pass(50 * time.Minute)
+	w.says(w.shows("token shop")[0], current)
+	w.revoke(current) // the service is retired
+	w.shows()
+}
+
+func TestAnotherJobsTokenIsNoSuccessor(t *testing.T) {
+	w := newWorld(t)
+	issue := func(id, name string, ttl time.Duration) {
+		w.act("ann", catalog.AuthTokenIssue{TokenID: id, AgentID: "shop", CredentialName: name, TTLSecs: int64(ttl / time.Second), TokenHash: strings.Repeat("0", 64)})
+	}
+	issue("monthly00", "monthly report", 90*day)
+	w.use("monthly00")
+	issue("other0000", "till", 400*day)
+	w.pass(80 * day)
+	w.says(w.shows("token shop")[0], "monthly00")
 }
 
 func TestTokensOfThoseWhoLeftDontShow(t *testing.T) {

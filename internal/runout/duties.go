@@ -40,7 +40,7 @@ func (p *people) duties() []duty {
 	list := []duty{
 		{what: Administrators, task: "issue a token and approve it", quorums: p.bestWay(gates.Operator, catalog.KindAuthTokenIssue, themselves)},
 		{what: Approvers, task: "amend the policy", subject: catalog.KindGovernanceAmend, quorums: p.bestWay(gates.Legislator, catalog.KindGovernanceAmend, nil)},
-		{what: Approvers, task: "act as a judge", subject: catalog.KindAuthSuspend, quorums: p.bestWay(gates.Judge, catalog.KindAuthSuspend, nil)},
+		{what: Approvers, task: "suspend a principal as a judge", subject: catalog.KindAuthSuspend, quorums: p.bestWay(gates.Judge, catalog.KindAuthSuspend, nil)},
 	}
 	list = slices.Concat(list, p.protectedDuties(), p.approvalDuties())
 	return slices.DeleteFunc(list, func(d duty) bool { return d.quorums == nil })

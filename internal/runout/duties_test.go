@@ -47,7 +47,7 @@ func TestLockOut(t *testing.T) {
 	rescued.shows()
 }
 
-// With separate people for the branches, a judge can give the only operator a new token, if an approver agrees.
+// With separate people for the branches, a judge can give the only operator a new token, if the other branches agree.
 func TestJudgeCanRescueTheOperator(t *testing.T) {
 	w := newWorld(t)
 	for name, roles := range map[string][]string{"ann": {"approver", "judge"}, "bob": {"operator", "judge"}, "cho": {"operator", "approver"}} {
@@ -55,13 +55,14 @@ func TestJudgeCanRescueTheOperator(t *testing.T) {
 			w.act("ann", catalog.AuthRevoke{Principal: name, Role: role, RevokedBy: "ann"})
 		}
 	}
+	w.act("ann", catalog.AuthGrant{Principal: "eve", Role: "approver", GrantedBy: "ann"})
 	w.rotate(90*day, "ann")
 	w.pass(89 * day)
 	w.says(w.shows("administrators")[0], "only a judge can")
 	w.pass(day)
 	w.says(w.shows("administrators")[0], "A judge can still help", "`exonode token issue ann --ttl 90d --out FILE`")
 	w.revoke(firstToken("bob"))
-	w.says(w.shows("administrators!", "approvers governance.amend")[0], "recovery")
+	w.says(w.shows("administrators!")[0], "recovery")
 }
 
 // The healthy side: administrators with tokens of an hour, who replace and revoke them in time.

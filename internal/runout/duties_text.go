@@ -13,6 +13,8 @@ import (
 // mostNamed limits the people whom an item names.
 const mostNamed = 10
 
+const handOver = "Have any request approved, and give each owner the new credential."
+
 // dutyItems describes duties. It leaves one out if renewing the people of the earlier ones is enough for it.
 func (p *people) dutyItems(duties []duty) (items []Item) {
 	var advised []string
@@ -69,13 +71,14 @@ func (p *people) dutyItem(d *duty) (item Item, renewals []string) {
 	case d.what == Administrators && life.over(now):
 		item.Remedy = `Appoint administrators by a recovery: see "When people are locked out" in docs/repair/recover.md.`
 	case locksOut:
-		item.Remedy = fmt.Sprintf("Before then, %s. Afterwards, it takes a recovery, for which every node must stop.", renew)
+		item.Remedy = fmt.Sprintf("Before then, %s. %s Afterwards, it takes a recovery, for which every node must stop.", renew, handOver)
 	case d.what == Administrators:
-		item.Remedy = fmt.Sprintf("Before then, %s. Afterwards, only a judge can do that.", renew)
+		item.Remedy = fmt.Sprintf("Before then, %s. %s Afterwards, only a judge can renew them.", renew, handOver)
 	case !life.Until.IsZero():
-		item.Remedy = fmt.Sprintf("For those who stay, %s.", renew)
+		item.Remedy = fmt.Sprintf("Unless they are leaving, %s.", renew)
 	case weakest.team:
-		item.Remedy = "Give a new member a token and a key, add them under teams in the policy, and run `exonode policy amend FILE --reason TEXT`. Or restore a member's access: see docs/govern/change-policy.md."
+		item.Remedy = "Restore a member's access. Or give a new member a token and a key, add them under teams in the policy, and run `exonode policy amend FILE --reason TEXT`. " +
+			"That command says if it needs more holders of a role first: see docs/govern/change-policy.md."
 	default:
 		item.Remedy = "Give another person the role, a token and a key, or restore a holder's access: see docs/run/tokens.md."
 	}

@@ -64,6 +64,8 @@ type Input struct {
 type Use struct {
 	// First and Last are zero if no use is recorded. Later uses may go unrecorded until Unrecorded.
 	First, Last, Unrecorded time.Time
+	// Succeeded is the latest first use of a later token of the same principal, or zero. That token may be gone.
+	Succeeded time.Time
 	// Certificate is the validity of the certificate that was last seen with the token's key, or zero.
 	Certificate Period
 }

@@ -159,10 +159,22 @@ func (w *world) use(id string) {
 	u := w.uses[id]
 	if u.First.IsZero() {
 		u.First = w.now
+		w.succeed(id)
 	}
 	u.Last = w.now
 	u.Unrecorded = w.now.Add(time.Second)
 	w.uses[id] = u
+}
+
+// succeed notes a token's first use in the records of its principal's earlier tokens.
+func (w *world) succeed(id string) {
+	next, _ := w.state.Token(id)
+	for _, old := range w.state.Tokens() {
+		if u := w.uses[old.ID]; old.Principal == next.Principal && old.Sequence < next.Sequence {
+			u.Succeeded = w.now
+			w.uses[old.ID] = u
+		}
+	}
 }
 
 func (w *world) input() Input {

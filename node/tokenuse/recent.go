@@ -1,7 +1,9 @@
 package tokenuse
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/exonode/exonode/gates"
@@ -24,6 +26,24 @@ func (r Record) unrecorded(token *gates.Token, at int64) time.Duration {
 		gap = min(gap, c.Until.Sub(time.Unix(0, at))/64)
 	}
 	return max(gap, time.Second)
+}
+
+// noteSuccessors sets Succeeded for the tokens that have been used. It changes the record's map.
+func (r Record) noteSuccessors(tokens []gates.Token) {
+	var used []*gates.Token
+	for i := range tokens {
+		if r.last(&tokens[i]) != 0 {
+			used = append(used, &tokens[i])
+		}
+	}
+	slices.SortFunc(used, func(a, b *gates.Token) int { return cmp.Compare(b.Sequence, a.Sequence) })
+	latest := make(map[string]int64) // by principal, of the tokens after this one
+	for _, token := range used {
+		u := r.Tokens[token.ID]
+		u.Succeeded = max(u.Succeeded, latest[token.Principal])
+		r.Tokens[token.ID] = u
+		latest[token.Principal] = max(u.Succeeded, u.first())
+	}
 }
 
 // noteAgain queues a repeated use. Each change of the shared record copies it, so many uses share one.
@@ -67,6 +87,9 @@ func (t *Tracker) Uses() func(*gates.Token) runout.Use {
 			out.Last = time.Unix(0, last)
 			// A use right after the gap is recorded, but a sender may pause for as long again.
 			out.Unrecorded = out.Last.Add(2 * record.unrecorded(token, last))
+		}
+		if at := record.Tokens[token.ID].Succeeded; at != 0 {
+			out.Succeeded = time.Unix(0, at)
 		}
 		return out
 	}

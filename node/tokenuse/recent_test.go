@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/runout"
 )
 
@@ -49,5 +50,24 @@ func TestCertificateSeenLast(t *testing.T) {
 	}
 	if _, kept := a.Get().Certificates["rejected"]; kept {
 		t.Error("the record keeps a certificate that was never registered")
+	}
+}
+
+func TestSuccessionOutlastsTheSuccessor(t *testing.T) {
+	c := newChain()
+	a := start(t, c, nil)
+	old := c.issue("old", 0)
+	next := c.issue("next", 0)
+	other := c.issue("other", 0)
+	c.tokens[2].Principal = "someone else"
+	a.Note(old, c.now)
+	c.pass(time.Minute)
+	switched := c.now
+	a.Note(next, c.now)
+	c.pass(time.Minute)
+	c.tokens = []gates.Token{old, c.tokens[2]} // next is revoked
+	a.Note(other, c.now)
+	if got := a.Uses()(&old).Succeeded; !got.Equal(switched) {
+		t.Errorf("it was succeeded at %v, want %v", got, switched)
 	}
 }

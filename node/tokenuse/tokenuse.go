@@ -37,6 +37,8 @@ type use struct {
 	At     int64  `json:"at"`
 	// First is the first use. It is 0 if that is At, or if an earlier release has written the record.
 	First int64 `json:"first,omitempty"`
+	// Succeeded is the latest first use of a later token of the same principal. It outlasts that token.
+	Succeeded int64 `json:"succeeded,omitempty"`
 }
 
 func (u use) first() int64 { return cmp.Or(u.First, u.At) }
@@ -49,7 +51,7 @@ func (u use) with(other use) use {
 	case other.Issued < u.Issued:
 		return u
 	}
-	merged := use{Issued: u.Issued, At: max(u.At, other.At)}
+	merged := use{Issued: u.Issued, At: max(u.At, other.At), Succeeded: max(u.Succeeded, other.Succeeded)}
 	if first := min(u.first(), other.first()); first < merged.At {
 		merged.First = first
 	}
@@ -99,6 +101,7 @@ func (t *Tracker) merge(a, b Record) Record {
 	}
 	// A node that lags keeps the uses of tokens that it doesn't know yet.
 	maps.DeleteFunc(m.Tokens, func(id string, u use) bool { return u.Issued < size && !valid[id] })
+	m.noteSuccessors(tokens)
 	m.Certificates = mergeCertificates(a.Certificates, b.Certificates, valid, t.chain.Now())
 	return m
 }

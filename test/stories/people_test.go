@@ -72,9 +72,16 @@ func withGenesis(t *sim.T, file *node.ClusterFile, g fsm.Genesis) *node.ClusterF
 // as returns a client of some nodes with a token, which is closed when the story ends.
 func as(t *sim.T, k token, nodes ...*sim.Node) *client.Client {
 	t.Helper()
+	return connect(t, client.Config{Token: func(context.Context) (string, error) { return k.text(), nil }}, nodes...)
+}
+
+// connect returns a client of some nodes, with the credentials of cfg.
+func connect(t *sim.T, cfg client.Config, nodes ...*sim.Node) *client.Client {
+	t.Helper()
 	transport := &http.Transport{DialContext: t.Dial, Protocols: new(http.Protocols)}
 	transport.Protocols.SetUnencryptedHTTP2(true)
-	cfg := client.Config{Transport: transport, RetryFor: time.Minute, Token: func(context.Context) (string, error) { return k.text(), nil }}
+	cfg.Transport = transport
+	cfg.RetryFor = time.Minute
 	for _, n := range nodes {
 		cfg.Addresses = append(cfg.Addresses, n.Config.API.Listen)
 	}

@@ -1,14 +1,19 @@
 package stories
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/health"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/test/sim"
 )
 
@@ -79,6 +84,78 @@ func TestRefusedSenderIsNoticedEverywhere(t *testing.T) {
 		status, _, err := request(t, nodes[0], "GET /readyz")
 		if err != nil || status != http.StatusOK {
 			t.Errorf("/readyz answers %d, %v", status, err)
+		}
+	})
+}
+
+func TestSuspensionHidesOnlyWhatItCovers(t *testing.T) {
+	t.Parallel()
+	sim.Test(t, func(t *sim.T) {
+		const brief token = "brieftoken"
+		n := startWithPeople(t, 1)[0]
+		issue(t, n, brief, "shop", time.Second)
+		for principal, scope := range map[string]string{"shop": "", "rita": "workspace=other"} {
+			_, err := as(t, olga, n).Suspend(t.Context(), principal, scope, time.Time{})
+			t.Must(err)
+		}
+		refusal(t, shop, n)
+		t.Await(func() error { return lacking(string(refusal(t, brief, n)), []string{"expired"}) })
+		refusal(t, rita, n) // she is no submitter
+		said := problemsFor(t, olga, n, health.CodeEventsRefused)
+		if !strings.Contains(said, "from rita") || strings.Contains(said, "shop") {
+			t.Errorf("the status says %q", said)
+		}
+	})
+}
+
+// switched are credentials that a story replaces.
+type switched struct {
+	atomic.Pointer[client.Credential]
+}
+
+func (s *switched) Current() *client.Credential { return s.Load() }
+func (s *switched) Renew(_ context.Context, refused *client.Credential, _ bool) bool {
+	return s.Load() != refused
+}
+
+func TestWatchLeavesAReplacedToken(t *testing.T) {
+	t.Parallel()
+	sim.Test(t, func(t *sim.T) {
+		const old, next token = "oldertoken", "newertoken"
+		n := startWithPeople(t, 1)[0]
+		issue(t, n, old, "rita", time.Minute)
+		credentials := new(switched)
+		credentials.Store(&client.Credential{Token: old.text()})
+		watcher := connect(t, client.Config{Credentials: credentials}, n)
+		defer wait.Spawn(t.Context(), func(ctx context.Context) {
+			for _, err := range watcher.Watch(ctx, client.WatchQuery{Filter: chain.Filter{Workspace: "default"}}) {
+				if err != nil && ctx.Err() == nil {
+					t.Error(err)
+				}
+			}
+		})()
+		alarm := func() bool { return problemsFor(t, olga, n, health.CodeRunningOut) != "" }
+		t.Within(10*time.Second, alarm)
+		issue(t, n, next, "rita", time.Hour)
+		credentials.Store(&client.Credential{Token: next.text()})
+		if t.Within(time.Minute, alarm) {
+			t.Error(problemsFor(t, olga, n, health.CodeRunningOut))
+		}
+	})
+}
+
+func TestShortGrantOfABusySubmitterShows(t *testing.T) {
+	t.Parallel()
+	sim.Test(t, func(t *sim.T) {
+		n := startWithPeople(t, 1)[0]
+		_, err := as(t, olga, n).GrantFor(t.Context(), "rita", "submitter", "", 20*time.Second)
+		t.Must(err)
+		shows := func() bool {
+			refusal(t, rita, n)
+			return strings.Contains(problemsFor(t, olga, n, health.CodeRunningOut), `"submitter" of rita expires`)
+		}
+		if !t.Within(20*time.Second, shows) {
+			t.Error("the grant ends without notice")
 		}
 	})
 }
