@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/exonode/exonode/gates"
@@ -46,20 +47,31 @@ func (r Record) noteSuccessors(tokens []gates.Token) {
 	}
 }
 
-// noteAgain queues a repeated use. Each change of the shared record copies it, so many uses share one.
-func (t *Tracker) noteAgain(token *gates.Token, at int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.pending[token.ID] = use{Issued: token.Sequence, At: at}
-	wait.Wake(t.noted, struct{}{})
+// repeats queues the repeated uses that the shared record lacks. Each change of that record copies it, so many uses share one.
+type repeats struct {
+	noted chan struct{}
+
+	mu      sync.Mutex // guards pending
+	pending map[string]use
+}
+
+func (r *repeats) note(token *gates.Token, at int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pending[token.ID] = use{Issued: token.Sequence, At: at}
+	wait.Wake(r.noted, struct{}{})
+}
+
+func (r *repeats) take() map[string]use {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	taken := r.pending
+	r.pending = make(map[string]use)
+	return taken
 }
 
 func (t *Tracker) flush() {
-	t.mu.Lock()
-	pending := t.pending
-	t.pending = make(map[string]use)
-	t.mu.Unlock()
-	if len(pending) > 0 {
+	if pending := t.again.take(); len(pending) > 0 {
 		t.Add(Record{Tokens: pending})
 	}
 }
@@ -69,7 +81,7 @@ func (t *Tracker) Run(ctx context.Context) error {
 	// The record stops last, so that it saves the last flush.
 	defer wait.Spawn(context.WithoutCancel(ctx), func(ctx context.Context) { _ = t.Value.Run(ctx) })() // it returns no error
 	defer t.flush()
-	for wait.On(ctx, t.noted) {
+	for wait.On(ctx, t.again.noted) {
 		t.flush()
 		wait.For(ctx, flushEvery)
 	}

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"sync"
 	"time"
 
 	"github.com/exonode/exonode/gates"
@@ -72,16 +71,12 @@ type Chain interface {
 type Tracker struct {
 	*shared.Value[Record]
 	chain Chain
-	noted chan struct{}
-
-	mu sync.Mutex // guards pending
-	// pending has the repeated uses that the shared record lacks.
-	pending map[string]use
+	again *repeats
 }
 
 // Open reads what this node has recorded. The caller then calls Run and Begin.
 func Open(cfg shared.Config[Record], chain Chain) *Tracker {
-	t := &Tracker{chain: chain, noted: make(chan struct{}, 1), pending: make(map[string]use)}
+	t := &Tracker{chain: chain, again: &repeats{noted: make(chan struct{}, 1), pending: make(map[string]use)}}
 	t.Value = shared.Open(cfg, t.merge)
 	return t
 }
@@ -121,7 +116,7 @@ func (t *Tracker) Note(token gates.Token, now time.Time) {
 	case at-last >= int64(resolution):
 		t.Add(Record{Tokens: map[string]use{token.ID: {Issued: token.Sequence, At: at}}})
 	case at-last >= int64(record.unrecorded(&token, last)):
-		t.noteAgain(&token, at)
+		t.again.note(&token, at)
 	}
 }
 
