@@ -152,10 +152,15 @@ func (p *people) dueDuties() []Item {
 // danger if it has lasted for ever and now has an end, or if its end has moved into its last quarter.
 func Consequences(before, after Input) []Item {
 	ends := make(map[string]Period)
-	for _, d := range newPeople(&before).duties() {
+	earlier := newPeople(&before)
+	for _, d := range earlier.duties() {
 		ends[d.task] = d.life()
 	}
 	p := newPeople(&after)
+	p.stripped = make(map[string]bool)
+	for principal, own := range earlier.byPrincipal {
+		p.stripped[principal] = !slices.ContainsFunc(own, func(c *credential) bool { return c.IsSession() })
+	}
 	unharmed := func(d duty) bool {
 		is := d.life()
 		was, existed := ends[d.task]

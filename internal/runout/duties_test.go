@@ -119,6 +119,29 @@ func TestTeamTooSmall(t *testing.T) {
 	}
 }
 
+// A policy with a domain would let almost any name sign in.
+const domainPolicy = teamPolicy + `  - {issuer: "https://id.example.com", audience: exonode, domain: example.com}`
+
+func TestLastTokenOfSomeoneWhoMaySignIn(t *testing.T) {
+	w := newWorldUnder(t, domainPolicy)
+	warning := w.step(func() { w.revoke(firstToken("eve")) }, "approvers refund.issue")[0]
+	w.says(warning, "eve has no token", "If eve can sign in, `exonode login`")
+}
+
+func TestSessionsCountOnlyWhileThePolicyHasSignIn(t *testing.T) {
+	for policy, want := range map[string][]string{domainPolicy: nil, teamPolicy: {"administrators!"}} {
+		w := newWorldUnder(t, policy)
+		w.rotate(90*day, "ann", "bob", "cho")
+		w.pass(89 * day)
+		in := w.input()
+		for _, name := range []string{"ann", "bob", "cho"} {
+			session := gates.Token{ID: name + "session", Principal: name, Name: "sign-in", Sequence: 1, Expires: w.now.Add(-day).UnixNano()}
+			in.Tokens = append(slices.Clone(in.Tokens), session)
+		}
+		w.check(List(in), want...)
+	}
+}
+
 func TestTeamRunsOut(t *testing.T) {
 	w := newWorld(t)
 	w.step(func() { w.rotate(90*day, "eve") }, "approvers refund.issue")

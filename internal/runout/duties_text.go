@@ -37,9 +37,12 @@ func (p *people) dutyItem(d *duty) (item Item, renewals []string) {
 	item = Item{What: d.what, Subject: d.subject}
 	rescue := p.rescue(d)
 	locksOut := d.what == Administrators && !rescue.Until.After(life.Until)
-	var causes []string
+	var causes, maySignIn []string
 	for _, who := range d.endangering(now) {
 		causes = append(causes, who.why)
+		if who.needsToken && p.maySignIn(who.name) {
+			maySignIn = append(maySignIn, who.name)
+		}
 		if who.renewal != "" {
 			renewals = append(renewals, who.renewal)
 		}
@@ -81,6 +84,9 @@ func (p *people) dutyItem(d *duty) (item Item, renewals []string) {
 			"That command says if it needs more holders of a role first: see docs/govern/change-policy.md."
 	default:
 		item.Remedy = "Give another person the role, a token and a key, or restore a holder's access: see docs/run/tokens.md."
+	}
+	if maySignIn != nil {
+		item.Remedy = fmt.Sprintf("If %s can sign in, `exonode login` may be enough. If not: %s", strings.Join(maySignIn, " or "), item.Remedy)
 	}
 	if life.Until.IsZero() {
 		return item, nil

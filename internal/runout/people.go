@@ -15,6 +15,8 @@ type people struct {
 	grants      map[string][]gates.Grant
 	keys        map[string][]gates.Key
 	suspensions map[string][]gates.Suspension
+	// stripped has the principals that relied on an operator's token before the step that is being judged.
+	stripped map[string]bool
 }
 
 func newPeople(in *Input) *people {
@@ -61,11 +63,18 @@ func (p *people) suspendedAt(principal string, at place, when time.Time) bool {
 
 // signsIn reports whether a principal gets its tokens by signing in, which it can do again.
 func (p *people) signsIn(principal string) bool {
-	own := p.byPrincipal[principal]
-	if slices.ContainsFunc(own, func(c *credential) bool { return c.IsSession() }) {
-		return true
+	if !p.maySignIn(principal) {
+		return false
 	}
-	return own == nil && (p.isJob(principal) || p.in.State.Policy().SignsIn(principal))
+	own := p.byPrincipal[principal]
+	// Without any token, it has probably not signed in for a while.
+	idle := own == nil && !p.stripped[principal]
+	return idle || slices.ContainsFunc(own, func(c *credential) bool { return c.IsSession() })
+}
+
+// maySignIn reports whether the policy would accept a principal's sign-in. Only the provider knows whether it has an account.
+func (p *people) maySignIn(principal string) bool {
+	return p.isJob(principal) || p.in.State.Policy().SignsIn(principal)
 }
 
 // canSign reports whether a principal has a key for an approval, or can still register a first one.

@@ -39,9 +39,11 @@ type world struct {
 	nodes []Node
 }
 
-func newWorld(t *testing.T) *world {
+func newWorld(t *testing.T) *world { return newWorldUnder(t, teamPolicy) }
+
+func newWorldUnder(t *testing.T, text string) *world {
 	w := &world{t: t, now: beginning, times: []time.Time{beginning}, uses: make(map[string]Use)}
-	policy, err := policyfile.Parse([]byte(teamPolicy))
+	policy, err := policyfile.Parse([]byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
