@@ -44,6 +44,9 @@ const Rehearsal Reason = "rehearsal"
 // WorkspaceRate is a reason of QueueFull: the event's workspace exceeds the node's rate. Other workspaces can continue.
 const WorkspaceRate Reason = "workspace_rate"
 
+// TooManyDenials is a reason of QueueFull: the gates have denied so many of the sender's events that it must pause.
+const TooManyDenials Reason = "too_many_denials"
+
 // PartialHeader is "true" in a batch or a stream whose events are independent. A node then refuses only the events above
 // their workspace's rate. Otherwise it refuses the whole batch, or slows the stream down.
 const PartialHeader = "Exonode-Partial"

@@ -1833,8 +1833,8 @@ components:
           type: string
           description: |
             Tells errors with the same code apart: credential_missing, credential_unknown, credential_expired, not_approver,
-            not_requester, event_erased, event_refused, event_sealed, node_stale, rehearsal, workspace_rate or not_utf8.
-            docs/API.md explains them. Later versions may add more.
+            not_requester, event_erased, event_refused, event_sealed, node_stale, rehearsal, workspace_rate,
+            too_many_denials or not_utf8. docs/API.md explains them. Later versions may add more.
         message: {type: string}
         hint: {type: string, description: What to do about it.}
         field: {type: string, description: The part of the request that is wrong.}

@@ -167,7 +167,7 @@ func (c *consignment) slowed(reason undelivered.Reason, events []chain.Event) {
 }
 
 // noteFullQueue counts events if err says that the node's queue had no room for them. The answers to single events can't
-// show that, since a sender with too many denials gets the same code. A hook's whole delivery counts as refused instead.
+// show that, since an older leader gives a sender with too many denials the same. A hook's whole delivery counts as refused instead.
 func noteFullQueue(ctx context.Context, err error, events []chain.Event) {
 	c := consignmentOf(ctx)
 	if api.CodeOf(err) == api.QueueFull && c != nil && !c.isHook() {
@@ -208,6 +208,7 @@ func (c *consignment) count(r undelivered.Refusal) {
 	}
 	r.Principal = c.sender.Principal
 	r.Hook = c.sender.Hook
+	r.Signed = c.signed
 	r.Token = c.sender.Token
 	// The sender chose these names, and the status puts them into commands.
 	if !gates.ValidWorkspace(r.Workspace) || api.Blank(r.Workspace) != r.Workspace {

@@ -83,7 +83,7 @@ var byCode = map[api.Code]Reason{
 // ReasonOf returns why an error has kept an event out, or "" if it doesn't count. An unknown or revoked credential never does.
 func ReasonOf(err error) Reason {
 	switch api.ReasonOf(err) {
-	case api.CredentialMissing, api.CredentialUnknown:
+	case api.CredentialMissing, api.CredentialUnknown, api.TooManyDenials:
 		return ""
 	case api.CredentialExpired:
 		return CredentialExpired

@@ -21,7 +21,9 @@ type Refusal struct {
 	// Principal is the sender. Hook is set if it came through one; Principal may then be "".
 	Principal string `json:"principal,omitempty"`
 	Hook      string `json:"hook,omitempty"`
-	Reason    Reason `json:"reason"`
+	// Signed is set if the sender had the hook's signature. The principal and token are then the hook's own.
+	Signed bool   `json:"signed,omitempty"`
+	Reason Reason `json:"reason"`
 	// Events counts single events, and Requests the requests that were refused as a whole.
 	Events   uint64 `json:"events,omitempty"`
 	Requests uint64 `json:"requests,omitempty"`

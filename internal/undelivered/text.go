@@ -25,7 +25,7 @@ var texts = map[Reason]struct{ cause, remedy string }{
 	},
 	NotAllowed: {
 		"it lacks the role",
-		"If it should send, run `exonode grant add {principal} submitter`, with a --scope that covers its events. Otherwise, stop it, or revoke its token.",
+		"The sender's error names the role. If it should send, grant that (usually `exonode grant add {principal} submitter`), with a --scope that covers its events. Otherwise, stop it, or revoke its token.",
 	},
 	UnknownKind: {
 		"the kind is not registered, or is retired",
@@ -76,7 +76,7 @@ func (r *Report) describe(now time.Time) {
 
 func (r *Report) remedy() string {
 	switch {
-	case r.Reason == CredentialExpired && r.Hook != "":
+	case r.Reason == CredentialExpired && r.Signed:
 		return "Issue a new token (`exonode token issue {principal} --ttl DURATION --out FILE`), and put it in the hook's token-file on every node."
 	case r.Reason == CredentialExpired && isCertificate.MatchString(r.Token):
 		return "Renew its certificate. If that has a new key, or if the registration has expired, run `exonode token register {principal} FILE`. " +

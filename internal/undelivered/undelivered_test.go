@@ -114,3 +114,24 @@ func TestNameless(t *testing.T) {
 		t.Errorf("got %s", text)
 	}
 }
+
+func TestRemedyFitsTheCredential(t *testing.T) {
+	for want, refusal := range map[string]Refusal{
+		"give it a new token":     {Hook: "falco", Token: "abcdefghij"},
+		"the hook's token-file":   {Hook: "github", Signed: true, Token: "abcdefghij"},
+		"`exonode token register": {Token: "cert0123456789abcdef"},
+	} {
+		report := Report{Refusal: refusal}
+		report.Reason = CredentialExpired
+		report.describe(time.Time{})
+		if !strings.Contains(report.Remedy, want) {
+			t.Errorf("%+v: the remedy lacks %q: %s", refusal, want, report.Remedy)
+		}
+	}
+}
+
+func TestPauseAfterDenialsDoesNotCount(t *testing.T) {
+	if got := ReasonOf(&api.Error{Code: api.QueueFull, Reason: api.TooManyDenials}); got != "" {
+		t.Errorf("it counts as %s", got)
+	}
+}

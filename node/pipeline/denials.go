@@ -117,6 +117,7 @@ func (p *Pipeline) aggregateDenial(view *fsm.View, it *item, now int64) bool {
 		p.cfg.Denied(Denial{Principal: e.Principal})
 		it.fail(&api.Error{
 			Code:             api.QueueFull,
+			Reason:           api.TooManyDenials,
 			Message:          fmt.Sprintf("rate limit: %s had %d denials within a minute; this event was not evaluated", e.Principal, maxPrincipalDenials),
 			Hint:             "fix the cause of the denials, then retry after the given delay",
 			RetryAfterMillis: max(time.Minute-time.Duration(now)%time.Minute, time.Second).Milliseconds(),

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/anchor"
 	"github.com/exonode/exonode/client/monitor"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
@@ -23,7 +24,11 @@ import (
 )
 
 // anchorFlags are the flags that "anchor" and "anchor verify" share.
-type anchorFlags struct{ policy, workspace, evidence string }
+type anchorFlags struct {
+	policy, workspace, evidence string
+	// submits is set for "anchor", which records events.
+	submits bool
+}
 
 func (f *anchorFlags) register(cmd *cobra.Command) {
 	cli.TrustFlag(cmd, &f.policy)
@@ -42,7 +47,7 @@ func withAnchors(ctx context.Context, a *cli.App, log string, f *anchorFlags, do
 	if err != nil {
 		return err
 	}
-	c, err := a.Connect(ctx)
+	c, err := a.ConnectTo(ctx, a.Addrs, client.Config{Sender: f.submits})
 	if err != nil {
 		return err
 	}
@@ -119,7 +124,7 @@ func printAnchored(a *cli.App, r *anchor.Result) error {
 }
 
 func anchorCommand(a *cli.App) *cobra.Command {
-	var f anchorFlags
+	f := anchorFlags{submits: true}
 	var every time.Duration
 	var spec string
 	var once bool
