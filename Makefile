@@ -191,7 +191,7 @@ audit: build ## list changes of state in Exonode that can succeed without a reco
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -run TestAuditRun ./cmd/exonode
 
 ##@ More tests
-.PHONY: race race-build race-long frozen smoke e2e advice e2e-limits e2e-repeats e2e-kills e2e-long manual-test proxy-test console-test pictures signin chaostest example properties fuzz
+.PHONY: race race-build race-long frozen smoke e2e advice years e2e-limits e2e-repeats e2e-kills e2e-long manual-test proxy-test console-test pictures signin chaostest example properties fuzz
 
 race: ## run the race detector on the short tests of the node and the client; it does not cover the commands and their processes
 	$(INMEM) $(RACE) -short -timeout 40m -p 4 -skip '^Test($(RACE_LONG))$$' $$(scripts/packages.sh race)
@@ -221,6 +221,11 @@ e2e: build next ## run the long scripts, and test clusters of processes that are
 
 advice: build ## cause each problem that exonode status reports, and follow its advice (ARGS="-run TestAdviceNodeDown")
 	$(INMEM) $(GOTEST) -count=1 -timeout 40m -run '^TestAdvice' $(ARGS) ./test/e2e -args -binary="$(CURDIR)/$(BIN)"
+
+years: SEEDS = 1-3
+years: STORIES = Attentive Negligent Removals
+years: ## run a production cluster through ten years, with an operator who follows the status and one who ignores it (SEEDS=1-3 STORIES=Attentive ARGS=-advice)
+	TMPDIR=$(MEMDIR) GOGC=200 scripts/years.sh $(SEEDS) '$(STORIES)' $(ARGS)
 
 e2e-limits: ## run the process tests that limit pauses and rates; a busy machine can fail them
 	$(INMEM) $(GOTEST) -count=1 -timeout 20m -run '^($(E2E_LIMITS))$$' ./test/e2e

@@ -31,7 +31,7 @@ test-full)
 	{
 		printf '%s\n' ./cmd/exonode ./node ./ledger ./test/sim ./server ./fsm ./node/checkpoints ./test/arch
 		"${GO:-go}" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | sed 's|^github.com/exonode/exonode|.|'
-	} | awk '!seen[$0]++' | grep -vE '^./(test/(bridges|damage|e2e|gaps|web)|audit/source)$'
+	} | awk '!seen[$0]++' | grep -vE '^./(test/(bridges|damage|e2e|gaps|web)|audit/source|cmd/exonode/internal/years)$'
 	;;
 test-rest)
 	# A package has a short form if its code or its scripts ask for that, or if it imports a helper that does.
@@ -52,7 +52,7 @@ race-long)
 	# The Makefile adds audit/source.
 	processes='bridges|console|crash|damage|e2e|gaps|integrations|interop|kills|netns|nightly|planted|python|sqlbox|web'
 	containing 'go func|[.]Go\(|wait[.]Spawn\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' |
-		grep -vE "^./(audit/source|bench/peers|cmd/exonode\$|cmd/exonode/internal/cli|cmd/exoguard\$|scripts|examples|test/($processes))(/|\$)"
+		grep -vE "^./(audit/source|bench/peers|cmd/exonode\$|cmd/exonode/internal/(cli|years)|cmd/exoguard\$|scripts|examples|test/($processes))(/|\$)"
 	printf '%s\n' ./node/internal/access ./node/internal/reads # their callers start the goroutines
 	;;
 properties)

@@ -25,6 +25,9 @@ var may = map[string][]string{
 	"scripts":  {"chaos"},
 	"examples": {"client"},
 
+	// The ten-year story, which has only tests
+	exonode + "years": {"cmd"},
+
 	// exoguard, which starts once per tool call
 	"cmd/exoguard":     {exoguard + "hook", exoguard + "mcp", "internal/helpers/provenance"},
 	exoguard + "mcp":   {exoguard + "guard", "internal/durable"},

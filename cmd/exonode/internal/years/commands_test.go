@@ -1,0 +1,142 @@
+package years
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli/audit"
+	clustercommands "github.com/exonode/exonode/cmd/exonode/internal/cli/cluster"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli/govern"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli/nodes"
+)
+
+// newApp returns the program, on the story's clock.
+func (s *story) newApp(stdout, stderr io.Writer) *cli.App {
+	a := &cli.App{
+		Stdin: strings.NewReader(""), Stdout: stdout, Stderr: stderr, Version: "test",
+		Groups: []cli.Group{nodes.Group, audit.Group, clustercommands.Group, govern.Group},
+	}
+	a.Files.Now = s.now
+	return a
+}
+
+// execute runs a command to its end.
+func (s *story) execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	a := s.newApp(stdout, stderr)
+	status := a.Run(ctx, args)
+	s.spent = append(s.spent, spentApp{a, s.weeks})
+	return status
+}
+
+// spentApp is a command that has ended.
+type spentApp struct {
+	*cli.App
+	week int
+}
+
+// releaseApps frees what the commands of earlier weeks refer to, such as a stopped node. Package cobra keeps each command
+// in a global map of completions, which does no harm in a process that runs only one.
+func (s *story) releaseApps() {
+	ended := func(a spentApp) bool { return a.week < s.weeks }
+	for _, a := range s.spent {
+		if ended(a) {
+			*a.App = cli.App{}
+		}
+	}
+	s.spent = slices.DeleteFunc(s.spent, ended)
+}
+
+// result is what a command has left behind.
+type result struct {
+	args           []string
+	status         int
+	stdout, stderr string
+}
+
+func (r result) String() string {
+	return "`exonode " + strings.Join(r.args, " ") + "` printed:\n" + r.stdout + r.stderr
+}
+
+func (r result) err() error {
+	if r.status != 0 {
+		return fmt.Errorf("exit status %d: %v", r.status, r)
+	}
+	return nil
+}
+
+// succeeded fails the story unless the command has succeeded.
+func (r result) succeeded() result {
+	must(r.err())
+	return r
+}
+
+// decode reads the command's output.
+func (r result) decode(v any) {
+	if err := json.Unmarshal([]byte(r.stdout), v); err != nil {
+		failf("%w: %v", err, r)
+	}
+}
+
+// request returns the request that a command has opened, or 0. A command that opens one may fail for that reason.
+func (r result) request() uint64 {
+	var out struct {
+		Request uint64
+		Error   struct {
+			Code     api.Code
+			Sequence uint64
+		}
+	}
+	for _, text := range []string{r.stdout, r.stderr} {
+		if start := strings.Index(text, "{"); start >= 0 {
+			_ = json.NewDecoder(strings.NewReader(text[start:])).Decode(&out) // other output names no request
+		}
+	}
+	if out.Error.Code == api.Escalated {
+		return out.Error.Sequence
+	}
+	return out.Request
+}
+
+// offline runs a command without credentials.
+func (s *story) offline(args ...string) result {
+	var stdout, stderr bytes.Buffer
+	status := s.execute(s.ctx, args, &stdout, &stderr)
+	return result{args, status, stdout.String(), stderr.String()}
+}
+
+// flags returns the flags with which an account calls a node.
+func (s *story) flags(a *account, m *machine) []string {
+	return []string{"--addr", m.api, "--tls-ca", s.certificates.file(), "--token-file", a.token.file, "--timeout", patience.String()}
+}
+
+// tryAt runs a command against a node, with JSON output.
+func (s *story) tryAt(m *machine, a *account, args ...string) result {
+	r := s.offline(slices.Concat(args, s.flags(a, m), []string{"-o", "json"})...)
+	r.args = args
+	return r
+}
+
+// try runs a command against the leader.
+func (s *story) try(a *account, args ...string) result {
+	return s.tryAt(s.cluster.leader(), a, args...)
+}
+
+// run runs a command that must succeed. If it opens a request, the staff approve that.
+func (s *story) run(a *account, args ...string) result {
+	r := s.try(a, args...)
+	request := r.request()
+	if request == 0 {
+		return r.succeeded()
+	}
+	if err := s.staff.approve(request); err != nil {
+		failf("%w: %v", err, r)
+	}
+	return r
+}
