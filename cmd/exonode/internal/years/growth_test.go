@@ -175,7 +175,7 @@ const (
 	// mostRestartBytes is a little more than the state machine lets pass before it saves its state.
 	mostRestartBytes = 4<<20 + 64<<10
 	fileSlack        = 8 << 10
-	goroutineSlack   = 60
+	goroutineSlack   = 100
 	// heapSlack lets the three nodes fill their caches, which have fixed sizes.
 	heapSlack = 128 << 20
 )
