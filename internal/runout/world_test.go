@@ -172,7 +172,8 @@ func (w *world) use(id string) {
 func (w *world) succeed(id string) {
 	next, _ := w.state.Token(id)
 	for _, old := range w.state.Tokens() {
-		if u := w.uses[old.ID]; old.Principal == next.Principal && old.Sequence < next.Sequence {
+		if old.Principal == next.Principal && old.Sequence < next.Sequence {
+			u := w.uses[old.ID]
 			u.Succeeded = w.now
 			w.uses[old.ID] = u
 		}
