@@ -122,25 +122,22 @@ func (s *snapshot) has(t *gates.Token) bool {
 	return found && s.tokens[i].Sequence == t.Sequence
 }
 
-// lapsed returns the token with an ID, if it has expired by a time.
-func (s *snapshot) lapsed(id string, by int64) (gates.Token, bool) {
-	i, found := slices.BinarySearchFunc(s.tokens, id, compareID)
-	if !found || s.tokens[i].Expires == 0 || s.tokens[i].Expires > by {
-		return gates.Token{}, false
-	}
-	return s.tokens[i], true
+// lapsed reports whether a folded state may drop a token because it has expired. Follow notes that a moment later, so
+// until then, the followed tokens stand in for the record. Load them before the record, to which Follow adds first.
+func (k *Keeper) lapsed(t *gates.Token) bool {
+	return t.Expires != 0 && t.Expires <= min(k.chain.Covered(), k.chain.Now().UnixNano())
 }
 
 // Lookup returns the token with an ID, unless it is unknown or revoked. It may have expired.
 func (k *Keeper) Lookup(state gates.State, id string) (gates.Token, bool) {
 	t, listed := state.Token(id)
-	followed := k.followed.Load() // before the record, to which Follow adds first
+	followed := k.followed.Load().tokens
 	e, remembered := k.Get()[id]
 	if listed && !(remembered && e.Issued == t.Sequence && t.Expires <= state.Covered()) {
 		return t, true
 	}
-	if t, dropped := followed.lapsed(id, k.chain.Covered()); dropped && !remembered {
-		return t, t.Expires <= k.chain.Now().UnixNano() // Follow is about to note it
+	if i, found := slices.BinarySearchFunc(followed, id, compareID); found && !remembered && k.lapsed(&followed[i]) {
+		return followed[i], true
 	}
 	// This node's clock must not revive a token that the chain has dropped.
 	if !remembered || e.Revoked || e.Expires > k.chain.Now().UnixNano() {
@@ -177,17 +174,26 @@ func (k *Keeper) Tokens() (tokens []gates.Token, size uint64) {
 
 // With adds the remembered tokens to those of a folded state, and takes out those that Revoke has ended.
 func (k *Keeper) With(listed []gates.Token) []gates.Token {
+	followed := k.followed.Load().tokens
 	record := k.Get()
-	if len(record) == 0 {
-		return listed
+	isListed := func(id string) bool {
+		_, found := slices.BinarySearchFunc(listed, id, compareID)
+		return found
 	}
 	tokens := slices.DeleteFunc(slices.Clone(listed), func(t gates.Token) bool {
 		return record[t.ID].Revoked && record[t.ID].Issued == t.Sequence
 	})
 	for _, id := range slices.Sorted(maps.Keys(record)) {
 		e := record[id]
-		if _, isListed := slices.BinarySearchFunc(listed, id, compareID); !isListed && !e.Revoked {
+		if !isListed(id) && !e.Revoked {
 			tokens = append(tokens, e.token(id))
+		}
+	}
+	for i := range followed {
+		t := &followed[i]
+		_, remembered := record[t.ID]
+		if !remembered && !isListed(t.ID) && k.lapsed(t) {
+			tokens = append(tokens, *t)
 		}
 	}
 	return tokens

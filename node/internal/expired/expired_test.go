@@ -144,4 +144,7 @@ func TestTokenIsKnownWhileItIsDropped(t *testing.T) {
 	if !knows(k, "lapsed") || knows(k, "revoked") {
 		t.Errorf("it knows the lapsed token: %t, the revoked one: %t", knows(k, "lapsed"), knows(k, "revoked"))
 	}
+	if got := k.With(nil); len(got) != 1 || got[0].ID != "lapsed" {
+		t.Errorf("it lists %v", got)
+	}
 }

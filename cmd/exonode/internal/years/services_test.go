@@ -146,20 +146,6 @@ func (s *services) due(from, until time.Time) bool {
 	return s.now().After(from.Add(until.Sub(from) / 100 * diligentPercent))
 }
 
-// awaitRecognition sends an event with an expired token until the node says that it has expired. If the state has only
-// just dropped the token, a node takes it for an unknown one for a moment.
-func (s *services) awaitRecognition(o order, refusal error) error {
-	await("an expired token to identify its sender", func() error {
-		if api.ReasonOf(refusal) == api.CredentialExpired {
-			return nil
-		}
-		s.note("%s isn't recognised yet: %v", o.from.name, refusal)
-		refusal = s.send([]order{o})[0]
-		return fmt.Errorf("%s gets: %v", o.from.name, refusal)
-	})
-	return refusal
-}
-
 // refused reports an event that the cluster didn't take, and sends it again after the repair.
 func (s *services) refused(o order, cause error) {
 	v := o.from
@@ -172,7 +158,9 @@ func (s *services) refused(o order, cause error) {
 	case !v.certified && v.token.expires.Before(now):
 		what = "token"
 		at = v.token.expires
-		cause = s.awaitRecognition(o, cause)
+		if api.ReasonOf(cause) != api.CredentialExpired {
+			failf("the expired token of %s doesn't identify it: %w", v.name, cause)
+		}
 	case !v.grantEnds.IsZero() && v.grantEnds.Before(now):
 		what = "grant"
 		at = v.grantEnds
