@@ -135,7 +135,7 @@ func (s *story) followCommand(it item, args []string) {
 
 // fill replaces a command's placeholders.
 func fill(args []string, file string) (filled []string) {
-	values := map[string]string{"FILE": file, "TEXT": "the status advises it"}
+	values := map[string]string{"FILE": file, "TEXT": "the status advises it", "DURATION": inDays(serviceTokenLife)}
 	for _, arg := range args {
 		filled = append(filled, cmp.Or(values[arg], arg))
 	}

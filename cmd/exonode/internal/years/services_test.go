@@ -172,7 +172,13 @@ func (s *services) refused(o order, cause error) {
 		foretold: func(it item) bool { return it.What == what && it.Principal == v.name && it.endsAt(at) },
 	})
 	s.cluster.settle()
-	if err := s.send([]order{o})[0]; err != nil {
+	err := s.send([]order{o})[0]
+	grantEndedToo := what == "token" && v.token.validAt(s.now()) && api.ReasonOf(err) == ""
+	switch {
+	case err == nil:
+	case grantEndedToo:
+		s.refused(o, err)
+	default:
 		failf("after the repair, %s still can't submit: %w", v.name, err)
 	}
 }
