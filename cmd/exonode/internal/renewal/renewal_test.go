@@ -70,8 +70,9 @@ func run(t *testing.T, prepare func(*world), test func(*testing.T, *world)) {
 	})
 }
 
-// after lets virtual time pass.
+// after lets virtual time pass. A test may read the world between such calls, while the service waits.
 func (w *world) after(d time.Duration) {
+	w.set(func() {}) // orders those reads before the service's next writes, which a timer doesn't
 	<-time.After(d)
 	synctest.Wait()
 }
