@@ -7,7 +7,7 @@ import (
 
 // Dated is something in a file that is valid for a limited time, such as a certificate.
 type Dated struct {
-	// What names it, and Path is the file to replace.
+	// What is its description, and Path is the file to replace.
 	What, Path  string
 	From, Until time.Time
 	// Serves is set if clients can't reach the program without it.

@@ -60,8 +60,8 @@ func (p *people) needsRenewal(c *credential) bool {
 	return !c.handedOver(now) && !p.replacedInTime(c)
 }
 
-// handedOver reports whether a credential has been silent since the first use of a later one. What has become of that
-// one doesn't matter: if it runs out, it shows itself.
+// handedOver reports whether a credential has been silent since the first use of a later one. The later one may
+// be gone by now. If it is running out, it gets its own item.
 func (c *credential) handedOver(now time.Time) bool {
 	overlap := min(time.Minute, c.life.Until.Sub(c.life.dueFrom())/16) // a program that switches tries both
 	return c.use.Last.Before(c.use.Succeeded.Add(overlap)) && now.After(c.use.Unrecorded)

@@ -17,7 +17,7 @@ type Node struct {
 
 // Certificate is a certificate that a node relies on.
 type Certificate struct {
-	// What names it, as in "the API's certificate", and Files says what to replace, as in "--tls-cert and --tls-key".
+	// What is its description, as in "the API's certificate", and Files says what to replace, as in "--tls-cert and --tls-key".
 	What, Files string
 	Period
 	// Serves is set if clients can't reach the node without it.

@@ -3583,7 +3583,7 @@ type StatusResponse struct {
 	BusiestWorkspaces []*WorkspaceLoad `protobuf:"bytes,39,rep,name=busiest_workspaces,json=busiestWorkspaces,proto3" json:"busiest_workspaces,omitempty"`
 	// The restores and recoveries whose reviews are open, oldest first.
 	Recoveries []*OpenRecovery `protobuf:"bytes,40,rep,name=recoveries,proto3" json:"recoveries,omitempty"`
-	// What needs an operator's attention as time passes. It is set only with ask_members, and not by builds up to 0.4.0.
+	// Coming expiries and refused senders. It is set only with ask_members, and not by builds up to 0.4.0.
 	Upkeep        *Upkeep `protobuf:"bytes,41,opt,name=upkeep,proto3" json:"upkeep,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3909,7 +3909,7 @@ func (x *StatusResponse) GetUpkeep() *Upkeep {
 // Upkeep has two lists about the whole cluster. Callers who may not list tokens get a summary without names.
 type Upkeep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What runs out soon, or has run out: warnings first.
+	// The items that run out soon, or have run out. Warnings come first.
 	RunningOut []*RunningOut `protobuf:"bytes,1,rep,name=running_out,json=runningOut,proto3" json:"running_out,omitempty"`
 	// The senders whose events were refused or slowed down in the last week, the latest first.
 	Undelivered   []*Undelivered `protobuf:"bytes,2,rep,name=undelivered,proto3" json:"undelivered,omitempty"`
@@ -3982,7 +3982,7 @@ type RunningOut struct {
 	Limit uint64 `protobuf:"varint,8,opt,name=limit,proto3" json:"limit,omitempty"`
 	// A sentence for people, without a full stop.
 	Problem string `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`
-	// What to do, in whole sentences.
+	// The advice, in whole sentences.
 	Remedy        string `protobuf:"bytes,10,opt,name=remedy,proto3" json:"remedy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4109,7 +4109,7 @@ type Undelivered struct {
 	Last *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=last,proto3" json:"last,omitempty"`
 	// A sentence for people, without a full stop.
 	Problem string `protobuf:"bytes,9,opt,name=problem,proto3" json:"problem,omitempty"`
-	// What to do, in whole sentences.
+	// The advice, in whole sentences.
 	Remedy        string `protobuf:"bytes,10,opt,name=remedy,proto3" json:"remedy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
