@@ -1,5 +1,7 @@
 package api
 
+import "time"
+
 // BackupReport tells a cluster that a backup is complete. It is the body of POST /v1/backup. All fields are optional.
 type BackupReport struct {
 	// Entries is the number of entries that the backup has, or 0 if that is unknown. Epoch is that of the last one.
@@ -16,4 +18,43 @@ type BackupReport struct {
 	KeepSeconds float64 `json:"keep_seconds,omitempty"`
 	// Ended means that no more backups will go to Location. Such a report counts as no backup.
 	Ended bool `json:"ended,omitempty"`
+	// Ephemeral says where the backup is, such as "in memory (tmpfs)", if it won't outlast a restart or its container.
+	Ephemeral string `json:"ephemeral,omitempty"`
+	// Findings is nil unless the backup follows the chain, and its writer is newer than 0.4.0. Problem then repeats them.
+	Findings *BackupFindings `json:"findings,omitempty"`
+}
+
+// BackupFindings is what the writer of a following backup knows about its location. An empty text means that all is well.
+type BackupFindings struct {
+	// Series has everything that the location holds, oldest first.
+	Series []BackupSeries `json:"series,omitempty"`
+	// Tip is the name of the newest series' last part, and Parts its number of parts. Earlier is the Tip of this writer's
+	// previous report. They tell two locations with the same name apart.
+	Tip     string `json:"tip,omitempty"`
+	Parts   uint64 `json:"parts,omitempty"`
+	Earlier string `json:"earlier,omitempty"`
+	// Damage says why the newest series can't be restored. The report then counts as no backup.
+	Damage string `json:"damage,omitempty"`
+	// OtherLedger describes a second ledger in the location, or at the writer's addresses.
+	OtherLedger string `json:"other_ledger,omitempty"`
+	// Risk says what may soon damage the newest series, or keeps the writer from checking it.
+	Risk string `json:"risk,omitempty"`
+	// Obstacle says why the writer can't be expected to delete any series in time.
+	Obstacle string `json:"obstacle,omitempty"`
+}
+
+// BackupSeries is a full backup with the parts that continue it.
+type BackupSeries struct {
+	ID    string `json:"id"`
+	Epoch uint64 `json:"epoch,omitempty"`
+	// Base is the chain's size when the series began, so the series lacks the payloads that earlier entries erased.
+	// Entries is its size now. Each is 0 if it is unknown.
+	Base    uint64 `json:"base,omitempty"`
+	Entries uint64 `json:"entries,omitempty"`
+	// Due is when the writer expects to delete the series, by the nodes' clocks. It is zero if the writer doesn't.
+	Due time.Time `json:"due,omitzero"`
+	// Stays says why the writer leaves it to a person to delete this series.
+	Stays string `json:"stays,omitempty"`
+	// Overdue is set once the series has outlasted the period of KeepSeconds.
+	Overdue bool `json:"overdue,omitempty"`
 }

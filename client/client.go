@@ -168,10 +168,18 @@ func (a authorized) Do(r *http.Request) (*http.Response, error) {
 	}
 	//exonode:exempt it only carries RPCs, and the cluster records what they change
 	res, err := a.http.Do(r)
-	if err == nil && a.c.cfg.OnWarning != nil {
-		for _, text := range res.Header.Values(api.WarningHeader) {
-			a.c.cfg.OnWarning(text)
-		}
+	if err == nil {
+		a.c.passWarnings(res.Header)
 	}
 	return res, err
+}
+
+// passWarnings hands a response's warnings to Config.OnWarning.
+func (c *Client) passWarnings(h http.Header) {
+	if c.cfg.OnWarning == nil {
+		return
+	}
+	for _, text := range h.Values(api.WarningHeader) {
+		c.cfg.OnWarning(text)
+	}
 }

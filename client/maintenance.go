@@ -79,6 +79,7 @@ func postThen[A any](ctx context.Context, c *Client, m mode, path string, reques
 			return answer, err
 		}
 		defer res.Body.Close()
+		c.passWarnings(res.Header)
 		b, err := io.ReadAll(io.LimitReader(res.Body, maxMaintenance))
 		if err != nil {
 			return answer, err

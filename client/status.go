@@ -40,6 +40,8 @@ type Status struct {
 	Limited bool
 	// Rehearsal is set if the node only rehearses a restore, and refuses applications' events.
 	Rehearsal bool
+	// Time is the node's clock when it answered. It is zero for nodes up to version 0.4.0.
+	Time time.Time
 }
 
 // Destination is a receiver to which the cluster forwards entries.
@@ -152,6 +154,9 @@ func fromStatus(m *exonodev1.StatusResponse, address string) Status {
 	}
 	if p := m.GetCatchUp(); p != nil {
 		s.CatchUp = &Progress{Have: p.GetHave(), Want: p.GetWant()}
+	}
+	if t := m.GetTime(); t != nil {
+		s.Time = t.AsTime()
 	}
 	if d := m.GetClockAhead(); d != nil {
 		s.ClockAhead = new(d.AsDuration())

@@ -159,6 +159,7 @@ func (n *Node) connect() (err error) {
 		upkeep:      n.upkeep,
 		forwarder:   n.forwarder,
 		clocks:      n.clocks,
+		now:         n.faults.Now,
 		checkpoints: checkpoints,
 		webhook:     n.webhook,
 		condition:   &condition{process: p, store: store, catchup: n.net.catchup, seats: n.net.copies.Describe},

@@ -46,6 +46,7 @@ type operator struct {
 	webhook     *webhook.Sender
 	forwarder   *forward.Forwarder
 	clocks      *clocks.Clocks
+	now         func() time.Time
 	checkpoints *checkpoints.Service
 	remove      acts.Operation[string, struct{}]
 	transfer    acts.Operation[string, struct{}]

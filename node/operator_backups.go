@@ -9,7 +9,7 @@ import (
 )
 
 // TrackBackup implements nodeapi.BackupTracker.
-func (o *operator) TrackBackup(ctx context.Context, report api.BackupReport) error {
+func (o *operator) TrackBackup(ctx context.Context, report api.BackupReport) (warning string, _ error) {
 	if report.Entries == 0 { // earlier releases give no details
 		report.Epoch = o.store.view().Epoch()
 	}
@@ -18,7 +18,7 @@ func (o *operator) TrackBackup(ctx context.Context, report api.BackupReport) err
 
 // NoteBackup notes that a caller has completed a backup.
 func (o *operator) NoteBackup() {
-	if err := o.TrackBackup(context.Background(), api.BackupReport{}); err != nil {
+	if _, err := o.TrackBackup(context.Background(), api.BackupReport{}); err != nil {
 		o.log.Warn("failed to note a backup", "error", err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/fields"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/records/backupreports"
 	"github.com/exonode/exonode/internal/records/erasures"
 	"github.com/exonode/exonode/membership"
 )
@@ -47,7 +48,7 @@ func (o *operator) keptCopiesHere(_ context.Context, first uint64) (k keptCopies
 		k.AbortsUploads = true
 		k.Unfinished = a.Unfinished
 	}
-	k.Backup = o.backups.Last()
+	k.Backup = o.backups.Get().Last()
 	k.Aside = o.store.dir.AsideWith(first)
 	return k, nil
 }
@@ -84,7 +85,7 @@ func (o *operator) FindCopies(ctx context.Context, first, last uint64, members [
 		}
 	}
 	s.addFormerArchives(archives)
-	s.addBackups(ctx, lastBackup)
+	s.addBackups(ctx, lastBackup, members)
 	if s.incomplete {
 		s.leave(erasures.Unchecked, "other former nodes, destinations and archives: the chain's records of them can't all be read now, so ask again later")
 	}
@@ -154,7 +155,7 @@ func (s *copySearch) addFormerArchives(recorded []string) {
 }
 
 // addBackups adds the backups, unless the last one is known to be older than the first entry.
-func (s *copySearch) addBackups(ctx context.Context, lastBackup time.Time) {
+func (s *copySearch) addBackups(ctx context.Context, lastBackup time.Time, members []nodeapi.MemberPurge) {
 	if lastBackup.IsZero() {
 		return
 	}
@@ -162,19 +163,21 @@ func (s *copySearch) addBackups(ctx context.Context, lastBackup time.Time) {
 	if err != nil || h.Time < lastBackup.UnixNano() {
 		s.add("backups: the last one was reported at %s", lastBackup.UTC().Format(time.RFC3339))
 	}
-	if err == nil && !s.seriesMayStay(ctx) {
-		s.BackupsKeep = s.backups.Period(time.Unix(0, h.Time))
+	var gone []time.Time
+	for _, m := range members {
+		gone = append(gone, m.Gone)
 	}
-}
-
-// seriesMayStay reports whether a following backup may keep an old series as evidence, beyond its period.
-func (s *copySearch) seriesMayStay(ctx context.Context) bool {
-	for _, kind := range []string{catalog.KindChainRecover, catalog.KindChainLoss} {
-		for range s.acts(ctx, kind, s.first, s.store.head().Size) {
-			return true
-		}
+	deleted, confirmed := erasures.Deleted(gone)
+	switch {
+	case err != nil || s.incomplete || !confirmed:
+	case s.restored: // the cluster has forgotten its earlier backups
+		s.Backups.Obstacle = erasures.BackupsByHand
+	default:
+		s.backups.Sync(ctx) // this node may have been away
+		s.Backups = s.backups.Promise(backupreports.Erasure{
+			Epoch: s.store.view().Epoch(), First: s.first, Last: s.last, Committed: time.Unix(0, h.Time), Deleted: deleted,
+		})
 	}
-	return s.incomplete
 }
 
 // archive notes a member's progress with its archive. The archive is done once all members that use it are.

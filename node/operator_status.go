@@ -30,6 +30,7 @@ func (o *operator) Status(context.Context) (nodeapi.Status, error) {
 		Chain:        o.cfg.Cluster.Genesis.ChainID,
 		Head:         head,
 		Started:      o.started,
+		Time:         o.now(),
 		QueueLength:  o.pipeline.QueueLen(),
 		AppliedIndex: o.store.ledger.Meta().Applied,
 		State:        "none",

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/exonode/exonode/api"
@@ -18,10 +19,12 @@ import (
 // Limits on the report of a backup.
 const (
 	maxBackupText    = 1000
+	maxBackupSeries  = 100
+	maxSeriesID      = 100
 	maxBackupSeconds = 366 * 24 * 3600
 )
 
-// postBackup notes that the caller has completed a backup. A node can't tell that from the caller's reads.
+// postBackup notes the state of a backup. A node can't tell that from the caller's reads.
 func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
 	body, err := s.body(w, r)
 	if err != nil {
@@ -33,13 +36,18 @@ func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
 	}
 	switch node := s.cfg.Node.(type) {
 	case nodeapi.BackupTracker:
-		if err := node.TrackBackup(r.Context(), report); err != nil {
+		warning, err := node.TrackBackup(r.Context(), report)
+		if err != nil {
 			return err
+		}
+		if warning != "" {
+			w.Header().Add(api.WarningHeader, headerText(warning))
 		}
 	case nodeapi.CopyFinder:
 		node.NoteBackup()
 	}
-	if !report.Ended {
+	damaged := report.Findings != nil && report.Findings.Damage != ""
+	if !report.Ended && !damaged {
 		s.metrics.backup.SetToCurrentTime()
 	}
 	writeJSON(w, http.StatusOK, struct{}{})
@@ -76,8 +84,37 @@ func parseBackupReport(body []byte, contentType string) (r api.BackupReport, _ e
 	if r.KeepSeconds < 0 {
 		return r, errors.New("keep_seconds: want 0 or more")
 	}
-	r.Problem = fmt.Sprintf("%.*s", maxBackupText, r.Problem)
-	return r, nil
+	shortenTexts(&r.Problem, &r.Ephemeral)
+	if r.Findings == nil {
+		return r, nil
+	}
+	return r, checkFindings(r.Findings)
+}
+
+// checkFindings also shortens their texts.
+func checkFindings(found *api.BackupFindings) error {
+	if len(found.Series) > maxBackupSeries {
+		return fmt.Errorf("findings.series: want at most %d", maxBackupSeries)
+	}
+	shortenTexts(&found.Tip, &found.Earlier, &found.Damage, &found.OtherLedger, &found.Risk, &found.Obstacle)
+	for i := range found.Series {
+		s := &found.Series[i]
+		if s.ID == "" || utf8.RuneCountInString(s.ID) > maxSeriesID {
+			return fmt.Errorf("findings.series: want an id of 1 to %d characters", maxSeriesID)
+		}
+		s.Due = s.Due.UTC()
+		if year := s.Due.Year(); year < 1 || year > 9998 { // the record must stay valid JSON, also with a margin added
+			s.Due = time.Time{}
+		}
+		shortenTexts(&s.Stays)
+	}
+	return nil
+}
+
+func shortenTexts(texts ...*string) {
+	for _, text := range texts {
+		*text = fmt.Sprintf("%.*s", maxBackupText, *text)
+	}
 }
 
 // wholeNumber is below 2^63. JSON may write it as 38 or as 38.0.

@@ -45,7 +45,7 @@ func (s *service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasures
 	for _, code := range found.Outside {
 		copies.Outside = append(copies.Outside, erasures.Remainder(code))
 	}
-	copies.BackupsKeep = found.BackupsKeep
+	copies.Backups = found.Backups
 	return copies
 }
 

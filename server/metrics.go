@@ -188,6 +188,7 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge("exonode_members_voters", "Number of voters.", voters)
 	gauge("exonode_members_dead_voters", "Voters that miss the leader's heartbeats or, on other nodes, that gossip doesn't report as alive.", dead)
 	gauge("exonode_catchup_missing", "Entries that the node must still fetch to catch up.", missing)
+	collectBackups(ch, s.Backups)
 	if s.State == "Leader" {
 		gauge("exonode_standby_lag_seconds", "Age of the oldest entry that a standby lacks, or +Inf if unknown. Only the leader has it.", standbyLag(s.Members))
 	}

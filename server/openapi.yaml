@@ -1435,8 +1435,8 @@ paths:
     post:
       operationId: noteBackup
       tags: [maintenance]
-      summary: Report a complete backup
-      description: Requires an auditor without a scope. The status and the metric `exonode_backup_time_seconds` show the report.
+      summary: Report the state of a backup
+      description: Requires an auditor without a scope. The status and the metrics `exonode_backup_*` show the report.
       requestBody:
         content:
           application/json:
@@ -2936,6 +2936,31 @@ components:
         keep_seconds: {type: [number, "null"], minimum: 0, description: "The period after which backups are deleted, or 0 for never."}
         problem: {type: [string, "null"], description: Why old series are not deleted or checked.}
         ended: {type: [boolean, "null"], description: No more backups will go to the location.}
+        ephemeral: {type: [string, "null"], description: "Where the backup is, if it won't outlast a restart or its container."}
+        findings: {$ref: '#/components/schemas/BackupFindings'}
+    BackupFindings:
+      type: [object, "null"]
+      description: What the writer of a following backup knows about its location. An empty text means that all is well.
+      properties:
+        series: {type: [array, "null"], maxItems: 100, items: {$ref: '#/components/schemas/BackupSeries'}, description: "All series, oldest first."}
+        tip: {type: [string, "null"], description: The name of the newest series' last part.}
+        parts: {type: [integer, "null"], format: int64, minimum: 0, description: That series' number of parts.}
+        earlier: {type: [string, "null"], description: The `tip` of the writer's previous report.}
+        damage: {type: [string, "null"], description: Why the newest series can't be restored. The report then counts as no backup.}
+        other_ledger: {type: [string, "null"], description: "A second ledger in the location, or at the writer's addresses."}
+        risk: {type: [string, "null"], description: "What may soon damage the newest series, or keeps the writer from checking it."}
+        obstacle: {type: [string, "null"], description: Why no series can be expected to be deleted in time.}
+    BackupSeries:
+      type: object
+      required: [id]
+      properties:
+        id: {type: string, minLength: 1, maxLength: 100}
+        epoch: {type: [integer, "null"], format: int64, minimum: 0}
+        base: {type: [integer, "null"], format: int64, minimum: 0, description: "The chain's size when the series began, or 0 if that is unknown."}
+        entries: {type: [integer, "null"], format: int64, minimum: 0, description: "Its number of entries, or 0 if that is unknown."}
+        due: {$ref: '#/components/schemas/Time', description: When the writer expects to delete it.}
+        stays: {type: [string, "null"], description: Why the writer leaves it to a person to delete it.}
+        overdue: {type: [boolean, "null"], description: It has outlasted `keep_seconds`.}
     LogLevelRequest:
       type: object
       required: [level]

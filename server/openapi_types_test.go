@@ -34,6 +34,8 @@ var bodies = map[string]any{
 	"LabAction":           api.LabAction{},
 	"LabSwitch":           api.LabProbes{},
 	"BackupReport":        api.BackupReport{},
+	"BackupFindings":      api.BackupFindings{},
+	"BackupSeries":        api.BackupSeries{},
 	"LogLevelRequest":     api.LogLevelRequest{},
 	"NodeKeyRequest":      api.NodeKeyRequest{},
 	"SecretRequest":       api.SecretRequest{},

@@ -2,28 +2,44 @@ package health
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
+
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/internal/helpers/backupage"
+	"github.com/exonode/exonode/internal/helpers/hostinfo"
 )
 
-// A following backup is overdue once it has missed missedParts parts, and is older than minOverdue.
-const missedParts, minOverdue = 5, time.Minute
-
-// backups reports following backups that have stopped, and a cluster without any backup.
+// backups reports the following backups that have stopped, can't be restored, or aren't deleted.
 func backups(c *cluster) (out []Problem) {
 	if c.leader == nil {
 		return nil // no backup can be completed, and other problems say why
 	}
+	all := c.view.GetBackups()
+	for _, b := range all {
+		namesake := func(other *exonodev1.Backup) bool { return other != b && other.GetLocation() == b.GetLocation() }
+		out = append(out, stoppedBackup(b, slices.ContainsFunc(all, namesake))...)
+		out = append(out, backupFindings(b)...)
+		out = append(out, undeletedSeries(b)...)
+	}
+	return out
+}
+
+// backupSetup reports a cluster without any backup, and backups that won't last.
+func backupSetup(c *cluster) (out []Problem) {
+	if c.leader == nil {
+		return nil
+	}
 	for _, b := range c.view.GetBackups() {
-		age := b.GetAge().AsDuration()
-		every := b.GetEvery().AsDuration()
-		if every == 0 || age <= max(missedParts*every, minOverdue) {
+		if b.GetEphemeral() == "" {
 			continue
 		}
-		out = append(out, Problem{
-			CodeBackupOverdue, Warning, "",
-			fmt.Sprintf("the backup in %s is %v old, but should follow every %v", b.GetLocation(), age.Round(time.Second), every),
-			"Start `exonode backup follow` again, or read its log. If you have stopped it for good, run `exonode backup unfollow LOCATION`.",
-		})
+		text := hostinfo.EphemeralBackupProblem(b.GetEphemeral())
+		if b.GetLocation() != "" {
+			text = "in " + b.GetLocation() + ", " + text
+		}
+		out = append(out, Problem{CodeDataEphemeral, Notice, "", text, sentence(hostinfo.EphemeralBackupRemedy)})
 	}
 	if c.view.GetBackupMissing() {
 		out = append(out, Problem{
@@ -33,3 +49,90 @@ func backups(c *cluster) (out []Problem) {
 	}
 	return out
 }
+
+// stoppedBackup takes whether another backup has the same path.
+func stoppedBackup(b *exonodev1.Backup, hasNamesake bool) []Problem {
+	age := b.GetAge().AsDuration()
+	every := b.GetEvery().AsDuration()
+	if !backupage.Overdue(age, every) {
+		return nil
+	}
+	p := Problem{
+		CodeBackupOverdue, Warning, "",
+		fmt.Sprintf("the backup in %s is %v old, but should follow every %v", b.GetLocation(), age.Round(time.Second), every),
+		"Start `exonode backup follow` again, or read its log. If you have stopped it for good, run `exonode backup unfollow LOCATION`.",
+	}
+	if series := b.GetSeries(); hasNamesake && len(series) > 0 {
+		p.Text += fmt.Sprintf("; it has series %s, and another backup at that path has other contents", series[len(series)-1].GetId())
+		p.Remedy = "If only one host writes to that path, check that its share is mounted. " + p.Remedy
+	}
+	return []Problem{p}
+}
+
+// backupFindings reports what a writer has found about its newest series.
+func backupFindings(b *exonodev1.Backup) (out []Problem) {
+	subject := "the backup in " + b.GetLocation()
+	if damage := b.GetDamage(); damage != "" {
+		out = append(out, Problem{
+			CodeBackupUnrestorable, Warning, "", subject + " can't be restored: " + damage,
+			"The writer begins a new series by itself. If this warning stays, remove the cause that it names. Then run `exonode backup verify LOCATION`.",
+		})
+	}
+	if other := b.GetOtherLedger(); other != "" {
+		out = append(out, Problem{
+			CodeBackupOtherLedger, Warning, "", subject + " has met two ledgers: " + other,
+			"Delete nothing until you know which is the real one. If the cluster has begun again with empty disks, stop it, and restore the other series: " +
+				"see docs/repair/restore.md. Otherwise, take the other cluster out of the writer's --addr, or move its series out of the location.",
+		})
+	}
+	if risk := b.GetRisk(); risk != "" {
+		out = append(out, Problem{
+			CodeBackupAtRisk, Notice, "", subject + " is at risk: " + risk,
+			"Remove the cause. Limit a lifecycle rule to another prefix, and let --keep delete old series instead.",
+		})
+	}
+	return out
+}
+
+// undeletedSeries reports what keeps erased payloads in a backup. That is a notice until a series is overdue.
+func undeletedSeries(b *exonodev1.Backup) (out []Problem) {
+	const (
+		noDates = " Until then, erasures may get no date for backups."
+		byHand  = "Verify the newest series with `exonode backup verify LOCATION`. Once you can do without an older one, " +
+			"delete its folder and its file series-ID.backup, with any old versions." + noDates
+	)
+	add := func(overdue bool, text, remedy string) {
+		severity := Notice
+		if overdue {
+			severity = Warning
+		}
+		out = append(out, Problem{CodeBackupNotDeleted, severity, "", "in " + b.GetLocation() + ", " + text, remedy})
+	}
+	if len(b.GetSeries()) == 0 && b.GetProblem() != "" { // a writer up to 0.4.0 says no more
+		add(true, b.GetProblem(), byHand)
+	}
+	var overdue []string
+	for _, s := range b.GetSeries() {
+		switch {
+		case s.GetStays() != "":
+			add(s.GetOverdue(), fmt.Sprintf("series %s stays until you delete it, since %s", s.GetId(), s.GetStays()), byHand)
+		case s.GetOverdue():
+			overdue = append(overdue, s.GetId())
+		}
+	}
+	late := "the deletion of series " + strings.Join(overdue, ", ") + " is overdue"
+	const removeCause = "Remove the cause. The writer then catches up by itself, or at once if you restart it." + noDates
+	switch obstacle := b.GetObstacle(); {
+	case len(overdue) > 0 && obstacle != "":
+		add(true, late+", since "+obstacle, removeCause)
+	case len(overdue) > 0:
+		add(true, late, "If you have raised or removed --keep, an erasure's date has passed: set it back. "+
+			"The writer deletes a series once a newer one has lasted for half of that period. To end this sooner: "+byHand)
+	case obstacle != "":
+		add(false, "series won't be deleted in time, since "+obstacle, removeCause)
+	}
+	return out
+}
+
+// sentence turns a remedy for logs into one for the status.
+func sentence(remedy string) string { return strings.ToUpper(remedy[:1]) + remedy[1:] + "." }

@@ -83,8 +83,12 @@ const (
 
 // Backups.
 const (
-	CodeBackupMissing Code = "backup_missing"
-	CodeBackupOverdue Code = "backup_overdue"
+	CodeBackupMissing      Code = "backup_missing"
+	CodeBackupOverdue      Code = "backup_overdue"
+	CodeBackupUnrestorable Code = "backup_unrestorable"
+	CodeBackupOtherLedger  Code = "backup_other_ledger"
+	CodeBackupNotDeleted   Code = "backup_not_deleted"
+	CodeBackupAtRisk       Code = "backup_at_risk"
 )
 
 // Destinations, sources and the webhook.
@@ -143,7 +147,7 @@ func Codes() []Code {
 		CodeDataEphemeral, CodeMemoryLow,
 		CodeArchiveUnavailable, CodeArchiveObject, CodeArchiveHistory, CodeArchiveErasure, CodeArchiveOwner, CodeArchiveNotSet,
 		CodeArchiveProblem, CodeExpiryPaused,
-		CodeBackupMissing, CodeBackupOverdue,
+		CodeBackupMissing, CodeBackupOverdue, CodeBackupUnrestorable, CodeBackupOtherLedger, CodeBackupNotDeleted, CodeBackupAtRisk,
 		CodeForwardFailing, CodeForwardLagging, CodeForwardTooLarge, CodeForwardSkipped, CodeForwardFraming, CodeForwardDiffers, CodeForwardUnknown,
 		CodeFileUnusable, CodeSourceUnreadable, CodeWebhookFailing,
 		CodeAddressSilent, CodeAPIUnreachable, CodeRehearsal, CodeClusterOpen, CodeTokensUnused,

@@ -141,7 +141,7 @@ func judge(answers []Answer) Report {
 
 // setupNotices returns the problems that describe how the cluster was set up, or how the caller reaches it.
 func setupNotices(c *cluster) []Problem {
-	return slices.Concat(small(c), open(c), hosts(c), unreachable(c), backups(c))
+	return slices.Concat(small(c), open(c), hosts(c), unreachable(c), backupSetup(c))
 }
 
 func (r *Report) summary(c *cluster) string {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/internal/helpers/hostinfo"
@@ -44,8 +43,7 @@ func crashes(c *cluster) (out []Problem) {
 func hosts(c *cluster) (out []Problem) {
 	for _, n := range c.nodes {
 		notice := func(code Code, problem, remedy string) {
-			sentence := strings.ToUpper(remedy[:1]) + remedy[1:] + "."
-			out = append(out, Problem{code, Notice, n.title(), "on " + n.title() + ", " + problem, sentence})
+			out = append(out, Problem{code, Notice, n.title(), "on " + n.title() + ", " + problem, sentence(remedy)})
 		}
 		s := cmp.Or(n.own.GetStorage(), n.GetStorage()) // older builds drop these fields from the reports that they pass on
 		if place := s.GetEphemeral(); place != "" {

@@ -55,6 +55,7 @@ var rules = []func(*cluster) []Problem{
 	small,
 	open,
 	backups,
+	backupSetup,
 	forgotten,
 }
 

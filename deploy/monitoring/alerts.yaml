@@ -207,6 +207,39 @@ groups:
           summary: No backup was completed in the last 26 hours.
           description: Run `exonode backup`, and check the job that should run it.
 
+      # A node that is cut off has old reports. So the next four alerts ask the leader.
+      - alert: ExonodeBackupStopped
+        expr: max by (job, location) (exonode_backup_overdue{job="exonode"} and on (job, instance) exonode_is_leader{job="exonode"} == 1) > 0
+        for: 1m
+        labels: {severity: warning, code: backup_overdue}
+        annotations:
+          summary: The backup in {{ $labels.location }} has missed five intervals.
+          description: Start `exonode backup follow` again, or read its log. If you have stopped it for good, run `exonode backup unfollow`.
+
+      - alert: ExonodeBackupUnrestorable
+        expr: max by (job, location) (exonode_backup_unrestorable{job="exonode"} and on (job, instance) exonode_is_leader{job="exonode"} == 1) > 0
+        for: 1m
+        labels: {severity: warning, code: backup_unrestorable}
+        annotations:
+          summary: The backup in {{ $labels.location }} can't be restored.
+          description: The writer begins a new series by itself. `exonode status` names the damage, and anything that holds up the writer.
+
+      - alert: ExonodeBackupOtherLedger
+        expr: max by (job, location) (exonode_backup_other_ledger{job="exonode"} and on (job, instance) exonode_is_leader{job="exonode"} == 1) > 0
+        for: 1m
+        labels: {severity: warning, code: backup_other_ledger}
+        annotations:
+          summary: The backup in {{ $labels.location }} has met two ledgers.
+          description: Run `exonode status`. The cluster may have begun again with empty disks, so delete no backup.
+
+      - alert: ExonodeBackupNotDeleted
+        expr: max by (job, location) (exonode_backup_overdue_series{job="exonode"} and on (job, instance) exonode_is_leader{job="exonode"} == 1) > 0
+        for: 1m
+        labels: {severity: warning, code: backup_not_deleted}
+        annotations:
+          summary: A series in {{ $labels.location }} is overdue for deletion, and may have erased payloads.
+          description: Run `exonode status`, which says why, and what to do.
+
       - alert: ExonodeStandbyBehind
         expr: max by (job) (exonode_standby_lag_seconds{job="exonode"}) > 5
         for: 2m

@@ -211,6 +211,34 @@ tests:
       - {expr: 'count(ALERTS{alertname="ExonodeLedgerReplaced", alertstate="firing"})', eval_time: 28m, exp_samples: []}
       - {expr: 'count(ALERTS{alertname="ExonodeEntriesLost", alertstate="firing"})', eval_time: 28m, exp_samples: []}
 
+  - name: one of two locations has problems for a while, and a node that is cut off has old reports of both
+    interval: 1m
+    input_series:
+      - {series: 'exonode_is_leader{job="exonode", instance="a"}', values: 1x20}
+      - {series: 'exonode_is_leader{job="exonode", instance="b"}', values: 0x20}
+      - {series: 'exonode_backup_overdue{job="exonode", instance="a", location="/far"}', values: 0x4 1x5 0x9}
+      - {series: 'exonode_backup_overdue{job="exonode", instance="a", location="/near"}', values: 0x20}
+      - {series: 'exonode_backup_overdue{job="exonode", instance="b", location="/near"}', values: 1x20}
+      - {series: 'exonode_backup_unrestorable{job="exonode", instance="a", location="/far"}', values: 0x4 1x5 0x9}
+      - {series: 'exonode_backup_unrestorable{job="exonode", instance="a", location="/near"}', values: 0x20}
+      - {series: 'exonode_backup_unrestorable{job="exonode", instance="b", location="/near"}', values: 1x20}
+      - {series: 'exonode_backup_other_ledger{job="exonode", instance="a", location="/far"}', values: 0x4 1x5 0x9}
+      - {series: 'exonode_backup_other_ledger{job="exonode", instance="a", location="/near"}', values: 0x20}
+      - {series: 'exonode_backup_other_ledger{job="exonode", instance="b", location="/near"}', values: 1x20}
+      - {series: 'exonode_backup_overdue_series{job="exonode", instance="a", location="/far"}', values: 0x4 1x5 0x9}
+      - {series: 'exonode_backup_overdue_series{job="exonode", instance="a", location="/near"}', values: 0x20}
+      - {series: 'exonode_backup_overdue_series{job="exonode", instance="b", location="/near"}', values: 1x20}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname=~"ExonodeBackup.*"})', eval_time: 4m, exp_samples: []}
+      - expr: 'count by (alertname, location) (ALERTS{alertname=~"ExonodeBackup.*", alertstate="firing"})'
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="ExonodeBackupStopped", location="/far"}', value: 1}
+          - {labels: '{alertname="ExonodeBackupUnrestorable", location="/far"}', value: 1}
+          - {labels: '{alertname="ExonodeBackupOtherLedger", location="/far"}', value: 1}
+          - {labels: '{alertname="ExonodeBackupNotDeleted", location="/far"}', value: 1}
+      - {expr: 'count(ALERTS{alertname=~"ExonodeBackup.*"})', eval_time: 16m, exp_samples: []}
+
   - name: no backup was ever made
     interval: 5m # tests start at time 0, so that counts as a backup for 26 hours
     input_series:

@@ -17,6 +17,9 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
+// ErrFrozen means that an object is in a storage class from which someone must restore it first.
+var ErrFrozen = errors.New("the object is in cold storage")
+
 // operation is something that a caller does with a bucket, and the permissions that it needs.
 type operation struct{ verb, needs string }
 
@@ -30,6 +33,7 @@ var (
 	deleting        = operation{"delete", "s3:DeleteObjectVersion or s3:DeleteObject"}
 	listingUploads  = operation{"list the unfinished uploads of", "s3:ListBucketMultipartUploads"}
 	aborting        = operation{"abort an unfinished upload of", "s3:AbortMultipartUpload"}
+	readingLocks    = operation{"read the Object Lock of", "s3:GetBucketObjectLockConfiguration"}
 	readingRules    = operation{"read the lifecycle rules of", "s3:GetLifecycleConfiguration"}
 )
 
@@ -121,7 +125,7 @@ func (s *S3) hint(op operation, answer minio.ErrorResponse) (string, error) {
 	case full(answer):
 		return "the bucket is full: free some space, or raise its quota", nil
 	case code == "InvalidObjectState":
-		return "restore the object from its storage class, and change the bucket's lifecycle rules", nil
+		return "restore the object from its storage class, and change the bucket's lifecycle rules", ErrFrozen
 	case code == "AccessDenied":
 		return "check that the credentials have " + op.needs + ", and that no policy, encryption key or lock forbids the request", fs.ErrPermission
 	case answer.StatusCode == http.StatusPreconditionFailed:

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/xml"
 	"io"
@@ -21,6 +22,8 @@ type Rule struct {
 	Expires bool
 	// Freezes is a storage class to which the rule moves objects, and in which they can't be read.
 	Freezes string
+	// Days is the age at which the rule first expires or freezes an object. It is 0 if the rule names a date instead.
+	Days int
 	// VersionDays is the number of days after which the rule deletes old versions, or 0.
 	VersionDays int
 }
@@ -32,11 +35,14 @@ type ruleXML struct {
 		filterXML
 		And filterXML
 	}
-	Date            string   `xml:"Expiration>Date"`
-	Days            int      `xml:"Expiration>Days"`
-	AllVersionsDays int      `xml:"AllVersionsExpiration>Days"` // MinIO's
-	VersionDays     int      `xml:"NoncurrentVersionExpiration>NoncurrentDays"`
-	Classes         []string `xml:"Transition>StorageClass"`
+	Date            string `xml:"Expiration>Date"`
+	Days            int    `xml:"Expiration>Days"`
+	AllVersionsDays int    `xml:"AllVersionsExpiration>Days"` // MinIO's
+	VersionDays     int    `xml:"NoncurrentVersionExpiration>NoncurrentDays"`
+	Transition      []struct {
+		Days         int
+		StorageClass string
+	}
 }
 
 type filterXML struct {
@@ -70,18 +76,33 @@ func (s *S3) Lifecycle(ctx context.Context, folder string) (rules []Rule, _ erro
 		if r.Status == "Disabled" || tagged || !overlaps {
 			continue
 		}
-		rule := Rule{
-			ID:          r.ID,
-			Unknown:     r.Status != "Enabled",
-			Expires:     r.Date != "" || r.Days+r.AllVersionsDays > 0,
-			VersionDays: r.VersionDays,
-		}
-		if i := slices.IndexFunc(r.Classes, frozen); i >= 0 {
-			rule.Freezes = r.Classes[i]
-		}
-		rules = append(rules, rule)
+		rules = append(rules, r.effect())
 	}
 	return rules, nil
+}
+
+func (r *ruleXML) effect() Rule {
+	rule := Rule{ID: r.ID, Unknown: r.Status != "Enabled", VersionDays: r.VersionDays}
+	var ages []int
+	if r.Date != "" {
+		ages = append(ages, 0)
+	}
+	for _, days := range []int{r.Days, r.AllVersionsDays} {
+		if days > 0 {
+			ages = append(ages, days)
+		}
+	}
+	rule.Expires = len(ages) > 0
+	for _, t := range r.Transition {
+		if frozen(t.StorageClass) {
+			rule.Freezes = cmp.Or(rule.Freezes, t.StorageClass)
+			ages = append(ages, t.Days)
+		}
+	}
+	if len(ages) > 0 {
+		rule.Days = slices.Min(ages)
+	}
+	return rule
 }
 
 // frozen reports whether the objects of a storage class must be restored before they can be read.

@@ -29,6 +29,7 @@ type Store interface {
 	// Destroy deletes an object, or all objects below a name that ends with a slash, with their old versions. It takes
 	// them in order, and stops at the first that it can't delete. It succeeds if there are none.
 	Destroy(ctx context.Context, name string) error
+	Terms
 }
 
 // OpenStore is like Open.

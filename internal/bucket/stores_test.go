@@ -292,14 +292,14 @@ func TestLifecycle(t *testing.T) {
 	move := func(class string) string {
 		return "<Transition><Days>1</Days><StorageClass>" + class + "</StorageClass></Transition>"
 	}
-	expires, harmless := []bucket.Rule{{Expires: true}}, []bucket.Rule{{}}
+	expires, harmless := []bucket.Rule{{Expires: true, Days: 30}}, []bucket.Rule{{}}
 	for _, c := range []struct {
 		rule string
 		want []bucket.Rule
 	}{
 		{on + "<Filter/>" + expire, expires},
-		{on + "<Expiration><Date>2030-01-01T00:00:00Z</Date></Expiration>", expires},
-		{on + "<AllVersionsExpiration><Days>1</Days></AllVersionsExpiration>", expires},
+		{on + "<Expiration><Date>2030-01-01T00:00:00Z</Date></Expiration>", []bucket.Rule{{Expires: true}}},
+		{on + "<AllVersionsExpiration><Days>1</Days></AllVersionsExpiration>", []bucket.Rule{{Expires: true, Days: 1}}},
 		{"<Status>Disabled</Status>" + expire, nil},
 		{on + "<Prefix>arch</Prefix>" + expire, expires},
 		{on + "<Prefix>other/</Prefix>" + expire, nil},
@@ -309,8 +309,8 @@ func TestLifecycle(t *testing.T) {
 		{on + "<Filter><And><Prefix>other/</Prefix><ObjectSizeGreaterThan>9</ObjectSizeGreaterThan></And></Filter>" + expire, nil},
 		{on + "<Filter><And><Prefix>archive/</Prefix>" + tag + "</And></Filter>" + expire, nil},
 		{on + "<Filter>" + tag + "</Filter>" + expire, nil},
-		{on + move("DEEP_ARCHIVE") + move("STANDARD_IA"), []bucket.Rule{{Freezes: "DEEP_ARCHIVE"}}},
-		{on + move("GLACIER"), []bucket.Rule{{Freezes: "GLACIER"}}},
+		{on + move("DEEP_ARCHIVE") + move("STANDARD_IA"), []bucket.Rule{{Freezes: "DEEP_ARCHIVE", Days: 1}}},
+		{on + move("GLACIER") + expire, []bucket.Rule{{Expires: true, Freezes: "GLACIER", Days: 1}}},
 		{on + move("GLACIER_IR"), harmless},
 		{on + "<NoncurrentVersionTransition><StorageClass>GLACIER</StorageClass></NoncurrentVersionTransition>", harmless},
 		{on + "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>", harmless},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/internal/records/erasures"
 )
 
 // Operator shows and changes the cluster.
@@ -58,7 +59,8 @@ type Promoter interface {
 
 // BackupTracker is a node that remembers backups for its status.
 type BackupTracker interface {
-	TrackBackup(context.Context, api.BackupReport) error
+	// TrackBackup may return a warning for the backup's writer.
+	TrackBackup(context.Context, api.BackupReport) (warning string, _ error)
 }
 
 // Copies are the places that have had erased payloads, besides the members' ledgers.
@@ -68,8 +70,7 @@ type Copies struct {
 	OutOfReach []string
 	// Outside has the codes of the remainders among them.
 	Outside []string
-	// BackupsKeep is how long backups keep a deleted payload, or 0 if that is unknown.
-	BackupsKeep time.Duration
+	Backups erasures.Backups
 }
 
 // ArchivePurge is the progress of an erasure in an archive.

@@ -42,6 +42,8 @@ type Status struct {
 	LastLogIndex uint64           `json:"-"`
 	CatchUp      *Progress        `json:"-"` // nil unless the node is catching up
 	Checkpoint   CheckpointStatus `json:"-"`
+	// Time is the node's clock.
+	Time time.Time `json:"-"`
 	// ClockAhead is how far the node's clock is ahead of a quorum's, negative if it is behind; nil
 	// if it has not compared them yet.
 	ClockAhead *time.Duration `json:"-"`
@@ -106,6 +108,31 @@ type Backup struct {
 	Location, Problem string
 	Age, Every        time.Duration
 	Entries           uint64
+	Series            []BackupSeries
+
+	Damage, OtherLedger, Risk, Obstacle, Ephemeral string
+}
+
+// BackupSeries is a series of a following backup. Its message in exonode.proto explains the fields.
+type BackupSeries struct {
+	ID, Stays string
+	Due       time.Time
+	Overdue   bool
+}
+
+func backupToProto(b Backup) *exonodev1.Backup {
+	p := &exonodev1.Backup{
+		Location: b.Location, Age: durationpb.New(b.Age), Every: durationpb.New(b.Every), Entries: b.Entries, Problem: b.Problem,
+		Damage: b.Damage, OtherLedger: b.OtherLedger, Risk: b.Risk, Obstacle: b.Obstacle, Ephemeral: b.Ephemeral,
+	}
+	for _, s := range b.Series {
+		series := &exonodev1.BackupSeries{Id: s.ID, Stays: s.Stays, Overdue: s.Overdue}
+		if !s.Due.IsZero() {
+			series.Due = timestamppb.New(s.Due)
+		}
+		p.Series = append(p.Series, series)
+	}
+	return p
 }
 
 // WebhookFailure says why messages about requests don't arrive. Its message in exonode.proto explains the fields.
@@ -274,9 +301,10 @@ func StatusToProto(s Status) *exonodev1.StatusResponse {
 		Upkeep:             upkeepToProto(s.Upkeep),
 	}
 	for _, b := range s.Backups {
-		p.Backups = append(p.Backups, &exonodev1.Backup{
-			Location: b.Location, Age: durationpb.New(b.Age), Every: durationpb.New(b.Every), Entries: b.Entries, Problem: b.Problem,
-		})
+		p.Backups = append(p.Backups, backupToProto(b))
+	}
+	if !s.Time.IsZero() {
+		p.Time = timestamppb.New(s.Time)
 	}
 	if s.ClockAhead != nil {
 		p.ClockAhead = durationpb.New(*s.ClockAhead)

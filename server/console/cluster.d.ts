@@ -30,7 +30,7 @@ type Status = {
 	head?: { size?: string; chainId?: string; epoch?: string };
 	members?: Member[];
 	checkpoint?: { finalSize?: string; finalAt?: string; cosigned?: number; witnessedSize?: string };
-	backups?: { age: string; entries?: string }[];
+	backups?: { age: string; entries?: string; damage?: string }[];
 	busiestWorkspaces?: { workspace: string; events: string }[];
 	recoveries?: { sequence: string; backTo: string }[];
 };

@@ -46,14 +46,16 @@ func TestStatusReachesClient(t *testing.T) {
 		".SnapshotProblem", ".Open", ".UnusableFiles", ".Destinations.FramingUnset", ".IncompatibleBuilds", ".OtherWarning",
 		".Members.Behind", ".Members.Crashes", ".OtherWarningCode", ".BlockingLoss.Description", ".BlockingLoss.ReadableFrom",
 		".Joiners.NodeID", ".Joiners.Name", ".Joiners.APIAddr", ".Joiners.Code", ".Joiners.Detail", ".Joiners.Request",
-		".BackupMissing", ".Backups.Location", ".Backups.Problem", ".Backups.Age", ".Backups.Every", ".Backups.Entries",
+		".BackupMissing",
 		".ExpiryPaused.Sequence", ".ExpiryPaused.From", ".ExpiryPaused.To",
 		".WebhookFailure.Origin", ".WebhookFailure.Cause", ".WebhookFailure.Remedy", ".WebhookFailure.Duration",
 	} {
 		delete(want, path)
 	}
 	// The command status and package api/health read these from the message.
-	maps.DeleteFunc(want, func(path, _ string) bool { return strings.HasPrefix(path, ".Upkeep.") })
+	maps.DeleteFunc(want, func(path, _ string) bool {
+		return strings.HasPrefix(path, ".Upkeep.") || strings.HasPrefix(path, ".Backups.")
+	})
 	all := maps.Clone(want)
 	maps.Copy(all, got)
 	for _, path := range slices.Sorted(maps.Keys(all)) {

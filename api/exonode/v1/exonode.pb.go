@@ -3584,7 +3584,9 @@ type StatusResponse struct {
 	// The restores and recoveries whose reviews are open, oldest first.
 	Recoveries []*OpenRecovery `protobuf:"bytes,40,rep,name=recoveries,proto3" json:"recoveries,omitempty"`
 	// Coming expiries and refused senders. It is set only with ask_members, and not by builds up to 0.4.0.
-	Upkeep        *Upkeep `protobuf:"bytes,41,opt,name=upkeep,proto3" json:"upkeep,omitempty"`
+	Upkeep *Upkeep `protobuf:"bytes,41,opt,name=upkeep,proto3" json:"upkeep,omitempty"`
+	// The node's clock; unset up to version 0.4.0.
+	Time          *timestamppb.Timestamp `protobuf:"bytes,42,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3902,6 +3904,13 @@ func (x *StatusResponse) GetRecoveries() []*OpenRecovery {
 func (x *StatusResponse) GetUpkeep() *Upkeep {
 	if x != nil {
 		return x.Upkeep
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
 	}
 	return nil
 }
@@ -4346,7 +4355,19 @@ type Backup struct {
 	// The number of entries that it has; 0 if that is unknown, or if the backup is from another epoch.
 	Entries uint64 `protobuf:"varint,4,opt,name=entries,proto3" json:"entries,omitempty"`
 	// Why its old series aren't deleted or checked.
-	Problem       string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
+	Problem string `protobuf:"bytes,5,opt,name=problem,proto3" json:"problem,omitempty"`
+	// The series in the location, oldest first. It is empty for other backups, and for writers up to version 0.4.0.
+	Series []*BackupSeries `protobuf:"bytes,6,rep,name=series,proto3" json:"series,omitempty"`
+	// Why the newest series can't be restored.
+	Damage string `protobuf:"bytes,7,opt,name=damage,proto3" json:"damage,omitempty"`
+	// A second ledger in the location, or at the writer's addresses.
+	OtherLedger string `protobuf:"bytes,8,opt,name=other_ledger,json=otherLedger,proto3" json:"other_ledger,omitempty"`
+	// What may soon damage the newest series, or keeps the writer from checking it.
+	Risk string `protobuf:"bytes,9,opt,name=risk,proto3" json:"risk,omitempty"`
+	// Why the writer can't be expected to delete any series in time.
+	Obstacle string `protobuf:"bytes,10,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	// Where the backup is, such as "in memory (tmpfs)", if it won't outlast a restart or its container.
+	Ephemeral     string `protobuf:"bytes,11,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4416,6 +4437,121 @@ func (x *Backup) GetProblem() string {
 	return ""
 }
 
+func (x *Backup) GetSeries() []*BackupSeries {
+	if x != nil {
+		return x.Series
+	}
+	return nil
+}
+
+func (x *Backup) GetDamage() string {
+	if x != nil {
+		return x.Damage
+	}
+	return ""
+}
+
+func (x *Backup) GetOtherLedger() string {
+	if x != nil {
+		return x.OtherLedger
+	}
+	return ""
+}
+
+func (x *Backup) GetRisk() string {
+	if x != nil {
+		return x.Risk
+	}
+	return ""
+}
+
+func (x *Backup) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+func (x *Backup) GetEphemeral() string {
+	if x != nil {
+		return x.Ephemeral
+	}
+	return ""
+}
+
+// BackupSeries is a full backup with the parts that continue it.
+type BackupSeries struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of its folder.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// When the writer expects to delete it; unset if the writer doesn't.
+	Due *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=due,proto3" json:"due,omitempty"`
+	// Why the writer leaves it to a person to delete this series.
+	Stays string `protobuf:"bytes,3,opt,name=stays,proto3" json:"stays,omitempty"`
+	// Set once it has outlasted the period of --keep.
+	Overdue       bool `protobuf:"varint,4,opt,name=overdue,proto3" json:"overdue,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupSeries) Reset() {
+	*x = BackupSeries{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupSeries) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupSeries) ProtoMessage() {}
+
+func (x *BackupSeries) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupSeries.ProtoReflect.Descriptor instead.
+func (*BackupSeries) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *BackupSeries) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *BackupSeries) GetDue() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Due
+	}
+	return nil
+}
+
+func (x *BackupSeries) GetStays() string {
+	if x != nil {
+		return x.Stays
+	}
+	return ""
+}
+
+func (x *BackupSeries) GetOverdue() bool {
+	if x != nil {
+		return x.Overdue
+	}
+	return false
+}
+
 // TimeJump is an implausible jump of the chain's time.
 type TimeJump struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4431,7 +4567,7 @@ type TimeJump struct {
 
 func (x *TimeJump) Reset() {
 	*x = TimeJump{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4443,7 +4579,7 @@ func (x *TimeJump) String() string {
 func (*TimeJump) ProtoMessage() {}
 
 func (x *TimeJump) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4456,7 +4592,7 @@ func (x *TimeJump) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeJump.ProtoReflect.Descriptor instead.
 func (*TimeJump) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TimeJump) GetSequence() uint64 {
@@ -4501,7 +4637,7 @@ type UnreadableSource struct {
 
 func (x *UnreadableSource) Reset() {
 	*x = UnreadableSource{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4513,7 +4649,7 @@ func (x *UnreadableSource) String() string {
 func (*UnreadableSource) ProtoMessage() {}
 
 func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4526,7 +4662,7 @@ func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableSource.ProtoReflect.Descriptor instead.
 func (*UnreadableSource) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *UnreadableSource) GetWorkspace() string {
@@ -4588,7 +4724,7 @@ type WebhookFailure struct {
 
 func (x *WebhookFailure) Reset() {
 	*x = WebhookFailure{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4600,7 +4736,7 @@ func (x *WebhookFailure) String() string {
 func (*WebhookFailure) ProtoMessage() {}
 
 func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4613,7 +4749,7 @@ func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookFailure.ProtoReflect.Descriptor instead.
 func (*WebhookFailure) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WebhookFailure) GetOrigin() string {
@@ -4710,7 +4846,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4722,7 +4858,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4735,7 +4871,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *StorageStatus) GetAt() *timestamppb.Timestamp {
@@ -4942,7 +5078,7 @@ type NodeRefusal struct {
 
 func (x *NodeRefusal) Reset() {
 	*x = NodeRefusal{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4954,7 +5090,7 @@ func (x *NodeRefusal) String() string {
 func (*NodeRefusal) ProtoMessage() {}
 
 func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4967,7 +5103,7 @@ func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRefusal.ProtoReflect.Descriptor instead.
 func (*NodeRefusal) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *NodeRefusal) GetNodeId() string {
@@ -5012,7 +5148,7 @@ type NodeBar struct {
 
 func (x *NodeBar) Reset() {
 	*x = NodeBar{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5024,7 +5160,7 @@ func (x *NodeBar) String() string {
 func (*NodeBar) ProtoMessage() {}
 
 func (x *NodeBar) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5037,7 +5173,7 @@ func (x *NodeBar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBar.ProtoReflect.Descriptor instead.
 func (*NodeBar) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *NodeBar) GetAccuser() string {
@@ -5095,7 +5231,7 @@ type ChainSplit struct {
 
 func (x *ChainSplit) Reset() {
 	*x = ChainSplit{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5107,7 +5243,7 @@ func (x *ChainSplit) String() string {
 func (*ChainSplit) ProtoMessage() {}
 
 func (x *ChainSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5120,7 +5256,7 @@ func (x *ChainSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChainSplit.ProtoReflect.Descriptor instead.
 func (*ChainSplit) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ChainSplit) GetSequence() uint64 {
@@ -5150,7 +5286,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5162,7 +5298,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5175,7 +5311,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LogPosition) GetTerm() uint64 {
@@ -5209,7 +5345,7 @@ type NodeCopy struct {
 
 func (x *NodeCopy) Reset() {
 	*x = NodeCopy{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5221,7 +5357,7 @@ func (x *NodeCopy) String() string {
 func (*NodeCopy) ProtoMessage() {}
 
 func (x *NodeCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5234,7 +5370,7 @@ func (x *NodeCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCopy.ProtoReflect.Descriptor instead.
 func (*NodeCopy) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *NodeCopy) GetNodeId() string {
@@ -5290,7 +5426,7 @@ type DiskUsage struct {
 
 func (x *DiskUsage) Reset() {
 	*x = DiskUsage{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5302,7 +5438,7 @@ func (x *DiskUsage) String() string {
 func (*DiskUsage) ProtoMessage() {}
 
 func (x *DiskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5315,7 +5451,7 @@ func (x *DiskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsage.ProtoReflect.Descriptor instead.
 func (*DiskUsage) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DiskUsage) GetPlain() *Tier {
@@ -5387,7 +5523,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5399,7 +5535,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5412,7 +5548,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Tier) GetEntries() uint64 {
@@ -5443,7 +5579,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5455,7 +5591,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5468,7 +5604,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Growth) GetBytesPerDay() int64 {
@@ -5504,7 +5640,7 @@ type ArchiveStatus struct {
 
 func (x *ArchiveStatus) Reset() {
 	*x = ArchiveStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5516,7 +5652,7 @@ func (x *ArchiveStatus) String() string {
 func (*ArchiveStatus) ProtoMessage() {}
 
 func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5529,7 +5665,7 @@ func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveStatus.ProtoReflect.Descriptor instead.
 func (*ArchiveStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ArchiveStatus) GetLocation() string {
@@ -5584,7 +5720,7 @@ type RefillArchiveRequest struct {
 
 func (x *RefillArchiveRequest) Reset() {
 	*x = RefillArchiveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5596,7 +5732,7 @@ func (x *RefillArchiveRequest) String() string {
 func (*RefillArchiveRequest) ProtoMessage() {}
 
 func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5609,7 +5745,7 @@ func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveRequest.ProtoReflect.Descriptor instead.
 func (*RefillArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RefillArchiveRequest) GetRestoreErased() bool {
@@ -5655,7 +5791,7 @@ type RefillArchiveResponse struct {
 
 func (x *RefillArchiveResponse) Reset() {
 	*x = RefillArchiveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5667,7 +5803,7 @@ func (x *RefillArchiveResponse) String() string {
 func (*RefillArchiveResponse) ProtoMessage() {}
 
 func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5680,7 +5816,7 @@ func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveResponse.ProtoReflect.Descriptor instead.
 func (*RefillArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RefillArchiveResponse) GetEntries() uint64 {
@@ -5723,7 +5859,7 @@ type ArchiveFault struct {
 
 func (x *ArchiveFault) Reset() {
 	*x = ArchiveFault{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5735,7 +5871,7 @@ func (x *ArchiveFault) String() string {
 func (*ArchiveFault) ProtoMessage() {}
 
 func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5748,7 +5884,7 @@ func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveFault.ProtoReflect.Descriptor instead.
 func (*ArchiveFault) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ArchiveFault) GetFirst() uint64 {
@@ -5801,7 +5937,7 @@ type ArchiveProblem struct {
 
 func (x *ArchiveProblem) Reset() {
 	*x = ArchiveProblem{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5813,7 +5949,7 @@ func (x *ArchiveProblem) String() string {
 func (*ArchiveProblem) ProtoMessage() {}
 
 func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5826,7 +5962,7 @@ func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
 func (*ArchiveProblem) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ArchiveProblem) GetKind() string {
@@ -5881,7 +6017,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5893,7 +6029,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5906,7 +6042,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Destination) GetName() string {
@@ -6028,7 +6164,7 @@ type Joiner struct {
 
 func (x *Joiner) Reset() {
 	*x = Joiner{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6040,7 +6176,7 @@ func (x *Joiner) String() string {
 func (*Joiner) ProtoMessage() {}
 
 func (x *Joiner) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6053,7 +6189,7 @@ func (x *Joiner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Joiner.ProtoReflect.Descriptor instead.
 func (*Joiner) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Joiner) GetNodeId() string {
@@ -6111,7 +6247,7 @@ type BlockingLoss struct {
 
 func (x *BlockingLoss) Reset() {
 	*x = BlockingLoss{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6123,7 +6259,7 @@ func (x *BlockingLoss) String() string {
 func (*BlockingLoss) ProtoMessage() {}
 
 func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6136,7 +6272,7 @@ func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockingLoss.ProtoReflect.Descriptor instead.
 func (*BlockingLoss) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *BlockingLoss) GetDescription() string {
@@ -6166,7 +6302,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6178,7 +6314,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6191,7 +6327,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -6232,7 +6368,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6244,7 +6380,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6257,7 +6393,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -6322,7 +6458,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6334,7 +6470,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6347,7 +6483,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -6417,7 +6553,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6429,7 +6565,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6442,7 +6578,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Member) GetNodeId() string {
@@ -6612,7 +6748,7 @@ type StandbyLag struct {
 
 func (x *StandbyLag) Reset() {
 	*x = StandbyLag{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6624,7 +6760,7 @@ func (x *StandbyLag) String() string {
 func (*StandbyLag) ProtoMessage() {}
 
 func (x *StandbyLag) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6637,7 +6773,7 @@ func (x *StandbyLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyLag.ProtoReflect.Descriptor instead.
 func (*StandbyLag) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *StandbyLag) GetEntries() uint64 {
@@ -6663,7 +6799,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6675,7 +6811,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6688,7 +6824,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -6702,7 +6838,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6714,7 +6850,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6727,7 +6863,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -6748,7 +6884,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6760,7 +6896,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6773,7 +6909,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -6792,7 +6928,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6804,7 +6940,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6817,7 +6953,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -6831,7 +6967,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6843,7 +6979,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6856,7 +6992,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -6875,7 +7011,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6887,7 +7023,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6900,7 +7036,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -6914,7 +7050,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6926,7 +7062,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6939,7 +7075,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -6958,7 +7094,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6970,7 +7106,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6983,7 +7119,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
 }
 
 // PromoteRequest asks to make a standby a voter.
@@ -6997,7 +7133,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7009,7 +7145,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7022,7 +7158,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PromoteRequest) GetNodeId() string {
@@ -7041,7 +7177,7 @@ type PromoteResponse struct {
 
 func (x *PromoteResponse) Reset() {
 	*x = PromoteResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7053,7 +7189,7 @@ func (x *PromoteResponse) String() string {
 func (*PromoteResponse) ProtoMessage() {}
 
 func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7066,7 +7202,7 @@ func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteResponse.ProtoReflect.Descriptor instead.
 func (*PromoteResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -7078,7 +7214,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7090,7 +7226,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7103,7 +7239,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -7117,7 +7253,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7129,7 +7265,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7142,7 +7278,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -7163,7 +7299,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7175,7 +7311,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7188,7 +7324,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -7210,7 +7346,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7222,7 +7358,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7235,7 +7371,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -7268,7 +7404,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7280,7 +7416,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7293,7 +7429,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Kind) GetName() string {
@@ -7356,7 +7492,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7368,7 +7504,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7381,7 +7517,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -7404,7 +7540,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7416,7 +7552,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7429,7 +7565,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -7458,7 +7594,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7470,7 +7606,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7483,7 +7619,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{87}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -7504,7 +7640,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7516,7 +7652,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7529,7 +7665,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{88}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -7552,7 +7688,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7564,7 +7700,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7577,7 +7713,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{89}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -7605,7 +7741,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7617,7 +7753,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7630,7 +7766,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{90}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -7896,7 +8032,7 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
-	"askMembers\"\xde\x0e\n" +
+	"askMembers\"\x8e\x0f\n" +
 	"\x0eStatusResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x14\n" +
@@ -7944,7 +8080,8 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\n" +
 	"recoveries\x18( \x03(\v2\x18.exonode.v1.OpenRecoveryR\n" +
 	"recoveries\x12*\n" +
-	"\x06upkeep\x18) \x01(\v2\x12.exonode.v1.UpkeepR\x06upkeep\x1aE\n" +
+	"\x06upkeep\x18) \x01(\v2\x12.exonode.v1.UpkeepR\x06upkeep\x12.\n" +
+	"\x04time\x18* \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x1aE\n" +
 	"\x17IncompatibleBuildsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +
@@ -7983,13 +8120,25 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\aback_to\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06backTo\"E\n" +
 	"\rWorkspaceLoad\x12\x1c\n" +
 	"\tworkspace\x18\x01 \x01(\tR\tworkspace\x12\x16\n" +
-	"\x06events\x18\x02 \x01(\x04R\x06events\"\xb6\x01\n" +
+	"\x06events\x18\x02 \x01(\x04R\x06events\"\xf1\x02\n" +
 	"\x06Backup\x12\x1a\n" +
 	"\blocation\x18\x01 \x01(\tR\blocation\x12+\n" +
 	"\x03age\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12/\n" +
 	"\x05every\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05every\x12\x18\n" +
 	"\aentries\x18\x04 \x01(\x04R\aentries\x12\x18\n" +
-	"\aproblem\x18\x05 \x01(\tR\aproblem\"\x82\x01\n" +
+	"\aproblem\x18\x05 \x01(\tR\aproblem\x120\n" +
+	"\x06series\x18\x06 \x03(\v2\x18.exonode.v1.BackupSeriesR\x06series\x12\x16\n" +
+	"\x06damage\x18\a \x01(\tR\x06damage\x12!\n" +
+	"\fother_ledger\x18\b \x01(\tR\votherLedger\x12\x12\n" +
+	"\x04risk\x18\t \x01(\tR\x04risk\x12\x1a\n" +
+	"\bobstacle\x18\n" +
+	" \x01(\tR\bobstacle\x12\x1c\n" +
+	"\tephemeral\x18\v \x01(\tR\tephemeral\"|\n" +
+	"\fBackupSeries\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
+	"\x03due\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x03due\x12\x14\n" +
+	"\x05stays\x18\x03 \x01(\tR\x05stays\x12\x18\n" +
+	"\aoverdue\x18\x04 \x01(\bR\aoverdue\"\x82\x01\n" +
 	"\bTimeJump\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
 	"\x04from\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
@@ -8302,7 +8451,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 96)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -8354,62 +8503,63 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*OpenRecovery)(nil),                // 47: exonode.v1.OpenRecovery
 	(*WorkspaceLoad)(nil),               // 48: exonode.v1.WorkspaceLoad
 	(*Backup)(nil),                      // 49: exonode.v1.Backup
-	(*TimeJump)(nil),                    // 50: exonode.v1.TimeJump
-	(*UnreadableSource)(nil),            // 51: exonode.v1.UnreadableSource
-	(*WebhookFailure)(nil),              // 52: exonode.v1.WebhookFailure
-	(*StorageStatus)(nil),               // 53: exonode.v1.StorageStatus
-	(*NodeRefusal)(nil),                 // 54: exonode.v1.NodeRefusal
-	(*NodeBar)(nil),                     // 55: exonode.v1.NodeBar
-	(*ChainSplit)(nil),                  // 56: exonode.v1.ChainSplit
-	(*LogPosition)(nil),                 // 57: exonode.v1.LogPosition
-	(*NodeCopy)(nil),                    // 58: exonode.v1.NodeCopy
-	(*DiskUsage)(nil),                   // 59: exonode.v1.DiskUsage
-	(*Tier)(nil),                        // 60: exonode.v1.Tier
-	(*Growth)(nil),                      // 61: exonode.v1.Growth
-	(*ArchiveStatus)(nil),               // 62: exonode.v1.ArchiveStatus
-	(*RefillArchiveRequest)(nil),        // 63: exonode.v1.RefillArchiveRequest
-	(*RefillArchiveResponse)(nil),       // 64: exonode.v1.RefillArchiveResponse
-	(*ArchiveFault)(nil),                // 65: exonode.v1.ArchiveFault
-	(*ArchiveProblem)(nil),              // 66: exonode.v1.ArchiveProblem
-	(*Destination)(nil),                 // 67: exonode.v1.Destination
-	(*Joiner)(nil),                      // 68: exonode.v1.Joiner
-	(*BlockingLoss)(nil),                // 69: exonode.v1.BlockingLoss
-	(*ForgottenToken)(nil),              // 70: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 71: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 72: exonode.v1.Progress
-	(*Member)(nil),                      // 73: exonode.v1.Member
-	(*StandbyLag)(nil),                  // 74: exonode.v1.StandbyLag
-	(*MembersRequest)(nil),              // 75: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 76: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 77: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 78: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 79: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 80: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 81: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 82: exonode.v1.TransferResponse
-	(*PromoteRequest)(nil),              // 83: exonode.v1.PromoteRequest
-	(*PromoteResponse)(nil),             // 84: exonode.v1.PromoteResponse
-	(*RotateLogKeyRequest)(nil),         // 85: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 86: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 87: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 88: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 89: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 90: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 91: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 92: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 93: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 94: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 95: exonode.v1.RetireKindResponse
-	nil,                                 // 96: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 97: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 98: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 99: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 100: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 101: google.protobuf.Duration
+	(*BackupSeries)(nil),                // 50: exonode.v1.BackupSeries
+	(*TimeJump)(nil),                    // 51: exonode.v1.TimeJump
+	(*UnreadableSource)(nil),            // 52: exonode.v1.UnreadableSource
+	(*WebhookFailure)(nil),              // 53: exonode.v1.WebhookFailure
+	(*StorageStatus)(nil),               // 54: exonode.v1.StorageStatus
+	(*NodeRefusal)(nil),                 // 55: exonode.v1.NodeRefusal
+	(*NodeBar)(nil),                     // 56: exonode.v1.NodeBar
+	(*ChainSplit)(nil),                  // 57: exonode.v1.ChainSplit
+	(*LogPosition)(nil),                 // 58: exonode.v1.LogPosition
+	(*NodeCopy)(nil),                    // 59: exonode.v1.NodeCopy
+	(*DiskUsage)(nil),                   // 60: exonode.v1.DiskUsage
+	(*Tier)(nil),                        // 61: exonode.v1.Tier
+	(*Growth)(nil),                      // 62: exonode.v1.Growth
+	(*ArchiveStatus)(nil),               // 63: exonode.v1.ArchiveStatus
+	(*RefillArchiveRequest)(nil),        // 64: exonode.v1.RefillArchiveRequest
+	(*RefillArchiveResponse)(nil),       // 65: exonode.v1.RefillArchiveResponse
+	(*ArchiveFault)(nil),                // 66: exonode.v1.ArchiveFault
+	(*ArchiveProblem)(nil),              // 67: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 68: exonode.v1.Destination
+	(*Joiner)(nil),                      // 69: exonode.v1.Joiner
+	(*BlockingLoss)(nil),                // 70: exonode.v1.BlockingLoss
+	(*ForgottenToken)(nil),              // 71: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 72: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 73: exonode.v1.Progress
+	(*Member)(nil),                      // 74: exonode.v1.Member
+	(*StandbyLag)(nil),                  // 75: exonode.v1.StandbyLag
+	(*MembersRequest)(nil),              // 76: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 77: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 78: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 79: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 80: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 81: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 82: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 83: exonode.v1.TransferResponse
+	(*PromoteRequest)(nil),              // 84: exonode.v1.PromoteRequest
+	(*PromoteResponse)(nil),             // 85: exonode.v1.PromoteResponse
+	(*RotateLogKeyRequest)(nil),         // 86: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 87: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 88: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 89: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 90: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 91: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 92: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 93: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 94: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 95: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 96: exonode.v1.RetireKindResponse
+	nil,                                 // 97: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 98: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 99: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 100: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 101: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 102: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	96,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	97,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -8421,7 +8571,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	100, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	101, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -8435,17 +8585,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	100, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	100, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	100, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	100, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	101, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	101, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	101, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	101, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	101, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	102, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -8453,125 +8603,128 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	72,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	100, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	73,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	71,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	101, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	70,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	51,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
-	67,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
-	53,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
-	52,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
-	50,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	97,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	68,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
-	69,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
+	73,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	101, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	74,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	72,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	102, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	71,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	52,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
+	68,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	54,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
+	53,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
+	51,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
+	98,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	69,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
+	70,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
 	49,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
 	48,  // 60: exonode.v1.StatusResponse.busiest_workspaces:type_name -> exonode.v1.WorkspaceLoad
 	47,  // 61: exonode.v1.StatusResponse.recoveries:type_name -> exonode.v1.OpenRecovery
 	44,  // 62: exonode.v1.StatusResponse.upkeep:type_name -> exonode.v1.Upkeep
-	45,  // 63: exonode.v1.Upkeep.running_out:type_name -> exonode.v1.RunningOut
-	46,  // 64: exonode.v1.Upkeep.undelivered:type_name -> exonode.v1.Undelivered
-	100, // 65: exonode.v1.RunningOut.expires:type_name -> google.protobuf.Timestamp
-	100, // 66: exonode.v1.Undelivered.first:type_name -> google.protobuf.Timestamp
-	100, // 67: exonode.v1.Undelivered.last:type_name -> google.protobuf.Timestamp
-	100, // 68: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
-	101, // 69: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
-	101, // 70: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
-	100, // 71: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	100, // 72: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	101, // 73: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	100, // 74: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	100, // 75: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	72,  // 76: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	100, // 77: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	100, // 78: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	100, // 79: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	101, // 80: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	59,  // 81: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	58,  // 82: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
-	54,  // 83: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
-	55,  // 84: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
-	100, // 85: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
-	56,  // 86: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
-	57,  // 87: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
-	60,  // 88: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	60,  // 89: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	60,  // 90: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	61,  // 91: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	62,  // 92: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	66,  // 93: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	65,  // 94: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
-	17,  // 95: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
-	65,  // 96: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
-	101, // 97: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	100, // 98: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	98,  // 99: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	99,  // 100: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 101: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	101, // 102: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	53,  // 103: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	101, // 104: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
-	74,  // 105: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
-	73,  // 106: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	53,  // 107: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	89,  // 108: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	89,  // 109: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 110: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 111: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 112: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 113: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 114: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 115: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 116: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 117: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 118: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 119: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 120: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 121: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 122: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 123: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	75,  // 124: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	77,  // 125: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	79,  // 126: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	81,  // 127: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	83,  // 128: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
-	85,  // 129: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	87,  // 130: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	63,  // 131: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	90,  // 132: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	92,  // 133: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	94,  // 134: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 135: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 136: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 137: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 138: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 139: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 140: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 141: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 142: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 143: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 144: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 145: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 146: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 147: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	76,  // 148: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	78,  // 149: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	80,  // 150: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	82,  // 151: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	84,  // 152: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
-	86,  // 153: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	88,  // 154: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	64,  // 155: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	91,  // 156: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	93,  // 157: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	95,  // 158: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	135, // [135:159] is the sub-list for method output_type
-	111, // [111:135] is the sub-list for method input_type
-	111, // [111:111] is the sub-list for extension type_name
-	111, // [111:111] is the sub-list for extension extendee
-	0,   // [0:111] is the sub-list for field type_name
+	101, // 63: exonode.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
+	45,  // 64: exonode.v1.Upkeep.running_out:type_name -> exonode.v1.RunningOut
+	46,  // 65: exonode.v1.Upkeep.undelivered:type_name -> exonode.v1.Undelivered
+	101, // 66: exonode.v1.RunningOut.expires:type_name -> google.protobuf.Timestamp
+	101, // 67: exonode.v1.Undelivered.first:type_name -> google.protobuf.Timestamp
+	101, // 68: exonode.v1.Undelivered.last:type_name -> google.protobuf.Timestamp
+	101, // 69: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
+	102, // 70: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
+	102, // 71: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
+	50,  // 72: exonode.v1.Backup.series:type_name -> exonode.v1.BackupSeries
+	101, // 73: exonode.v1.BackupSeries.due:type_name -> google.protobuf.Timestamp
+	101, // 74: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	101, // 75: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	102, // 76: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	101, // 77: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	101, // 78: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	73,  // 79: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	101, // 80: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	101, // 81: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	101, // 82: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	102, // 83: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	60,  // 84: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	59,  // 85: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
+	55,  // 86: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
+	56,  // 87: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
+	101, // 88: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
+	57,  // 89: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
+	58,  // 90: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
+	61,  // 91: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	61,  // 92: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	61,  // 93: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	62,  // 94: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	63,  // 95: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	67,  // 96: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	66,  // 97: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	17,  // 98: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
+	66,  // 99: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
+	102, // 100: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	101, // 101: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	99,  // 102: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	100, // 103: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 104: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	102, // 105: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	54,  // 106: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	102, // 107: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
+	75,  // 108: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
+	74,  // 109: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	54,  // 110: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	90,  // 111: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	90,  // 112: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 113: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 114: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 115: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 116: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 117: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 118: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 119: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 120: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 121: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 122: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 123: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 124: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 125: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 126: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	76,  // 127: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	78,  // 128: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	80,  // 129: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	82,  // 130: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	84,  // 131: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
+	86,  // 132: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	88,  // 133: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	64,  // 134: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	91,  // 135: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	93,  // 136: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	95,  // 137: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 138: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 139: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 140: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 141: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 142: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 143: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 144: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 145: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 146: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 147: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 148: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 149: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 150: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	77,  // 151: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	79,  // 152: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	81,  // 153: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	83,  // 154: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	85,  // 155: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
+	87,  // 156: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	89,  // 157: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	65,  // 158: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	92,  // 159: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	94,  // 160: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	96,  // 161: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	138, // [138:162] is the sub-list for method output_type
+	114, // [114:138] is the sub-list for method input_type
+	114, // [114:114] is the sub-list for extension type_name
+	114, // [114:114] is the sub-list for extension extendee
+	0,   // [0:114] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -8594,7 +8747,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   95,
+			NumMessages:   96,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -79,3 +79,11 @@ func ephemeral(root fs.FS, fd uintptr) string {
 func EphemeralProblem(place string) string {
 	return "the data directory is " + place + ", so its ledger can be lost with a restart or with the container"
 }
+
+// EphemeralBackupRemedy is the remedy for a backup that is Ephemeral.
+const EphemeralBackupRemedy = "write backups to a disk, a share or a bucket; in a container, mount a persistent volume there"
+
+// EphemeralBackupProblem is EphemeralProblem for a backup.
+func EphemeralBackupProblem(place string) string {
+	return "the backup is " + place + ", so it can be lost with a restart or with the container"
+}

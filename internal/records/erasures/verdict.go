@@ -4,6 +4,8 @@ package erasures
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -16,12 +18,26 @@ type Copies struct {
 	Gone []time.Time
 	// Outside has the kinds of copy that the cluster can't delete.
 	Outside []Remainder
-	// BackupsKeep is how long backups keep a deleted payload, or 0 if that is unknown.
-	BackupsKeep time.Duration
+	Backups Backups
 }
 
-// backupMargin is the time that a following backup may need to read a newer series back, before it deletes the older one.
-const backupMargin = 24 * time.Hour
+// Backups says when the reported backups will have lost the payloads. The zero value means that nobody knows.
+type Backups struct {
+	// Until is zero unless every backup with the payloads is expected to go by then.
+	Until time.Time
+	// Obstacle says what someone must do instead.
+	Obstacle BackupObstacle
+}
+
+// BackupObstacle is a sentence for the erased person too, so it names no machine.
+type BackupObstacle string
+
+// The reasons why backups have no date.
+const (
+	BackupsByHand      BackupObstacle = "An operator must delete them by hand."
+	BackupsNeedRepair  BackupObstacle = "An operator must first solve the backup's problem, which the ledger's status describes."
+	BackupsNeedUpgrade BackupObstacle = "An operator must check them, or upgrade the nodes and the program that writes them."
+)
 
 const dateFormat = "2 January 2006"
 
@@ -50,17 +66,14 @@ func judgeCopies(e *api.Erasure, copies Copies) {
 	for _, r := range copies.Outside {
 		e.Remainders = append(e.Remainders, api.ErasureRemainder{Code: string(r), Text: texts[r]})
 	}
-	var deleted time.Time
-	unconfirmed := 0
-	for _, gone := range copies.Gone {
-		if gone.IsZero() {
-			unconfirmed++
+	deleted, confirmed := Deleted(copies.Gone)
+	if !confirmed {
+		unconfirmed := 0
+		for _, gone := range copies.Gone {
+			if gone.IsZero() {
+				unconfirmed++
+			}
 		}
-		if gone.After(deleted) {
-			deleted = gone
-		}
-	}
-	if unconfirmed > 0 || len(copies.Gone) == 0 {
 		where := "The servers"
 		if unconfirmed > 0 {
 			where = fmt.Sprintf("%d of %s", unconfirmed, plural.Of(len(copies.Gone), "server"))
@@ -70,12 +83,25 @@ func judgeCopies(e *api.Erasure, copies Copies) {
 	}
 	v := finished(e)
 	v.Deleted = deleted.UTC()
-	v.Backups = "Backups from before the erasure may still have the content. The ledger doesn't know until when."
-	if copies.BackupsKeep > 0 {
-		v.BackupsUntil = v.Deleted.Add(copies.BackupsKeep + backupMargin)
-		v.Backups = "The due date for deleting the last known backup with the content is " + v.BackupsUntil.Format(dateFormat) + "."
-	}
+	v.BackupsUntil = copies.Backups.Until.UTC()
+	v.Backups = copies.Backups.text()
 	e.Verdict = v
+}
+
+// Deleted returns when the last member had deleted the payloads, if all have. gone is as in Copies.
+func Deleted(gone []time.Time) (last time.Time, confirmed bool) {
+	if len(gone) == 0 || slices.ContainsFunc(gone, time.Time.IsZero) {
+		return time.Time{}, false
+	}
+	return slices.MaxFunc(gone, time.Time.Compare), true
+}
+
+func (b Backups) text() string {
+	if !b.Until.IsZero() {
+		return "The due date for deleting the last known backup with the content is " + b.Until.UTC().Format(dateFormat) + "."
+	}
+	const unknown = "Backups from before the erasure may still have the content. The ledger doesn't know until when. "
+	return strings.TrimSpace(unknown + string(b.Obstacle))
 }
 
 func pending(summary string) *api.ErasureVerdict {

@@ -2,16 +2,15 @@ package backedup
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"maps"
 	"path/filepath"
-	"slices"
+	"reflect"
 	"testing"
 	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/records/backupreports"
 	"github.com/exonode/exonode/node/shared"
 )
 
@@ -30,14 +29,14 @@ func clockAt(second int64) func() time.Time {
 
 func note(t *testing.T, tracker *Tracker, r api.BackupReport) {
 	t.Helper()
-	if err := tracker.Note(t.Context(), r); err != nil {
+	if _, err := tracker.Note(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func wantStatus(t *testing.T, got []nodeapi.Backup, want ...nodeapi.Backup) {
 	t.Helper()
-	if !slices.Equal(got, want) {
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("the status is %+v, want %+v", got, want)
 	}
 }
@@ -52,7 +51,7 @@ func TestStatusAfterRestart(t *testing.T) {
 	wantStatus(t, tracker.Status(0),
 		nodeapi.Backup{Location: "/a", Entries: 9, Age: time.Minute, Every: time.Second, Problem: "locked"},
 		nodeapi.Backup{Entries: 7, Age: 2 * time.Minute})
-	if got := tracker.Last().Unix(); got != 100 {
+	if got := tracker.Get().Last().Unix(); got != 100 {
 		t.Errorf("the last report arrived at %d, want 100", got)
 	}
 }
@@ -67,7 +66,7 @@ func TestAnotherEpoch(t *testing.T) {
 func TestUnfollow(t *testing.T) {
 	tracker := Open(config(t), clockAt(100))
 	ended := api.BackupReport{Location: "/a", Ended: true}
-	if err := tracker.Note(t.Context(), ended); api.CodeOf(err) != api.NotFound {
+	if _, err := tracker.Note(t.Context(), ended); api.CodeOf(err) != api.NotFound {
 		t.Errorf("an unknown location gives %v, want %v", err, api.NotFound)
 	}
 
@@ -91,41 +90,17 @@ func TestLaterReportWinsDespiteSlowClock(t *testing.T) {
 	wantStatus(t, peer.Status(0), nodeapi.Backup{Entries: 9, Age: time.Minute})
 }
 
-func TestMergeForgetsOldestLocation(t *testing.T) {
-	oldest := Record{"/old": {BackupReport: api.BackupReport{Location: "/old"}, Serial: 1}}
-	full := Record{}
-	for i := range uint64(maxLocations) {
-		location := fmt.Sprint("/", i)
-		full[location] = report{BackupReport: api.BackupReport{Location: location}, Serial: 2 + i}
-	}
-	for _, got := range []Record{merge(oldest, full), merge(full, oldest)} {
-		if !maps.Equal(got, full) {
-			t.Errorf("the locations are %q, want all but /old", slices.Sorted(maps.Keys(got)))
-		}
-	}
-}
+func TestPromiseSurvivesRestart(t *testing.T) {
+	cfg := config(t)
+	series := []api.BackupSeries{{ID: "a", Due: time.Unix(3600, 0)}}
+	report := api.BackupReport{Location: "/a", EverySeconds: 60, KeepSeconds: 3600, Findings: &api.BackupFindings{Series: series, Tip: "a/1"}}
+	tracker := Open(cfg, clockAt(100))
+	note(t, tracker, report)
+	until := tracker.Promise(backupreports.Erasure{Deleted: time.Unix(100, 0)}).Until
+	note(t, tracker, report)
 
-func TestPeriod(t *testing.T) {
-	deleting := api.BackupReport{Location: "/a", EverySeconds: 60, KeepSeconds: 3600}
-	for name, c := range map[string]struct {
-		other          api.BackupReport
-		committed, now int64
-		want           time.Duration
-	}{
-		"the longest counts":       {api.BackupReport{Location: "/b", KeepSeconds: 7200}, 50, 100, 2 * time.Hour},
-		"one never deletes":        {api.BackupReport{Location: "/b"}, 50, 100, 0},
-		"one fails to delete":      {api.BackupReport{Location: "/b", KeepSeconds: 60, Problem: "locked"}, 50, 100, 0},
-		"a single backup has it":   {api.BackupReport{}, 50, 100, 0},
-		"a single backup is older": {api.BackupReport{}, 150, 200, time.Hour},
-		"it was ended":             {api.BackupReport{Location: "/a", Ended: true}, 50, 100, 0},
-		"it has stopped":           {deleting, 50, 10_000, 0},
-	} {
-		tracker := Open(config(t), clockAt(100))
-		note(t, tracker, deleting)
-		note(t, tracker, c.other)
-		tracker.now = clockAt(c.now)
-		if got := tracker.Period(time.Unix(c.committed, 0)); got != c.want {
-			t.Errorf("%s: got %v, want %v", name, got, c.want)
-		}
+	tracker = Open(cfg, clockAt(until.Unix()+1))
+	if got := tracker.Status(0); until.IsZero() || !got[0].Series[0].Overdue {
+		t.Errorf("after the date %v, the status is %+v", until, got)
 	}
 }

@@ -34,7 +34,7 @@ export function drawFrame() {
 			],
 	);
 	const final = status?.checkpoint;
-	const backup = status?.backups?.[0];
+	const backup = status?.backups?.find((b) => !b.damage);
 	const connected = session.late
 		? `${node} doesn't answer`
 		: session.leaderless

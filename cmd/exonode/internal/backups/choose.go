@@ -14,6 +14,8 @@ import (
 // ErrChoice means that no series is clearly the one to restore. Name one.
 var ErrChoice = errors.New("can't choose a series")
 
+var errHistories = fmt.Errorf("%w: they have different histories, as after a restore or a recovery", ErrChoice)
+
 // exactTime writes a time so that --until reads the same one.
 func exactTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
@@ -61,22 +63,36 @@ func Choose(ctx context.Context, store bucket.Store, all []Series, until time.Ti
 	if !s.last.Final {
 		warnings = append(warnings, s.explainUnsigned(ctx, store))
 	}
-	_, uploaded, err := s.present(ctx, store, "data")
-	if err == nil && s.parts == all[at].parts && uploaded > s.parts {
+	if s.parts == all[at].parts && s.unindexed {
 		warnings = append(warnings, fmt.Sprintf("%s is missing, so later entries are left out; the writer may not have finished that part", s.indexName(s.parts)))
 	}
-	return s, warnings, err
+	return s, warnings, nil
 }
 
-// prepare looks for lost indexes, and applies until. If the end is damaged, s.damage then says how to read the rest.
-func (s *Series) prepare(ctx context.Context, store bucket.Store, until time.Time) error {
-	if s.damage == nil {
-		err := s.checkEnd(ctx, store)
-		if err != nil && !isDamage(err) {
-			return err
-		}
-		s.damage = err
+// ChooseToVerify is like Choose. But if one ledger has several histories, as after a restore, it takes the newest series'.
+func ChooseToVerify(ctx context.Context, store bucket.Store, all []Series, until time.Time) (*Series, []string, error) {
+	s, warnings, err := Choose(ctx, store, all, until)
+	if !errors.Is(err, errHistories) {
+		return s, warnings, err
 	}
+	var newest Series
+	for _, s := range all {
+		if s.parts > 0 {
+			newest = s
+		}
+	}
+	otherLedger := func(s Series) bool { return s.otherLedger(newest.Chain, newest.First) }
+	if slices.ContainsFunc(all, otherLedger) {
+		return nil, nil, fmt.Errorf("%w: they have different ledgers, as after a start with empty disks", ErrChoice)
+	}
+	otherEpoch := func(s Series) bool { return s.damage == nil && !s.sameEpoch(&newest) }
+	s, warnings, err = Choose(ctx, store, slices.DeleteFunc(slices.Clone(all), otherEpoch), until)
+	const warning = "other series have another history, as after a restore or a recovery; they aren't verified, and `exonode restore` will ask you to name one"
+	return s, append(warnings, warning), err
+}
+
+// prepare applies until. If the end is damaged, s.damage then says how to read the rest.
+func (s *Series) prepare(ctx context.Context, store bucket.Store, until time.Time) error {
 	if !until.IsZero() {
 		return s.cutAt(ctx, store, until)
 	}
@@ -104,8 +120,8 @@ func longest(all []Series) (int, error) {
 			best = i
 		}
 	}
-	for _, s := range all {
-		if s.damage != nil && (best < 0 || s.ID > all[best].ID) { // it may have newer entries
+	for _, s := range all[best+1:] {
+		if s.damage != nil { // it may have newer entries
 			return 0, s.damage
 		}
 	}
@@ -116,7 +132,7 @@ func longest(all []Series) (int, error) {
 		noEnd := s.parts == 0 || s.last.File == ""
 		included := noEnd || s.sameEpoch(&all[best]) || slices.Contains(all[best].Includes, s.last.End)
 		if !included {
-			return 0, fmt.Errorf("%w: they have different histories, as after a restore or a recovery", ErrChoice)
+			return 0, errHistories
 		}
 	}
 	return best, nil

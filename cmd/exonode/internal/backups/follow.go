@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/helpers/wait"
 )
@@ -22,28 +21,42 @@ type Follower struct {
 	Keys  Keys
 	// Every is the interval between parts. Keep is the period after which a series is deleted, or 0 for never.
 	Every, Keep time.Duration
-	// Open returns the chain as it is now.
-	Open func(context.Context) (*Source, error)
+	// Open returns the chain as it is now. held has the epochs of the store's series, oldest first.
+	Open func(ctx context.Context, held []uint64) (*Source, error)
 	// Say gets progress, and Warn gets each new problem. The follower goes on after all of them.
 	Say  func(format string, args ...any)
 	Warn func(what string, err error)
-	// Now is the clock by which series are dated, renewed and deleted. nil means time.Now.
+	// Now is this host's clock, which must agree before a series is deleted. nil means time.Now.
 	Now func() time.Time
 
-	// changed wakes the upkeep when the current series is another.
-	changed chan struct{}
-	// refusal is why the last deletion failed, and nextDeletion is when to try again. Only the upkeep uses them.
-	refusal      error
-	nextDeletion time.Time
+	// Each round that succeeds wakes the upkeep. The upkeep starts a round early if it has news.
+	wakeUpkeep, wakeRound chan struct{}
 
-	mu sync.Mutex // guards the fields below, and is held while a part is added
-	// current is the series that gets new parts. It is nil if the store must be read again.
-	current *Series
-	// damaged has the IDs of the series that get no more parts.
-	damaged []string
-	// overdue says why a series is kept beyond its period, or is "".
-	overdue string
+	mu     sync.Mutex // guards the fields below, and is held during a round
+	survey survey
+	// chain and nodeClock are those of the last source.
+	chain     chain.ID
+	nodeClock func() time.Time
+	// current is the ID of the series that got the last part. unfinished is that of a newer one that this process has begun.
+	current, unfinished string
+	// damaged says why a series gets no more parts, by ID.
+	damaged map[string]error
+	// working is set if the last round has succeeded. upToDate is when the last such round began.
+	working  bool
+	upToDate time.Time
+	// reportedTip and warnings are from the last report.
+	reportedTip string
+	warnings    []string
+	chores
 }
+
+const (
+	firstRetry = time.Second
+	// longestRetry is the longest pause after an upload that the store keeps, but that can't be read.
+	longestRetry = time.Hour
+	// lastRoundWithin is less than the ten seconds that Docker waits before it kills a process.
+	lastRoundWithin = 8 * time.Second
+)
 
 func (f *Follower) now() time.Time {
 	if f.Now == nil {
@@ -52,52 +65,97 @@ func (f *Follower) now() time.Time {
 	return f.Now()
 }
 
-// Run follows the chain until ctx ends. It retries after every error but ErrPlaintext.
+// Run follows the chain until ctx ends, and then adds a last part. It retries after every error but ErrPlaintext.
 func (f *Follower) Run(ctx context.Context) error {
-	f.changed = make(chan struct{}, 1)
-	defer wait.Spawn(ctx, f.runUpkeep)()
-	const firstRetry = time.Second
+	f.wakeUpkeep = make(chan struct{}, 1)
+	f.wakeRound = make(chan struct{}, 1)
+	f.damaged = make(map[string]error)
+	f.kept = make(map[string]string)
+	stopUpkeep := wait.Spawn(ctx, f.runUpkeep)
+	err := f.runRounds(ctx)
+	stopUpkeep()
+	if err == nil {
+		f.finish(ctx)
+	}
+	return err
+}
+
+func (f *Follower) runRounds(ctx context.Context) error {
 	retry := firstRetry
 	problem := ""
 	announced := ""
-	for {
+	for ctx.Err() == nil {
 		began := time.Now()
 		s, err := f.round(ctx)
-		if errors.Is(err, ErrPlaintext) {
+		switch {
+		case errors.Is(err, ErrPlaintext):
 			return err
-		}
-		select {
-		case <-ctx.Done():
+		case ctx.Err() != nil:
 			return nil
-		default:
-		}
-		if err == nil {
+		case err == nil:
 			if problem != "" || s.ID != announced {
-				f.Say("the backup is up to date in series %v", s)
+				f.Say("the backup is up to date in series %v", &s)
 			}
 			announced = s.ID
 			problem = ""
 			retry = firstRetry
-			wait.For(ctx, f.Every-time.Since(began))
+			f.pause(ctx, f.Every-time.Since(began))
 			continue
-		}
-		if err.Error() != problem {
+		case err.Error() != problem:
 			f.Warn("the backup will try again", err)
 		}
 		problem = err.Error()
+		if !errors.Is(err, errReadBack) {
+			retry = min(retry, f.Every)
+		}
 		wait.For(ctx, retry)
-		retry = min(2*retry, f.Every)
+		retry = min(2*retry, max(longestRetry, f.Every))
+	}
+	return nil
+}
+
+// pause waits for the next round.
+func (f *Follower) pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-f.wakeRound:
+	case <-time.After(d):
 	}
 }
 
-// round brings the backup up to date.
-func (f *Follower) round(ctx context.Context) (_ *Series, err error) {
+// finish adds the entries of the last interval, or says that they are missing. Nothing else runs any more.
+func (f *Follower) finish(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastRoundWithin)
+	defer cancel()
+	began := time.Now()
+	s, err := f.round(ctx)
+	switch {
+	case err == nil:
+		f.Say("stopped after a last round, with series %v", &s)
+	case !f.upToDate.Before(began):
+		f.Warn("stopped after a last round", err)
+	case f.upToDate.IsZero():
+		f.Warn("stopped before the backup was up to date, so it may lack any entry", err)
+	default:
+		f.Warn("stopped without a last part, so the backup may lack the entries since "+f.upToDate.UTC().Format(time.RFC3339), err)
+	}
+}
+
+// round brings the backup up to date, and returns its series.
+func (f *Follower) round(ctx context.Context) (_ Series, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	began := time.Now()
-	src, err := f.Open(ctx)
+	f.working = false
+	if err := f.look(ctx); err != nil {
+		return Series{}, err
+	}
+	if err := f.checkStaysEncrypted(); err != nil {
+		return Series{}, err
+	}
+	src, err := f.Open(ctx, f.survey.epochs())
 	if err != nil {
-		return nil, err
+		return Series{}, err
 	}
 	defer src.Close()
 	defer func() {
@@ -105,87 +163,24 @@ func (f *Follower) round(ctx context.Context) (_ *Series, err error) {
 			src.Avoid()
 		}
 	}()
-	s := f.current
-	f.current = nil // after a failure, only the store knows how far the series has come
-	resumes := s == nil || !f.mayExtend(s, src)
-	if resumes {
-		if s, err = f.find(ctx, src); err != nil {
-			return nil, err
-		}
-	}
-	if err := s.extend(ctx, f.Store, f.Keys, src, f.now); err != nil {
-		return nil, f.noteDamage(s, err)
-	}
-	f.current = s
-	if resumes {
-		wait.Wake(f.changed, struct{}{})
+	f.chain = src.Chain
+	f.nodeClock = src.Clock
+	s, err := f.advance(ctx, src)
+	if err != nil {
+		f.survey.taken = time.Time{} // only the store knows how far the series has come
+		return Series{}, err
 	}
 	if src.NotFinal != nil {
-		return nil, fmt.Errorf("without a final checkpoint, it may lack the newest entries: %w", src.NotFinal)
+		return Series{}, fmt.Errorf("without a final checkpoint, it may lack the newest entries: %w", src.NotFinal)
 	}
-	err = src.Report(ctx, api.BackupReport{
-		Epoch:        s.Epoch,
-		Entries:      s.last.End.Size,
-		AgeSeconds:   time.Since(began).Seconds(),
-		EverySeconds: f.Every.Seconds(),
-		KeepSeconds:  f.Keep.Seconds(),
-		Problem:      f.overdue,
-	})
-	if err != nil {
-		return nil, fmt.Errorf("the part is written, but the cluster's status won't show it: %w", err)
+	f.upToDate = began
+	if f.survey.terms == nil {
+		f.survey.terms = f.readTerms(ctx, src, s)
 	}
-	return s, nil
-}
-
-// intact reports whether no damage of a series is known. It needs f.mu.
-func (f *Follower) intact(s *Series) bool {
-	return s.damage == nil && !slices.Contains(f.damaged, s.ID)
-}
-
-// mayExtend needs f.mu.
-func (f *Follower) mayExtend(s *Series, src *Source) bool {
-	return f.intact(s) && s.Chain == src.Chain && s.Epoch == src.Epoch && slices.Equal(s.Keys, f.Keys.fingerprints)
-}
-
-// find returns the series to continue, or begins one. It needs f.mu.
-func (f *Follower) find(ctx context.Context, src *Source) (*Series, error) {
-	all, err := List(ctx, f.Store)
-	if err != nil {
-		return nil, err
+	f.working = true
+	wait.Wake(f.wakeUpkeep, struct{}{})
+	if err := f.report(ctx, src, s); err != nil {
+		return Series{}, fmt.Errorf("the part is written, but the cluster's status won't show it: %w", err)
 	}
-	if len(all) > 0 && len(f.Keys.recipients) == 0 {
-		if newest := all[len(all)-1]; len(newest.Keys) > 0 {
-			return nil, fmt.Errorf("series %s is encrypted, but %w", newest.ID, ErrPlaintext)
-		}
-	}
-	for _, s := range slices.Backward(all) {
-		if s.parts == 0 || s.Epoch != src.Epoch {
-			continue
-		}
-		if f.mayExtend(&s, src) {
-			return &s, nil
-		}
-		break // an older series may be partly deleted
-	}
-	return f.empty(ctx, src, all)
-}
-
-// empty returns a series without parts. It takes that of a failed attempt, so that those don't pile up. It needs f.mu.
-func (f *Follower) empty(ctx context.Context, src *Source, all []Series) (*Series, error) {
-	if len(all) > 0 {
-		if newest := &all[len(all)-1]; newest.parts == 0 && f.mayExtend(newest, src) {
-			return newest, nil
-		}
-	}
-	s, err := begin(ctx, f.Store, f.Keys, src, all, f.now())
-	return &s, err
-}
-
-// noteDamage ends a series if an error shows that it is damaged, and returns the error. It needs f.mu.
-func (f *Follower) noteDamage(s *Series, err error) error {
-	if !isDamage(err) {
-		return err
-	}
-	f.damaged = append(f.damaged, s.ID)
-	return fmt.Errorf("a new series replaces %s: %w", s.ID, err)
+	return *s, nil
 }

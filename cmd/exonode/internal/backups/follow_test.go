@@ -21,8 +21,8 @@ func TestFollowsAndResumes(t *testing.T) {
 		if all := w.list(); len(all) != 1 || all[0].parts != 3 {
 			w.Errorf("want one series of three parts, got %+v", all)
 		}
-		if len(w.reports) != 9 || w.reports[8].Entries != 3 {
-			w.Errorf("want a report for each round, also for idle ones: %+v", w.reports)
+		if len(w.reports) != 11 || w.reports[10].Entries != 3 {
+			w.Errorf("want a report for each round, also for idle and last ones: %+v", w.reports)
 		}
 	})
 }
@@ -147,7 +147,7 @@ func TestLateRenewalLeavesTimeToUndo(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.start()
 		first := w.list()[0].ID
-		w.store.set(func(operation string) error { return map[string]error{"put": errors.New("full")}[operation] })
+		w.store.refuse("put", "full")
 		w.pass(2 * keep)
 		w.store.set(nil)
 		w.start()
@@ -164,9 +164,7 @@ func TestEvidenceStays(t *testing.T) {
 		"cluster has lost":      func(w *world) { w.lastLoss = 2 },
 		"other keys":            func(w *world) { w.newKey() },
 		"its end is unknown":    func(w *world) { w.must(flipByte(w.files("*/index/*/*2.json")[0])) },
-		"locked": func(w *world) {
-			w.store.set(func(operation string) error { return map[string]error{"destroy": errors.New("locked")}[operation] })
-		},
+		"locked":                func(w *world) { w.store.refuse("destroy", "locked") },
 	} {
 		inWorld(t, func(w *world) {
 			w.start()
@@ -196,7 +194,7 @@ func TestFaultySuccessorDeletesNothing(t *testing.T) {
 				all := w.list()
 				w.must(harm(w.files(strings.Replace(file, "ID", all[1].ID, 1))[0]))
 				w.pass(keep/2 - 3*time.Minute)
-				w.warned("a new series replaces " + all[1].ID)
+				w.warned("a new series will begin: series " + all[1].ID)
 				w.add("c", "d")
 				w.start() // it forgets the damage
 				if !w.has(all[0].ID) {
@@ -271,12 +269,12 @@ func TestRefusedDeletionBacksOff(t *testing.T) {
 		})
 		w.start()
 		first := w.list()[0].ID
-		w.pass(keep + keep/4 - time.Minute)
+		w.pass(2 * keep)
 		w.store.set(nil)
-		if attempts != 1 || !strings.Contains(w.problem(), "locked") {
+		if attempts > 10 || !strings.Contains(w.problem(), "locked") {
 			w.Errorf("got %d attempts, and the problem %q", attempts, w.problem())
 		}
-		w.pass(2 * time.Minute)
+		w.pass(keep / 4)
 		if w.has(first) || w.problem() != "" {
 			w.Errorf("got the series %v, and the problem %q", w.list(), w.problem())
 		}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"hash"
 	"io"
-	"io/fs"
 	"iter"
 	"sync"
 
@@ -37,11 +36,8 @@ func (d *digester) Read(p []byte) (int, error) {
 // read passes a part's stored bytes to use, and then compares their digest. Damage explains any error of use, so it comes first.
 func (part *index) read(ctx context.Context, store bucket.Store, use func(io.Reader) error) error {
 	r, err := store.Read(ctx, part.File)
-	if errors.Is(err, fs.ErrNotExist) {
-		return missing(part.File)
-	}
 	if err != nil {
-		return err
+		return blame(part.File, err)
 	}
 	defer r.Close()
 	stored := &digester{r: io.LimitReader(r, part.Bytes+1), hash: sha256.New()}
@@ -50,7 +46,7 @@ func (part *index) read(ctx context.Context, store bucket.Store, use func(io.Rea
 		return err
 	}
 	if _, err := io.Copy(io.Discard, stored); err != nil {
-		return err
+		return blame(part.File, err)
 	}
 	if hex.EncodeToString(stored.hash.Sum(nil)) != part.SHA256 {
 		return fmt.Errorf("%w: %s doesn't match the digest in its index", backup.ErrDamaged, part.File)
@@ -137,14 +133,6 @@ func (s *Series) each(ctx context.Context, store bucket.Store, use func(io.Reade
 		intact = part.index
 	}
 	return nil
-}
-
-// checkDigests reads the whole series back. It needs no key.
-func (s *Series) checkDigests(ctx context.Context, store bucket.Store) error {
-	if err := readRecord(ctx, store, s.headerName(), new(header)); err != nil {
-		return err
-	}
-	return s.each(ctx, store, func(io.Reader) error { return nil })
 }
 
 // File returns all parts in a row, decrypted and decompressed. Its memory doesn't grow with their number.

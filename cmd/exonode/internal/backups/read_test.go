@@ -159,8 +159,8 @@ func fill(t testing.TB, parts uint64) (*Series, bucket.Store) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	src, _ := (&world{entries: []string{"a"}}).open(t.Context())
-	s, err := begin(t.Context(), store, Keys{}, src, nil, time.Now())
+	src, _ := (&world{entries: []string{"a"}}).open(t.Context(), nil)
+	s, err := begin(t.Context(), store, Keys{}, src, nil, nil, time.Now())
 	err = errors.Join(err, s.extend(t.Context(), store, Keys{}, src, time.Now))
 	record, readErr := os.ReadFile(filepath.Join(store.String(), s.indexName(0)))
 	for ; s.parts < parts && err == nil; s.parts++ {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 
 	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/internal/bucket"
@@ -35,16 +34,13 @@ func createRecord(ctx context.Context, store bucket.Store, name string, v any) e
 
 func readRecord(ctx context.Context, store bucket.Store, name string, v any) error {
 	r, err := store.Read(ctx, name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return missing(name)
-	}
 	if err != nil {
-		return err
+		return blame(name, err)
 	}
 	defer r.Close()
 	text, err := io.ReadAll(io.LimitReader(r, maxRecord))
 	if err != nil {
-		return err
+		return blame(name, err)
 	}
 	if err := decodeRecord(text, v); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
@@ -59,7 +55,7 @@ func decodeRecord(text []byte, v any) error {
 	}
 	object, known := bytes.CutPrefix(text[:end], []byte(recordFormat))
 	if !known {
-		return errors.New("a newer version of exonode has written it")
+		return unreadable{errors.New("a newer version of exonode has written it")}
 	}
 	return json.Unmarshal(object, v)
 }

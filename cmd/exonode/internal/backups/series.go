@@ -4,19 +4,12 @@ package backups
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"regexp"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/backup"
-	"github.com/exonode/exonode/internal/bucket"
 )
 
 // Point identifies the first entries of a chain.
@@ -36,6 +29,17 @@ type header struct {
 	Keys []string `json:"keys,omitempty"`
 	// Includes has the ends of the other epochs' series that Base continues.
 	Includes []Point `json:"includes,omitempty"`
+	// First is nil in a series of 0.4.0.
+	First *FirstEntry `json:"first,omitempty"`
+	// After has the IDs of the earlier series whose dates may be later. Damaged has those that were known to be damaged.
+	After   []string `json:"after,omitempty"`
+	Damaged []string `json:"damaged,omitempty"`
+}
+
+// FirstEntry identifies a ledger. A restore and a recovery keep it, but a cluster that begins with empty disks has another.
+type FirstEntry struct {
+	Hash  chain.Hash `json:"hash"`
+	Epoch uint64     `json:"epoch"`
 }
 
 // Contents describes a series, or only one part, up to that part's end.
@@ -58,6 +62,8 @@ type index struct {
 	Written time.Time `json:"written"`
 	// Since is when the first part was begun. After failed attempts, that is later than the header says.
 	Since time.Time `json:"since"`
+	// Total is the size of all parts so far. It leaves out those that 0.4.0 has added to the first.
+	Total int64 `json:"total,omitempty"`
 }
 
 // Series is a full backup and the parts that continue it, as they were at some time.
@@ -67,7 +73,9 @@ type Series struct {
 	// parts is the number of parts, and last the newest one's index.
 	parts uint64
 	last  index
-	// damage is set if the header or that index is unreadable. Choose also sets it if the last indexes are lost.
+	// unindexed is set if a later part has no index, and encrypted if the header or a part's name shows that.
+	unindexed, encrypted bool
+	// damage is set if the series' end is unknown: the header or the last indexes are lost or unreadable.
 	damage error
 }
 
@@ -85,11 +93,14 @@ func IsID(name string) bool { return idForm.MatchString(name) }
 // idTime is the layout of the time in an ID.
 const idTime = "20060102T150405Z"
 
-// since returns when the first part was begun. Without an index, it returns the time in the ID.
-func (s *Series) since() time.Time {
-	named, _ := time.Parse(idTime, s.ID[:len(idTime)]) // an impossible date counts as long ago
-	return cmp.Or(s.last.Since, named)
+// named returns the time in the ID.
+func (s *Series) named() time.Time {
+	at, _ := time.Parse(idTime, s.ID[:len(idTime)]) // an impossible date counts as long ago
+	return at
 }
+
+// since returns when the first part was begun. Without an index, it returns the time in the ID.
+func (s *Series) since() time.Time { return cmp.Or(s.last.Since, s.named()) }
 
 func (s *Series) headerName() string { return headerPrefix + s.ID + headerSuffix }
 
@@ -122,144 +133,17 @@ func (s *Series) sameEpoch(other *Series) bool {
 	return s.Chain == other.Chain && s.Epoch == other.Epoch
 }
 
-// Exist reports whether a store shows a series. It ignores errors, since a backup of another form may need no listing.
-func Exist(ctx context.Context, store bucket.Store) bool {
-	ids, _ := findIDs(ctx, store)
-	return len(ids) > 0
+// otherLedger reports whether a series is known to have another ledger than the one with a first entry.
+func (s *Series) otherLedger(id chain.ID, first *FirstEntry) bool {
+	switch {
+	case s.Began.IsZero(): // the header is unreadable
+		return false
+	case s.Chain != id:
+		return true
+	case first == nil:
+		return false
+	case s.First != nil:
+		return *s.First != *first
+	}
+	return s.Epoch < first.Epoch
 }
-
-// findIDs also finds a series that has lost its header. A restore must not pass over that in silence.
-func findIDs(ctx context.Context, store bucket.Store) (ids []string, _ error) {
-	for object, err := range store.List(ctx, headerPrefix, "") {
-		if err != nil {
-			return nil, err
-		}
-		id, isHeader := strings.CutSuffix(strings.TrimPrefix(object.Name, headerPrefix), headerSuffix)
-		if isHeader && IsID(id) {
-			ids = append(ids, id)
-		}
-	}
-	folders, err := store.Folders(ctx)
-	for _, id := range folders {
-		if !IsID(id) || slices.Contains(ids, id) {
-			continue
-		}
-		_, uploaded, err := (&Series{ID: id}).present(ctx, store, "data")
-		if err != nil {
-			return ids, err
-		}
-		if uploaded > 0 {
-			ids = append(ids, id)
-		}
-	}
-	return ids, err
-}
-
-// List returns a store's series, oldest first. Those without a readable header come before all others.
-func List(ctx context.Context, store bucket.Store) ([]Series, error) {
-	ids, err := findIDs(ctx, store)
-	if err != nil {
-		return nil, err
-	}
-	all := make([]Series, len(ids))
-	for i, id := range ids {
-		all[i].ID = id
-		if err := all[i].load(ctx, store); isDamage(err) {
-			all[i].damage = err
-		} else if err != nil {
-			return nil, err
-		}
-	}
-	slices.SortStableFunc(all, func(a, b Series) int { return a.Began.Compare(b.Began) })
-	return all, nil
-}
-
-// isDamage reports whether an error is a fault of a series, and not of the store.
-func isDamage(err error) bool {
-	return errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrSeries)
-}
-
-func (s *Series) load(ctx context.Context, store bucket.Store) (err error) {
-	if err := readRecord(ctx, store, s.headerName(), &s.header); err != nil {
-		return err
-	}
-	s.parts, err = s.count(ctx, store)
-	if err != nil || s.parts == 0 {
-		return err
-	}
-	return readRecord(ctx, store, s.indexName(s.parts-1), &s.last)
-}
-
-// count returns the number of parts. It needs the same number of requests for a series of any age.
-func (s *Series) count(ctx context.Context, store bucket.Store) (parts uint64, _ error) {
-	for step := uint64(1 << 24); step >= bucket.PageSize/2; step /= 2 {
-		_, err := store.Stat(ctx, s.indexName(parts+step-1))
-		if err == nil {
-			parts += step
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			return 0, err
-		}
-	}
-	// A listing finds the rest. It also leads past a missing index, which the bisection takes for the end.
-	after := ""
-	if parts > 0 {
-		after = s.indexName(parts - 1)
-	}
-	for object, err := range store.List(ctx, s.ID+"/index/", after) {
-		if err != nil {
-			return 0, err
-		}
-		if number, ok := numberOf(object.Name); ok {
-			parts = max(parts, number+1)
-		}
-	}
-	return parts, nil
-}
-
-// present counts the numbers from 0 on for which the store lists a file of a kind, up to the first gap. end follows the highest.
-func (s *Series) present(ctx context.Context, store bucket.Store, kind string) (count, end uint64, _ error) {
-	for object, err := range store.List(ctx, s.ID+"/"+kind+"/", "") {
-		if err != nil {
-			return 0, 0, err
-		}
-		number, ok := numberOf(object.Name)
-		if !ok {
-			continue
-		}
-		if number == count {
-			count++
-		}
-		end = max(end, number+1)
-	}
-	return count, end, nil
-}
-
-// checkEnd returns an error if the series has lost its last indexes. One part without an index is normal: a writer may
-// be adding it, or have crashed.
-func (s *Series) checkEnd(ctx context.Context, store bucket.Store) error {
-	_, uploaded, err := s.present(ctx, store, "data")
-	if err != nil || uploaded <= s.parts+1 {
-		return err
-	}
-	parts, err := s.count(ctx, store) // a writer may have added some
-	if err != nil || uploaded <= parts+1 {
-		return err
-	}
-	return missing(s.indexName(parts))
-}
-
-// checkListing returns an error if a file is missing. It reads only the header.
-func (s *Series) checkListing(ctx context.Context, store bucket.Store) error {
-	for _, kind := range []string{"data", "index"} {
-		count, _, err := s.present(ctx, store, kind)
-		if err != nil {
-			return err
-		}
-		if count < s.parts {
-			return missing(s.name(kind, count) + "*")
-		}
-	}
-	return cmp.Or(s.damage, readRecord(ctx, store, s.headerName(), new(header)), s.checkEnd(ctx, store))
-}
-
-func missing(name string) error { return fmt.Errorf("%w: %s is missing", backup.ErrSeries, name) }

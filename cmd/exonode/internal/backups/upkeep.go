@@ -6,256 +6,310 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
-// This file checks, renews and deletes series, while the follower goes on adding parts.
+// This file checks, renews and deletes series, while the rounds go on adding parts. outlook.go says when.
 
 const (
-	// checkEvery is the longest time between two searches for missing files.
+	// checkEvery is the time between two searches for missing files.
 	checkEvery = 24 * time.Hour
-	// firstUpkeepRetry is the pause after a failure. It doubles, since each attempt may read a whole series.
+	// firstUpkeepRetry is the pause after a failure. It doubles, since each attempt may read or write a whole series.
 	firstUpkeepRetry = 5 * time.Second
+	// toleratedFailures is the number of failures in a row that the report leaves out, since an election can cause them.
+	toleratedFailures = 2
 )
 
-func (f *Follower) runUpkeep(ctx context.Context) {
-	pause := checkEvery
-	retry := firstUpkeepRetry
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-f.changed:
-		case <-time.After(pause):
-		}
-		f.mu.Lock()
-		if f.current == nil {
-			f.mu.Unlock()
-			pause = checkEvery // the round that finds a series wakes this loop
-			continue
-		}
-		u := upkeep{Follower: f, series: *f.current, next: f.now().Add(checkEvery)}
-		f.mu.Unlock()
-		err := u.run(ctx)
-		if ctx.Err() != nil {
-			return
-		}
-		f.noteUpkeep(&u, err)
-		pause = u.next.Sub(f.now())
-		if err == nil {
-			retry = firstUpkeepRetry
-			continue
-		}
-		pause = min(pause, retry)
-		retry = min(2*retry, checkEvery)
-	}
+// chores is what the upkeep shares with the rounds. Follower.mu guards it.
+type chores struct {
+	// deleting is set during a deletion. renewing is the ID of the series whose first part is being written.
+	deleting bool
+	renewing string
+	// kept says why a check has forbidden a series' deletion, by ID.
+	kept map[string]string
+	// refusal is why the last deletion has failed, and failure why any other step keeps failing.
+	refusal, failure string
 }
 
-// noteUpkeep keeps a pass's problem for the next reports.
-func (f *Follower) noteUpkeep(u *upkeep, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if err != nil {
-		u.problems = slices.Insert(u.problems, 0, f.noteDamage(&u.series, err).Error())
-	}
-	text := strings.Join(u.problems, "; ")
-	if text != "" && text != f.overdue {
-		f.Warn("backups continue", errors.New(text))
-	}
-	f.overdue = text
-}
-
-// upkeep is one pass over the store.
+// upkeep is the state of one goroutine. Its times are monotonic.
 type upkeep struct {
 	*Follower
-	// series is a copy of the current series.
-	series Series
-	// next is when the next pass has work.
+	// listed is the ID of the series whose files were last listed. nextCheck is when to check all parts.
+	listed    string
+	nextCheck time.Time
+	// passes and deletions pause after failures.
+	passes, deletions backoff
+	// next is the earliest time at which a pass has work.
 	next time.Time
-	// problems say why series stay.
-	problems []string
 }
 
-// due reports whether half of the period has passed since a time. If not, it plans a pass for then.
-func (u *upkeep) due(since time.Time) bool { return u.reached(since.Add(u.Keep / 2)) }
+// backoff spaces the attempts of a step that fails.
+type backoff struct {
+	failures int
+	until    time.Time
+}
 
-// margin is the pause after a refused deletion, and how long a series may outlast the period before that is a problem.
-func (u *upkeep) margin() time.Duration { return min(u.Keep/4, checkEvery) }
+// fail doubles the pause with each call.
+func (b *backoff) fail(first, longest time.Duration) {
+	pause := first
+	for range min(b.failures, 20) {
+		pause = min(2*pause, longest)
+	}
+	b.failures++
+	b.until = time.Now().Add(pause)
+}
+
+func (f *Follower) runUpkeep(ctx context.Context) {
+	u := &upkeep{Follower: f, nextCheck: time.Now().Add(checkEvery)}
+	for ctx.Err() == nil {
+		u.next = time.Now().Add(checkEvery)
+		if s := u.settledSituation(); s != nil && u.reached(u.passes.until) {
+			u.conclude(ctx, u.pass(ctx, s))
+		}
+		select {
+		case <-ctx.Done():
+		case <-f.wakeUpkeep:
+		case <-time.After(time.Until(u.next)):
+		}
+	}
+}
+
+// settledSituation returns nil while rounds fail, or have yet to see the upkeep's last change.
+func (u *upkeep) settledSituation() *situation {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !u.working || u.survey.taken.IsZero() {
+		return nil
+	}
+	if s := u.situation(); s.current >= 0 {
+		return s
+	}
+	return nil
+}
+
+// change lets a function change the follower's state, and then starts a round, which surveys the store and reports.
+func (u *upkeep) change(edit func()) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	edit()
+	u.survey.taken = time.Time{}
+	wait.Wake(u.wakeRound, struct{}{})
+}
+
+// conclude keeps the result of a pass for the reports.
+func (u *upkeep) conclude(ctx context.Context, err error) {
+	switch {
+	case ctx.Err() != nil:
+	case err == nil && u.passes.failures > 0:
+		u.passes = backoff{}
+		u.change(func() { u.failure = "" })
+	case err != nil:
+		u.passes.fail(firstUpkeepRetry, margin(cmp.Or(u.Keep, checkEvery)))
+		u.change(func() {
+			if u.passes.failures > toleratedFailures {
+				u.failure = err.Error()
+			}
+		})
+	}
+}
 
 // reached reports whether a time has come. If not, it plans a pass for then.
 func (u *upkeep) reached(at time.Time) bool {
-	if !at.After(u.now()) {
+	if !at.After(time.Now()) {
 		return true
 	}
-	u.plan(at)
-	return false
-}
-
-// plan makes the next pass begin by a time.
-func (u *upkeep) plan(at time.Time) {
 	if at.Before(u.next) {
 		u.next = at
 	}
+	return false
 }
 
-func (u *upkeep) run(ctx context.Context) error {
-	err := u.series.checkListing(ctx, u.Store)
-	if err != nil || u.Keep == 0 {
+// reachedOn is reached for a time by another clock, which shows now.
+func (u *upkeep) reachedOn(now, at time.Time) bool { return u.reached(time.Now().Add(at.Sub(now))) }
+
+// pass does what is due.
+func (u *upkeep) pass(ctx context.Context, s *situation) error {
+	current := &s.series[s.current].Series
+	renews := u.Keep > 0 && u.reachedOn(s.node, s.renewal())
+	spare := u.spare(s)
+	intact, err := u.verdict(current, u.check(ctx, current, s.node))
+	if err != nil {
+		return fmt.Errorf("the writer can't look for missing parts: %w", err)
+	}
+	if !intact {
+		return nil
+	}
+	if len(spare) > 0 && u.reached(u.deletions.until) {
+		err = u.prune(ctx, s, spare)
+	}
+	if err != nil {
+		err = fmt.Errorf("the writer can't check the newer series: %w", err)
+	}
+	if !renews {
 		return err
 	}
-	renews := u.due(u.series.last.Since)
-	err = u.prune(ctx)
-	if !renews || isDamage(err) {
-		return err
-	}
-	if failure := u.renew(ctx); failure != nil {
-		return fmt.Errorf("begin a new series: %w", failure)
+	if failure := u.renew(ctx, current); failure != nil {
+		return fmt.Errorf("the writer can't begin a new series: %w", failure)
 	}
 	return err
 }
 
-// renew writes the first part of a new series, and then makes that the current one.
-func (u *upkeep) renew(ctx context.Context) error {
-	all, err := List(ctx, u.Store)
+// verdict takes the result of a series' check. It passes damage on to the rounds, and returns any other error.
+func (u *upkeep) verdict(s *Series, result error) (intact bool, _ error) {
+	if !isDamage(result) {
+		return result == nil, result
+	}
+	u.change(func() { u.noteDamage(s.ID, result) })
+	return false, nil
+}
+
+// check lists the files of a series that is new to this process. Daily, it also probes them.
+func (u *upkeep) check(ctx context.Context, s *Series, today time.Time) error {
+	daily := u.reached(u.nextCheck)
+	if !daily && u.listed == s.ID {
+		return nil
+	}
+	if err := s.checkListing(ctx, u.Store); err != nil {
+		return err
+	}
+	u.listed = s.ID
+	if !daily {
+		return nil
+	}
+	if err := s.checkParts(ctx, u.Store, today); err != nil {
+		return err
+	}
+	u.nextCheck = time.Now().Add(checkEvery)
+	return nil
+}
+
+// spare returns the positions of the series whose time has come by both clocks.
+func (u *upkeep) spare(s *situation) (spare []int) {
+	if u.Keep == 0 {
+		return nil
+	}
+	for i := range s.series[:s.current] {
+		fate := s.fate(i)
+		if fate.successor >= 0 && u.reachedOn(s.node, fate.due) && u.reachedOn(s.own, fate.due) {
+			spare = append(spare, i)
+		}
+	}
+	if len(spare) == 0 && u.deletions.failures > 0 { // someone has deleted them
+		u.deletions = backoff{}
+		u.change(func() { u.refusal = "" })
+	}
+	return spare
+}
+
+// open returns a source for the epoch of the current series.
+func (u *upkeep) open(ctx context.Context, current *Series) (*Source, error) {
+	src, err := u.Open(ctx, []uint64{current.Epoch})
+	if err != nil {
+		return nil, err
+	}
+	if src.Chain != current.Chain || src.Epoch != current.Epoch {
+		src.Close()
+		return nil, errors.New("the cluster has begun another epoch")
+	}
+	return src, nil
+}
+
+// renew writes the first part of a new series. The next round continues that.
+func (u *upkeep) renew(ctx context.Context, current *Series) error {
+	all, err := List(ctx, u.Store) // before the source is opened, which must include their ends
 	if err != nil {
 		return err
 	}
-	src, err := u.Open(ctx)
+	src, err := u.open(ctx, current)
 	if err != nil {
 		return err
 	}
 	defer src.Close()
 	u.mu.Lock()
+	if u.current != current.ID || u.damaged[current.ID] != nil { // a round replaces it
+		u.mu.Unlock()
+		return nil
+	}
 	s, err := u.empty(ctx, src, all)
+	u.renewing = s.ID
+	stamps := u.stamps()
 	u.mu.Unlock()
+	defer u.change(func() { u.renewing = "" })
 	if err != nil {
 		return err
 	}
-	if err := s.extend(ctx, u.Store, u.Keys, src, u.now); err != nil {
+	if err := s.extend(ctx, u.Store, u.Keys, src, stamps); err != nil {
 		src.Avoid()
 		return err
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.current = nil // the next round finds it
 	return nil
 }
 
-// prune deletes the series that were replaced half a period ago.
-func (u *upkeep) prune(ctx context.Context) error {
-	all, err := List(ctx, u.Store)
-	if err != nil {
+// prune deletes series, once their successor and the current series have proved to be intact, and to continue them.
+func (u *upkeep) prune(ctx context.Context, s *situation, spare []int) error {
+	current := &s.series[s.current].Series
+	spare, err := u.continued(ctx, s, spare)
+	if err != nil || len(spare) == 0 {
 		return err
 	}
-	current := slices.IndexFunc(all, func(s Series) bool { return s.ID == u.series.ID })
-	successor := u.newestLasting(all[:current+1])
-	for _, old := range all[successor:max(current, 0)] {
-		if u.reached(old.since().Add(u.Keep + u.margin())) {
-			u.problems = append(u.problems, fmt.Sprintf("series %s stays beyond --keep, until an intact newer series has lasted for half of that period", old.ID))
+	successor := s.fate(slices.Max(spare)).successor
+	for _, i := range slices.Compact([]int{s.current, successor}) {
+		x := &s.series[i].Series
+		if intact, err := u.verdict(x, x.checkDigests(ctx, u.Store)); !intact {
+			return err
 		}
 	}
-	var spare []Series
-	for _, old := range all[:successor] {
-		why, err := u.whyKeep(ctx, &old)
-		if err != nil {
-			return fmt.Errorf("series %s is not deleted yet: %w", old.ID, err)
-		}
-		if why != "" {
-			u.problems = append(u.problems, fmt.Sprintf("series %s stays until you delete it, since %s", old.ID, why))
-			continue
-		}
-		spare = append(spare, old)
-	}
-	if len(spare) == 0 {
+	u.mu.Lock()
+	u.deleting = u.damaged[current.ID] == nil
+	allowed := u.deleting
+	u.mu.Unlock()
+	if !allowed {
 		return nil
 	}
-	if u.reached(u.nextDeletion) {
-		if err := u.readBack(ctx, &all[successor]); err != nil {
-			return fmt.Errorf("nothing was deleted: %w", err)
+	refusal := ""
+	for _, i := range spare {
+		if err := u.destroy(ctx, &s.series[i].Series); err != nil {
+			refusal = cmp.Or(refusal, err.Error())
 		}
-		u.refusal = nil
-		for _, old := range spare {
-			u.refusal = cmp.Or(u.refusal, u.destroy(ctx, &old))
-		}
-		if u.refusal == nil {
-			return nil
-		}
-		u.nextDeletion = u.now().Add(u.margin()) // each attempt reads whole series
-		u.plan(u.nextDeletion)
 	}
-	u.problems = slices.Insert(u.problems, 0, u.refusal.Error())
+	if refusal == "" {
+		u.deletions = backoff{}
+	} else {
+		u.deletions.fail(margin(u.Keep)/8, margin(u.Keep)) // each attempt reads whole series
+	}
+	u.change(func() {
+		u.deleting = false
+		u.refusal = refusal
+	})
 	return nil
 }
 
-// readBack checks every part of the current series, and of the successor of those to delete.
-func (u *upkeep) readBack(ctx context.Context, successor *Series) error {
-	err := u.series.checkDigests(ctx, u.Store)
-	if err != nil || successor.ID == u.series.ID {
-		return err
-	}
-	err = successor.checkDigests(ctx, u.Store)
-	if !isDamage(err) {
-		return err
-	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.damaged = append(u.damaged, successor.ID)
-	return errors.New(err.Error()) // the current series isn't damaged
-}
-
-// newestLasting returns the position of the newest series that has lasted for half of the period without known damage, or 0.
-func (u *upkeep) newestLasting(all []Series) int {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for i, s := range slices.Backward(all) {
-		if s.parts > 0 && u.intact(&s) && u.due(s.last.Since) {
-			return i
-		}
-	}
-	return 0
-}
-
-// mayHaveMore says why an old series may have something that a newer one lacks, or returns "".
-func mayHaveMore(old, newer *Series) string {
-	switch {
-	case old.damage != nil:
-		return "its end is unknown: " + old.damage.Error()
-	case !old.sameEpoch(newer):
-		return "the cluster was restored or recovered"
-	case newer.last.LastLoss >= old.Base.Size || newer.last.Lost > old.last.Lost:
-		return "it may have payloads that the cluster has lost"
-	case !newer.opensWith(old):
-		return "the new series has other keys"
-	}
-	return ""
-}
-
-// whyKeep is mayHaveMore, with the checks that need the store or a node.
-func (u *upkeep) whyKeep(ctx context.Context, old *Series) (string, error) {
-	if why := mayHaveMore(old, &u.series); why != "" {
-		return why, nil
-	}
-	if old.end().Size > u.series.end().Size {
-		return "", errors.New("the current series hasn't caught up with it")
-	}
-	_, uploaded, err := old.present(ctx, u.Store, "data")
+// continued returns those of the spare series that the current one continues. It notes why the others stay.
+func (u *upkeep) continued(ctx context.Context, s *situation, spare []int) (proven []int, _ error) {
+	current := &s.series[s.current]
+	src, err := u.open(ctx, &current.Series)
 	if err != nil {
-		return "", err
-	}
-	if uploaded > old.parts+1 { // a crash leaves one
-		return "it has lost its last indexes", nil
-	}
-	src, err := u.Open(ctx)
-	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer src.Close()
-	proven, err := src.proves(old.end(), u.series.end())
-	if err != nil || proven {
-		return "", err
+	for _, i := range spare {
+		old := &s.series[i]
+		if old.end().Size > current.end().Size {
+			return nil, fmt.Errorf("it hasn't caught up with series %s", old.ID)
+		}
+		continues, err := src.proves(old.end(), current.end())
+		if err != nil {
+			return nil, err
+		}
+		if continues {
+			proven = append(proven, i)
+		} else {
+			u.change(func() { u.kept[old.ID] = "the current series doesn't continue it" })
+		}
 	}
-	return "the current series doesn't continue it", nil
+	return proven, nil
 }
 
 // destroy deletes the parts, then the indexes, and then the header. So after a crash, the next pass still finds the

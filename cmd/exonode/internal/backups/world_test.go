@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/records/backupreports"
 )
 
 // world has a real directory, and a chain whose entries are lines of text. The command's tests have real chains.
@@ -27,26 +28,32 @@ type world struct {
 	dir   string
 	store *faultyStore
 	keys  Keys
-	stop  func()
+	// every and keep are for the next follower.
+	every, keep time.Duration
+	stop        func()
 
 	mu       sync.Mutex // guards the fields below
 	entries  []string
+	erased   []string
+	record   backupreports.Record
 	epoch    uint64
 	lastLoss uint64
 	notFinal error
 	reports  []api.BackupReport
 	said     []string
 	avoided  int
+	// ownAhead and nodeAhead are the errors of the writer's clock and of the node's.
+	ownAhead, nodeAhead time.Duration
 }
 
 const keep = time.Hour
 
 func inWorld(t *testing.T, story func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t, dir: t.TempDir(), entries: []string{"genesis"}, stop: func() {}}
+		w := &world{T: t, dir: t.TempDir(), entries: []string{"genesis"}, stop: func() {}, every: time.Minute, keep: keep}
 		store, err := bucket.OpenStore(w.dir)
 		w.must(err)
-		w.store = &faultyStore{Store: store}
+		w.store = &faultyStore{Store: store, locked: map[string]time.Time{}, unreadable: map[string]error{}}
 		defer func() { w.stop() }()
 		story(w)
 	})
@@ -68,7 +75,11 @@ func (w *world) change(f func()) {
 // start replaces the follower with a new one.
 func (w *world) start() {
 	w.stop()
-	f := &Follower{Store: w.store, Keys: w.keys, Every: time.Minute, Keep: keep, Open: w.open}
+	f := &Follower{Store: w.store, Keys: w.keys, Every: w.every, Keep: w.keep, Open: w.open}
+	f.Now = func() (now time.Time) {
+		w.change(func() { now = time.Now().Add(w.ownAhead) })
+		return now
+	}
 	f.Say = func(format string, args ...any) {
 		w.change(func() { w.said = append(w.said, fmt.Sprintf(format, args...)) })
 	}
@@ -95,21 +106,28 @@ func (w *world) add(entries ...string) {
 	}
 }
 
-func (w *world) open(context.Context) (*Source, error) {
+func (w *world) open(context.Context, []uint64) (*Source, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	entries := slices.Clone(w.entries)
 	tree := new(chain.Tree)
-	for _, e := range entries {
+	for i, e := range entries {
 		tree.Append([]byte(e), nil)
+		if slices.Contains(w.erased, e) {
+			entries[i] = "-"
+		}
 	}
 	contents := Contents{End: Point{tree.Size(), tree.Root()}, Final: w.notFinal == nil, LastLoss: w.lastLoss}
+	nodeAhead := w.nodeAhead
 	return &Source{
-		Name: "n1", Epoch: w.epoch, End: contents.End, NotFinal: w.notFinal, Tiles: tree.Reader(nil), Close: func() {},
+		Clock: func() time.Time { return time.Now().Add(nodeAhead) },
+		First: func() (FirstEntry, error) { return FirstEntry{Hash: chain.EnvelopeHash([]byte(entries[0]))}, nil },
+		Name:  "n1", Epoch: w.epoch, End: contents.End, NotFinal: w.notFinal, Tiles: tree.Reader(nil), Close: func() {},
 		Avoid: func() { w.change(func() { w.avoided++ }) },
 		Report: func(_ context.Context, r api.BackupReport) error {
-			w.change(func() { w.reports = append(w.reports, r) })
-			return nil
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			return w.note(r)
 		},
 		Write: func(_ context.Context, out io.Writer, after *chain.Tree) (Contents, error) {
 			_, err := fmt.Fprintln(out, strings.Join(entries[after.Size():], " "))
@@ -120,7 +138,7 @@ func (w *world) open(context.Context) (*Source, error) {
 
 func (w *world) list() []Series {
 	w.Helper()
-	all, err := List(w.Context(), w.store.Store)
+	all, err := List(w.Context(), w.store)
 	w.must(err)
 	return all
 }
@@ -135,11 +153,11 @@ func (w *world) files(pattern string) []string {
 
 // restore returns the entries that a restore would get.
 func (w *world) restore(until time.Time, identities ...age.Identity) (string, error) {
-	s, _, err := Choose(w.Context(), w.store.Store, w.list(), until)
+	s, _, err := Choose(w.Context(), w.store, w.list(), until)
 	if err != nil {
 		return "", err
 	}
-	r, err := s.File(w.Context(), w.store.Store, identities).Open()
+	r, err := s.File(w.Context(), w.store, identities).Open()
 	w.must(err)
 	defer r.Close()
 	text, err := io.ReadAll(r)
@@ -162,11 +180,13 @@ func (w *world) warned(text string) {
 	})
 }
 
-// problem returns that of the last report.
-func (w *world) problem() (text string) {
-	w.change(func() { text = w.reports[len(w.reports)-1].Problem })
-	return text
+// report returns the last one.
+func (w *world) report() (r api.BackupReport) {
+	w.change(func() { r = w.reports[len(w.reports)-1] })
+	return r
 }
+
+func (w *world) problem() string { return w.report().Problem }
 
 // remove deletes the files that match a pattern.
 func (w *world) remove(pattern string) {
@@ -190,48 +210,4 @@ func flipByte(path string) error {
 	}
 	content[len(content)/2] ^= 1
 	return os.WriteFile(path, content, 0o600)
-}
-
-// faultyStore asks a function before and after each change whether it should fail.
-type faultyStore struct {
-	bucket.Store
-	mu    sync.Mutex // guards fault, and what it uses
-	fault func(operation string) error
-}
-
-func (s *faultyStore) set(fault func(operation string) error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.fault = fault
-}
-
-func (s *faultyStore) ask(operation string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.fault == nil {
-		return nil
-	}
-	return s.fault(operation)
-}
-
-func (s *faultyStore) around(operation string, do func() error) error {
-	if err := s.ask(operation); err != nil {
-		return err
-	}
-	if err := do(); err != nil {
-		return err
-	}
-	return s.ask(operation)
-}
-
-func (s *faultyStore) Put(ctx context.Context, name string, r io.Reader, size int64, lock time.Time) error {
-	return s.around("put", func() error { return s.Store.Put(ctx, name, r, size, lock) })
-}
-
-func (s *faultyStore) Create(ctx context.Context, name string, r io.Reader, size int64) error {
-	return s.around("create", func() error { return s.Store.Create(ctx, name, r, size) })
-}
-
-func (s *faultyStore) Destroy(ctx context.Context, name string) error {
-	return s.around("destroy", func() error { return s.Store.Destroy(ctx, name) })
 }

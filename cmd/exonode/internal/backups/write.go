@@ -29,12 +29,18 @@ type Source struct {
 	End   Point
 	// NotFinal is nil if a final checkpoint covers End, and End has every event that was acknowledged before.
 	NotFinal error
+	// Clock is the node's. It doesn't jump with this host's, and still runs after Close.
+	Clock func() time.Time
+	// First reads the chain's first entry, which may be in the archive.
+	First func() (FirstEntry, error)
+	// Rival describes a cluster of another epoch that takes events at the writer's addresses too, or is "".
+	Rival string
 	// Tiles needn't be trusted.
 	Tiles chain.TileReader
 	// Write verifies the entries that follow a tree, and writes them as a part of package backup. The part ends at End,
 	// or later if a payload is erased meanwhile. The result describes only that part.
 	Write func(ctx context.Context, w io.Writer, after *chain.Tree) (Contents, error)
-	// Report tells this node that the backup is up to date.
+	// Report tells this node the state of the backup.
 	Report func(context.Context, api.BackupReport) error
 	// Avoid asks for another node next time, since this one may have caused a failure.
 	Avoid func()
@@ -74,14 +80,22 @@ func (src *Source) treeAfter(s *Series) (*chain.Tree, error) {
 
 func randomName() string { return strings.ToLower(rand.Text()[:8]) }
 
-// begin creates a series without parts, beside the others.
-func begin(ctx context.Context, store bucket.Store, keys Keys, src *Source, others []Series, now time.Time) (Series, error) {
+// begin creates a series without parts, beside the others. damaged has the IDs of those that are known to be damaged.
+func begin(ctx context.Context, store bucket.Store, keys Keys, src *Source, others []Series, damaged []string, now time.Time) (Series, error) {
 	now = now.UTC()
+	first, err := src.First()
+	if err != nil {
+		return Series{}, err
+	}
 	s := Series{
-		ID:     now.Format(idTime) + "-" + randomName(),
-		header: header{Chain: src.Chain, Epoch: src.Epoch, Began: now, Base: src.End, Keys: keys.fingerprints},
+		ID:        now.Format(idTime) + "-" + randomName(),
+		header:    header{Chain: src.Chain, Epoch: src.Epoch, Began: now, Base: src.End, Keys: keys.fingerprints, First: &first, Damaged: damaged},
+		encrypted: len(keys.fingerprints) > 0,
 	}
 	for _, other := range others {
+		if !other.named().Before(s.named()) {
+			s.After = append(s.After, other.ID)
+		}
 		if other.damage != nil {
 			continue
 		}
@@ -105,6 +119,9 @@ func begin(ctx context.Context, store bucket.Store, keys Keys, src *Source, othe
 	return s, createRecord(ctx, store, s.headerName(), s.header)
 }
 
+// errReadBack means that a part was uploaded in vain. Don't try again too soon, since the store keeps each attempt.
+var errReadBack = errors.New("read the new part back")
+
 // extend adds a part, unless nothing is new. After an error, the store may have the part all the same.
 func (s *Series) extend(ctx context.Context, store bucket.Store, keys Keys, src *Source, now func() time.Time) error {
 	tree, err := src.treeAfter(s)
@@ -113,8 +130,6 @@ func (s *Series) extend(ctx context.Context, store bucket.Store, keys Keys, src 
 	}
 	if s.parts == 0 {
 		tree = new(chain.Tree)
-	} else if err := readRecord(ctx, store, s.indexName(s.parts-1), new(index)); err != nil {
-		return err // an emptied store must not look fine
 	}
 	becameFinal := src.NotFinal == nil && !s.last.Final
 	if tree.Size() == src.End.Size && !becameFinal {
@@ -135,8 +150,9 @@ func (s *Series) extend(ctx context.Context, store bucket.Store, keys Keys, src 
 		return err
 	}
 	if err := next.check(ctx, store); err != nil {
-		return fmt.Errorf("read the new part back: %v", err) // the series itself isn't damaged
+		return fmt.Errorf("%w: %v", errReadBack, err) // the series itself isn't damaged
 	}
+	next.Total = s.last.Total + next.Bytes
 	next.Lost += s.last.Lost
 	next.LastLoss = cmp.Or(next.LastLoss, s.last.LastLoss)
 	next.Written = now().UTC()
@@ -146,6 +162,7 @@ func (s *Series) extend(ctx context.Context, store bucket.Store, keys Keys, src 
 	}
 	s.parts++
 	s.last = next
+	s.unindexed = false
 	return nil
 }
 

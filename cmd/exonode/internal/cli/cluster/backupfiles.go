@@ -80,6 +80,8 @@ type backupInput struct {
 	followedFlags
 	// once is set if the caller reads the backup only once. Otherwise, a pipe is copied to a temporary file.
 	once bool
+	// onlyVerifies is set if the caller restores nothing, so that a choice between histories does no harm.
+	onlyVerifies bool
 	// spare lists directories for that copy, in case the temporary directory is in memory.
 	spare []string
 

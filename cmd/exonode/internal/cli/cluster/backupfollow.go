@@ -20,6 +20,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/internal/helpers/hostinfo"
 )
 
 func backupFollowCommand(a *cli.App) *cobra.Command {
@@ -33,8 +34,9 @@ You need the auditor role, without a scope. Run it on a host without a node, so 
 intruder on a node can't reach the backups.
 
 The command begins a series with a full backup, and adds a compressed part at each
-interval in which the chain has grown. It continues after elections, outages and its own
-crashes. "exonode status" warns if it falls far behind.
+interval in which the chain has grown, and when you stop it. It continues after elections,
+outages and its own crashes. It begins a new series if the newest has lost a file.
+"exonode status" warns if the backup falls far behind, or can't be restored.
 
 With --recipient, the parts are encrypted, and only the private key can restore them.
 Create the keys with age-keygen, and keep the private one away from this host.
@@ -42,7 +44,7 @@ Create the keys with age-keygen, and keep the private one away from this host.
 With --keep 30d, a new series begins every 15 days, and each is deleted after 30. So an
 erased payload leaves the backups within 30 days, and you have 15 days to undo a mistake.
 A series stays if it may be the only copy of something, as after a restore. The command
-and the status then say so.`,
+and the status then say so, and the status warns once a series is overdue.`,
 		Example: `  exonode backup follow /backup/exonode
   exonode backup follow s3://acme-backups/exonode --recipient "$(cat backup.pub)" --keep 30d`,
 		Args: cobra.ExactArgs(1),
@@ -127,12 +129,18 @@ func follow(ctx context.Context, a *cli.App, f *backups.Follower, location strin
 		f.Say("warning: %s: %s", what, strings.TrimSuffix(text+"; "+hint, "; "))
 		job.Record(err)
 	}
-	nodes := &followedNodes{app: a, location: locationName(location)}
-	f.Open = func(ctx context.Context) (*backups.Source, error) {
+	nodes := &followedNodes{app: a, location: locationName(location), every: f.Every, ephemeral: func() string { return "" }}
+	if !bucket.IsS3(location) {
+		nodes.ephemeral = func() string { return hostinfo.Ephemeral(location) }
+	}
+	if place := nodes.ephemeral(); place != "" {
+		a.Note("warning: %s; %s", hostinfo.EphemeralBackupProblem(place), hostinfo.EphemeralBackupRemedy)
+	}
+	f.Open = func(ctx context.Context, held []uint64) (*backups.Source, error) {
 		if err := checkNoSeries(ctx, f.Store); err != nil {
 			return nil, err
 		}
-		source, err := nodes.open(ctx)
+		source, err := nodes.open(ctx, held)
 		if err != nil {
 			return nil, err
 		}
@@ -152,7 +160,9 @@ func recordSuccess(source *backups.Source, job *cli.Job) {
 		if err := report(ctx, r); err != nil {
 			return err
 		}
-		job.Record(nil)
+		if r.Findings.Damage == "" {
+			job.Record(nil)
+		}
 		return nil
 	}
 }
@@ -187,7 +197,10 @@ func backupUnfollowCommand(a *cli.App) *cobra.Command {
 		Short: "Stop expecting backups in a location",
 		Long: `Tell the cluster that you have stopped "exonode backup follow" for good, so that
 "exonode status" stops warning of it. You need the auditor role, without a scope. The
-command deletes nothing.`,
+command deletes nothing.
+
+If several backups have that path, as on two hosts, it ends those that are overdue, or
+else the one that has been silent for longest.`,
 		Example: "  exonode backup unfollow s3://acme-backups/exonode",
 		Args:    cobra.ExactArgs(1),
 		RunE: a.Online(func(ctx context.Context, c *client.Client, args []string) error {

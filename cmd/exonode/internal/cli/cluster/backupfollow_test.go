@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -40,6 +41,44 @@ func TestBetterSource(t *testing.T) {
 			if !betterSource(better, worse, "failed") || betterSource(worse, better, "failed") {
 				t.Errorf("%s doesn't win against %s", better.Address, worse.Address)
 			}
+		}
+	}
+}
+
+func TestChoiceBetweenClusters(t *testing.T) {
+	const production, recovered, staging = 10_000, 10_001, 30_000
+	node := func(name string, epoch uint64, leader string) candidate {
+		return candidate{Status: client.Status{Address: name, Ready: true, Leader: leader, Head: client.Head{Epoch: epoch, Size: 9}}, url: name}
+	}
+	original := node("original", production, "a")
+	electing := node("original", production, "")
+	copied := node("copy", staging, "b")
+	followed := preference{held: []uint64{production}, last: new(uint64(production)), patient: true}
+	impatient := preference{held: followed.held, last: followed.last}
+	moved := preference{held: []uint64{production, staging}, last: new(uint64(staging)), patient: true}
+	for name, c := range map[string]struct {
+		preference
+		nodes       []candidate
+		want, rival string
+	}{
+		"a copy doesn't win":                 {followed, []candidate{original, copied}, "original", "copy"},
+		"nor in an empty location":           {preference{}, []candidate{original, copied}, "original", "copy"},
+		"nor during an election":             {followed, []candidate{electing, copied}, "original", "copy"},
+		"a restore wins once the old is out": {impatient, []candidate{electing, copied}, "copy", ""},
+		"and stays beside an old node":       {moved, []candidate{electing, copied}, "copy", ""},
+		"also during its own election":       {moved, []candidate{electing, node("copy", staging, "")}, "copy", ""},
+		"the original is taken up again":     {moved, []candidate{original, copied}, "original", "copy"},
+		"an older copy doesn't win":          {preference{held: []uint64{staging}}, []candidate{original, copied}, "copy", "original"},
+		"a recovery wins":                    {followed, []candidate{electing, node("new", recovered, "c")}, "new", ""},
+		"a recovery beside the old site":     {followed, []candidate{original, node("new", recovered, "c")}, "new", "original"},
+		"a node that catches up is no rival": {moved, []candidate{node("joiner", production, "b"), copied}, "copy", ""},
+	} {
+		for range 2 {
+			best, rival := c.chooseNode(c.nodes)
+			if best.Address != c.want || (rival == "") != (c.rival == "") || !strings.Contains(rival, c.rival) {
+				t.Errorf("%s: got %s, and the rival %q", name, best.Address, rival)
+			}
+			slices.Reverse(c.nodes)
 		}
 	}
 }

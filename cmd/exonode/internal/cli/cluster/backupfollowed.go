@@ -96,7 +96,11 @@ func (in *backupInput) findFollowed(ctx context.Context, a *cli.App, arg string,
 	if err != nil {
 		return false, cli.Usagef("--until: %w", err)
 	}
-	s, warnings, err := backups.Choose(ctx, store, all, until)
+	choose := backups.Choose
+	if in.onlyVerifies {
+		choose = backups.ChooseToVerify
+	}
+	s, warnings, err := choose(ctx, store, all, until)
 	if err != nil {
 		hint := "to name a series, add /ID to the location; these exist:"
 		for _, s := range all {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 	"math"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -22,23 +22,26 @@ import (
 // a cluster without them may be about to fail altogether.
 const followPatience = 5 * time.Second
 
-// epochPatience is how long it waits for a node with a higher epoch, once a usable node has answered.
-const epochPatience = 500 * time.Millisecond
-
 // followedNodes gives a following backup its entries. It is safe for concurrent use.
 type followedNodes struct {
 	app *cli.App
 	// location is the backup's name in reports.
 	location string
+	every    time.Duration
+	// ephemeral says where the location is, if it won't last.
+	ephemeral func() string
+
+	mu sync.Mutex // guards the fields below
 	// failed is the address that the last attempt has used, if that failed. The node may be at fault.
-	failed atomic.Value
-	// epoch is that of the last node that was chosen.
-	epoch atomic.Uint64
+	failed string
+	// chosen is the epoch of the last node that was chosen, or nil.
+	chosen *uint64
+	// led is when that node's cluster last had a leader, or when the backup started.
+	led time.Time
 }
 
-// open returns a node's chain. Each call has a new client, since an old one would
-// refuse a restored cluster.
-func (n *followedNodes) open(ctx context.Context) (_ *backups.Source, err error) {
+// open implements backups.Follower.Open. Each call has a new client, since an old one would refuse a restored cluster.
+func (n *followedNodes) open(ctx context.Context, held []uint64) (_ *backups.Source, err error) {
 	c, err := n.app.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -49,11 +52,15 @@ func (n *followedNodes) open(ctx context.Context) (_ *backups.Source, err error)
 		}
 	}()
 	b := &backingUp{app: n.app, patience: followPatience}
-	node, url, err := n.bestNode(ctx, c)
+	node, rival, err := n.bestNode(ctx, c, held)
 	if err != nil {
 		return nil, err
 	}
-	avoid := func() { n.failed.Store(node.Address) }
+	avoid := func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.failed = node.Address
+	}
 	stopWatching := wait.Spawn(ctx, func(ctx context.Context) { closeIfSilent(ctx, c, node.Address) })
 	defer func() {
 		if err != nil {
@@ -61,7 +68,7 @@ func (n *followedNodes) open(ctx context.Context) (_ *backups.Source, err error)
 			avoid()
 		}
 	}()
-	if err := b.useNode(ctx, c, node); err != nil {
+	if err := b.useNode(ctx, c, node.Status); err != nil {
 		return nil, err
 	}
 	if err := b.findEnd(ctx); err != nil {
@@ -78,9 +85,15 @@ func (n *followedNodes) open(ctx context.Context) (_ *backups.Source, err error)
 		Epoch:    last.Header.Epoch,
 		End:      backups.Point{Size: b.end.Size, Root: b.root},
 		NotFinal: b.unsigned,
-		Tiles:    nodeTiles{ctx, b.Reader},
-		Report:   func(ctx context.Context, r api.BackupReport) error { return n.report(ctx, url, r) },
-		Avoid:    avoid,
+		Clock:    node.clock(n.app.Now),
+		First: func() (backups.FirstEntry, error) {
+			first, err := b.header(ctx, 0)
+			return backups.FirstEntry{Hash: first.Hash, Epoch: first.Header.Epoch}, err
+		},
+		Rival:  rival,
+		Tiles:  nodeTiles{ctx, b.Reader},
+		Report: func(ctx context.Context, r api.BackupReport) error { return n.report(ctx, node.url, r) },
+		Avoid:  avoid,
 		Close: func() {
 			stopWatching()
 			c.Close()
@@ -123,6 +136,7 @@ func (n *followedNodes) report(ctx context.Context, address string, r api.Backup
 	}
 	defer c.Close()
 	r.Location = n.location
+	r.Ephemeral = n.ephemeral()
 	err = c.DescribeBackup(ctx, r)
 	if api.CodeOf(err) == api.Unimplemented {
 		return nil
@@ -142,68 +156,6 @@ func (b *backingUp) useNode(ctx context.Context, c *client.Client, s client.Stat
 	// Without an end, it lists short ranges. Behind some proxies, each watch would begin ten seconds late.
 	b.Source = livechain.Source{Reader: r.At(client.Stale), End: math.MaxUint64}
 	return err
-}
-
-// usableSource reports whether a node is ready, knows a leader, and isn't the one to avoid.
-func usableSource(s client.Status, avoid string) bool {
-	return s.Ready && s.Leader != "" && !s.Rehearsal && s.Address != avoid
-}
-
-// betterSource reports whether a backup should prefer a node to the best one so far.
-func betterSource(s, best client.Status, avoid string) bool {
-	switch {
-	case best.Address == "":
-		return true
-	case s.Rehearsal != best.Rehearsal:
-		return best.Rehearsal
-	case s.Head.Epoch != best.Head.Epoch:
-		return s.Head.Epoch > best.Head.Epoch
-	case usableSource(best, avoid):
-		return false
-	}
-	return usableSource(s, avoid) || s.Head.Size >= best.Head.Size
-}
-
-// bestNode asks all of a client's nodes. Of those with the highest epoch, it returns the first usable one, or else the
-// one with the most entries. url is its address as --addr has it, with any scheme.
-func (n *followedNodes) bestNode(ctx context.Context, c *client.Client) (best client.Status, url string, failure error) {
-	avoid, _ := n.failed.Swap("").(string)
-	ctx, cancel := context.WithTimeout(ctx, followPatience)
-	defer cancel()
-	addresses := n.app.Addrs
-	answers := make(chan answer, len(addresses))
-	for _, address := range addresses {
-		go func() {
-			r, err := c.On(address)
-			if err != nil {
-				answers <- answer{err: err}
-				return
-			}
-			s, err := r.Status(ctx)
-			answers <- answer{Status: s, url: address, err: err}
-		}()
-	}
-	var deadline *time.Timer
-	for range addresses {
-		a := <-answers
-		if a.err != nil {
-			failure = a.err
-			continue
-		}
-		if betterSource(a.Status, best, avoid) {
-			best = a.Status
-			url = a.url
-		}
-		suffices := usableSource(best, avoid) && best.Head.Epoch >= n.epoch.Load()
-		if suffices && deadline == nil {
-			deadline = time.AfterFunc(epochPatience, cancel)
-		}
-	}
-	if best.Address == "" {
-		return best, "", failure
-	}
-	n.epoch.Store(best.Head.Epoch)
-	return best, url, nil
 }
 
 // writeAfter implements backups.Source.Write.

@@ -26,7 +26,8 @@ command checks all checksums, and that each file continues the previous one. It 
 verifies the chain, as "exonode verify" does.
 
 BACKUP can also be the location of "exonode backup follow". The command then verifies the
-series that a restore would use.
+series that a restore would use. If the series have different histories, as after a
+restore, it verifies the newest one, and says so.
 
 With --trust, the backup's checkpoint must cover every entry. It must also be signed by
 the keys in the trust file, or by keys that the chain records as their successors.
@@ -41,7 +42,7 @@ so it first copies a pipe to a temporary file.`,
   exonode backup verify full.backup monday.backup --trust trust.txt`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			in := &backupInput{followedFlags: followed, once: policy == ""}
+			in := &backupInput{followedFlags: followed, once: policy == "", onlyVerifies: true}
 			defer in.close()
 			_, v, err := verifyBackup(cmd.Context(), a, in, args, policy, nil)
 			if err != nil {

@@ -17,6 +17,17 @@ type reportedBackup struct {
 	// Since counts the entries that the backup lacks. It is nil if that is unknown.
 	Since   *uint64 `json:"entries_since,omitempty"`
 	Problem string  `json:"problem,omitempty"`
+	// Damage says why the newest series can't be restored.
+	Damage string           `json:"damage,omitempty"`
+	Series []reportedSeries `json:"series,omitempty"`
+}
+
+// reportedSeries is the output for a series. Its message in exonode.proto explains the fields.
+type reportedSeries struct {
+	ID      string    `json:"id"`
+	Due     time.Time `json:"due,omitzero"`
+	Stays   string    `json:"stays,omitempty"`
+	Overdue bool      `json:"overdue,omitempty"`
 }
 
 func reportedBackups(s *exonodev1.StatusResponse) (list []reportedBackup) {
@@ -26,6 +37,14 @@ func reportedBackups(s *exonodev1.StatusResponse) (list []reportedBackup) {
 			Age:      b.GetAge().GetSeconds(),
 			Every:    b.GetEvery().AsDuration().Seconds(),
 			Problem:  b.GetProblem(),
+			Damage:   b.GetDamage(),
+		}
+		for _, s := range b.GetSeries() {
+			series := reportedSeries{ID: s.GetId(), Stays: s.GetStays(), Overdue: s.GetOverdue()}
+			if due := s.GetDue(); due != nil {
+				series.Due = due.AsTime()
+			}
+			v.Series = append(v.Series, series)
 		}
 		if entries := b.GetEntries(); entries > 0 {
 			v.Since = new(max(s.GetHead().GetSize(), entries) - entries)
@@ -35,9 +54,14 @@ func reportedBackups(s *exonodev1.StatusResponse) (list []reportedBackup) {
 	return list
 }
 
+// printBackups leaves the details of a problem to the list of problems.
 func (v *clusterView) printBackups(p *cli.Page) {
 	for _, b := range v.Backups {
-		p.Printf("backup   %s old", policyfile.FormatDuration(time.Duration(b.Age)*time.Second))
+		if b.Damage != "" {
+			p.Printf("backup   can't be restored")
+		} else {
+			p.Printf("backup   %s old", policyfile.FormatDuration(time.Duration(b.Age)*time.Second))
+		}
 		if b.Since != nil {
 			p.Printf(", %s since", plural.Of(*b.Since, "entry"))
 		}
@@ -45,8 +69,5 @@ func (v *clusterView) printBackups(p *cli.Page) {
 			p.Printf(", in %s", cli.Visible(b.Location))
 		}
 		p.Printf("\n")
-		if b.Problem != "" {
-			p.Printf("         %s\n", cli.Visible(b.Problem))
-		}
 	}
 }

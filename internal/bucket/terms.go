@@ -1,0 +1,158 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/exonode/exonode/internal/helpers/hostinfo"
+)
+
+// Terms tells in advance what a store will do with its objects. None of its methods changes anything.
+type Terms interface {
+	// Lifecycle returns the enabled rules that can apply to the objects in a folder.
+	Lifecycle(ctx context.Context, folder string) ([]Rule, error)
+	// Lock returns what protects an object from Destroy. It fails if the store may have locks, but doesn't show them.
+	Lock(ctx context.Context, name string) (Lock, error)
+	// MayDestroy returns an error that wraps fs.ErrPermission if the store would refuse every Destroy.
+	MayDestroy(ctx context.Context) error
+	// FoldersWithVersions returns those folders at the top that are wanted, and in which any version of an object
+	// survives, even behind a delete marker. A store that can't list versions has none.
+	FoldersWithVersions(ctx context.Context, wanted func(folder string) bool) ([]string, error)
+	// Room returns how many more bytes fit, if the store tells.
+	Room() (bytes int64, known bool)
+}
+
+// Lock is an object's Object Lock.
+type Lock struct {
+	// Until is when the lock ends, or zero. Hold is set if the object has a legal hold, which has no end.
+	Until time.Time
+	Hold  bool
+	// Period is how long the store locks each new object.
+	Period time.Duration
+}
+
+// Lock implements Terms. The object's headers and the bucket's settings each need a permission, and either will do.
+func (s *S3) Lock(ctx context.Context, name string) (lock Lock, _ error) {
+	info, err := s.head(ctx, name)
+	if err != nil {
+		return lock, s.explain(reading, name, err)
+	}
+	lock.Hold = info.Metadata.Get("X-Amz-Object-Lock-Legal-Hold") == "ON"
+	lock.Until, _ = time.Parse(time.RFC3339, info.Metadata.Get("X-Amz-Object-Lock-Retain-Until-Date")) // absent without a lock
+	if info.VersionID == "" && lock.Until.IsZero() {
+		return lock, nil // only versions can be locked
+	}
+	lock.Period, err = s.defaultRetention(ctx)
+	if lock.Until.IsZero() {
+		if lock.Period > 0 {
+			lock.Until = info.LastModified.Add(lock.Period)
+		}
+		return lock, s.explain(readingLocks, "", err)
+	}
+	if err != nil {
+		lock.Period = lock.Until.Sub(info.LastModified)
+	}
+	return lock, nil
+}
+
+// defaultRetention returns how long the bucket locks each new object.
+func (s *S3) defaultRetention(ctx context.Context) (time.Duration, error) {
+	var count *uint
+	var unit *minio.ValidityUnit
+	err := s.persist(ctx, func() (err error) {
+		_, _, count, unit, err = s.core.GetObjectLockConfig(ctx, s.bucket)
+		return err
+	})
+	answer := minio.ToErrorResponse(err)
+	if answer.StatusCode == http.StatusNotFound || answer.StatusCode == http.StatusNotImplemented {
+		return 0, nil
+	}
+	if err != nil || count == nil || unit == nil {
+		return 0, err
+	}
+	days := *count
+	if *unit == minio.Years {
+		days *= 366
+	}
+	const mostDays = 100 * 366 // as on Amazon; a Duration holds under 300 years
+	return time.Duration(min(days, mostDays)) * 24 * time.Hour, nil
+}
+
+// neverWritten names no object.
+const neverWritten = "exonode-check-never-written"
+
+// MayDestroy implements Terms. It deletes a version that doesn't exist, which leaves no delete marker.
+func (s *S3) MayDestroy(ctx context.Context) error {
+	_, err := s.firstVersions(ctx, neverWritten)
+	if err == nil {
+		err = s.core.RemoveObject(ctx, s.bucket, s.prefix+neverWritten, minio.RemoveObjectOptions{VersionID: "null"})
+		err = s.explain(deleting, neverWritten, err)
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	return nil // stores differ in their other answers to such a request
+}
+
+// FoldersWithVersions implements Terms.
+func (s *S3) FoldersWithVersions(ctx context.Context, wanted func(string) bool) (folders []string, _ error) {
+	err := s.persist(ctx, func() error {
+		folders = nil
+		for info, err := range s.list(ctx, minio.ListObjectsOptions{Prefix: s.prefix, WithVersions: true}) {
+			if err != nil {
+				return err
+			}
+			folder, isFolder := strings.CutSuffix(strings.TrimPrefix(info.Key, s.prefix), "/")
+			if !isFolder || !wanted(folder) {
+				continue
+			}
+			survives, err := s.hasVersion(ctx, info.Key)
+			if err != nil {
+				return err
+			}
+			if survives {
+				folders = append(folders, folder)
+			}
+		}
+		return nil
+	})
+	unsupported := minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented
+	if err == nil || unsupported || !s.requestFailed(ctx, err) { // Google answers in a form of its own
+		return folders, nil
+	}
+	return nil, s.explain(listingVersions, "", err)
+}
+
+// hasVersion reports whether anything but delete markers has a key with a prefix.
+func (s *S3) hasVersion(ctx context.Context, prefix string) (bool, error) {
+	for info, err := range s.list(ctx, minio.ListObjectsOptions{Prefix: prefix, Recursive: true, WithVersions: true}) {
+		if err != nil {
+			return false, err
+		}
+		if !info.IsDeleteMarker && !strings.HasSuffix(info.Key, "/") {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// Room implements Terms.
+func (s *S3) Room() (int64, bool) { return 0, false }
+
+func (d *directory) Lifecycle(context.Context, string) ([]Rule, error) { return nil, nil }
+
+func (d *directory) Lock(context.Context, string) (Lock, error) { return Lock{}, nil }
+
+func (d *directory) MayDestroy(context.Context) error { return nil }
+
+func (d *directory) FoldersWithVersions(context.Context, func(string) bool) ([]string, error) {
+	return nil, nil
+}
+
+func (d *directory) Room() (int64, bool) { return hostinfo.FreeSpace(d.root) }

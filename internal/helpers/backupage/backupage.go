@@ -1,0 +1,12 @@
+// Package backupage says when a following backup counts as stopped. The status, the metrics and the dates of erasures share the rule.
+package backupage
+
+import "time"
+
+// A following backup is overdue once it has missed missedParts parts, and is older than minOverdue.
+const missedParts, minOverdue = 5, time.Minute
+
+// Overdue reports whether a backup is too old for its interval. every is 0 for a backup that doesn't follow the chain.
+func Overdue(age, every time.Duration) bool {
+	return every > 0 && age > max(missedParts*every, minOverdue)
+}
