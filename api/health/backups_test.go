@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,5 +51,32 @@ func TestBackups(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestBackupFindings(t *testing.T) {
+	type series = []*exonodev1.BackupSeries
+	for name, c := range map[string]struct {
+		backup   *exonodev1.Backup
+		code     Code
+		severity Severity
+		text     string
+	}{
+		"damage":            {&exonodev1.Backup{Damage: "no beginning"}, CodeBackupUnrestorable, Warning, "no beginning"},
+		"another ledger":    {&exonodev1.Backup{OtherLedger: "epoch 7"}, CodeBackupOtherLedger, Warning, "epoch 7"},
+		"a rule":            {&exonodev1.Backup{Risk: "a rule"}, CodeBackupAtRisk, Notice, "a rule"},
+		"in memory":         {&exonodev1.Backup{Ephemeral: "in memory"}, CodeDataEphemeral, Notice, "the backup is in memory"},
+		"an obstacle":       {&exonodev1.Backup{Obstacle: "a lock", Series: series{{Id: "a"}}}, CodeBackupNotDeleted, Notice, "a lock"},
+		"it has delayed":    {&exonodev1.Backup{Obstacle: "a lock", Series: series{{Id: "a", Overdue: true}}}, CodeBackupNotDeleted, Warning, "a lock"},
+		"a late series":     {&exonodev1.Backup{Series: series{{Id: "a", Overdue: true}}}, CodeBackupNotDeleted, Warning, "series a is overdue"},
+		"a series stays":    {&exonodev1.Backup{Series: series{{Id: "a", Stays: "keys"}}}, CodeBackupNotDeleted, Notice, "keys"},
+		"it stays too long": {&exonodev1.Backup{Series: series{{Id: "a", Stays: "keys", Overdue: true}}}, CodeBackupNotDeleted, Warning, "keys"},
+		"a writer of 0.4.0": {&exonodev1.Backup{Problem: "locked"}, CodeBackupNotDeleted, Warning, "locked"},
+	} {
+		reported := func(s *exonodev1.StatusResponse) { s.Backups = []*exonodev1.Backup{c.backup} }
+		got := Judge([]Answer{said("A", "A", "ABC", "ABC", reported)}).Problems
+		if len(got) != 1 || got[0].Code != c.code || got[0].Severity != c.severity || !strings.Contains(got[0].Text, c.text) {
+			t.Errorf("%s: got %+v", name, got)
+		}
 	}
 }

@@ -179,6 +179,26 @@ func TestPrometheusWellRun(t *testing.T) {
 	c.contains(c.as("operator", "token", "list", "webshop"), "expired")
 }
 
+// TestPrometheusBackups stops one of two following backups.
+func TestPrometheusBackups(t *testing.T) {
+	needPrometheus(t)
+	t.Parallel()
+	const firing = `count by (alertname, location) (ALERTS{alertname=~"ExonodeBackup.*", alertstate="firing"})`
+	c := startCluster(t, lab.Config{})
+	a := &advice{c: c}
+	near, far := filepath.Join(t.TempDir(), "near"), filepath.Join(t.TempDir(), "far")
+	a.follow(near, "--keep", "1h")
+	stop := a.follow(far)
+	c.awaitSeries(far)
+	p := c.startPrometheus()
+	p.awaitSeries(`count by (location) (exonode_backup_age_seconds)`, "location="+far, "location="+near)
+	stop()
+	p.awaitSeries(firing, "alertname=ExonodeBackupStopped location="+far)
+	a.follow(far)
+	p.awaitSeries(firing)
+	p.neverHad(`ALERTS{location="` + near + `"}`)
+}
+
 // clientOf returns a client that reads a principal's token file for each call.
 func (c *cluster) clientOf(who string) *client.Client {
 	token := func(context.Context) (string, error) {

@@ -60,7 +60,7 @@ func TestUpgradeFromReleaseAndBack(t *testing.T) {
 		c.cli(0, "n1", "submit", "--kind=app.view", "--actor=staff/7", "--data={}")
 		c.contains(c.cli(0, "n1", "redact", "--person=staff/7", "--reason=ticket", "--yes"), "Done")
 		store := filepath.Join(t.TempDir(), "store")
-		c.followOnce("n1", store)
+		c.followOnce(exonode, "n1", store)
 
 		c.stop("n5")
 		c.cli(0, "n1", "cluster", "remove", "n5", "--yes")

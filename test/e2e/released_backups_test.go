@@ -22,7 +22,7 @@ func TestUpgradeFromReleaseWithBackups(t *testing.T) {
 	store := filepath.Join(t.TempDir(), "store")
 	for _, name := range []string{"n1", "n3"} {
 		c.cli(0, name, "submit", "--kind", "app.note", "--data", "{}")
-		c.followOnce(name, store)
+		c.followOnce(exonode, name, store)
 	}
 	c.cli(0, "n3", "backup", "verify", store)
 	c.contains(c.cli(0, "n3", "status"), store)
@@ -46,8 +46,8 @@ func TestUpgradeFromReleaseWithBackups(t *testing.T) {
 }
 
 // followOnce runs a following backup until it is up to date.
-func (c *cluster) followOnce(name, store string) {
-	writer := exec.CommandContext(c.ctx, exonode, "backup", "follow", store, "--addr", c.addr(name))
+func (c *cluster) followOnce(program, name, store string) {
+	writer := exec.CommandContext(c.ctx, program, "backup", "follow", store, "--addr", c.addr(name))
 	stderr, err := writer.StderrPipe()
 	must(c.t, err)
 	must(c.t, writer.Start())
@@ -58,4 +58,34 @@ func (c *cluster) followOnce(name, store string) {
 		}
 	}
 	must(c.t, writer.Wait())
+}
+
+// TestUpgradeFromReleaseWithFollowingBackups lets the writers and nodes of 0.4.0 and of this build take turns.
+func TestUpgradeFromReleaseWithFollowingBackups(t *testing.T) {
+	long(t)
+	released := processes.Released(t, "e94d53ec")
+	programs := map[string]string{"n1": released, "n2": released, "n3": exonode}
+	c := startCluster(t, lab.Config{NodeBinary: func(n lab.Node) string { return programs[n.Name] }})
+	store := filepath.Join(t.TempDir(), "store")
+	for _, writer := range []string{exonode, released, exonode} {
+		for _, name := range []string{"n1", "n3"} {
+			c.cli(0, name, "submit", "--kind", "app.note", "--data", "{}")
+			c.followOnce(writer, name, store)
+		}
+	}
+	if status := c.cli(0, "n3", "status"); strings.Count(status, "since, in "+store) != 1 || strings.Contains(status, "backup_") {
+		t.Errorf("want one backup without a problem:\n%s", status)
+	}
+	if headers, _ := filepath.Glob(filepath.Join(store, "series-*")); len(headers) != 1 {
+		t.Errorf("the writers haven't continued each other's series: %q", headers)
+	}
+
+	c.stop("n3")
+	programs["n3"] = released
+	c.start("n3")
+	c.cli(0, "n3", "ready", "--wait")
+	c.contains(c.cli(0, "n3", "status"), store)
+	if out, err := exec.CommandContext(c.ctx, released, "restore", store, "--data-dir", t.TempDir()).CombinedOutput(); err != nil {
+		t.Errorf("0.4.0 can't restore the series: %v: %s", err, out)
+	}
 }

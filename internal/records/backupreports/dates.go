@@ -71,7 +71,7 @@ func (r report) outlook(e Erasure, now time.Time) erasures.Backups {
 		return erasures.Backups{Obstacle: erasures.BackupsByHand}
 	case r.saysNothing():
 		return erasures.Backups{Obstacle: erasures.BackupsNeedUpgrade}
-	case r.Findings.Damage != "": // such a report leaves out what delete markers hide
+	case r.Findings.Damage != "":
 		return erasures.Backups{Obstacle: erasures.BackupsNeedRepair}
 	}
 	// The writer may have begun a series since its report. That one is gone within the period.

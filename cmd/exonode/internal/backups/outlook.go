@@ -49,6 +49,9 @@ type fate struct {
 // margin is how long a series may outlast the period. Its successor must be read back first.
 func margin(keep time.Duration) time.Duration { return min(max(keep/4, 10*time.Second), 24*time.Hour) }
 
+// limit returns when a series becomes overdue.
+func (s *situation) limit(began time.Time) time.Time { return began.Add(s.keep + margin(s.keep)) }
+
 // tolerance is how far two clocks may differ, and still count as right.
 func (s *situation) tolerance() time.Duration { return max(margin(s.keep)/2, time.Minute) }
 
@@ -69,7 +72,7 @@ func (s *situation) renewal() time.Time {
 // fate needs a period.
 func (s *situation) fate(i int) fate {
 	x := &s.series[i]
-	limit := s.began(i).Add(s.keep + margin(s.keep))
+	limit := s.limit(s.began(i))
 	f := fate{successor: -1, overdue: s.node.After(limit)}
 	if s.current < 0 {
 		return f
@@ -162,7 +165,7 @@ func (s *situation) lockObstacle() string {
 		case s.whyStays(i) != "":
 		case x.lock.Hold:
 			return fmt.Sprintf("series %s has a legal hold in the bucket: release it", x.ID)
-		case !x.lock.Until.Before(s.began(i).Add(s.keep + margin(s.keep))):
+		case !x.lock.Until.Before(s.limit(s.began(i))):
 			return fmt.Sprintf("Object Lock keeps series %s until %s: wait until then", x.ID, x.lock.Until.UTC().Format(time.DateOnly))
 		}
 	}

@@ -61,9 +61,8 @@ func (f *Follower) findings(src *Source, damage string) *api.BackupFindings {
 	} else {
 		found.Obstacle = s.whyLate()
 	}
-	for _, id := range t.hidden {
-		limit := (&Series{ID: id}).named().Add(f.Keep + margin(f.Keep))
-		found.Series = append(found.Series, api.BackupSeries{ID: id, Stays: "it is hidden by delete markers, but its versions remain", Overdue: s.node.After(limit)})
+	for _, id := range f.survey.hidden {
+		found.Series = append(found.Series, s.describeHidden(id))
 	}
 	for i := range s.series {
 		found.Series = append(found.Series, s.describe(i, found.Obstacle == ""))
@@ -87,6 +86,15 @@ func (s *situation) describe(i int, dated bool) api.BackupSeries {
 	described.Overdue = fate.overdue
 	if dated {
 		described.Due = fate.due.UTC()
+	}
+	return described
+}
+
+func (s *situation) describeHidden(id string) api.BackupSeries {
+	described := api.BackupSeries{ID: id}
+	if s.keep > 0 {
+		described.Stays = "it is hidden by delete markers, but its versions remain"
+		described.Overdue = s.node.After(s.limit((&Series{ID: id}).named()))
 	}
 	return described
 }

@@ -1,11 +1,13 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/internal/bucket"
@@ -27,6 +29,9 @@ type survey struct {
 	top top
 	// series is in order. Rounds keep the current one up to date.
 	series []Series
+	// hidden has the IDs of the series that exist only behind delete markers. If the store doesn't tell, hiddenUnknown says why.
+	hidden        []string
+	hiddenUnknown error
 	// taken is zero if the survey is known to be out of date.
 	taken time.Time
 	// terms is nil until a round has a current series.
@@ -41,8 +46,6 @@ type terms struct {
 	obstacle string
 	// locks has the longest lock of each series, by ID.
 	locks map[string]bucket.Lock
-	// hidden has the IDs of the series that exist only behind delete markers.
-	hidden []string
 	// first is that of the followed ledger. It is nil if it is unknown, or not needed.
 	first *FirstEntry
 }
@@ -81,6 +84,8 @@ func (f *Follower) look(ctx context.Context) error {
 	}
 	before := f.survey.find(f.current)
 	f.survey = survey{top: top, series: all, taken: time.Now()}
+	unlisted := func(folder string) bool { return IsID(folder) && f.survey.find(folder) == nil }
+	f.survey.hidden, f.survey.hiddenUnknown = f.Store.FoldersWithVersions(ctx, unlisted)
 	for _, s := range all {
 		for _, id := range s.Damaged {
 			f.noteDamage(id, errors.New("an earlier check has failed"))
@@ -148,22 +153,36 @@ func firstOf(src *Source) *FirstEntry {
 	return &first
 }
 
-func (f *Follower) readDeletionTerms(ctx context.Context, t *terms) (err error) {
-	unlisted := func(folder string) bool { return IsID(folder) && f.survey.find(folder) == nil }
-	t.hidden, err = f.Store.FoldersWithVersions(ctx, unlisted)
-	if err != nil {
+func (f *Follower) readDeletionTerms(ctx context.Context, t *terms) error {
+	if err := cmp.Or(f.survey.hiddenUnknown, f.Store.MayDestroy(ctx)); err != nil {
 		return err
 	}
 	for _, s := range f.survey.series {
 		if s.damage != nil || s.parts == 0 {
 			continue
 		}
-		t.locks[s.ID], err = s.lock(ctx, f.Store)
+		lock, err := s.lock(ctx, f.Store)
+		if errors.Is(err, fs.ErrPermission) && locksNothing(ctx, f.Store) {
+			return nil
+		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // such a series is damaged, or being deleted
 			return err
 		}
+		t.locks[s.ID] = lock
 	}
-	return f.Store.MayDestroy(ctx)
+	return nil
+}
+
+// locksNothing tries whether a new object can be deleted, for a store that doesn't show its locks. It leaves at most one.
+func locksNothing(ctx context.Context, store bucket.Store) bool {
+	const name = "exonode-lock-check"
+	if store.Destroy(ctx, name) != nil {
+		return false
+	}
+	if store.Put(ctx, name, strings.NewReader("\n"), 1, time.Time{}) != nil {
+		return false
+	}
+	return store.Destroy(ctx, name) == nil
 }
 
 // lock returns the longer lock of the first and last indexes.

@@ -63,6 +63,8 @@ func (s *story) readStatus() status {
 		failf("something runs out, but the status has no such problem: %s", st.RunningOut[0].Problem)
 	}
 	st.RunningOut = slices.DeleteFunc(st.RunningOut, func(it item) bool { return it.What == s.hidden })
-	st.Health.Problems = slices.DeleteFunc(st.Health.Problems, func(p problem) bool { return p.Code == s.hidden })
+	st.Health.Problems = slices.DeleteFunc(st.Health.Problems, func(p problem) bool {
+		return p.Code == s.hidden || p.Code == "data_ephemeral" // the story's files may be in memory
+	})
 	return st
 }
