@@ -400,8 +400,12 @@ func (l *Lab) Start(name string) error {
 			expect++
 		}
 	}
+	data := l.DataDir(name)
+	if filepath.IsLocal(data) {
+		data = "./" + data // or the node would refuse a name such as nas:/lab
+	}
 	args := []string{
-		"serve", "--cluster", l.ClusterFile(), "--data", l.DataDir(name), "--name", name,
+		"serve", "--cluster", l.ClusterFile(), "--data", data, "--name", name,
 		"--peer-listen", n.Peer, "--gossip-listen", n.Gossip, "--api-listen", n.API,
 		"--seeds", strings.Join(seeds, ","), "--bootstrap-expect", strconv.Itoa(expect),
 		"--timing", "loopback", "--exit-with-stdin",

@@ -18,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/internal/files/mistaken"
 	"github.com/exonode/exonode/internal/files/yamldoc"
 	"github.com/exonode/exonode/internal/network/certfile"
 	"github.com/exonode/exonode/internal/reread"
@@ -65,6 +66,9 @@ type Destination struct {
 	files *reread.Set
 	// unready says why its headers file was unusable at first, or is nil. The sink reads that file again at each attempt.
 	unready error
+	// refusal says why its directory is a mistake, if that is missing. warning does so in any case.
+	refusal error
+	warning string
 }
 
 // AllWorkspaces reports whether the destination's filter names no workspace.
@@ -72,6 +76,9 @@ func (d *Destination) AllWorkspaces() bool { return d.allWorkspaces }
 
 // Unready returns why the destination's headers file was unusable when it was loaded, or nil.
 func (d *Destination) Unready() error { return d.unready }
+
+// Warning says why the name of the destination's directory is probably a mistake, or returns "".
+func (d *Destination) Warning() string { return d.warning }
 
 // common are the settings of all destinations. sinks has those of each kind, which its first setting selects.
 var (
@@ -119,14 +126,15 @@ func parse(set *reread.Set, text []byte, dir, cluster string, old ...*Destinatio
 		return nil, err
 	}
 	for _, d := range all {
-		if d.unready != nil && !slices.Contains(old, d) {
-			return nil, fmt.Errorf("destination %s: %w", d.Name, d.unready)
+		if err := cmp.Or(d.unready, d.refusal); err != nil && !slices.Contains(old, d) {
+			return nil, fmt.Errorf("destination %s: %w", d.Name, err)
 		}
 	}
 	return all, nil
 }
 
-// parseUnready is like parse, but accepts destinations whose headers files are unusable.
+// parseUnready is like parse, but accepts destinations whose headers files are unusable, or whose directories are
+// mistaken.
 func parseUnready(set *reread.Set, text []byte, dir, cluster string, old ...*Destination) (all []*Destination, _ error) {
 	root, err := yamldoc.Parse(text)
 	if errors.Is(err, yamldoc.ErrEmpty) {
@@ -256,6 +264,13 @@ func (d *Destination) configure(s *settings) (err error) {
 func (d *Destination) toDirectory(s *settings) error {
 	if bucket.IsS3(s.values["directory"]) {
 		return errors.New("directory: for an s3:// location, use the setting bucket")
+	}
+	if n := mistaken.Find(s.values["directory"], false); n != nil {
+		d.warning = "directory " + n.Warning()
+		if !n.Exists(s.dir) {
+			d.warning = "directory " + n.Problem + "; " + n.Hint()
+			d.refusal = errors.New(d.warning)
+		}
 	}
 	d.Target = s.path("directory")
 	d.sink = newDirectory(s.path("directory"), d.Name)

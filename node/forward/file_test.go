@@ -78,3 +78,24 @@ func TestFollow(t *testing.T) {
 		expect(9, "", "", false)
 	})
 }
+
+// TestMistakenDirectory: a node that has started with such a destination must start again.
+func TestMistakenDirectory(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "forward.yaml")
+	must(t, os.WriteFile(path, []byte("a: {directory: ~/audit}\n"), 0o600))
+	if _, err := Load(path, ""); err == nil || !strings.Contains(err.Error(), `write "./~/audit"`) {
+		t.Errorf("a new directory: got %v", err)
+	}
+	f, err := Follow(new(reread.Set), path, "")
+	must(t, err)
+	if w := f.Destinations()[0].Warning(); !strings.Contains(w, "home directory") {
+		t.Errorf("at a node's start: got the warning %q", w)
+	}
+	must(t, os.MkdirAll(filepath.Join(dir, "~", "audit"), 0o700))
+	all, err := Load(path, "")
+	must(t, err)
+	if w := all[0].Warning(); !strings.Contains(w, "stays in use") {
+		t.Errorf("an existing directory: got the warning %q", w)
+	}
+}

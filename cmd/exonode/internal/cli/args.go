@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/files/mistaken"
 	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
@@ -99,7 +100,13 @@ func explainArgs(cmd *cobra.Command) {
 		if check := c.Args; check != nil {
 			c.Args = func(c *cobra.Command, args []string) error {
 				err := check(c, args)
-				if err == nil || Is[*Failure](err) {
+				if err == nil {
+					return nil
+				}
+				if commented := refuseComment(args); commented != nil {
+					return commented
+				}
+				if Is[*Failure](err) {
 					return err
 				}
 				return Misuse(CodeUsage, seeHelp(c), fmt.Errorf("%s given, want `%s`", plural.Of(len(args), "argument"), c.UseLine()))
@@ -107,6 +114,17 @@ func explainArgs(cmd *cobra.Command) {
 		}
 		explainArgs(c)
 	}
+}
+
+// refuseComment returns an error if the arguments of an invalid command line have a comment. systemd passes on the
+// comment after FLAGS= in backup.env, word by word.
+func refuseComment(args []string) error {
+	for _, arg := range args {
+		if mistaken.BeginsComment(arg) {
+			return Misuse(CodeUsage, mistaken.CommentRemedy, fmt.Errorf("%q begins a comment, whose words count as arguments", arg))
+		}
+	}
+	return nil
 }
 
 // refuseUnknown makes parent commands refuse unknown subcommands. Cobra would print the help

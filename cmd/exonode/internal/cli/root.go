@@ -44,6 +44,8 @@ type App struct {
 
 	// Files has the credentials and policies that the command has read. They are read again while it runs.
 	Files reread.Set
+	// Locations is the verdict on the places to which the command writes.
+	Locations Locations
 
 	// args is the command line, without the program.
 	args []string
@@ -93,11 +95,15 @@ To try it, run "exonode dev".`,
 			if a.Timeout <= 0 {
 				return Usagef("--timeout is %v: want more than 0", a.Timeout)
 			}
+			a.Locations = checkLocations(cmd, args)
+			if a.Locations.Refusal != nil && cmd.CommandPath() != "exonode check" { // which reports it as a finding
+				return a.Locations.Refusal
+			}
 			a.started = true
 			a.accompany(cmd)
 			a.noteDataDir(cmd)
 			if cmd.Flags().Lookup("peer-listen") == nil { // serve and check report these themselves
-				for _, w := range OpenSecrets(cmd) {
+				for _, w := range append(OpenSecrets(cmd), a.Locations.Warnings...) {
 					a.Note("warning: %s", w)
 				}
 			}
@@ -105,6 +111,9 @@ To try it, run "exonode dev".`,
 		},
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if commented := refuseComment(cmd.Flags().Args()); commented != nil { // the arguments before the invalid flag
+			return commented
+		}
 		if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 			err = badValue("--"+bad.GetFlag().Name, bad.GetFlag(), bad.GetValue(), err)
 		}

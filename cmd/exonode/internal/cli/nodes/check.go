@@ -74,6 +74,7 @@ func (f *serveFlags) preflight(ctx context.Context, a *cli.App, exposed []string
 		_, err = NewLogger(a.Stderr, f.logLevel, f.logFormat)
 		err = cmp.Or(err, f.check(), cfg.Check())
 	}
+	err = cmp.Or(a.Locations.Refusal, err)
 	if err != nil {
 		found = append(found, preflight.FailedWith("settings", "correct the setting; see `exonode serve --help`", err))
 	} else {
@@ -82,6 +83,9 @@ func (f *serveFlags) preflight(ctx context.Context, a *cli.App, exposed []string
 	if err == nil && cfg.Exposed() {
 		found = append(found, preflight.Warning("settings", "restrict access to the API, or create a cluster with `exonode init --principals`",
 			"the cluster is open: anyone who reaches %s may do everything", f.api))
+	}
+	for _, text := range a.Locations.Warnings {
+		found = append(found, preflight.Warning("settings", "", "%s", text))
 	}
 	for _, text := range exposed {
 		found = append(found, preflight.Warning("secrets", "let only the node's user access the file", "%s", text))

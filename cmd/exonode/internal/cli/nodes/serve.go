@@ -114,8 +114,11 @@ docs/run/deploy.md.`,
 			if os.Geteuid() == 0 { // other users may share an archive for good, and must not search it at each stop
 				a.WritesBeside(nodeuser.Archive(cfg.Storage.Tiers.Archive))
 			}
-			for _, w := range cli.OpenSecrets(cmd) {
+			for _, w := range append(cli.OpenSecrets(cmd), a.Locations.Warnings...) {
 				logger.Warn(w)
+			}
+			for _, w := range preflight.MistakenDirectories(cfg.Forward) {
+				logger.Warn(w.Message)
 			}
 			if cfg.Rehearsal {
 				logger.Warn("this is a rehearsal: the node accepts no events, and ignores the settings for forwarding, the webhook, witnesses and the archive",

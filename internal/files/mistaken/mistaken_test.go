@@ -1,0 +1,66 @@
+package mistaken
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestFind(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		buckets bool
+		want    string
+	}{
+		{"s3:bucket/path", true, "write s3://bucket/path"},
+		{"s3:/bucket/path", true, "write s3://bucket/path"},
+		{"S3:bucket", true, "two slashes"},
+		{"s3:bucket/path", false, "don't work here"},
+		{"s3://bucket/path", false, "don't work here"},
+		{"nas:/backups", true, `write "./nas:/backups"`},
+		{"user@nas:/backups", true, "another host"},
+		{"nas.example.com:/x", true, "another host"},
+		{"10.0.0.7:/x", true, "another host"},
+		{"[fd00::7]:/x", true, "another host"},
+		{"~", true, "home directory"},
+		{"~/backups", true, "home directory"},
+		{"s3://acme/exonode # offsite", true, "comment"},
+		{"s3://acme/exonode?region=eu-west-1\t#offsite", true, "comment"},
+		{"/srv/backups # see docs/run", true, `write "/srv/./backups # see docs/run"`},
+		{"backups #", true, `write "./backups #"`},
+	} {
+		if n := Find(c.name, c.buckets); n == nil || !strings.Contains(n.Warning(), c.want) {
+			t.Errorf("%s: got %+v, want %q", c.name, n, c.want)
+		}
+	}
+	for _, name := range []string{
+		"", "-", "off", "C:/x", `C:\x`, "backup-13:12.bin", "2026-01-04T13:12:00Z/x", "nas:backups", "~backup", "backup~", "a/~/b",
+		"/mnt/nas:/x", "s3", "s3-copy/x", "a#b", "Case #12.html", "s3://acme/exonode", "s3://acme/a#b", "gs://acme/x",
+		"./s3:bucket/path", "./nas:/backups", "./~", "./backups # offsite", "/srv/./backups # offsite",
+	} {
+		if n := Find(name, true); n != nil {
+			t.Errorf("%s is valid, but: %s", name, n.Problem)
+		}
+	}
+}
+
+func TestExists(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"nas:/backups", "Team #ops"} {
+		if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
+			t.Skip(err) // Windows has no such names
+		}
+	}
+	for name, want := range map[string]bool{
+		"nas:/backups":          true,
+		"nas:/other":            false,
+		"Team #ops/new/backups": true,
+		dir + "/Team #ops":      true,
+		"Team #dev/backups":     false,
+	} {
+		if got := Find(name, true).Exists(dir); got != want {
+			t.Errorf("%s exists: got %t", name, got)
+		}
+	}
+}
