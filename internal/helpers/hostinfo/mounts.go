@@ -80,10 +80,10 @@ func EphemeralProblem(place string) string {
 	return "the data directory is " + place + ", so its ledger can be lost with a restart or with the container"
 }
 
-// EphemeralBackupRemedy is the remedy for a backup that is Ephemeral.
-const EphemeralBackupRemedy = "write backups to a disk, a share or a bucket; in a container, mount a persistent volume there"
+// EphemeralBackupRemedy is the remedy for a backup in a directory that is Ephemeral.
+const EphemeralBackupRemedy = "keep backups on a disk or in a bucket; in a container, mount a persistent volume there"
 
-// EphemeralBackupProblem is EphemeralProblem for a backup.
+// EphemeralBackupProblem describes the risk of a backup at a place that Ephemeral returned.
 func EphemeralBackupProblem(place string) string {
 	return "the backup is " + place + ", so it can be lost with a restart or with the container"
 }

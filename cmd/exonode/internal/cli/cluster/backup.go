@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"iter"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,6 +22,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/helpers/hostinfo"
 	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
@@ -136,6 +138,8 @@ type backingUp struct {
 	losses chain.Losses
 	// lastLoss is the last entry written that records a loss, and epoch the epoch of the last entry written.
 	lastLoss, epoch uint64
+	// ephemeral says where the backup is, if that won't outlast a restart. It is from hostinfo.Ephemeral.
+	ephemeral string
 }
 
 // findStart sets the start to the end of a series or an earlier backup, if there is one.
@@ -347,6 +351,22 @@ func (b *backingUp) write(ctx context.Context, w io.Writer) (err error) {
 	return b.out.Close()
 }
 
+// ephemeralPlace is hostinfo.Ephemeral for a backup's file, which is missing if a series had no new entries.
+// It returns "" for a bucket, a pipe and a device.
+func ephemeralPlace(out string) string {
+	if out == "-" || bucket.IsS3(out) {
+		return ""
+	}
+	info, err := os.Stat(out)
+	if err != nil {
+		return hostinfo.Ephemeral(filepath.Dir(out))
+	}
+	if !info.Mode().IsRegular() {
+		return ""
+	}
+	return hostinfo.Ephemeral(out) // it may be a link, or a mount of its own
+}
+
 // backupView is the output for a backup.
 type backupView struct {
 	File string     `json:"file,omitempty"`
@@ -362,6 +382,7 @@ type backupView struct {
 // run writes the backup, and reports it. A series gets no empty parts.
 func (b *backingUp) run(ctx context.Context, out string, series bool) (err error) {
 	report := &cli.App{Stdout: b.app.Stdout, Stderr: b.app.Stderr, Output: b.app.Output}
+	file := out
 	switch {
 	case series && b.end.Size == b.start.Head.Size:
 		out = ""
@@ -380,6 +401,10 @@ func (b *backingUp) run(ctx context.Context, out string, series bool) (err error
 	}
 	v := backupView{out, b.start.Head.Size, b.end.Size, b.end.Hash, b.root, b.note != nil, b.lost}
 	b.app.NoteLost(b.lost, b.losses)
+	b.ephemeral = ephemeralPlace(file)
+	if b.ephemeral != "" {
+		b.app.Note("notice: %s\n  %s", hostinfo.EphemeralBackupProblem(b.ephemeral), hostinfo.EphemeralBackupRemedy)
+	}
 	err = report.Show(v, func(p *cli.Page) {
 		if v.From == v.To {
 			p.Printf("no entries are new since the previous backup\n")
