@@ -68,14 +68,14 @@ func (a *App) Explain(err error) string {
 		return ""
 	}
 	if hint := a.Proxy.Hint(err); hint != "" {
-		_, own := Describe(err)
+		_, own := a.Describe(err)
 		err = &Failure{Hint: strings.TrimPrefix(own+"; "+hint, "; "), Err: err}
 	}
 	if a.Output == "json" {
-		b, _ := json.Marshal(map[string]ErrorView{"error": NewErrorView(err)}) // strings and numbers always encode
+		b, _ := json.Marshal(map[string]ErrorView{"error": a.NewErrorView(err)}) // strings and numbers always encode
 		return string(b)
 	}
-	text, hint := Describe(err)
+	text, hint := a.Describe(err)
 	attached, _ := errors.AsType[Attachment](err)
 	if attached != "" {
 		text = strings.TrimSpace(strings.TrimSuffix(text, PlainText(attached)))
@@ -218,9 +218,9 @@ type ErrorView struct {
 }
 
 // NewErrorView returns the JSON form of an error.
-func NewErrorView(err error) ErrorView {
+func (a *App) NewErrorView(err error) ErrorView {
 	v := ErrorView{Code: CodeOf(err)}
-	v.Message, v.Hint = Describe(err)
+	v.Message, v.Hint = a.Describe(err)
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		v.Field = e.Field
 		if e.HasSequence {

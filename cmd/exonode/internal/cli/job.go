@@ -118,7 +118,7 @@ func (j *Job) remind(f *jobFailure) {
 	if j.failure != f {
 		return
 	}
-	text, hint := Describe(f.cause)
+	text, hint := j.app.Describe(f.cause)
 	if proxy := j.app.Proxy.Hint(f.cause); proxy != "" {
 		hint = strings.TrimPrefix(hint+"; "+proxy, "; ")
 	}

@@ -84,7 +84,13 @@ func (a *App) EmitLine(v any) error {
 
 // Note prints a message for people to standard error.
 func (a *App) Note(format string, args ...any) {
-	fmt.Fprintln(a.Stderr, wording.Harmless(a.escapeQuoted(fmt.Sprintf(format, args...), nil)))
+	text := fmt.Sprintf(format, args...)
+	for _, arg := range args {
+		if err, ok := arg.(error); ok {
+			text = a.fitQuotedHint(text, err)
+		}
+	}
+	fmt.Fprintln(a.Stderr, wording.Harmless(a.escapeQuoted(text, nil)))
 }
 
 // Narrowed returns a reader that says once if the caller's rights may have narrowed a list of things.

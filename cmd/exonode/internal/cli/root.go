@@ -49,6 +49,8 @@ type App struct {
 
 	// args is the command line, without the program.
 	args []string
+	// flags is set once the command line is parsed.
+	flags flagNames
 	// interrupted is closed when the context of Run ends.
 	interrupted <-chan struct{}
 	// started is set once the command line is parsed. Errors before that are usage errors.
@@ -80,6 +82,7 @@ To try it, run "exonode dev".`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			a.flags = newFlagNames(cmd)
 			if err := settle(cmd, a.ConfigFile); err != nil {
 				return err
 			}

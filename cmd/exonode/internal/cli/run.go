@@ -39,7 +39,7 @@ func (a *App) Run(ctx context.Context, args []string) int {
 	if errors.Is(err, context.Canceled) && CodeOf(err) == string(CodeFile) { // nothing is wrong with the file
 		err = context.Canceled
 	}
-	err = ExplainSort(cmd, a.explainRules(err))
+	err = a.ExplainSort(cmd, a.explainRules(err))
 	if text := a.Explain(err); text != "" {
 		fmt.Fprintln(a.Stderr, text)
 	}

@@ -292,7 +292,8 @@ func (b *backingUp) Records(ctx context.Context, from, to uint64) iter.Seq2[chai
 					failures++
 				}
 				if err != nil && failures < 3 && api.CodeOf(err) == api.NotReady && !cli.Is[*client.UnreachableError](err) {
-					b.app.Note("%s; trying again", cli.PlainText(err))
+					text, _ := b.app.Describe(err)
+					b.app.Note("%s; trying again", text)
 					again = true
 					break
 				}
@@ -418,6 +419,7 @@ func (b *backingUp) run(ctx context.Context, out string, series bool) (err error
 	if err != nil || v.Final {
 		return err
 	}
+	why, _ := b.app.Describe(b.unsigned)
 	return cli.WithStatus(cli.ExitPending, cli.Failf("", "the backup can be restored; `exonode status` shows what is wrong with the cluster",
-		"the backup has no final checkpoint, and may lack the newest entries: %s", cli.PlainText(b.unsigned)))
+		"the backup has no final checkpoint, and may lack the newest entries: %s", why))
 }

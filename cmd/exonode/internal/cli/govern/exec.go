@@ -174,7 +174,7 @@ func runExec(ctx context.Context, a *cli.App, f *execFlags, args []string) error
 	}
 	if err != nil {
 		done.ExitCode = exitNotAllowed
-		done.Problem, _ = cli.Describe(err)
+		done.Problem, _ = a.Describe(err)
 		fmt.Fprintln(a.Stderr, a.Explain(err))
 		// If the permit can't be given back, as in an older cluster, the event says that nothing ran.
 		if back, err := c.Tell(context.WithoutCancel(ctx), permit.Sequence, api.CallReport{Outcome: api.NotRun}); err == nil {

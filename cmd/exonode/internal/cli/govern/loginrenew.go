@@ -165,7 +165,7 @@ func (r *renewing) failed(f renewal.Failure) {
 	case f.Left > 0:
 		state = fmt.Sprintf("warning: failed to renew the session, which ends in %v", f.Left.Round(time.Second))
 	}
-	text, hint := cli.Describe(f.Err)
+	text, hint := r.app.Describe(f.Err)
 	r.app.Note("%s; will retry: %s", state, cli.Visible(text))
 	if hint != "" {
 		r.app.Note("  %s", cli.Visible(hint))

@@ -114,7 +114,7 @@ func (f *serveFlags) preflight(ctx context.Context, a *cli.App, exposed []string
 func showFindings(a *cli.App, findings []preflight.Finding) error {
 	for i, f := range findings {
 		if f.Cause != nil {
-			text, hint := cli.Describe(f.Cause)
+			text, hint := a.Describe(f.Cause)
 			findings[i].Message = text
 			findings[i].Remedy = cmp.Or(hint, f.Remedy)
 		}

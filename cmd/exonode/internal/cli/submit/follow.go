@@ -83,7 +83,7 @@ func (r *linesRun) submitFollowed(ctx context.Context, log *logfollow.Reader, fi
 		return err
 	}
 	r.misfitNote.Do(func() {
-		text, hint := cli.Describe(err)
+		text, hint := r.a.Describe(err)
 		text = strings.TrimSuffix(text, nothingSubmitted)
 		r.a.Note("warning: so far, %s; the lines wait until one fits\n  %s", cli.Visible(text), cli.Visible(hint))
 	})

@@ -356,14 +356,14 @@ func (r *linesRun) refuse(at linePlace, err error) {
 	r.bar.Aside(func() {
 		if r.a.Output == "json" {
 			// A failure to print shows at the summary.
-			_ = r.a.EmitLine(refusedLine{at, cli.NewErrorView(err)})
+			_ = r.a.EmitLine(refusedLine{at, r.a.NewErrorView(err)})
 			return
 		}
 		r.refusals++
 		if r.refusals > maxRefusals && !r.f.follow {
 			return
 		}
-		text, hint := cli.Describe(err)
+		text, hint := r.a.Describe(err)
 		if e, ok := errors.AsType[*api.Error](err); ok && !strings.Contains(text, e.Field) {
 			text = e.Field + ": " + text
 		}

@@ -64,8 +64,8 @@ func preview(ctx context.Context, a *cli.App, flags submitFlags) error {
 		place := strings.TrimPrefix(h.file+":"+h.Place(), ":")
 		row := []string{place, cli.OrDash(v.Kind), cli.OrDash(v.ID), cli.OrDash(v.Subject), cli.OrDash(v.Actor), cli.OrDash(v.Time)}
 		if err := make(firstUses).check(&h, func() []string { return []string{ev.Kind} }); err != nil {
-			text, _ := cli.Describe(err)
-			v.Error = new(cli.NewErrorView(err))
+			text, _ := a.Describe(err)
+			v.Error = new(a.NewErrorView(err))
 			row[5] = "refused: " + text
 		}
 		if ownWorkspaces {

@@ -144,7 +144,7 @@ func (r *linesRun) settleUnreadable(ctx context.Context, at linePlace, ev chain.
 	if size > maxUnrecorded {
 		return fmt.Errorf("%v is unreadable, and the state file has no room for more such records: %w", at, err)
 	}
-	text, _ := cli.Describe(err)
+	text, _ := r.a.Describe(err)
 	r.state.Unrecorded = append(r.state.Unrecorded, unrecorded{
 		linePlace: at,
 		Refusal:   text,
