@@ -125,7 +125,7 @@ func follow(ctx context.Context, a *cli.App, f *backups.Follower, location strin
 			const hint = "check --addr; if the cluster itself has lost entries, keep these backups, and follow into another location"
 			err = &cli.Failure{Hint: hint, Err: err}
 		}
-		text, hint := cli.Describe(err)
+		text, hint := a.Describe(err)
 		f.Say("warning: %s: %s", what, strings.TrimSuffix(text+"; "+hint, "; "))
 		job.Record(err)
 	}
