@@ -62,7 +62,8 @@ func inEachCommand(t *testing.T, visit func(app *cli.App, cmd *cobra.Command, st
 			return cli.ErrSilent
 		}
 		root.SetArgs(strings.Fields(words))
-		if err := root.ExecuteContext(t.Context()); !visited {
+		err := root.ExecuteContext(t.Context())
+		if !visited {
 			t.Errorf("%s: %v", words, err)
 		}
 	})

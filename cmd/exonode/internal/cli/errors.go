@@ -127,13 +127,19 @@ func (a *App) escapeQuoted(message string, err error) string {
 	return message
 }
 
-// Describe splits an error into what is wrong and what to do about it. It removes secrets from both,
-// since errors quote the command line.
-func Describe(err error) (text, hint string) {
+// Describe splits an error into what is wrong and what the user of this command can do about it. It removes secrets
+// from both, since errors quote the command line.
+func (a *App) Describe(err error) (text, hint string) {
 	text, hint = split(err)
 	if denied := permission.Hint(err); denied != "" {
 		hint = denied
 	}
+	usable := a.flags.isOwnOrServers
+	if hint == HintOf(err) { // it is about this process
+		usable = a.flags.isOwn
+	}
+	text = a.fitQuotedHint(text, err)
+	hint = fitHint(hint, usable)
 	return api.Blank(text), api.Blank(hint)
 }
 

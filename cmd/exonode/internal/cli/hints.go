@@ -15,17 +15,6 @@ import (
 // Nodes and shared code write their hints without knowing the command. This file removes the advice to use a flag
 // that the running command lacks.
 
-// Describe splits an error into what is wrong and what the user of this command can do about it. It removes secrets
-// from both, since errors quote the command line.
-func (a *App) Describe(err error) (text, hint string) {
-	text, hint = Describe(err)
-	usable := a.flags.isOwnOrServers
-	if hint == HintOf(err) { // it is about this process
-		usable = a.flags.isOwn
-	}
-	return a.fitQuotedHint(text, err), fitHint(hint, usable)
-}
-
 // fitQuotedHint fits a node's hint inside a text that quotes the whole error.
 func (a *App) fitQuotedHint(text string, err error) string {
 	e, ok := errors.AsType[*api.Error](err)
