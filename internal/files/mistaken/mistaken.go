@@ -48,7 +48,7 @@ func Find(name string, buckets bool) *Name {
 		n.Problem = fmt.Sprintf("%q names a local path, since s3: lacks its two slashes", name)
 		n.Remedy = "for a bucket, write s3://" + strings.TrimPrefix(name[len("s3:"):], "/")
 	case isS3, isURL:
-		n.Problem = fmt.Sprintf("%q names a local path, since buckets and URLs don't work here", name)
+		n.Problem = fmt.Sprintf("%q looks like a bucket or a URL, but only a local path works here", name)
 		n.Remedy = "name a place on this host"
 	case remote.MatchString(name):
 		n.Problem = fmt.Sprintf("%q names a local path, not one on another host", name)
@@ -123,5 +123,5 @@ func (n *Name) Hint() string {
 
 // Warning is the message for a location that exists.
 func (n *Name) Warning() string {
-	return n.Problem + ". It stays in use. If that is a mistake, move its contents; " + n.Hint()
+	return n.Problem + ". It stays in use, so move its contents before you correct the name: " + n.Hint()
 }
