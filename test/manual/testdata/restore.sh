@@ -51,3 +51,6 @@ eventually has saved
 final
 epoch() { sed -n '1s|.*/||p'; }
 [ "$(exonode checkpoint | epoch)" -gt "$(epoch <newest.txt)" ]
+
+covered 'mc cp --recursive' ../../s3/hidden_test.go
+covered 'verify /var/backups/recovered' ../../s3/hidden_test.go

@@ -118,7 +118,7 @@ func objectsAt(ctx context.Context, location string) ([]backup.File, error) {
 	case listErr != nil:
 		err = listErr
 	default:
-		err = fmt.Errorf("%s is neither a backup, nor a folder with objects whose names end with %s", location, partSuffix)
+		err = noBackupError{fmt.Errorf("%s is neither a backup, nor a folder with objects whose names end with %s", location, partSuffix)}
 	}
 	return nil, bucketError(err)
 }

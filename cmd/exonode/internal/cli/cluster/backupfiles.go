@@ -129,7 +129,7 @@ func (in *backupInput) find(ctx context.Context, a *cli.App, args []string) erro
 		case followed:
 			continue
 		case in.until != "":
-			return cli.Usagef("--until needs a location of `backup follow`, and %s is none", cli.FileName(arg))
+			return noBackupError{cli.Usagef("--until needs a location of `backup follow`, and %s is none", cli.FileName(arg))}
 		}
 		info, err := os.Stat(arg)
 		switch {

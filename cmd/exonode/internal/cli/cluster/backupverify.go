@@ -58,7 +58,8 @@ so it first copies a pipe to a temporary file.`,
 
 // verifyBackup opens a backup, and verifies its chain. It prints the report only if the chain is bad. each is as in cli.Target.
 func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []string, policyFile string, each func(*chain.Entry) error,
-) (*backup.Series, *cli.Verification, error) {
+) (_ *backup.Series, _ *cli.Verification, failure error) {
+	defer func() { failure = reportHidden(ctx, a, args, failure) }()
 	if err := in.find(ctx, a, args); err != nil {
 		return nil, nil, err
 	}
