@@ -54,3 +54,6 @@ epoch() { sed -n '1s|.*/||p'; }
 
 covered 'mc cp --recursive' ../../s3/hidden_test.go
 covered 'verify /var/backups/recovered' ../../s3/hidden_test.go
+for step in --until 'export --from' 'kind chain.redact' xargs --preview 'submit --file'; do
+	covered "$step" procedures/undo-erasure.sh
+done
