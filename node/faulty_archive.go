@@ -70,6 +70,17 @@ func (b faultyBucket) DropOldVersions(ctx context.Context, name string) error {
 	return b.Bucket.DropOldVersions(ctx, name)
 }
 
+func (b faultyBucket) Hidden(ctx context.Context, prefix string) ([]bucket.Hidden, error) {
+	hider, ok := b.Bucket.(bucket.Hider)
+	if !ok {
+		return nil, nil
+	}
+	if err := b.faults.Request(ctx, false); err != nil {
+		return nil, err
+	}
+	return hider.Hidden(ctx, prefix)
+}
+
 func (b faultyBucket) Uploads(ctx context.Context, name string) ([]bucket.Upload, error) {
 	if err := b.faults.Request(ctx, false); err != nil {
 		return nil, err

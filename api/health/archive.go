@@ -33,7 +33,9 @@ var archiveProblems = map[string]struct {
 		CodeArchiveErasure,
 		"redactions and expiry don't reach some objects in the archive",
 		"Objects of another history may be the only copy of acknowledged events, so export them (`exonode export --archive LOCATION --object NAME --out FILE`). " +
-			"Then move them and their .headers somewhere safe. For other objects, allow the nodes to delete objects and their old versions, " +
+			"Then move them and their .headers somewhere safe. In a bucket, also delete all versions of each .payloads: " +
+			`see "After a restore or a recovery" in docs/run/archive.md. ` +
+			"For other objects, allow the nodes to delete objects and their old versions, " +
 			"and keep locks and the bucket's default retention off the payloads. The leader retries automatically.",
 	},
 	api.ArchiveOwner: {

@@ -89,6 +89,7 @@ type Archiver struct {
 	lister
 	checkpoints Judge
 	unfinished  uploadChecks
+	hidden      hiddenSearch
 	// published is the size of this history's newest checkpoint in the archive. periodSize is the chain's size when the
 	// current period of publishEvery began.
 	published, periodSize uint64

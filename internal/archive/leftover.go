@@ -92,7 +92,8 @@ func leftoverProblem(packs []*pack) error {
 		text += "; that history has erased payloads that this one still has, so first repeat those redactions that should stand, of these entries: " + firstOf(entries)
 	}
 	return errors.New(text + "; each may be the only copy of its entries, so export them " +
-		"(`exonode export --archive LOCATION --object NAME --out FILE`), and then move it and its .headers somewhere safe")
+		"(`exonode export --archive LOCATION --object NAME --out FILE`), and then move it and its .headers somewhere safe; " +
+		"in a bucket, also delete all versions of the .payloads")
 }
 
 func firstOf(list []string) string {

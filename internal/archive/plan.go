@@ -39,6 +39,9 @@ type snapshot struct {
 	listing  *Listing
 	// packs are those of the listing and of the stubs, in order.
 	packs []*pack
+	// hidden has the objects with payloads that are behind delete markers. unsearched says why those aren't known.
+	hidden     []string
+	unsearched error
 	// local has the segments of all entries, in order. damaged has the entries that wait for a repair.
 	local   []localSegment
 	damaged []segments.Range
@@ -130,6 +133,12 @@ func (s *snapshot) plan() (p plan) {
 		if k.ours() {
 			ours = append(ours, k)
 		}
+	}
+	hidden := s.hiddenLeftovers()
+	p.clean = p.clean && len(hidden) == 0 && s.unsearched == nil
+	p.problems.add(Unavailable, s.unsearched)
+	if s.mayAdviseDeletion() {
+		p.problems.add(Unerased, hiddenProblem(hidden))
 	}
 	uploads := s.uploads(ours, &p.problems)
 	// A redaction can overtake an upload, so only the next round knows what the new packs have.

@@ -50,6 +50,9 @@ func (a *Archiver) survey(ctx context.Context) (s *snapshot, err error) {
 	if s.packs, err = a.knownPacks(s.listing); err != nil {
 		return nil, err
 	}
+	if s.owns() {
+		s.hidden, s.unsearched = a.hidden.update(ctx, a.Bucket, s.listing)
+	}
 	if s.head > 0 {
 		a.askOthers(ctx, s.packs)
 	}

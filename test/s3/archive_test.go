@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/test/residue"
 	"github.com/exonode/exonode/test/s3"
 )
 
@@ -258,17 +259,24 @@ func TestArchiveRestore(t *testing.T) {
 	lost.awaitStub(seq, false)
 	backup := filepath.Join(t.TempDir(), "full.backup")
 	lost.says(0, "wrote", "backup", "--out", backup)
-	later := lost.add(1, "after the backup")
-	lost.awaitStub(later, false)
+	var later []uint64 // each in an object of its own
+	for range 2 {
+		seq := lost.add(1, secret+" after the backup")
+		lost.awaitStub(seq, false)
+		later = append(later, seq)
+	}
 	must(t, lost.Kill("n1"))
 	must(t, os.RemoveAll(lost.DataDir("n1")))
-	delete(lost.payloads, later)
+	for _, seq := range later {
+		delete(lost.payloads, seq)
+	}
+	moved, err := lost.object(later[0], ".payloads")
+	must(t, err)
 
 	a := lost // the lab starts the restored directory with the same flags
 	a.says(0, "restored", "restore", backup, "--data-dir", a.DataDir("n1"))
 	before := s.Versions(a.bucket)
 	a.start("n1")
-	var err error
 	a.client, err = client.New(client.Config{Addresses: a.Addrs()})
 	must(t, err)
 	defer a.client.Close()
@@ -288,17 +296,40 @@ func TestArchiveRestore(t *testing.T) {
 	a.says(0, "now belongs to this cluster", "cluster", "take-archive", a.location(), "--yes")
 	a.awaitStub(restored, false)
 	a.redact(4, "exonode export --archive", seq)
-	await(t, func() error { // as the message says
+
+	t.Log("one object is only moved, and the others are removed as the guide says")
+	s.Remove(a.bucket, moved.Key)
+	saved := t.TempDir()
+	steps := blockWith(t, "run/archive.md", "mc rm --versions")
+	follow := func(steps, key string) {
+		name := a.bucket + "/" + strings.TrimSuffix(key, ".payloads")
+		runSteps(t, s, steps, "acme-archive/exonode/CHAIN/segments/NAME", name, "/var/backups/old-history", saved)
+	}
+	await(t, func() error {
+		a.add(1, "wakes the node")
 		all, err := a.problems()
 		for _, p := range all {
-			if key, _, ok := strings.Cut(p.Text, " belongs to a history"); ok {
-				s.Remove(a.bucket, "chain/"+key)
+			if strings.Contains(p.Text, "versions of deleted objects") {
+				return nil
 			}
-			err = errors.New(p.Text)
+			key, _, named := strings.Cut(p.Text, " belongs to a history")
+			_, missing := s.Client.StatObject(t.Context(), a.bucket, "chain/"+key, minio.StatObjectOptions{})
+			if named && missing == nil {
+				follow(steps, "chain/"+key)
+			}
 		}
-		a.add(1, "wakes the node")
-		return err
+		return errors.Join(err, fmt.Errorf("no problem names the moved object: %v", all))
 	})
+	a.redact(4, strings.TrimPrefix(moved.Key, "chain/"), seq)
+	if file, err := residue.Find(saved, secret); file == "" {
+		t.Fatalf("the guide's steps have saved no payload: %v", err)
+	}
+	if left := a.copies(secret); len(left) != 1 {
+		t.Fatalf("the secret is in %q, want only the moved object", left)
+	}
+	lines := strings.Split(strings.TrimSpace(steps), "\n")
+	follow(lines[0]+"\n"+lines[len(lines)-1], moved.Key)
+	a.awaitWell()
 	a.redact(0, "", seq)
 	a.checkGone(secret)
 	a.checkEntries("n1")

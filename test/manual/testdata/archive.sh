@@ -34,6 +34,7 @@ says 'already belongs'
 
 covered old-history.jsonl fixtures.sh
 covered 'mv /mnt' fixtures.sh
+covered 'mc rm --versions' ../../s3/archive_test.go
 covered "sed -i '/^local-window" procedures/move-archive.sh
 covered 'cp -a' procedures/move-archive.sh
 covered 'archive: /mnt/new' procedures/move-archive.sh
