@@ -17,10 +17,11 @@
 #   docker compose run --rm -T cli backup --out - > monday.backup
 #   docker compose run --rm -T cli backup verify - < monday.backup
 #
-# To restore, delete all data and the cluster file. The backup gives node1 its entries, and the others join it:
+# To restore, verify the backup, and only then delete all data and the cluster file. The other nodes join node1:
 #
-#   docker compose --profile five down --volumes
-#   docker compose run --rm -T restore < monday.backup
+#   docker compose run --rm -T cli backup verify - < monday.backup &&
+#   docker compose --profile five down --volumes &&
+#   docker compose run --rm -T restore < monday.backup &&
 #   docker compose up -d
 #
 # The service backup adds the new entries to ./backups each minute, unencrypted. BACKUP_DIR can name another directory,
@@ -29,11 +30,19 @@
 #
 #   docker compose up -d backup
 #
-# To go back to that backup, delete all data and the cluster file. Afterwards, start the service again.
+# To go back to that backup, verify it, and only then delete all data and the cluster file. Afterwards, start the service again.
 #
-#   docker compose --profile five --profile backup down --volumes
-#   docker compose run --rm -T restore-directory
+#   docker compose run --rm -T verify-directory &&
+#   docker compose --profile five --profile backup down --volumes &&
+#   docker compose run --rm -T restore-directory &&
 #   docker compose up -d
+#
+# To choose a series or a time, first export these variables, and unset them afterwards. After an earlier restore, the series
+# may have different histories. The verification then only warns, but the restore needs a name.
+#
+#   export RESTORE_SERIES=20270310T080000Z-k3w7q2ab RESTORE_FLAGS='--until 2027-03-12T09:00:00Z'
+#
+# For an encrypted series, add `--identity -` to RESTORE_FLAGS, and `< backup.key` after both services' names.
 
 x-container: &container
   image: ${EXONODE_IMAGE:-exonode:0.5.0-dev}
@@ -95,10 +104,18 @@ services:
     environment:
       EXONODE_ADDR: node1:7482,node2:7482,node3:7482
     restart: unless-stopped
+    stop_grace_period: 30s # it writes a last part
+    volumes: ["${BACKUP_DIR:-./backups}:/backups", /tmp]
+  # These two commands are strings, so that Compose splits RESTORE_FLAGS into words.
+  verify-directory:
+    <<: *command
+    command: backup verify /backups/${RESTORE_SERIES:-} ${RESTORE_FLAGS:-}
+    profiles: [restore]
+    network_mode: none
     volumes: ["${BACKUP_DIR:-./backups}:/backups", /tmp]
   restore-directory:
     <<: *command
-    command: [restore, /backups, --data-dir=/var/lib/exonode, --cluster=cluster.json]
+    command: restore /backups/${RESTORE_SERIES:-} ${RESTORE_FLAGS:-} --data-dir=/var/lib/exonode --cluster=cluster.json
     profiles: [restore]
     network_mode: none
     volumes: ["config:/etc/exonode", "data1:/var/lib/exonode", "${BACKUP_DIR:-./backups}:/backups", /tmp]

@@ -5,6 +5,7 @@ package deploy
 import (
 	"bytes"
 	"context"
+	"errors"
 	"os"
 	"regexp"
 	"strings"
@@ -17,11 +18,23 @@ const composeFile = "../../deploy/compose.yaml"
 
 // service is a service of the compose file.
 type service struct {
-	Command     []string
+	Command     words
 	Volumes     []string
 	Tmpfs       []string
 	Environment map[string]string
 	Healthcheck struct{ Test []string }
+}
+
+// words is a command. Compose fills in the variables of a string, and then splits it. All default to nothing.
+type words []string
+
+func (w *words) UnmarshalYAML(node *yaml.Node) error {
+	if node.Kind != yaml.ScalarNode {
+		return node.Decode((*[]string)(w))
+	}
+	line := os.Expand(node.Value, func(name string) string { return os.Getenv(strings.TrimSuffix(name, ":-")) })
+	*w = strings.Fields(line)
+	return nil
 }
 
 func composeService(t *testing.T, name string) service {
@@ -46,13 +59,15 @@ func (c *cluster) awaitHealthy(node int) {
 }
 
 // follow runs the commands under a paragraph of the compose file's comments. files holds what they redirect.
-func (c *cluster) follow(paragraph string, files map[string][]byte) error {
+// As in a shell into which they are pasted, a failure stops the later commands only if its line ends with &&.
+func (c *cluster) follow(paragraph string, files map[string][]byte) (failures error) {
 	c.t.Helper()
 	block := regexp.MustCompile(`(?m)^# ` + paragraph + `.*\n#\n((?:#   docker compose .*\n)+)`).FindSubmatch(readFile(c.t, composeFile))
 	if block == nil {
 		c.t.Fatalf("%s has no commands under %q", composeFile, paragraph)
 	}
 	for line := range strings.Lines(string(block[1])) {
+		line, guards := strings.CutSuffix(line, " &&\n")
 		args, from, to := strings.Fields(line)[3:], "", ""
 		switch last := len(args) - 1; args[max(last-1, 0)] {
 		case "<":
@@ -61,14 +76,15 @@ func (c *cluster) follow(paragraph string, files map[string][]byte) error {
 			args, to = args[:last-1], args[last]
 		}
 		out, err := c.typed(bytes.NewReader(files[from]), args...)
-		if err != nil {
-			return err
+		failures = errors.Join(failures, err)
+		if err != nil && guards {
+			break
 		}
 		if to != "" {
 			files[to] = out
 		}
 	}
-	return nil
+	return failures
 }
 
 func readFile(t *testing.T, path string) []byte {

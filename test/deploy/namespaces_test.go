@@ -152,6 +152,8 @@ func (n *namespaces) typed(stdin io.Reader, args ...string) ([]byte, error) {
 		cmd.Args = append(cmd.Args, strings.Fields(words)...)
 	} else if line == "run --rm -T restore" {
 		cmd = n.serviceCommand(1, n.commandService("restore", "config:/etc/exonode", "data1:/var/lib/exonode", "/tmp"))
+	} else if line == "run --rm -T verify-directory" {
+		cmd = n.serviceCommand(backupHost, n.commandService("verify-directory", backupMount, "/tmp"))
 	} else if line == "run --rm -T restore-directory" {
 		cmd = n.serviceCommand(1, n.commandService("restore-directory", "config:/etc/exonode", "data1:/var/lib/exonode", backupMount, "/tmp"))
 	} else if line == "up -d backup" {

@@ -6,7 +6,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -65,6 +67,9 @@ func TestScenario(t *testing.T) {
 	files := map[string][]byte{}
 	eventually(t, "wait for a healthy status", func(context.Context) error { return c.follow("To run a command", files) })
 	must(t, c.follow("To back up", files))
+	truncated := map[string][]byte{"monday.backup": files["monday.backup"][:1000]}
+	c.refuses("To restore", truncated, "damaged")
+	c.hasAll(nodes...)
 	must(t, c.follow("To restore", files))
 	passed("backed up and restored as the compose file says")
 
@@ -76,8 +81,31 @@ func TestScenario(t *testing.T) {
 		}
 		return err
 	})
+	c.chooseSeries()
+	c.hasAll(nodes...)
 	must(t, c.follow("To go back to that backup", files))
-	passed("ran the service backup, and restored its directory")
+	passed("ran the service backup, and restored a series of its directory")
+}
+
+// chooseSeries tries wrong values for the compose file's variables, and leaves them set to the only series.
+func (c *cluster) chooseSeries() {
+	const paragraph = "To go back to that backup"
+	c.t.Setenv("RESTORE_FLAGS", "--until 2001-01-01T00:00:00Z")
+	failure := c.refuses(paragraph, nil, "old enough")
+	c.t.Setenv("RESTORE_FLAGS", "--until 2101-01-01T00:00:00Z")
+	c.t.Setenv("RESTORE_SERIES", "20270310T080000Z-k3w7q2ab")
+	c.refuses(paragraph, nil, "is none")
+	c.t.Setenv("RESTORE_SERIES", regexp.MustCompile(`\d{8}T\d{6}Z-\w{8}`).FindString(failure))
+}
+
+// refuses checks that the commands under a paragraph fail with some words, and returns the error's text.
+func (c *cluster) refuses(paragraph string, files map[string][]byte, words string) string {
+	c.t.Helper()
+	err := c.follow(paragraph, files)
+	if err == nil || !strings.Contains(err.Error(), words) {
+		c.t.Fatalf("%s: got %v, want an error with %q", paragraph, err, words)
+	}
+	return err.Error()
 }
 
 // roll changes the build of one node after the other, under load.
