@@ -104,7 +104,9 @@ status 4.`,
 			if err := b.run(ctx, out, series != ""); err != nil {
 				return err
 			}
-			reportBackup(cmd.Context(), a, node, api.BackupReport{Entries: b.end.Size, Epoch: max(b.epoch, b.start.Epoch), AgeSeconds: time.Since(began).Seconds()})
+			reportBackup(cmd.Context(), a, node, api.BackupReport{
+				Entries: b.end.Size, Epoch: max(b.epoch, b.start.Epoch), AgeSeconds: time.Since(began).Seconds(), Ephemeral: b.ephemeral,
+			})
 			return nil
 		},
 	}
