@@ -31,8 +31,10 @@ func backupSetup(c *cluster) (out []Problem) {
 	if c.leader == nil {
 		return nil
 	}
-	for _, b := range c.view.GetBackups() {
-		if b.GetEphemeral() == "" {
+	all := c.view.GetBackups()
+	for _, b := range all {
+		extraCopy := b.GetLocation() == "" && len(all) > 1 // a single backup's report stays until the next
+		if b.GetEphemeral() == "" || extraCopy {
 			continue
 		}
 		text := hostinfo.EphemeralBackupProblem(b.GetEphemeral())

@@ -27,28 +27,37 @@ type Hider interface {
 }
 
 // Hidden implements Hider.
-func (s *S3) Hidden(ctx context.Context, prefix string) (hidden []Hidden, err error) {
+func (s *S3) Hidden(ctx context.Context, prefix string) (hidden []Hidden, _ error) {
+	err := s.inAnyForm(ctx, func(options minio.ListObjectsOptions) (err error) {
+		hidden, err = s.listHidden(ctx, options, prefix)
+		return err
+	})
+	return hidden, s.explain(listingVersions, prefix, err)
+}
+
+// inAnyForm calls list with options that ask for versions, until the store answers in Amazon's form. It returns nil
+// if the store doesn't implement versions.
+func (s *S3) inAnyForm(ctx context.Context, list func(minio.ListObjectsOptions) error) (err error) {
 	for _, header := range versionHeaders {
-		err = s.persist(ctx, func() (err error) {
-			hidden, err = s.listHidden(ctx, prefix, header)
-			return err
-		})
+		options := minio.ListObjectsOptions{WithVersions: true}
+		if header != "" {
+			options.Set(header, "enabled")
+		}
+		err = s.persist(ctx, func() error { return list(options) })
 		if err == nil || s.requestFailed(ctx, err) {
 			break
 		}
 	}
 	if minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented {
-		return nil, nil
+		return nil
 	}
-	return hidden, s.explain(listingVersions, prefix, err)
+	return err
 }
 
 // listHidden doesn't rely on the listing's order, since a store may list delete markers apart from versions.
-func (s *S3) listHidden(ctx context.Context, prefix, header string) ([]Hidden, error) {
-	options := minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: true, WithVersions: true}
-	if header != "" {
-		options.Set(header, "enabled")
-	}
+func (s *S3) listHidden(ctx context.Context, options minio.ListObjectsOptions, prefix string) ([]Hidden, error) {
+	options.Prefix = s.prefix + prefix
+	options.Recursive = true
 	pasts := map[string][]pastVersion{}
 	for info, err := range s.list(ctx, options) {
 		if err != nil {

@@ -102,9 +102,10 @@ func (s *S3) MayDestroy(ctx context.Context) error {
 
 // FoldersWithVersions implements Terms.
 func (s *S3) FoldersWithVersions(ctx context.Context, wanted func(string) bool) (folders []string, _ error) {
-	err := s.persist(ctx, func() error {
+	err := s.inAnyForm(ctx, func(options minio.ListObjectsOptions) error {
 		folders = nil
-		for info, err := range s.list(ctx, minio.ListObjectsOptions{Prefix: s.prefix, WithVersions: true}) {
+		options.Prefix = s.prefix
+		for info, err := range s.list(ctx, options) {
 			if err != nil {
 				return err
 			}
@@ -112,7 +113,7 @@ func (s *S3) FoldersWithVersions(ctx context.Context, wanted func(string) bool) 
 			if !isFolder || !wanted(folder) {
 				continue
 			}
-			survives, err := s.hasVersion(ctx, info.Key)
+			survives, err := s.hasVersion(ctx, options, info.Key)
 			if err != nil {
 				return err
 			}
@@ -122,16 +123,14 @@ func (s *S3) FoldersWithVersions(ctx context.Context, wanted func(string) bool) 
 		}
 		return nil
 	})
-	unsupported := minio.ToErrorResponse(err).StatusCode == http.StatusNotImplemented
-	if err == nil || unsupported || !s.requestFailed(ctx, err) { // Google answers in a form of its own
-		return folders, nil
-	}
-	return nil, s.explain(listingVersions, "", err)
+	return folders, s.explain(listingVersions, "", err)
 }
 
 // hasVersion reports whether anything but delete markers has a key with a prefix.
-func (s *S3) hasVersion(ctx context.Context, prefix string) (bool, error) {
-	for info, err := range s.list(ctx, minio.ListObjectsOptions{Prefix: prefix, Recursive: true, WithVersions: true}) {
+func (s *S3) hasVersion(ctx context.Context, options minio.ListObjectsOptions, prefix string) (bool, error) {
+	options.Prefix = prefix
+	options.Recursive = true
+	for info, err := range s.list(ctx, options) {
 		if err != nil {
 			return false, err
 		}
