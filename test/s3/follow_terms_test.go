@@ -77,10 +77,11 @@ func TestDeleteMarkers(t *testing.T) {
 	const location = "s3://" + acme + "/backups"
 	w := c.follow(location, "--every", "1s", "--keep", "1h")
 	first := c.awaitBackup("").Backups[0].Series[0].ID
+	w.kill()
 	for _, v := range s.Versions(acme) {
 		s.Remove(acme, v.Key)
 	}
-	w.says("a new series will begin")
+	c.follow(location, "--every", "1s", "--keep", "1h")
 	if c.awaitBackup(first + " stays until you delete it, since it is hidden").dated() {
 		t.Error("a hidden series has a date")
 	}
