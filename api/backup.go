@@ -21,6 +21,7 @@ type BackupReport struct {
 	// Ephemeral says where the backup is, such as "in memory (tmpfs)", if it won't outlast a restart or its container.
 	Ephemeral string `json:"ephemeral,omitempty"`
 	// Findings is nil unless the backup follows the chain, and its writer is newer than 0.4.0. Problem then repeats them.
+	// A report with findings, but without Entries, is from a round that has added nothing.
 	Findings *BackupFindings `json:"findings,omitempty"`
 }
 

@@ -10,7 +10,7 @@ import (
 
 // TrackBackup implements nodeapi.BackupTracker.
 func (o *operator) TrackBackup(ctx context.Context, report api.BackupReport) (warning string, _ error) {
-	if report.Entries == 0 { // earlier releases give no details
+	if report.Entries == 0 && report.Findings == nil { // earlier releases give no details
 		report.Epoch = o.store.view().Epoch()
 	}
 	return o.backups.Note(ctx, report)

@@ -46,8 +46,8 @@ func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
 	case nodeapi.CopyFinder:
 		node.NoteBackup()
 	}
-	damaged := report.Findings != nil && report.Findings.Damage != ""
-	if !report.Ended && !damaged {
+	failed := report.Findings != nil && (report.Entries == 0 || report.Findings.Damage != "")
+	if !report.Ended && !failed {
 		s.metrics.backup.SetToCurrentTime()
 	}
 	writeJSON(w, http.StatusOK, struct{}{})

@@ -65,9 +65,9 @@ func (r report) outlook(e Erasure, now time.Time) erasures.Backups {
 	follows := r.Location != "" && !r.Ended
 	deletes := r.KeepSeconds > 0 && r.KeepSeconds <= maxKeep.Seconds()
 	switch {
-	case !follows && time.Unix(0, r.At).Before(e.Committed):
+	case !follows && r.endedBefore(e):
 		return erasures.Backups{}
-	case !follows || !deletes:
+	case !follows || !deletes || r.Epoch != e.Epoch: // the series of an earlier epoch stay
 		return erasures.Backups{Obstacle: erasures.BackupsByHand}
 	case r.saysNothing():
 		return erasures.Backups{Obstacle: erasures.BackupsNeedUpgrade}
@@ -76,7 +76,7 @@ func (r report) outlook(e Erasure, now time.Time) erasures.Backups {
 	}
 	// The writer may have begun a series since its report. That one is gone within the period.
 	due := e.Deleted.Add(seconds(r.KeepSeconds))
-	pending := r.Epoch != e.Epoch || r.Entries <= e.Last
+	pending := r.Entries <= e.Last
 	for _, s := range r.series() {
 		if !e.mayBeIn(s) {
 			continue
@@ -96,6 +96,12 @@ func (r report) outlook(e Erasure, now time.Time) erasures.Backups {
 		return erasures.Backups{Obstacle: erasures.BackupsNeedRepair}
 	}
 	return erasures.Backups{Until: due.Add(margin).UTC()}
+}
+
+// endedBefore reports whether a backup lacks an erasure's first entry. That entry's time may have been ahead.
+func (r report) endedBefore(e Erasure) bool {
+	hasEntry := r.Epoch == e.Epoch && r.Entries > e.First
+	return time.Unix(0, r.At).Before(e.Committed) && !hasEntry
 }
 
 // overdue reports whether a series has outlasted its period, or a date that was given. --keep may have changed since.

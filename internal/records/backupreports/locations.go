@@ -21,7 +21,7 @@ func (known Record) at(path string) []report {
 }
 
 // place returns a report under the name of the backup that it continues, or under a new one. It then warns of any others.
-func (known Record) place(r api.BackupReport) (next report, warning string) {
+func (known Record) place(r api.BackupReport, now time.Time) (next report, warning string) {
 	next.BackupReport = r
 	others := known.at(r.Location)
 	if r.Findings == nil || len(others) == 0 {
@@ -31,6 +31,9 @@ func (known Record) place(r api.BackupReport) (next report, warning string) {
 		if i := slices.IndexFunc(others, matches); i >= 0 {
 			next.Location = others[i].Location
 			next.Path = others[i].Path
+			if r.Entries == 0 { // a restarted writer only knows when the chain last grew
+				next.AgeSeconds = min(r.AgeSeconds, others[i].age(now).Seconds())
+			}
 			return next, ""
 		}
 	}

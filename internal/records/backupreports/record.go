@@ -46,9 +46,13 @@ func (r report) holds(id string) bool {
 	return slices.ContainsFunc(r.series(), func(s api.BackupSeries) bool { return s.ID == id })
 }
 
-// age returns how long ago the backup was up to date.
+// age returns how long ago the backup was up to date. A report from the far future counts as old, since its age is unknown.
 func (r report) age(now time.Time) time.Duration {
-	return max(0, now.Sub(time.Unix(0, r.At))) + seconds(r.AgeSeconds)
+	silence := now.Sub(time.Unix(0, r.At))
+	if silence < -time.Hour {
+		silence = -silence
+	}
+	return max(0, silence) + seconds(r.AgeSeconds)
 }
 
 func (r report) stopped(now time.Time) bool {
@@ -117,7 +121,7 @@ func (known Record) Note(r api.BackupReport, now time.Time) (news Record, warnin
 		changed = known.toEnd(r.Location, now)
 	} else {
 		var next report
-		next, warning = known.place(r)
+		next, warning = known.place(r, now)
 		changed = append(changed, next)
 	}
 	if len(changed) == 0 {

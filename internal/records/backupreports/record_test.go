@@ -186,6 +186,7 @@ func TestDates(t *testing.T) {
 		"it stopped after its job": {stopped(keeping("/b", later)), usual},
 		"it never deletes":         {api.BackupReport{Location: "/b", Findings: &api.BackupFindings{Series: []api.BackupSeries{soon}}}, byHand},
 		"the writer is 0.4.0":      {api.BackupReport{Location: "/b", KeepSeconds: 60}, erasures.Backups{Obstacle: erasures.BackupsNeedUpgrade}},
+		"it predates a recovery":   {api.BackupReport{Location: "/b", Epoch: 1, KeepSeconds: 60, Findings: &api.BackupFindings{}}, byHand},
 		"a single backup has it":   {api.BackupReport{}, byHand},
 		"it was ended":             {api.BackupReport{Location: "/a", Ended: true}, byHand},
 	} {
@@ -198,14 +199,25 @@ func TestDates(t *testing.T) {
 	}
 }
 
-func TestOlderSingleBackupLeavesTheDate(t *testing.T) {
+func TestOlderSingleBackup(t *testing.T) {
+	for entries, dated := range map[uint64]bool{0: true, 50: true, 51: false} {
+		c := newCluster(t)
+		c.now = start.Add(-2 * day)
+		c.note(api.BackupReport{Entries: entries})
+		c.now = start
+		c.note(keeping("/a", api.BackupSeries{ID: "a", Due: start.Add(day)}))
+		if got := c.promise(erasure); got.Until.IsZero() == dated {
+			t.Errorf("with %d entries: got %+v", entries, got)
+		}
+	}
+}
+
+func TestReportFromTheFutureIsNotFresh(t *testing.T) {
 	c := newCluster(t)
-	c.now = start.Add(-2 * day)
-	c.note(api.BackupReport{})
-	c.now = start
 	c.note(keeping("/a", api.BackupSeries{ID: "a", Due: start.Add(day)}))
-	if got := c.promise(erasure); got.Until.IsZero() {
-		t.Errorf("got %+v", got)
+	c.now = start.Add(-10 * day)
+	if got := c.promise(erasure); c.Status(0, c.now)[0].Age < day || !got.Until.IsZero() {
+		t.Errorf("got %+v and %+v", c.Status(0, c.now), got)
 	}
 }
 

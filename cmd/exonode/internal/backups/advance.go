@@ -22,32 +22,63 @@ func (f *Follower) checkStaysEncrypted() error {
 	return nil
 }
 
-// advance adds a part to the newest series, or replaces that series. It reports a backup that can't be restored meanwhile.
+// advance adds a part to the newest series, or replaces that series.
 func (f *Follower) advance(ctx context.Context, src *Source) (*Series, error) {
 	s, damage, err := f.continuable(ctx, src)
 	if err != nil {
 		return nil, err
 	}
-	if damage != "" && f.unfinished == "" { // the replacement may take hours
-		f.Warn("a new series will begin", errors.New(damage))
-		f.reportDamage(ctx, src, damage)
-	}
-	if s == nil {
+	if s != nil {
+		f.current = s.ID
+		f.intact = true
+		s.last.Locked = latest(s.last.Locked, f.locked[s.ID])
+	} else {
+		f.announceReplacement(ctx, src, damage)
 		s, err = f.addEmpty(ctx, src)
 	}
 	if err == nil {
 		err = s.extend(ctx, f.Store, f.Keys, src, f.stamps())
 	}
-	switch {
-	case err == nil:
-		f.current = s.ID
-		f.unfinished = ""
-	case damage != "":
-		f.reportDamage(ctx, src, fmt.Sprintf("%s; its replacement has failed: %v", damage, err))
-	case errors.Is(err, ErrHistory):
-		f.reportOtherLedger(ctx, src)
+	if err != nil {
+		f.reportFailure(ctx, src, damage, err)
+		return nil, err
 	}
-	return s, err
+	f.current = s.ID
+	f.intact = true
+	f.unfinished = ""
+	f.failedParts = 0
+	return s, nil
+}
+
+// announceReplacement withdraws what the last report has said, since a new series may take hours.
+func (f *Follower) announceReplacement(ctx context.Context, src *Source, damage string) {
+	if f.unfinished != "" {
+		return
+	}
+	if damage != "" {
+		f.Warn("a new series will begin", errors.New(damage))
+	}
+	if f.damaged[f.current] == nil {
+		f.current = ""
+	}
+	sameChain := func(s Series) bool { return s.parts > 0 && s.Chain == src.Chain }
+	if damage != "" || slices.ContainsFunc(f.survey.series, sameChain) {
+		f.reportTrouble(ctx, src, damage, "")
+	}
+}
+
+// reportFailure tells the node why no part was added, unless that may pass, or concern only this node.
+func (f *Follower) reportFailure(ctx context.Context, src *Source, damage string, failure error) {
+	f.failedParts++
+	switch {
+	case damage != "":
+		f.reportTrouble(ctx, src, fmt.Sprintf("%s; its replacement has failed: %v", damage, failure), "")
+	case errors.Is(failure, ErrHistory):
+		f.intact = false
+		f.reportOtherLedger(ctx, src)
+	case f.failedParts > toleratedFailures && len(f.survey.epochs()) > 0:
+		f.reportTrouble(ctx, src, "", "the writer can't add a part: "+failure.Error())
+	}
 }
 
 // reportOtherLedger reports a location whose series refuse this chain, if that is because they have another ledger.
@@ -55,7 +86,7 @@ func (f *Follower) reportOtherLedger(ctx context.Context, src *Source) {
 	f.survey.terms = &terms{first: firstOf(src)}
 	f.current = ""
 	if f.situation().otherLedger() != "" {
-		f.reportDamage(ctx, src, "the writer refuses to add this ledger to another one's series")
+		f.reportTrouble(ctx, src, "the writer refuses to add this ledger to another one's series", "")
 	}
 }
 
@@ -82,12 +113,20 @@ func (f *Follower) continuable(ctx context.Context, src *Source) (_ *Series, dam
 		if f.suits(s, src) {
 			return s, "", nil
 		}
-		break // an older series may be partly deleted
+		if !f.wroteBefore(i, src) {
+			break // an older series may be partly deleted
+		}
 	}
 	if err := f.damaged[f.current]; err != nil {
 		return nil, unrestorable(f.current, err), nil
 	}
 	return nil, "", nil
+}
+
+// wroteBefore reports whether this process is writing a series before a position. A second writer with other keys has then
+// begun the later one. If each replaced the other's series, they would write a full backup in every round.
+func (f *Follower) wroteBefore(position int, src *Source) bool {
+	return slices.ContainsFunc(f.survey.series[:position], func(s Series) bool { return s.ID == f.current && f.suits(&s, src) })
 }
 
 func unrestorable(id string, damage error) string {

@@ -112,6 +112,66 @@ func TestObstaclesAreAdmittedAtOnce(t *testing.T) {
 	}
 }
 
+func TestLongerLockIsRemembered(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.start()
+		w.store.edit(func() { w.store.retention = day })
+		w.add("a")
+		w.start()
+		w.store.edit(func() { w.store.retention = 0 })
+		w.add("b", "c")
+		w.start()
+		w.wantProblem(health.CodeBackupNotDeleted, health.Notice, "until 2000-01-02")
+	})
+}
+
+func TestFullDiskIsReportedAndFreed(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.start()
+		first := w.list()[0].ID
+		w.pass(keep/2 + time.Minute)
+		w.store.refuse("put", "the disk is full")
+		w.add("a", "b")
+		w.wantProblem(health.CodeBackupNotDeleted, health.Notice, "the disk is full")
+		if got := w.erase("a"); !got.Until.IsZero() {
+			w.Errorf("the erasure gets %+v", got)
+		}
+		w.pass(keep / 2)
+		if w.has(first) {
+			w.Errorf("the old series is still there: %q", w.said)
+		}
+		w.wantProblem(health.CodeBackupOverdue, health.Warning, "")
+	})
+}
+
+func TestWritersWithOtherKeysKeepTheirSeries(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.newKey()
+		w.start()
+		defer w.stop()
+		w.stop = func() {} // the first writer goes on
+		w.pass(time.Second)
+		w.newKey()
+		w.start()
+		w.add("a", "b", "c")
+		if all := w.list(); len(all) != 2 {
+			w.Errorf("got the series %v", all)
+		}
+	})
+}
+
+func TestMisorderedSeriesIsNoSuccessor(t *testing.T) {
+	now := time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC)
+	series := func(base uint64, since time.Time) standing {
+		return standing{Series: Series{ID: since.Format(idTime), header: header{Base: Point{Size: base}}, parts: 1, last: index{Since: since}}}
+	}
+	s := situation{keep: keep, node: now, own: now, current: 2}
+	s.series = []standing{series(20, now.Add(-365*day)), series(10, now.Add(-keep/2)), series(30, now)}
+	if got := s.fate(0); got.successor != 2 {
+		t.Errorf("got %+v", got)
+	}
+}
+
 func TestWritersClockDecidesNothingAlone(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.ownAhead = 365 * day

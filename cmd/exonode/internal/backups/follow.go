@@ -29,7 +29,7 @@ type Follower struct {
 	// Now is this host's clock, which must agree before a series is deleted. nil means time.Now.
 	Now func() time.Time
 
-	// Each round that succeeds wakes the upkeep. The upkeep starts a round early if it has news.
+	// Each round wakes the upkeep. The upkeep starts a round early if it has news.
 	wakeUpkeep, wakeRound chan struct{}
 
 	mu     sync.Mutex // guards the fields below, and is held during a round
@@ -41,9 +41,13 @@ type Follower struct {
 	current, unfinished string
 	// damaged says why a series gets no more parts, by ID.
 	damaged map[string]error
-	// working is set if the last round has succeeded. upToDate is when the last such round began.
-	working  bool
-	upToDate time.Time
+	// locked has the end of the longest lock that each series has shown, by ID.
+	locked map[string]time.Time
+	// intact is set if the last round has reached a node, and found the current series intact. working is set if it has succeeded.
+	intact, working bool
+	// upToDate is when the last round began that added all entries. failedParts counts the attempts since then.
+	upToDate    time.Time
+	failedParts int
 	// reportedTip and warnings are from the last report.
 	reportedTip string
 	warnings    []string
@@ -70,6 +74,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	f.wakeUpkeep = make(chan struct{}, 1)
 	f.wakeRound = make(chan struct{}, 1)
 	f.damaged = make(map[string]error)
+	f.locked = make(map[string]time.Time)
 	f.kept = make(map[string]string)
 	stopUpkeep := wait.Spawn(ctx, f.runUpkeep)
 	err := f.runRounds(ctx)
@@ -101,10 +106,10 @@ func (f *Follower) runRounds(ctx context.Context) error {
 			retry = firstRetry
 			f.pause(ctx, f.Every-time.Since(began))
 			continue
-		case err.Error() != problem:
+		case rootCause(err) != problem:
 			f.Warn("the backup will try again", err)
 		}
-		problem = err.Error()
+		problem = rootCause(err)
 		if !errors.Is(err, errReadBack) {
 			retry = min(retry, f.Every)
 		}
@@ -112,6 +117,14 @@ func (f *Follower) runRounds(ctx context.Context) error {
 		retry = min(2*retry, max(longestRetry, f.Every))
 	}
 	return nil
+}
+
+// rootCause leaves out what differs between attempts, such as the name of a temporary file.
+func rootCause(err error) string {
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
+	}
+	return err.Error()
 }
 
 // pause waits for the next round.
@@ -146,7 +159,9 @@ func (f *Follower) round(ctx context.Context) (_ Series, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	began := time.Now()
+	f.intact = false
 	f.working = false
+	defer wait.Wake(f.wakeUpkeep, struct{}{})
 	if err := f.look(ctx); err != nil {
 		return Series{}, err
 	}
@@ -178,7 +193,6 @@ func (f *Follower) round(ctx context.Context) (_ Series, err error) {
 		f.survey.terms = f.readTerms(ctx, src, s)
 	}
 	f.working = true
-	wait.Wake(f.wakeUpkeep, struct{}{})
 	if err := f.report(ctx, src, s); err != nil {
 		return Series{}, fmt.Errorf("the part is written, but the cluster's status won't show it: %w", err)
 	}

@@ -21,6 +21,8 @@ type situation struct {
 	node, own time.Time
 	// obstacle is one that the store or a failure has shown.
 	obstacle string
+	// working is set if the last round has succeeded.
+	working bool
 	// room is the store's free space, or -1 if that is unknown.
 	room int64
 }
@@ -110,7 +112,8 @@ func (s *situation) successor(i int) int {
 	for next := i + 1; next <= s.current; next++ {
 		x := &s.series[next]
 		usable := x.parts > 0 && x.damage == nil && !x.faulty
-		if usable && x.sameEpoch(&s.series[s.current].Series) && !s.misdated(x) {
+		later := x.Base.Size >= s.series[i].Base.Size && !s.misdated(x) // 0.4.0 ordered series by its own clock
+		if usable && later && x.sameEpoch(&s.series[s.current].Series) {
 			return next
 		}
 	}
@@ -158,7 +161,7 @@ func (s *situation) clockObstacle() string {
 // lockObstacle allows a lock of half the period, since a series gets its last part when it has half of its life left.
 func (s *situation) lockObstacle() string {
 	if period := s.series[s.current].lock.Period; period > s.keep/2+margin(s.keep)/2 {
-		return fmt.Sprintf("Object Lock keeps each part for %v, which is over half of --keep: shorten the bucket's retention, or raise --keep", period.Round(time.Minute))
+		return fmt.Sprintf("Object Lock keeps each part for %v, which is over half of --keep: raise --keep, or shorten the bucket's retention for new parts", period.Round(time.Minute))
 	}
 	for i, x := range s.series {
 		switch {

@@ -26,7 +26,7 @@ const (
 
 // situation returns a copy of what the follower knows, which needs no lock.
 func (f *Follower) situation() *situation {
-	s := &situation{current: -1, keep: f.Keep, node: f.nodeClock(), own: f.now(), room: -1}
+	s := &situation{current: -1, keep: f.Keep, node: f.nodeClock(), own: f.now(), room: -1, working: f.working}
 	t := cmp.Or(f.survey.terms, new(terms))
 	for i, x := range f.survey.series {
 		faulty := f.damaged[x.ID] != nil
@@ -159,11 +159,22 @@ func (f *Follower) report(ctx context.Context, src *Source, current *Series) err
 	return nil
 }
 
-// reportDamage tells the node that the backup can't be restored. If that fails, the backup becomes overdue.
-func (f *Follower) reportDamage(ctx context.Context, src *Source, damage string) {
+// reportTrouble tells the node that no part was added. If that fails, the backup becomes overdue.
+func (f *Follower) reportTrouble(ctx context.Context, src *Source, damage, failure string) {
 	r := f.newReport(src, damage)
-	r.Problem = "it can't be restored: " + damage
-	_ = src.Report(ctx, r)
+	found := r.Findings
+	for i := range found.Series {
+		found.Series[i].Due = time.Time{}
+	}
+	if f.Keep == 0 {
+		found.Risk = cmp.Or(failure, found.Risk)
+	} else {
+		found.Obstacle = cmp.Or(failure, found.Obstacle)
+	}
+	r.Problem = cmp.Or(damage, failure, "a new series is being written")
+	if src.Report(ctx, r) == nil {
+		f.reportedTip = cmp.Or(found.Tip, f.reportedTip)
+	}
 }
 
 // newReport always has the true age, since a node of 0.4.0 takes any report for a backup.

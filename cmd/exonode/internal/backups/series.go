@@ -64,6 +64,8 @@ type index struct {
 	Since time.Time `json:"since"`
 	// Total is the size of all parts so far. It leaves out those that 0.4.0 has added to the first.
 	Total int64 `json:"total,omitempty"`
+	// Locked is the end of the longest lock that the writer has seen on an earlier part.
+	Locked time.Time `json:"locked,omitzero"`
 }
 
 // Series is a full backup and the parts that continue it, as they were at some time.

@@ -83,6 +83,7 @@ func (f *Follower) look(ctx context.Context) error {
 		return err
 	}
 	before := f.survey.find(f.current)
+	f.unseen = false
 	f.survey = survey{top: top, series: all, taken: time.Now()}
 	unlisted := func(folder string) bool { return IsID(folder) && f.survey.find(folder) == nil }
 	f.survey.hidden, f.survey.hiddenUnknown = f.Store.FoldersWithVersions(ctx, unlisted)
@@ -168,6 +169,9 @@ func (f *Follower) readDeletionTerms(ctx context.Context, t *terms) error {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // such a series is damaged, or being deleted
 			return err
 		}
+		// The bucket's retention may have been longer for a while.
+		lock.Until = latest(lock.Until, latest(s.last.Locked, f.locked[s.ID]))
+		f.locked[s.ID] = lock.Until
 		t.locks[s.ID] = lock
 	}
 	return nil

@@ -24,6 +24,8 @@ const (
 
 // chores is what the upkeep shares with the rounds. Follower.mu guards it.
 type chores struct {
+	// unseen is set until a round has surveyed the upkeep's last change.
+	unseen bool
 	// deleting is set during a deletion. renewing is the ID of the series whose first part is being written.
 	deleting bool
 	renewing string
@@ -76,11 +78,12 @@ func (f *Follower) runUpkeep(ctx context.Context) {
 	}
 }
 
-// settledSituation returns nil while rounds fail, or have yet to see the upkeep's last change.
+// settledSituation returns nil unless the last round has found an intact series, and has seen the upkeep's last change.
+// The round may have failed to write, since a full disk needs its deletions most.
 func (u *upkeep) settledSituation() *situation {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if !u.working || u.survey.taken.IsZero() {
+	if !u.intact || u.unseen {
 		return nil
 	}
 	if s := u.situation(); s.current >= 0 {
@@ -94,6 +97,7 @@ func (u *upkeep) change(edit func()) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	edit()
+	u.unseen = true
 	u.survey.taken = time.Time{}
 	wait.Wake(u.wakeRound, struct{}{})
 }
@@ -132,7 +136,7 @@ func (u *upkeep) reachedOn(now, at time.Time) bool { return u.reached(time.Now()
 // pass does what is due.
 func (u *upkeep) pass(ctx context.Context, s *situation) error {
 	current := &s.series[s.current].Series
-	renews := u.Keep > 0 && u.reachedOn(s.node, s.renewal())
+	renews := u.Keep > 0 && u.reachedOn(s.node, s.renewal()) && s.working
 	spare := u.spare(s)
 	intact, err := u.verdict(current, u.check(ctx, current, s.node))
 	if err != nil {
@@ -228,7 +232,7 @@ func (u *upkeep) renew(ctx context.Context, current *Series) error {
 	}
 	defer src.Close()
 	u.mu.Lock()
-	if u.current != current.ID || u.damaged[current.ID] != nil { // a round replaces it
+	if u.current != current.ID || u.damaged[current.ID] != nil { // a round is replacing it
 		u.mu.Unlock()
 		return nil
 	}
@@ -315,6 +319,7 @@ func (u *upkeep) continued(ctx context.Context, s *situation, spare []int) (prov
 // destroy deletes the parts, then the indexes, and then the header. So after a crash, the next pass still finds the
 // series and its end.
 func (u *upkeep) destroy(ctx context.Context, old *Series) error {
+	u.abortUploads(ctx, old)
 	for _, name := range []string{old.ID + "/data/", old.ID + "/", old.headerName()} {
 		if err := u.Store.Destroy(ctx, name); err != nil {
 			return fmt.Errorf("series %s is not deleted yet: %w", old.ID, err)
@@ -322,4 +327,12 @@ func (u *upkeep) destroy(ctx context.Context, old *Series) error {
 	}
 	u.Say("deleted series %s", old.ID)
 	return nil
+}
+
+// abortUploads deletes the pieces that a killed writer has left. The permission is optional, since a rule of the bucket can do it.
+func (u *upkeep) abortUploads(ctx context.Context, old *Series) {
+	uploads, _ := u.Store.Uploads(ctx, old.ID+"/")
+	for _, upload := range uploads {
+		_ = u.Store.Abort(ctx, upload)
+	}
 }

@@ -153,6 +153,7 @@ func (s *Series) extend(ctx context.Context, store bucket.Store, keys Keys, src 
 		return fmt.Errorf("%w: %v", errReadBack, err) // the series itself isn't damaged
 	}
 	next.Total = s.last.Total + next.Bytes
+	next.Locked = s.last.Locked
 	next.Lost += s.last.Lost
 	next.LastLoss = cmp.Or(next.LastLoss, s.last.LastLoss)
 	next.Written = now().UTC()

@@ -160,7 +160,7 @@ func recordSuccess(source *backups.Source, job *cli.Job) {
 		if err := report(ctx, r); err != nil {
 			return err
 		}
-		if r.Findings.Damage == "" {
+		if r.Entries > 0 {
 			job.Record(nil)
 		}
 		return nil
