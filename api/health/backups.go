@@ -66,7 +66,8 @@ func stoppedBackup(b *exonodev1.Backup, hasNamesake bool) []Problem {
 	}
 	if series := b.GetSeries(); hasNamesake && len(series) > 0 {
 		p.Text += fmt.Sprintf("; it has series %s, and another backup at that path has other contents", series[len(series)-1].GetId())
-		p.Remedy = "If only one host writes to that path, check that its share is mounted. " + p.Remedy
+		p.Remedy = "If only one host writes to that path, check that its share is mounted. If it was missing for a while, delete the stray backup " +
+			"beneath its mount point, and unfollow that. " + p.Remedy
 	}
 	return []Problem{p}
 }
@@ -90,7 +91,8 @@ func backupFindings(b *exonodev1.Backup) (out []Problem) {
 	if risk := b.GetRisk(); risk != "" {
 		out = append(out, Problem{
 			CodeBackupAtRisk, Notice, "", subject + " is at risk: " + risk,
-			"Remove the cause. Limit a lifecycle rule to another prefix, and let --keep delete old series instead.",
+			"Remove the cause. Limit a lifecycle rule to another prefix, and let --keep delete old series instead. " +
+				"If a series was deleted on purpose, delete its versions too; otherwise, see docs/repair/restore.md.",
 		})
 	}
 	return out
@@ -100,7 +102,7 @@ func backupFindings(b *exonodev1.Backup) (out []Problem) {
 func undeletedSeries(b *exonodev1.Backup) (out []Problem) {
 	const (
 		noDates = " Until then, erasures may get no date for backups."
-		byHand  = "Verify the newest series with `exonode backup verify LOCATION`. Once you can do without an older one, " +
+		byHand  = "Check the backup with `exonode backup verify LOCATION`. Once you can do without this series, " +
 			"delete its folder and its file series-ID.backup, with any old versions." + noDates
 	)
 	add := func(overdue bool, text, remedy string) {
@@ -116,6 +118,7 @@ func undeletedSeries(b *exonodev1.Backup) (out []Problem) {
 	var overdue []string
 	for _, s := range b.GetSeries() {
 		switch {
+		case s.GetStays() != "" && b.GetOtherLedger() != "": // that warning says to delete nothing yet
 		case s.GetStays() != "":
 			add(s.GetOverdue(), fmt.Sprintf("series %s stays until you delete it, since %s", s.GetId(), s.GetStays()), byHand)
 		case s.GetOverdue():

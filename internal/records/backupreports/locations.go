@@ -27,7 +27,7 @@ func (known Record) place(r api.BackupReport, now time.Time) (next report, warni
 	if r.Findings == nil || len(others) == 0 {
 		return next, ""
 	}
-	for _, matches := range []func(report) bool{next.followsDirectly, next.mayFollow, report.saysNothing} {
+	for _, matches := range []func(report) bool{next.followsDirectly, next.mayFollow, next.sameWriter, report.saysNothing} {
 		if i := slices.IndexFunc(others, matches); i >= 0 {
 			next.Location = others[i].Location
 			next.Path = others[i].Path
@@ -56,8 +56,17 @@ func (r report) followsDirectly(earlier report) bool {
 	if earlier.saysNothing() {
 		return false
 	}
-	tip := cmp.Or(earlier.Findings.Tip, earlier.Findings.Earlier) // a damaged backup has no tip
-	return tip != "" && (tip == r.Findings.Earlier || tip == r.Findings.Tip)
+	tip := earlier.Findings.Tip
+	series, _, _ := strings.Cut(tip, "/")
+	return r.holds(series) && (tip == r.Findings.Earlier || tip == r.Findings.Tip)
+}
+
+// sameWriter reports whether one process has sent both reports, even if the location has lost all it had.
+func (r report) sameWriter(earlier report) bool {
+	if earlier.saysNothing() {
+		return false
+	}
+	return r.Findings.Earlier != "" && r.Findings.Earlier == cmp.Or(earlier.Findings.Tip, earlier.Findings.Earlier)
 }
 
 // mayFollow reports whether a location still has all that an earlier report has named. A copy that another writer

@@ -93,6 +93,17 @@ func TestLocationsAreToldApart(t *testing.T) {
 	}
 }
 
+func TestShareIsMountedUnderARunningWriter(t *testing.T) {
+	c := newCluster(t)
+	c.note(at(5, "x", "share"))
+	c.note(at(1, "x", "local"))
+	c.now = c.now.Add(time.Hour)
+	c.note(after(at(1, "x", "local"), at(6, "x", "share")))
+	if status := c.Status(0, c.now); len(status) != 2 || status[1].Series[0].ID != "local" {
+		t.Errorf("want the stray backup to be the old one, got %+v", status)
+	}
+}
+
 // lostAll returns the report of a writer that finds its location empty.
 func lostAll(earlier api.BackupReport) api.BackupReport {
 	return after(earlier, api.BackupReport{Location: "/backups", EverySeconds: 60, Findings: &api.BackupFindings{Damage: "gone"}})

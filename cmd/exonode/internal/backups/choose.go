@@ -69,7 +69,7 @@ func Choose(ctx context.Context, store bucket.Store, all []Series, until time.Ti
 	return s, warnings, nil
 }
 
-// ChooseToVerify is like Choose. But if one ledger has several histories, as after a restore, it takes the newest series'.
+// ChooseToVerify is like Choose. But if one ledger has several histories, as after a restore, it takes the one that was written last.
 func ChooseToVerify(ctx context.Context, store bucket.Store, all []Series, until time.Time) (*Series, []string, error) {
 	s, warnings, err := Choose(ctx, store, all, until)
 	if !errors.Is(err, errHistories) {
@@ -77,7 +77,7 @@ func ChooseToVerify(ctx context.Context, store bucket.Store, all []Series, until
 	}
 	var newest Series
 	for _, s := range all {
-		if s.parts > 0 {
+		if s.parts > 0 && !s.last.Written.Before(newest.last.Written) {
 			newest = s
 		}
 	}

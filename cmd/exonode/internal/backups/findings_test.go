@@ -231,6 +231,28 @@ func TestAnotherLedgerWarns(t *testing.T) {
 	}
 }
 
+func TestHiddenSeriesIsReported(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.keep = 0
+		w.start()
+		w.add("a")
+		w.stop()
+		hidden := w.list()[0].ID
+		w.store.hidden = []string{hidden + "/data/0"}
+		w.remove("*Z-*")
+		w.start()
+		w.wantProblem(health.CodeBackupAtRisk, health.Notice, hidden)
+
+		w.stop()
+		w.remove("*Z-*")
+		w.epoch++
+		w.entries = []string{"empty"}
+		w.founded = time.Now().UnixNano()
+		w.start()
+		w.wantProblem(health.CodeBackupOtherLedger, health.Warning, hidden)
+	})
+}
+
 func TestSeriesOfOldWriterShowsItsLedgerByItsEpoch(t *testing.T) {
 	old := Series{header: header{Began: time.Unix(1, 0), Epoch: 20_001}}
 	for firstEpoch, want := range map[uint64]bool{20_000: false, 30_000: true} {

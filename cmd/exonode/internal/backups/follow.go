@@ -142,6 +142,9 @@ func (f *Follower) finish(ctx context.Context) {
 	defer cancel()
 	began := time.Now()
 	s, err := f.round(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("the cluster or the store has taken over %v", lastRoundWithin)
+	}
 	switch {
 	case err == nil:
 		f.Say("stopped after a last round, with series %v", &s)

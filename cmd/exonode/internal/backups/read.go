@@ -140,7 +140,13 @@ func (s *Series) File(ctx context.Context, store bucket.Store, identities []age.
 	return backup.File{Name: "series " + s.ID, Open: func() (io.ReadCloser, error) {
 		ctx, cancel := context.WithCancel(ctx)
 		r, w := io.Pipe()
-		go func() { w.CloseWithError(s.unpack(ctx, store, identities, w)) }()
+		go func() {
+			err := s.unpack(ctx, store, identities, w)
+			if errors.Is(err, backup.ErrDamaged) {
+				err = fmt.Errorf("%w; if `backup follow` still writes this series, move that file away and restart the writer, which then begins a new one", err)
+			}
+			w.CloseWithError(err)
+		}()
 		return unpacked{r, cancel}, nil
 	}}
 }

@@ -63,6 +63,12 @@ func (f *Follower) findings(src *Source, damage string) *api.BackupFindings {
 	}
 	for _, id := range f.survey.hidden {
 		found.Series = append(found.Series, s.describeHidden(id))
+		if (&Series{ID: id}).otherLedger(f.chain, t.first) {
+			const text = "series %s is older than this cluster's first entry, and delete markers hide it"
+			found.OtherLedger = cmp.Or(found.OtherLedger, fmt.Sprintf(text, id))
+		} else if f.Keep == 0 {
+			found.Risk = cmp.Or(found.Risk, "someone has deleted series "+id+", whose versions remain behind delete markers")
+		}
 	}
 	for i := range s.series {
 		found.Series = append(found.Series, s.describe(i, found.Obstacle == ""))
@@ -102,6 +108,9 @@ func (s *situation) describeHidden(id string) api.BackupSeries {
 // otherLedger describes the newest series that has another ledger, or returns "".
 func (s *situation) otherLedger() string {
 	for _, x := range slices.Backward(s.series) {
+		if x.kept == otherLedgerStays && x.damage != nil {
+			return fmt.Sprintf("series %s is damaged, and seems to have another ledger", x.ID)
+		}
 		if x.kept == otherLedgerStays {
 			return fmt.Sprintf("series %s has %s of another ledger, whose first entry differs from this cluster's", x.ID, plural.Of(x.end().Size, "entry"))
 		}

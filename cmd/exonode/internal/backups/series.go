@@ -40,6 +40,8 @@ type header struct {
 type FirstEntry struct {
 	Hash  chain.Hash `json:"hash"`
 	Epoch uint64     `json:"epoch"`
+	// Time is in Unix nanoseconds.
+	Time int64 `json:"time"`
 }
 
 // Contents describes a series, or only one part, up to that part's end.
@@ -138,8 +140,8 @@ func (s *Series) sameEpoch(other *Series) bool {
 // otherLedger reports whether a series is known to have another ledger than the one with a first entry.
 func (s *Series) otherLedger(id chain.ID, first *FirstEntry) bool {
 	switch {
-	case s.Began.IsZero(): // the header is unreadable
-		return false
+	case s.Began.IsZero(): // without the header, only the date tells
+		return first != nil && s.named().Add(time.Second).Before(time.Unix(0, first.Time))
 	case s.Chain != id:
 		return true
 	case first == nil:

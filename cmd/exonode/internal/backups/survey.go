@@ -125,7 +125,8 @@ func (f *Follower) needsSurvey(now top) bool {
 func (f *Follower) readTerms(ctx context.Context, src *Source, current *Series) *terms {
 	t := &terms{first: current.First, locks: make(map[string]bucket.Lock)}
 	otherEpoch := func(s Series) bool { return !s.sameEpoch(current) }
-	if t.first == nil && slices.ContainsFunc(f.survey.series, otherEpoch) {
+	hasOthers := len(f.survey.hidden) > 0 || slices.ContainsFunc(f.survey.series, otherEpoch)
+	if t.first == nil && hasOthers {
 		t.first = firstOf(src)
 	}
 	ctx, cancel := context.WithTimeout(ctx, termsWithin)

@@ -38,6 +38,7 @@ type world struct {
 	record   backupreports.Record
 	epoch    uint64
 	lastLoss uint64
+	founded  int64 // the first entry's time
 	notFinal error
 	reports  []api.BackupReport
 	said     []string
@@ -119,10 +120,13 @@ func (w *world) open(context.Context, []uint64) (*Source, error) {
 	}
 	contents := Contents{End: Point{tree.Size(), tree.Root()}, Final: w.notFinal == nil, LastLoss: w.lastLoss}
 	nodeAhead := w.nodeAhead
+	founded := w.founded
 	return &Source{
 		Clock: func() time.Time { return time.Now().Add(nodeAhead) },
-		First: func() (FirstEntry, error) { return FirstEntry{Hash: chain.EnvelopeHash([]byte(entries[0]))}, nil },
-		Name:  "n1", Epoch: w.epoch, End: contents.End, NotFinal: w.notFinal, Tiles: tree.Reader(nil), Close: func() {},
+		First: func() (FirstEntry, error) {
+			return FirstEntry{Hash: chain.EnvelopeHash([]byte(entries[0])), Time: founded}, nil
+		},
+		Name: "n1", Epoch: w.epoch, End: contents.End, NotFinal: w.notFinal, Tiles: tree.Reader(nil), Close: func() {},
 		Avoid: func() { w.change(func() { w.avoided++ }) },
 		Report: func(_ context.Context, r api.BackupReport) error {
 			w.mu.Lock()

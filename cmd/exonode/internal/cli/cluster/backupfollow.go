@@ -208,7 +208,7 @@ else the one that has been silent for longest.`,
 			if err := c.DescribeBackup(ctx, report); err != nil {
 				return err
 			}
-			return a.Say(report, "the cluster expects no more backups in %s", report.Location)
+			return a.Say(report, "the cluster expects no more backups in %s\n", report.Location)
 		}),
 	}
 }

@@ -53,6 +53,8 @@ func TestChoiceBetweenClusters(t *testing.T) {
 	original := node("original", production, "a")
 	electing := node("original", production, "")
 	copied := node("copy", staging, "b")
+	joiner := node("joiner", production, "b")
+	joiner.Ready = false
 	followed := preference{held: []uint64{production}, last: new(uint64(production)), patient: true}
 	impatient := preference{held: followed.held, last: followed.last}
 	moved := preference{held: []uint64{production, staging}, last: new(uint64(staging)), patient: true}
@@ -70,13 +72,14 @@ func TestChoiceBetweenClusters(t *testing.T) {
 		"the original is taken up again":     {moved, []candidate{original, copied}, "original", "copy"},
 		"an older copy doesn't win":          {preference{held: []uint64{staging}}, []candidate{original, copied}, "copy", "original"},
 		"a recovery wins":                    {followed, []candidate{electing, node("new", recovered, "c")}, "new", ""},
-		"a recovery beside the old site":     {followed, []candidate{original, node("new", recovered, "c")}, "new", "original"},
-		"a node that catches up is no rival": {moved, []candidate{node("joiner", production, "b"), copied}, "copy", ""},
+		"a recovered copy doesn't win":       {followed, []candidate{original, node("new", recovered, "a")}, "original", "new"},
+		"the old site returns":               {preference{held: []uint64{production, recovered}, last: new(uint64(recovered))}, []candidate{original, node("new", recovered, "c")}, "new", "original"},
+		"a node that catches up is no rival": {moved, []candidate{joiner, copied}, "copy", ""},
 	} {
 		for range 2 {
 			best, rival := c.chooseNode(c.nodes)
-			if best.Address != c.want || (rival == "") != (c.rival == "") || !strings.Contains(rival, c.rival) {
-				t.Errorf("%s: got %s, and the rival %q", name, best.Address, rival)
+			if best.Address != c.want || rival.url != c.rival {
+				t.Errorf("%s: got %s, and the rival %q", name, best.Address, rival.url)
 			}
 			slices.Reverse(c.nodes)
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/fsm"
 )
@@ -18,6 +19,8 @@ const (
 	epochPatience = 500 * time.Millisecond
 	// electionPatience is how long it stays with a cluster that has no leader, although a restored copy has one.
 	electionPatience = time.Minute
+	// outagePatience is how long it waits for its cluster, if the only other one is a copy that it has seen beside that.
+	outagePatience = time.Hour
 )
 
 // candidate is a node's answer.
@@ -104,21 +107,26 @@ func (p preference) chooseOrigin(nodes []candidate) (uint64, bool) {
 	return slices.Min(working), true // a copy is younger than its original
 }
 
-// chooseNode takes the nodes of one origin. Of those with the highest epoch, it returns the first usable one, or else the
-// one with the most entries. rival describes another cluster that works too.
-func (p preference) chooseNode(nodes []candidate) (best candidate, rival string) {
+// chooseNode takes the nodes of one origin, and stays with the last epoch while that works. Of the remaining nodes with the
+// highest epoch, it returns the first usable one, or else the one with the most entries. rival is another cluster that works too.
+func (p preference) chooseNode(nodes []candidate) (best, rival candidate) {
 	nodes = withoutJoiners(nodes)
-	chosen, restricted := p.chooseOrigin(nodes)
-	for _, c := range nodes {
-		eligible := !restricted || origin(c.Head.Epoch) == chosen
-		if eligible && betterSource(c.Status, best.Status, p.avoid) {
+	eligible := slices.Clone(nodes)
+	if chosen, restricted := p.chooseOrigin(nodes); restricted {
+		eligible = slices.DeleteFunc(eligible, func(c candidate) bool { return origin(c.Head.Epoch) != chosen })
+	}
+	followed := func(c candidate) bool { return p.last != nil && c.Head.Epoch == *p.last }
+	if slices.ContainsFunc(eligible, func(c candidate) bool { return followed(c) && c.works() }) {
+		eligible = slices.DeleteFunc(eligible, func(c candidate) bool { return !followed(c) })
+	}
+	for _, c := range eligible {
+		if betterSource(c.Status, best.Status, p.avoid) {
 			best = c
 		}
 	}
 	for _, c := range nodes {
-		if c.works() && c.Head.Epoch != best.Head.Epoch {
-			const text = "the writer backs up epoch %d, but its address %s reaches a cluster in epoch %d"
-			rival = max(rival, fmt.Sprintf(text, best.Head.Epoch, c.url, c.Head.Epoch)) // the same text in each round
+		if c.works() && c.Head.Epoch != best.Head.Epoch && c.url > rival.url { // the same one in each round
+			rival = c
 		}
 	}
 	return best, rival
@@ -130,7 +138,7 @@ func withoutJoiners(nodes []candidate) []candidate {
 		ahead := func(peer candidate) bool {
 			return peer.Leader == c.Leader && peer.Head.Epoch > c.Head.Epoch && !peer.Rehearsal
 		}
-		return c.Leader != "" && slices.ContainsFunc(nodes, ahead)
+		return c.Leader != "" && !c.Ready && slices.ContainsFunc(nodes, ahead)
 	})
 }
 
@@ -143,14 +151,31 @@ func (n *followedNodes) bestNode(ctx context.Context, c *client.Client, held []u
 	if len(nodes) == 0 {
 		return best, "", err
 	}
-	best, rival = p.chooseNode(nodes)
+	best, other := p.chooseNode(nodes)
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.isCopy(best) && time.Since(n.led) < outagePatience {
+		return best, "", &api.Error{
+			Code: api.NotReady, Message: fmt.Sprintf("the cluster in epoch %d doesn't answer, and %s reaches another one", *n.chosen, best.url),
+			Hint: "start the first; if the other has replaced it, restart this command",
+		}
+	}
 	n.chosen = &best.Head.Epoch
 	if best.works() {
 		n.led = time.Now()
 	}
-	return best, rival, nil
+	if other.url == "" {
+		return best, "", nil
+	}
+	n.rival = &other.Head.Epoch
+	const text = "the writer backs up epoch %d, but its address %s reaches a cluster in epoch %d"
+	return best, fmt.Sprintf(text, best.Head.Epoch, other.url, other.Head.Epoch), nil
+}
+
+// isCopy reports whether a node belongs to a cluster that has worked beside the followed one, and whose epoch is higher.
+// It needs n.mu.
+func (n *followedNodes) isCopy(c candidate) bool {
+	return n.rival != nil && c.Head.Epoch == *n.rival && c.Head.Epoch > *n.chosen
 }
 
 func (n *followedNodes) preference(held []uint64) preference {

@@ -34,8 +34,8 @@ type followedNodes struct {
 	mu sync.Mutex // guards the fields below
 	// failed is the address that the last attempt has used, if that failed. The node may be at fault.
 	failed string
-	// chosen is the epoch of the last node that was chosen, or nil.
-	chosen *uint64
+	// chosen is the epoch of the last node that was chosen, and rival that of the last other cluster that worked. Each may be nil.
+	chosen, rival *uint64
 	// led is when that node's cluster last had a leader, or when the backup started.
 	led time.Time
 }
@@ -88,7 +88,7 @@ func (n *followedNodes) open(ctx context.Context, held []uint64) (_ *backups.Sou
 		Clock:    node.clock(n.app.Now),
 		First: func() (backups.FirstEntry, error) {
 			first, err := b.header(ctx, 0)
-			return backups.FirstEntry{Hash: first.Hash, Epoch: first.Header.Epoch}, err
+			return backups.FirstEntry{Hash: first.Hash, Epoch: first.Header.Epoch, Time: first.Header.Time}, err
 		},
 		Rival:  rival,
 		Tiles:  nodeTiles{ctx, b.Reader},
