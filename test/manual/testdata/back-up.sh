@@ -38,3 +38,4 @@ await full 'will try again.*is full: free some space'
 stop full
 sha256sum --check --quiet small.sums
 exonode backup verify $small/store --trust trust.txt
+exonode backup unfollow $small/store
