@@ -186,7 +186,9 @@ func TestPrometheusBackups(t *testing.T) {
 	const firing = `count by (alertname, location) (ALERTS{alertname=~"ExonodeBackup.*", alertstate="firing"})`
 	c := startCluster(t, lab.Config{})
 	a := &advice{c: c}
-	near, far := filepath.Join(t.TempDir(), "near"), filepath.Join(t.TempDir(), "far")
+	dir := t.TempDir()
+	near := filepath.Join(dir, "near")
+	far := filepath.Join(dir, "far")
 	a.follow(near, "--keep", "1h")
 	stop := a.follow(far)
 	c.awaitSeries(far)
