@@ -85,10 +85,11 @@ func newer(a, b report) report {
 	return a
 }
 
-// promising returns a report that remembers a date, if it holds the series, and has no earlier one.
+// promising returns a report that remembers a date, unless it has an earlier one, or shows that the series is gone.
 func (r report) promising(id string, date time.Time) report {
 	earlier, known := r.Promised[id]
-	if !r.holds(id) || known && !earlier.After(date) {
+	gone := !r.saysNothing() && !r.holds(id)
+	if gone || known && !earlier.After(date) {
 		return r
 	}
 	promised := map[string]time.Time{}

@@ -239,6 +239,7 @@ func TestGivenDateOutlastsThePeriod(t *testing.T) {
 		if given {
 			c.promise(erasure)
 		}
+		c.note(api.BackupReport{Location: "/a"}) // through a node of 0.4.0
 		paused := keeping("/a", api.BackupSeries{ID: "a"})
 		paused.KeepSeconds = 0
 		for days, want := range map[time.Duration]bool{30: false, 32: given} {

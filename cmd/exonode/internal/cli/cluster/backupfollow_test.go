@@ -74,14 +74,27 @@ func TestChoiceBetweenClusters(t *testing.T) {
 		"a recovery wins":                    {followed, []candidate{electing, node("new", recovered, "c")}, "new", ""},
 		"a recovered copy doesn't win":       {followed, []candidate{original, node("new", recovered, "a")}, "original", "new"},
 		"the old site returns":               {preference{held: []uint64{production, recovered}, last: new(uint64(recovered))}, []candidate{original, node("new", recovered, "c")}, "new", "original"},
+		"the new site is taken up again":     {preference{held: []uint64{production, recovered}, last: new(uint64(production))}, []candidate{original, node("new", recovered, "c")}, "new", "original"},
 		"a node that catches up is no rival": {moved, []candidate{joiner, copied}, "copy", ""},
 	} {
 		for range 2 {
-			best, rival := c.chooseNode(c.nodes)
+			best, rivals := c.chooseNode(c.nodes)
+			rival := append(rivals, candidate{})[0]
 			if best.Address != c.want || rival.url != c.rival {
 				t.Errorf("%s: got %s, and the rival %q", name, best.Address, rival.url)
 			}
 			slices.Reverse(c.nodes)
+		}
+	}
+}
+
+func TestDetours(t *testing.T) {
+	const old, followed, recovered, copied, restored, original = 20_000, 20_001, 20_002, 30_000, 40_000, 10_000
+	held := []uint64{original, old, followed}
+	rivals := []uint64{copied, original}
+	for epoch, want := range map[uint64]bool{old: true, copied: true, followed: false, recovered: false, restored: false, original: false} {
+		if got := isDetour(epoch, followed, held, rivals); got != want {
+			t.Errorf("epoch %d: got %v", epoch, got)
 		}
 	}
 }

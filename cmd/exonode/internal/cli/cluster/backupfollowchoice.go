@@ -19,7 +19,7 @@ const (
 	epochPatience = 500 * time.Millisecond
 	// electionPatience is how long it stays with a cluster that has no leader, although a restored copy has one.
 	electionPatience = time.Minute
-	// outagePatience is how long it waits for its cluster, if the only other one is a copy that it has seen beside that.
+	// outagePatience is how long it waits for its cluster, if the only other one is known to be a copy, or an old site.
 	outagePatience = time.Hour
 )
 
@@ -107,29 +107,39 @@ func (p preference) chooseOrigin(nodes []candidate) (uint64, bool) {
 	return slices.Min(working), true // a copy is younger than its original
 }
 
-// chooseNode takes the nodes of one origin, and stays with the last epoch while that works. Of the remaining nodes with the
-// highest epoch, it returns the first usable one, or else the one with the most entries. rival is another cluster that works too.
-func (p preference) chooseNode(nodes []candidate) (best, rival candidate) {
+// chooseNode takes the nodes of one origin, and of its highest epoch that has a series and still works. Of those with the highest
+// epoch, it returns the first usable one, or else the one with the most entries. rivals has the nodes of other clusters that work too.
+func (p preference) chooseNode(nodes []candidate) (best candidate, rivals []candidate) {
 	nodes = withoutJoiners(nodes)
 	eligible := slices.Clone(nodes)
 	if chosen, restricted := p.chooseOrigin(nodes); restricted {
 		eligible = slices.DeleteFunc(eligible, func(c candidate) bool { return origin(c.Head.Epoch) != chosen })
 	}
-	followed := func(c candidate) bool { return p.last != nil && c.Head.Epoch == *p.last }
-	if slices.ContainsFunc(eligible, func(c candidate) bool { return followed(c) && c.works() }) {
-		eligible = slices.DeleteFunc(eligible, func(c candidate) bool { return !followed(c) })
+	var followed []uint64
+	for _, c := range eligible {
+		if c.works() && slices.Contains(p.held, c.Head.Epoch) {
+			followed = append(followed, c.Head.Epoch)
+		}
 	}
 	for _, c := range eligible {
-		if betterSource(c.Status, best.Status, p.avoid) {
+		stays := len(followed) == 0 || c.Head.Epoch == slices.Max(followed)
+		if stays && betterSource(c.Status, best.Status, p.avoid) {
 			best = c
 		}
 	}
 	for _, c := range nodes {
-		if c.works() && c.Head.Epoch != best.Head.Epoch && c.url > rival.url { // the same one in each round
-			rival = c
+		if c.works() && c.Head.Epoch != best.Head.Epoch {
+			rivals = append(rivals, c)
 		}
 	}
-	return best, rival
+	slices.SortFunc(rivals, func(a, b candidate) int { return cmp.Compare(a.url, b.url) }) // the same report in each round
+	return best, rivals
+}
+
+// isDetour reports whether an epoch is an old site's, or that of a cluster that has worked beside the followed one, and has no series.
+func isDetour(epoch, followed uint64, held, rivals []uint64) bool {
+	oldSite := origin(epoch) == origin(followed) && epoch < followed
+	return oldSite || slices.Contains(rivals, epoch) && !slices.Contains(held, epoch) && epoch != followed
 }
 
 // withoutJoiners leaves out the nodes that have yet to fetch their own cluster's epoch.
@@ -151,12 +161,13 @@ func (n *followedNodes) bestNode(ctx context.Context, c *client.Client, held []u
 	if len(nodes) == 0 {
 		return best, "", err
 	}
-	best, other := p.chooseNode(nodes)
+	best, rivals := p.chooseNode(nodes)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.isCopy(best) && time.Since(n.led) < outagePatience {
+	waits := n.chosen != nil && time.Since(n.led) < n.every+outagePatience
+	if waits && isDetour(best.Head.Epoch, *n.chosen, held, n.rivals) {
 		return best, "", &api.Error{
-			Code: api.NotReady, Message: fmt.Sprintf("the cluster in epoch %d doesn't answer, and %s reaches another one", *n.chosen, best.url),
+			Code: api.NotReady, Message: fmt.Sprintf("the cluster in epoch %d has no leader that answers, and %s reaches another one", *n.chosen, best.url),
 			Hint: "start the first; if the other has replaced it, restart this command",
 		}
 	}
@@ -164,18 +175,16 @@ func (n *followedNodes) bestNode(ctx context.Context, c *client.Client, held []u
 	if best.works() {
 		n.led = time.Now()
 	}
-	if other.url == "" {
+	for _, r := range rivals {
+		if !slices.Contains(n.rivals, r.Head.Epoch) {
+			n.rivals = append(n.rivals, r.Head.Epoch)
+		}
+	}
+	if len(rivals) == 0 {
 		return best, "", nil
 	}
-	n.rival = &other.Head.Epoch
 	const text = "the writer backs up epoch %d, but its address %s reaches a cluster in epoch %d"
-	return best, fmt.Sprintf(text, best.Head.Epoch, other.url, other.Head.Epoch), nil
-}
-
-// isCopy reports whether a node belongs to a cluster that has worked beside the followed one, and whose epoch is higher.
-// It needs n.mu.
-func (n *followedNodes) isCopy(c candidate) bool {
-	return n.rival != nil && c.Head.Epoch == *n.rival && c.Head.Epoch > *n.chosen
+	return best, fmt.Sprintf(text, best.Head.Epoch, rivals[0].url, rivals[0].Head.Epoch), nil
 }
 
 func (n *followedNodes) preference(held []uint64) preference {

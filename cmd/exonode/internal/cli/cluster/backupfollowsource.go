@@ -22,6 +22,8 @@ import (
 // a cluster without them may be about to fail altogether.
 const followPatience = 5 * time.Second
 
+var errRecovered = errors.New("the cluster was recovered meanwhile")
+
 // followedNodes gives a following backup its entries. It is safe for concurrent use.
 type followedNodes struct {
 	app *cli.App
@@ -34,8 +36,9 @@ type followedNodes struct {
 	mu sync.Mutex // guards the fields below
 	// failed is the address that the last attempt has used, if that failed. The node may be at fault.
 	failed string
-	// chosen is the epoch of the last node that was chosen, and rival that of the last other cluster that worked. Each may be nil.
-	chosen, rival *uint64
+	// chosen is the epoch of the last node that was chosen, or nil. rivals has those of the clusters that have worked beside it.
+	chosen *uint64
+	rivals []uint64
 	// led is when that node's cluster last had a leader, or when the backup started.
 	led time.Time
 }
@@ -78,6 +81,9 @@ func (n *followedNodes) open(ctx context.Context, held []uint64) (_ *backups.Sou
 	if err != nil {
 		return nil, err
 	}
+	if last.Header.Epoch != node.Head.Epoch {
+		return nil, errRecovered
+	}
 	b.start.ChainID = last.Header.ChainID
 	return &backups.Source{
 		Name:     b.name,
@@ -101,7 +107,7 @@ func (n *followedNodes) open(ctx context.Context, held []uint64) (_ *backups.Sou
 		Write: func(ctx context.Context, w io.Writer, after *chain.Tree) (backups.Contents, error) {
 			contents, err := b.writeAfter(ctx, w, after)
 			if err == nil && b.epoch > last.Header.Epoch {
-				err = errors.New("the cluster was recovered meanwhile")
+				err = errRecovered
 			}
 			return contents, err
 		},
