@@ -9,7 +9,13 @@ import (
 )
 
 // TrackBackup implements nodeapi.BackupTracker.
-func (o *operator) TrackBackup(ctx context.Context, report api.BackupReport) (warning string, _ error) {
+func (o *operator) TrackBackup(ctx context.Context, report api.BackupReport) error {
+	_, err := o.AdviseBackup(ctx, report)
+	return err
+}
+
+// AdviseBackup implements nodeapi.BackupAdviser.
+func (o *operator) AdviseBackup(ctx context.Context, report api.BackupReport) (warning string, _ error) {
 	if report.Entries == 0 && report.Findings == nil { // earlier releases give no details
 		report.Epoch = o.store.view().Epoch()
 	}
@@ -18,7 +24,7 @@ func (o *operator) TrackBackup(ctx context.Context, report api.BackupReport) (wa
 
 // NoteBackup notes that a caller has completed a backup.
 func (o *operator) NoteBackup() {
-	if _, err := o.TrackBackup(context.Background(), api.BackupReport{}); err != nil {
+	if err := o.TrackBackup(context.Background(), api.BackupReport{}); err != nil {
 		o.log.Warn("failed to note a backup", "error", err)
 	}
 }

@@ -171,12 +171,14 @@ func (s *copySearch) addBackups(ctx context.Context, lastBackup time.Time, membe
 	switch {
 	case err != nil || s.incomplete || !confirmed:
 	case s.restored: // the cluster has forgotten its earlier backups
-		s.Backups.Obstacle = erasures.BackupsByHand
+		s.BackupsObstacle = string(erasures.BackupsByHand)
 	default:
 		s.backups.Sync(ctx) // this node may have been away
-		s.Backups = s.backups.Promise(backupreports.Erasure{
+		outlook := s.backups.Promise(backupreports.Erasure{
 			Epoch: s.store.view().Epoch(), First: s.first, Last: s.last, Committed: time.Unix(0, h.Time), Deleted: deleted,
 		})
+		s.BackupsKeep = outlook.Keep
+		s.BackupsObstacle = string(outlook.Obstacle)
 	}
 }
 

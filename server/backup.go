@@ -35,13 +35,17 @@ func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
 		return &api.Error{Code: api.BadField, Message: "invalid report: " + api.Blank(err.Error()), Hint: "/openapi.yaml lists the fields"}
 	}
 	switch node := s.cfg.Node.(type) {
-	case nodeapi.BackupTracker:
-		warning, err := node.TrackBackup(r.Context(), report)
+	case nodeapi.BackupAdviser:
+		warning, err := node.AdviseBackup(r.Context(), report)
 		if err != nil {
 			return err
 		}
 		if warning != "" {
 			w.Header().Add(api.WarningHeader, headerText(warning))
+		}
+	case nodeapi.BackupTracker:
+		if err := node.TrackBackup(r.Context(), report); err != nil {
+			return err
 		}
 	case nodeapi.CopyFinder:
 		node.NoteBackup()
@@ -103,7 +107,7 @@ func checkFindings(found *api.BackupFindings) error {
 			return fmt.Errorf("findings.series: want an id of 1 to %d characters", maxSeriesID)
 		}
 		s.Due = s.Due.UTC()
-		if year := s.Due.Year(); year < 1 || year > 9998 { // the record must stay valid JSON, also with a margin added
+		if year := s.Due.Year(); year < 1 || year > 9998 { // the record must stay valid JSON
 			s.Due = time.Time{}
 		}
 		shortenTexts(&s.Stays)

@@ -45,7 +45,7 @@ func (s *service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasures
 	for _, code := range found.Outside {
 		copies.Outside = append(copies.Outside, erasures.Remainder(code))
 	}
-	copies.Backups = found.Backups
+	copies.Backups = erasures.Backups{Keep: found.BackupsKeep, Obstacle: erasures.BackupObstacle(found.BackupsObstacle)}
 	return copies
 }
 

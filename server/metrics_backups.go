@@ -22,11 +22,11 @@ var backupGauges = []struct {
 	},
 	{
 		"exonode_backup_unrestorable", "1 if the writer has found that its newest series can't be restored.",
-		func(b nodeapi.Backup) float64 { return flag(b.Damage != "") },
+		func(b nodeapi.Backup) float64 { return flag(b.Found().Damage != "") },
 	},
 	{
 		"exonode_backup_other_ledger", "1 if the writer has found a second ledger in its location, or at its addresses.",
-		func(b nodeapi.Backup) float64 { return flag(b.OtherLedger != "") },
+		func(b nodeapi.Backup) float64 { return flag(b.Found().OtherLedger != "") },
 	},
 	{
 		"exonode_backup_overdue_series", "Series that should have been deleted by now. A problem of a writer up to 0.4.0 counts as one.",
@@ -35,10 +35,10 @@ var backupGauges = []struct {
 }
 
 func overdueSeries(b nodeapi.Backup) (count float64) {
-	if len(b.Series) == 0 {
+	if len(b.Found().Series) == 0 {
 		return flag(b.Problem != "")
 	}
-	for _, s := range b.Series {
+	for _, s := range b.Found().Series {
 		count += flag(s.Overdue)
 	}
 	return count

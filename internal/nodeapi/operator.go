@@ -6,7 +6,6 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/records/erasures"
 )
 
 // Operator shows and changes the cluster.
@@ -59,8 +58,12 @@ type Promoter interface {
 
 // BackupTracker is a node that remembers backups for its status.
 type BackupTracker interface {
-	// TrackBackup may return a warning for the backup's writer.
-	TrackBackup(context.Context, api.BackupReport) (warning string, _ error)
+	TrackBackup(context.Context, api.BackupReport) error
+}
+
+// BackupAdviser is a BackupTracker that may have a warning for the backup's writer.
+type BackupAdviser interface {
+	AdviseBackup(context.Context, api.BackupReport) (warning string, _ error)
 }
 
 // Copies are the places that have had erased payloads, besides the members' ledgers.
@@ -70,7 +73,9 @@ type Copies struct {
 	OutOfReach []string
 	// Outside has the codes of the remainders among them.
 	Outside []string
-	Backups erasures.Backups
+	// BackupsKeep is how long backups keep a deleted payload, or 0 if that is unknown. BackupsObstacle may then say why.
+	BackupsKeep     time.Duration
+	BackupsObstacle string
 }
 
 // ArchivePurge is the progress of an erasure in an archive.

@@ -1,6 +1,7 @@
 package nodeapi
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -108,24 +109,21 @@ type Backup struct {
 	Location, Problem string
 	Age, Every        time.Duration
 	Entries           uint64
-	Series            []BackupSeries
-
-	Damage, OtherLedger, Risk, Obstacle, Ephemeral string
+	Ephemeral         string
+	// Findings is nil for other backups than following ones, and for writers up to 0.4.0.
+	Findings *api.BackupFindings
 }
 
-// BackupSeries is a series of a following backup. Its message in exonode.proto explains the fields.
-type BackupSeries struct {
-	ID, Stays string
-	Due       time.Time
-	Overdue   bool
-}
+// Found returns the findings, which are empty if there are none.
+func (b Backup) Found() api.BackupFindings { return *cmp.Or(b.Findings, new(api.BackupFindings)) }
 
 func backupToProto(b Backup) *exonodev1.Backup {
+	found := b.Found()
 	p := &exonodev1.Backup{
 		Location: b.Location, Age: durationpb.New(b.Age), Every: durationpb.New(b.Every), Entries: b.Entries, Problem: b.Problem,
-		Damage: b.Damage, OtherLedger: b.OtherLedger, Risk: b.Risk, Obstacle: b.Obstacle, Ephemeral: b.Ephemeral,
+		Damage: found.Damage, OtherLedger: found.OtherLedger, Risk: found.Risk, Obstacle: found.Obstacle, Ephemeral: b.Ephemeral,
 	}
-	for _, s := range b.Series {
+	for _, s := range found.Series {
 		series := &exonodev1.BackupSeries{Id: s.ID, Stays: s.Stays, Overdue: s.Overdue}
 		if !s.Due.IsZero() {
 			series.Due = timestamppb.New(s.Due)

@@ -114,7 +114,7 @@ var may = map[string][]string{
 	"internal/storage/losses":   {"internal/storage/lastcopy"},
 	"internal/records/erasures": {"api", "internal/records/about", "internal/search/spelling"},
 	"internal/records/calls":    {"api", "fsm"},
-	"internal/nodeapi":          {"api", "internal/records/erasures", "fsm", "internal/seek", "internal/runout", "internal/undelivered"},
+	"internal/nodeapi":          {"api", "fsm", "internal/seek", "internal/runout", "internal/undelivered"},
 	"internal/runout":           {"gates", "internal/wording", "internal/storage/diskspace"},
 	"internal/undelivered":      {"api", "node/shared"},
 	"internal/proofs/verifier":  {"api", "fsm", "internal/proofs/extract", "internal/files/outfile"},
@@ -150,7 +150,7 @@ var may = map[string][]string{
 	"catalog/internal/gen": nil,
 
 	// The reports of backups
-	"internal/records/backupreports": {"internal/nodeapi", "internal/helpers/backupage"},
+	"internal/records/backupreports": {"internal/nodeapi", "internal/records/erasures", "internal/helpers/backupage"},
 	"internal/helpers/backupage":     nil,
 
 	// Helpers

@@ -11,12 +11,8 @@ import (
 
 // This file says when the backups will have lost an erasure's payloads.
 
-const (
-	// margin is the time that a writer may need to read a newer series back, before it deletes the older one.
-	margin = 24 * time.Hour
-	// maxKeep is the longest period from which a date is worked out.
-	maxKeep = 100 * 366 * 24 * time.Hour
-)
+// maxKeep is the longest period from which a date is worked out.
+const maxKeep = 100 * 366 * 24 * time.Hour
 
 // Erasure describes payloads that every member has deleted.
 type Erasure struct {
@@ -44,15 +40,15 @@ func (known Record) Promise(e Erasure, now time.Time) (all erasures.Backups, new
 		if one.Obstacle != "" {
 			return one, nil
 		}
-		if one.Until.After(all.Until) {
+		if one.Keep > all.Keep {
 			all = one
 		}
 	}
 	news = Record{}
 	for _, r := range reports {
 		for _, s := range r.series() {
-			if e.mayBeIn(s) && !all.Until.IsZero() && !r.Ended {
-				r = r.promising(s.ID, all.Until)
+			if e.mayBeIn(s) && all.Keep > 0 && !r.Ended {
+				r = r.promising(s.ID, all.Until(e.Deleted))
 			}
 		}
 		news[r.Location] = r
@@ -95,7 +91,7 @@ func (r report) outlook(e Erasure, now time.Time) erasures.Backups {
 	if pending && r.stopped(now) {
 		return erasures.Backups{Obstacle: erasures.BackupsNeedRepair}
 	}
-	return erasures.Backups{Until: due.Add(margin).UTC()}
+	return erasures.Backups{Keep: min(due.Sub(e.Deleted), 2*maxKeep)}
 }
 
 // endedBefore reports whether a backup lacks an erasure's first entry. That entry's time may have been ahead.

@@ -169,14 +169,12 @@ func (known Record) Status(epoch uint64, now time.Time) (list []nodeapi.Backup) 
 			Problem:   r.Problem,
 			Ephemeral: r.Ephemeral,
 		}
-		if found := r.Findings; found != nil {
-			b.Damage = found.Damage
-			b.OtherLedger = found.OtherLedger
-			b.Risk = found.Risk
-			b.Obstacle = found.Obstacle
-		}
-		for _, s := range r.series() {
-			b.Series = append(b.Series, nodeapi.BackupSeries{ID: s.ID, Due: s.Due, Stays: s.Stays, Overdue: r.overdue(s, now)})
+		if r.Findings != nil {
+			b.Findings = new(*r.Findings)
+			b.Findings.Series = slices.Clone(r.series())
+			for i, s := range r.series() {
+				b.Findings.Series[i].Overdue = r.overdue(s, now)
+			}
 		}
 		if r.Epoch == epoch {
 			b.Entries = r.Entries

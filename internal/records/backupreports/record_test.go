@@ -99,7 +99,7 @@ func TestShareIsMountedUnderARunningWriter(t *testing.T) {
 	c.note(at(1, "x", "local"))
 	c.now = c.now.Add(time.Hour)
 	c.note(after(at(1, "x", "local"), at(6, "x", "share")))
-	if status := c.Status(0, c.now); len(status) != 2 || status[1].Series[0].ID != "local" {
+	if status := c.Status(0, c.now); len(status) != 2 || status[1].Findings.Series[0].ID != "local" {
 		t.Errorf("want the stray backup to be the old one, got %+v", status)
 	}
 }
@@ -117,7 +117,7 @@ func TestUnfollowSparesTheRunningNamesake(t *testing.T) {
 		c.now = c.now.Add(silence)
 		c.note(at(2, "x", "running"))
 		c.note(api.BackupReport{Location: "/backups", Ended: true})
-		if status := c.Status(0, c.now); len(status) != 1 || status[0].Series[0].ID != "running" {
+		if status := c.Status(0, c.now); len(status) != 1 || status[0].Findings.Series[0].ID != "running" {
 			t.Errorf("after %v: got %+v", silence, status)
 		}
 	}
@@ -174,7 +174,7 @@ var erasure = Erasure{First: 50, Last: 60, Committed: start.Add(-day), Deleted: 
 func TestDates(t *testing.T) {
 	soon := api.BackupSeries{ID: "a", Base: 40, Entries: 100, Due: start.Add(10 * day)}
 	later := api.BackupSeries{ID: "b", Base: 61, Entries: 100, Due: start.Add(99 * day)}
-	usual := erasures.Backups{Until: start.Add(31 * day)}
+	usual := erasures.Backups{Keep: 30 * day}
 	byHand := erasures.Backups{Obstacle: erasures.BackupsByHand}
 	repair := erasures.Backups{Obstacle: erasures.BackupsNeedRepair}
 	stopped := func(r api.BackupReport) api.BackupReport {
@@ -186,7 +186,7 @@ func TestDates(t *testing.T) {
 		want  erasures.Backups
 	}{
 		"a series began later":     {keeping("/b", soon, later), usual},
-		"a series is due later":    {keeping("/b", api.BackupSeries{ID: "c", Base: 60, Due: start.Add(35 * day)}), erasures.Backups{Until: start.Add(36 * day)}},
+		"a series is due later":    {keeping("/b", api.BackupSeries{ID: "c", Base: 60, Due: start.Add(35 * day)}), erasures.Backups{Keep: 35 * day}},
 		"a series stays":           {keeping("/b", api.BackupSeries{ID: "c", Entries: 51, Stays: "keys"}, later), byHand},
 		"it ends before the entry": {keeping("/b", api.BackupSeries{ID: "c", Entries: 50, Stays: "keys"}, later), usual},
 		"its end is unknown":       {keeping("/b", api.BackupSeries{ID: "c", Stays: "hidden"}, later), byHand},
@@ -217,7 +217,7 @@ func TestOlderSingleBackup(t *testing.T) {
 		c.note(api.BackupReport{Entries: entries})
 		c.now = start
 		c.note(keeping("/a", api.BackupSeries{ID: "a", Due: start.Add(day)}))
-		if got := c.promise(erasure); got.Until.IsZero() == dated {
+		if got := c.promise(erasure); (got.Keep > 0) != dated {
 			t.Errorf("with %d entries: got %+v", entries, got)
 		}
 	}
@@ -227,7 +227,7 @@ func TestReportFromTheFutureIsNotFresh(t *testing.T) {
 	c := newCluster(t)
 	c.note(keeping("/a", api.BackupSeries{ID: "a", Due: start.Add(day)}))
 	c.now = start.Add(-10 * day)
-	if got := c.promise(erasure); c.Status(0, c.now)[0].Age < day || !got.Until.IsZero() {
+	if got := c.promise(erasure); c.Status(0, c.now)[0].Age < day || got.Keep > 0 {
 		t.Errorf("got %+v and %+v", c.Status(0, c.now), got)
 	}
 }
@@ -245,7 +245,7 @@ func TestGivenDateOutlastsThePeriod(t *testing.T) {
 		for days, want := range map[time.Duration]bool{30: false, 32: given} {
 			c.now = start.Add(days * day)
 			c.note(paused)
-			if got := c.Status(0, c.now)[0].Series[0].Overdue; got != want {
+			if got := c.Status(0, c.now)[0].Findings.Series[0].Overdue; got != want {
 				t.Errorf("after %d days, with a date given: %v: overdue is %v", days, given, got)
 			}
 		}

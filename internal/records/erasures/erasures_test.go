@@ -26,7 +26,7 @@ func TestJudge(t *testing.T) {
 		"no members known": {done, Copies{}, api.OutcomePending, "may still have"},
 		"a silent member":  {done, Copies{Gone: []time.Time{firstOfMarch, {}}}, api.OutcomePending, "1 of 2 servers"},
 		"unknown backups":  {done, Copies{Gone: confirmed}, api.OutcomeDone, "know until when"},
-		"known backups":    {done, Copies{Gone: confirmed, Backups: Backups{Until: time.Date(2027, 4, 1, 9, 0, 0, 0, time.UTC)}}, api.OutcomeDone, "1 April 2027"},
+		"known backups":    {done, Copies{Gone: confirmed, Backups: Backups{Keep: 30 * 24 * time.Hour}}, api.OutcomeDone, "1 April 2027"},
 		"lasting backups":  {done, Copies{Gone: confirmed, Backups: Backups{Obstacle: BackupsByHand}}, api.OutcomeDone, "until when. An operator must delete"},
 		"an upload":        {done, Copies{Gone: confirmed, Outside: []Remainder{Uploads}}, api.OutcomeSomethingLeft, "unfinished upload"},
 		"all held": {

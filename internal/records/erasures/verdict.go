@@ -23,10 +23,21 @@ type Copies struct {
 
 // Backups says when the reported backups will have lost the payloads. The zero value means that nobody knows.
 type Backups struct {
-	// Until is zero unless every backup with the payloads is expected to go by then.
-	Until time.Time
+	// Keep is the time from the members' deletion until every backup with the payloads is due to go, or 0.
+	Keep time.Duration
 	// Obstacle says what someone must do instead.
 	Obstacle BackupObstacle
+}
+
+// backupMargin is the time that a following backup may need to read a newer series back, before it deletes the older one.
+const backupMargin = 24 * time.Hour
+
+// Until returns the date to give for payloads that the members deleted at a time, or zero.
+func (b Backups) Until(deleted time.Time) time.Time {
+	if b.Keep <= 0 {
+		return time.Time{}
+	}
+	return deleted.Add(b.Keep + backupMargin).UTC()
 }
 
 // BackupObstacle is a sentence for the erased person too, so it names no machine.
@@ -83,8 +94,8 @@ func judgeCopies(e *api.Erasure, copies Copies) {
 	}
 	v := finished(e)
 	v.Deleted = deleted.UTC()
-	v.BackupsUntil = copies.Backups.Until.UTC()
-	v.Backups = copies.Backups.text()
+	v.BackupsUntil = copies.Backups.Until(deleted)
+	v.Backups = copies.Backups.text(deleted)
 	e.Verdict = v
 }
 
@@ -96,9 +107,9 @@ func Deleted(gone []time.Time) (last time.Time, confirmed bool) {
 	return slices.MaxFunc(gone, time.Time.Compare), true
 }
 
-func (b Backups) text() string {
-	if !b.Until.IsZero() {
-		return "The due date for deleting the last known backup with the content is " + b.Until.UTC().Format(dateFormat) + "."
+func (b Backups) text(deleted time.Time) string {
+	if b.Keep > 0 {
+		return "The due date for deleting the last known backup with the content is " + b.Until(deleted).Format(dateFormat) + "."
 	}
 	const unknown = "Backups from before the erasure may still have the content. The ledger doesn't know until when. "
 	return strings.TrimSpace(unknown + string(b.Obstacle))

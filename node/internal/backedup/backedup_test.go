@@ -96,11 +96,11 @@ func TestPromiseSurvivesRestart(t *testing.T) {
 	report := api.BackupReport{Location: "/a", EverySeconds: 60, KeepSeconds: 3600, Findings: &api.BackupFindings{Series: series, Tip: "a/1"}}
 	tracker := Open(cfg, clockAt(100))
 	note(t, tracker, report)
-	until := tracker.Promise(backupreports.Erasure{Deleted: time.Unix(100, 0)}).Until
+	until := tracker.Promise(backupreports.Erasure{Deleted: time.Unix(100, 0)}).Until(time.Unix(100, 0))
 	note(t, tracker, report)
 
 	tracker = Open(cfg, clockAt(until.Unix()+1))
-	if got := tracker.Status(0); until.IsZero() || !got[0].Series[0].Overdue {
+	if got := tracker.Status(0); until.IsZero() || !got[0].Findings.Series[0].Overdue {
 		t.Errorf("after the date %v, the status is %+v", until, got)
 	}
 }

@@ -133,7 +133,7 @@ func TestFullDiskIsReportedAndFreed(t *testing.T) {
 		w.store.refuse("put", "the disk is full")
 		w.add("a", "b")
 		w.wantProblem(health.CodeBackupNotDeleted, health.Notice, "the disk is full")
-		if got := w.erase("a"); !got.Until.IsZero() {
+		if got := w.erase("a"); got.Keep > 0 {
 			w.Errorf("the erasure gets %+v", got)
 		}
 		w.pass(keep / 2)

@@ -171,7 +171,7 @@ func (t *trial) rounds(n int) error {
 		payload := fmt.Sprintf("<%d>", len(t.entries))
 		t.change(func() { t.entries = append(t.entries, payload) })
 		t.pass(trialEvery)
-		if date := t.erase(payload).Until; !date.IsZero() {
+		if date := t.erase(payload).Until(time.Now()); !date.IsZero() {
 			t.promised[payload] = date
 		}
 		if time.Now().Before(t.calm) {
