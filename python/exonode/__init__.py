@@ -6,11 +6,12 @@
 docs/apps/PYTHON.md in Exonode's repository is the guide.
 """
 
+from ._ack import Ack
 from ._client import Client
 from ._entries import Entry, Listing, Watch
 from ._errors import (BatchError, Conflict, Denied, EncodingError, Error, InvalidReceipt, NotFound, Pending, Queued,
                       Refused, SettingsError, Taken, Unauthorized, Unavailable)
-from ._events import Ack, Event
+from ._events import Event
 from ._history import Acknowledged, HistoryChange
 from ._receipts import Receipt, verify_receipt
 

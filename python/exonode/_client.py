@@ -11,9 +11,10 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, Callable, Literal, Protocol, TypeVar, overload
 
 from . import _calls, _entries, _events, _extracts, _settings
+from ._ack import Ack
 from ._entries import Entry, Filter, Listing, Watch
 from ._errors import BatchError, Error, Pending, Unavailable
-from ._events import Ack, Event
+from ._events import Event
 from ._guard import Guard, Label
 from ._history import Acknowledged, Histories, HistoryChange
 from ._settings import File, variable

@@ -11,6 +11,7 @@ from datetime import datetime
 from typing import Any
 
 from . import _json
+from ._ack import Ack
 from ._errors import EncodingError, Error, Unavailable, from_json, refuses_credential
 from ._transport import MAX_BODY, Misdirected, Node, Transport, checked
 
@@ -40,20 +41,6 @@ class Event:
     """Who did it. Like the subject, it is permanent unless the policy has erasable_names."""
     workspace: str | None = None
     """Default: the client's."""
-
-
-@dataclasses.dataclass(frozen=True)
-class Ack:
-    """Says that a quorum of the nodes has an event on disk."""
-
-    id: str
-    sequence: int
-    hash: str
-    time: datetime
-    duplicate: bool
-    """An earlier request, possibly a retry of this client, has added the entry."""
-    decision: str | None
-    """The verdict, such as "permit" or "warn", if the kind has a gate."""
 
 
 def encode(event: Event, workspace: str, source: str) -> str:

@@ -12,17 +12,34 @@ import (
 
 const clientDir = "../../python"
 
+// readClient opens the client's sources, so that go test's cache notices changes to them.
+func readClient(t *testing.T) {
+	t.Helper()
+	sources := os.DirFS(clientDir)
+	files, _ := fs.Glob(sources, "*/*.py") // the pattern is valid
+	for _, name := range files {
+		if _, err := fs.ReadFile(sources, name); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestNoImportCircle checks that the client's modules don't import each other in a circle.
+func TestNoImportCircle(t *testing.T) {
+	program := python(t)
+	t.Parallel()
+	readClient(t)
+	cmd := exec.CommandContext(t.Context(), program, "-B", filepath.Join(clientDir, "tests/test_imports.py"))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 // TestClient uses each part of the Python client once, from the checkout. make python-test has the other tests.
 func TestClient(t *testing.T) {
 	program := python(t)
 	t.Parallel()
-	sources := os.DirFS(clientDir)
-	files, _ := fs.Glob(sources, "*/*.py") // the pattern is valid
-	for _, name := range files {
-		if _, err := fs.ReadFile(sources, name); err != nil { // go test's cache then notices changes
-			t.Fatal(err)
-		}
-	}
+	readClient(t)
 	node := clienttest.Start(t)
 	node.Register("payment.send", "app.deploy")
 	node.Refuse("app.deploy")
