@@ -18,12 +18,13 @@ import (
 )
 
 // openForwarder connects the forwarder with the chain and the peers, and pauses it for transfers of leadership.
-func (n *Node) openForwarder() {
-	exchange := serve(n.net.trans, n.id, "positions", func(_ context.Context, theirs forward.Positions) (forward.Positions, error) {
-		return n.forwarder.Keep(theirs)
+func openForwarder(p eventParts) *forward.Forwarder {
+	var forwarder *forward.Forwarder
+	exchange := serve(p.net.trans, p.id, "positions", func(_ context.Context, theirs forward.Positions) (forward.Positions, error) {
+		return forwarder.Keep(theirs)
 	})
-	n.forwarder = forward.Open(shared.Config[forward.Positions]{
-		Path: n.store.dir.Path(datadir.PositionsFile), FS: n.store.dir.Files(), Peers: n.net.members.Others, Voters: n.net.members.OtherVoters, Log: n.log,
+	forwarder = forward.Open(shared.Config[forward.Positions]{
+		Path: p.store.dir.Path(datadir.PositionsFile), FS: p.store.dir.Files(), Peers: p.members.Others, Voters: p.members.OtherVoters, Log: p.log,
 		Exchange: func(ctx context.Context, nodeID string, mine forward.Positions) (forward.Positions, error) {
 			theirs, err := exchange(ctx, nodeID, mine)
 			if remote := new(transport.RemoteError); errors.As(err, &remote) && remote.Code == transport.CodeUnknownMethod {
@@ -31,8 +32,9 @@ func (n *Node) openForwarder() {
 			}
 			return theirs, err
 		},
-	}, forwardChain{n.reader, n.Acts, n.store}, n.cfg.Forward)
-	n.host.Pause = n.forwarder.Pause
+	}, forwardChain{p.reader, p.acts, p.store}, p.cfg.Forward)
+	p.host.Pause = forwarder.Pause
+	return forwarder
 }
 
 // followDestinations applies the changes of the file of destinations. The configRecorder has recorded them already.

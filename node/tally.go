@@ -11,35 +11,38 @@ import (
 	"github.com/exonode/exonode/internal/tally"
 	"github.com/exonode/exonode/node/internal/journal"
 	"github.com/exonode/exonode/node/internal/reads"
+	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tallies"
 )
 
 // methodTally asks the leader for a tally. Nodes call it from gates.TallyRules on.
 const methodTally = "tally.want"
 
-// openTallies connects package tallies to the node, and returns the leader's part.
-func (n *Node) openTallies(counter *tallies.Counter) *tallies.Recorder {
+// openTallies connects package tallies to the node, and returns the leader's part and the readers' part.
+func openTallies(p eventParts, counter *tallies.Counter) (*tallies.Recorder, *tallies.Prover) {
+	commit := func(ctx context.Context, kind, id, subject string) error {
+		return commitTally(ctx, p.pipeline, p.id, kind, id, subject)
+	}
 	recorder := tallies.NewRecorder(tallies.RecorderConfig{
-		Counter: counter, View: n.store.view, Outlines: n.Outlines, Now: n.clocks.Time, Commit: n.commitTally, Log: n.log,
-		Eager: n.cfg.EagerTallies,
+		Counter: counter, View: p.store.view, Outlines: p.reader.Outlines, Now: p.clocks.Time, Commit: commit, Log: p.log,
+		Eager: p.cfg.EagerTallies,
 	})
-	want := serve(n.net.trans, n.id, methodTally, func(_ context.Context, q tallies.Request) (struct{}, error) {
+	want := serve(p.net.trans, p.id, methodTally, func(_ context.Context, q tallies.Request) (struct{}, error) {
 		recorder.Want(q)
 		return struct{}{}, nil
 	})
 	ask := func(ctx context.Context, q tallies.Request) {
-		leader := n.net.members.Leader()
+		leader := p.members.Leader()
 		if leader == "" {
 			return
 		}
-		ctx, cancel := context.WithTimeout(ctx, n.cfg.Timing.Election) // by then, another node may lead
+		ctx, cancel := context.WithTimeout(ctx, p.cfg.Timing.Election) // by then, another node may lead
 		defer cancel()
 		if _, err := want(ctx, leader, q); err != nil {
-			n.log.Debug("failed to request a tally", "member", leader, "error", err)
+			p.log.Debug("failed to request a tally", "member", leader, "error", err)
 		}
 	}
-	n.tallies = &tallies.Prover{Chain: n.reader, Counter: counter, Now: n.clocks.Time, Ask: ask}
-	return recorder
+	return recorder, &tallies.Prover{Chain: p.reader, Counter: counter, Now: p.clocks.Time, Ask: ask}
 }
 
 // prepareTallies counts the entries that the node had at its start.
@@ -51,14 +54,14 @@ func (n *Node) prepareTallies(ctx context.Context) error {
 }
 
 // commitTally commits one of a tally's two entries. Monitors have only headers, so the subject says everything.
-func (n *Node) commitTally(ctx context.Context, kind, id, subject string) error {
-	payload, _ := json.Marshal(catalog.ChainTally{NodeID: n.id}) // a string always encodes
+func commitTally(ctx context.Context, pipe *pipeline.Pipeline, nodeID, kind, id, subject string) error {
+	payload, _ := json.Marshal(catalog.ChainTally{NodeID: nodeID}) // a string always encodes
 	e := journal.Note{Kind: kind, ID: id, Subject: subject, Payload: payload}
-	proposal := e.Proposal(n.id)
+	proposal := e.Proposal(nodeID)
 	if kind == tally.Kind {
 		proposal.Source = tally.Source
 	}
-	acks, err := journal.Submit(ctx, n.pipeline, []fsm.Proposal{proposal})
+	acks, err := journal.Submit(ctx, pipe, []fsm.Proposal{proposal})
 	if err != nil {
 		return err
 	}

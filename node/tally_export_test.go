@@ -26,7 +26,7 @@ func (l lyingIndex) CountWorkspaces(from, to uint64) (map[string]uint64, error) 
 
 // TallyNow records a tally on the leader, however recent the last one is.
 func (n *Node) TallyNow(ctx context.Context) error {
-	if err := n.commitTally(ctx, tally.BeginKind, fmt.Sprint("now-", n.store.head().Size), ""); err != nil {
+	if err := commitTally(ctx, n.pipeline, n.id, tally.BeginKind, fmt.Sprint("now-", n.store.head().Size), ""); err != nil {
 		return err
 	}
 	n.leadership.tallies.Want(tallies.Request{})
