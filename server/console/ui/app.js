@@ -7,8 +7,9 @@
 
 import { get } from "./api.js";
 import { h } from "./dom.js";
-import { drawFrame, signInForm, tokenIn } from "./frame.js";
+import { drawFrame } from "./frame.js";
 import { changes, connect, hasRole, limited, roles, session, signIn, workspaces } from "./session.js";
+import { signInForm, tokenIn } from "./signin.js";
 import { failure, loading, state } from "./states.js";
 
 const main = /** @type {HTMLElement} */ (document.querySelector("main"));
@@ -65,7 +66,7 @@ let styles;
 /** Loads the styles of the views other than the Overview, which doesn't wait for them. */
 function loadStyles() {
 	return (styles ??= Promise.all(
-		["events", "inbox", "records", "policy", "lab"].map(
+		["events", "inbox", "people", "records", "policy", "lab"].map(
 			(view) =>
 				new Promise((resolve) => {
 					document.head.append(h("link", { rel: "stylesheet", href: `views/${view}.css`, onload: resolve, onerror: resolve }));

@@ -2,10 +2,11 @@
 
 import { post } from "./api.js";
 import { tick } from "./dialog.js";
-import { h, patch, table, visible } from "./dom.js";
+import { h, patch, visible } from "./dom.js";
 import { kindTable } from "./erasure.js";
 import { localProse, number, sentence, time } from "./format.js";
 import { failure, loading, remarks } from "./states.js";
+import { table } from "./table.js";
 import { offer } from "./views/records-erasures.js";
 
 /**

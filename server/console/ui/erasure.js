@@ -1,7 +1,8 @@
 // Describes the entries of an erasure, and what it leaves of them.
 
-import { h, prose, tableHead, visible } from "./dom.js";
+import { h, prose, visible } from "./dom.js";
 import { entryLink, number, plural, time } from "./format.js";
+import { tableHead } from "./table.js";
 
 /** The most kinds that are shown. */
 const maxKinds = 50;

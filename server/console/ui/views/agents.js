@@ -6,7 +6,8 @@ import { h, patch } from "../dom.js";
 import { ago, entryLink, plural, time } from "../format.js";
 import { hasRole, session } from "../session.js";
 import { failure, loading, narrowed, notAllowed, state } from "../states.js";
-import { exact, heading, outcomeWord, panes, row, unsettled } from "./inbox-parts.js";
+import { heading, outcomeWord, panes, row, unsettled } from "./inbox-parts.js";
+import { exact } from "./inbox-text.js";
 
 /** @type {Show} */
 export function show(root, route, signal) {

@@ -1,21 +1,22 @@
 // One entry of the Events view: its proof, verdict, history, payload and details.
 
-import { followActs, followDeletions, retentionActs } from "../acts.js";
-import { get, getText, poll } from "../api.js";
+import { followDeletions } from "../acts.js";
+import { getText, poll } from "../api.js";
+import { csvHeader, csvLine } from "../csv.js";
 import { command, copyButton, download, h, icon, patch, visible } from "../dom.js";
-import { about, actorOf, concerns, content, csvHeader, csvLine, deletable, happened } from "../entries.js";
+import { about, actorOf, concerns, content, deletable, happened } from "../entries.js";
 import { followErasure } from "../erasure-result.js";
 import { abridged } from "../erasure.js";
-import { localProse, number, plural, short, time } from "../format.js";
-import { indent, outline } from "../json.js";
-import { hasFullRole } from "../session.js";
+import { number, plural, short, time } from "../format.js";
+import { indent } from "../json.js";
+import { outline } from "../outline.js";
 import { failure, loading, state } from "../states.js";
 import { verdict } from "../verdict.js";
 import { pivot } from "./events-filter.js";
 import { history } from "./events-history.js";
 import { notable } from "./events-outcome.js";
 import { proof } from "./events-proof.js";
-import { governing } from "./inbox-docket.js";
+import { retention } from "./events-retention.js";
 import { facts } from "./inbox-parts.js";
 
 /** @param {HTMLElement} panel @param {string} item  Its sequence. @param {URLSearchParams} search  That of the list. @param {AbortSignal} signal */
@@ -184,28 +185,4 @@ function details(e, search) {
 			["Hash", [h("code", { title: e.hash }, short(e.hash)), " ", copyButton(e.hash)]],
 		),
 	);
-}
-
-/**
- * Says whether an entry is held, and when its payload expires. It follows holds and amendments.
- * @param {number} sequence @param {AbortSignal} signal
- */
-function retention(sequence, signal) {
-	const section = h("section", { class: "retention" });
-	async function load() {
-		try {
-			/** @type {v1.EntryRetention} */
-			const { summary, holds } = await get(`/v1/entries/${sequence}/retention`, { consistency: "stale" }, signal);
-			patch(
-				section,
-				h("h3", null, holds?.length ? "On legal hold" : "Retention"),
-				h("p", null, localProse(summary), " ", hasFullRole(...governing) && h("a", { href: "#records" }, "Show holds and periods")),
-			);
-		} catch (error) {
-			patch(section, failure(error, "The entry's holds and expiry didn't load"));
-		}
-	}
-	load();
-	followActs(retentionActs, signal, load);
-	return section;
 }

@@ -2,11 +2,12 @@
 // at its top, and loads more at either end. It drops rows at the other end, so memory stays bounded.
 
 import { aborted, follow } from "../api.js";
-import { h, patch, prose, tableHead } from "../dom.js";
+import { h, patch, prose } from "../dom.js";
 import { pages } from "../entries.js";
 import { number, plural, sentence } from "../format.js";
 import { session } from "../session.js";
 import { advice, failure, loading, state } from "../states.js";
+import { tableHead } from "../table.js";
 import { clockOf, importedHint } from "./events-period.js";
 import { rows } from "./events-row.js";
 

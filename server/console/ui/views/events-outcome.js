@@ -5,7 +5,8 @@ import { concerns } from "../entries.js";
 import { list } from "../format.js";
 import { oldEventSequence } from "../oldnodes.js";
 import { oneLine } from "./events-summary.js";
-import { textOf, unsettled } from "./inbox-parts.js";
+import { unsettled } from "./inbox-parts.js";
+import { textOf } from "./inbox-text.js";
 
 /** @type {Record<string, Says>} */
 export const verdicts = {

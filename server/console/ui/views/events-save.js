@@ -1,8 +1,9 @@
 // The downloads of the Events view.
 
 import { ApiError, stream } from "../api.js";
+import { csvHeader, csvLine } from "../csv.js";
 import { download, h, patch } from "../dom.js";
-import { csvHeader, csvLine, pages } from "../entries.js";
+import { pages } from "../entries.js";
 import { number } from "../format.js";
 import { doubts, failure, loading, state } from "../states.js";
 

@@ -11,7 +11,7 @@ import { histogram } from "./events-histogram.js";
 import { entryList } from "./events-list.js";
 import { clockOf, period, periodChoices } from "./events-period.js";
 import { completeQuery, saveAll } from "./events-save.js";
-import { eraseDialog } from "./records-erasures.js";
+import { eraseDialog } from "./records-erase.js";
 import { holdDialog } from "./records-hold.js";
 
 /** @type {Show} */

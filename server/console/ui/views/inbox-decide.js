@@ -1,72 +1,13 @@
-// The forms that decide a request or a review: a reason, with the buttons that use it.
+// Approves, rejects or vetoes a request.
 
 import { ApiError, rpc } from "../api.js";
 import { h, patch } from "../dom.js";
 import { list, sentence } from "../format.js";
 import { loadKey, sign } from "../keys.js";
 import { askForToken, hasRole, session, tokenless } from "../session.js";
-import { failure } from "../states.js";
-import { isMe, refresh } from "./inbox-docket.js";
-import { keyLine } from "./inbox-parts.js";
-
-/**
- * Typed reasons by item. They survive a visit to another item or view.
- * @type {Map<string, string>}
- */
-const drafts = new Map();
-
-/** @param {string} item @param {HTMLElement[]} notes  They stand below the buttons. */
-export function reasonForm(item, ...notes) {
-	// There is no form element, so Enter in this field decides nothing.
-	const input = h("input", { name: "reason", autocomplete: "off", placeholder: "Reason", value: drafts.get(item) });
-	input.oninput = () => drafts.set(item, input.value);
-	const buttons = h("div", { class: "buttons" });
-	// The frame disables the outer fieldset while no node answers.
-	const controls = h("fieldset", { class: "controls" }, h("label", null, h("span", null, "Reason, for the record"), input), buttons);
-	const result = h("div", { class: "result", role: "status", tabindex: -1 });
-	const element = h("div", { class: "decide", "data-key": "decide" }, result, h("fieldset", { "data-writes": true }, controls), notes);
-
-	/** @param {Action} action */
-	async function perform({ verb, run, needsReason }) {
-		const reason = input.value.trim();
-		if (needsReason && !reason) {
-			patch(result, failure(new ApiError("bad_field", "The chain records it with your decision"), `${verb} needs a reason`));
-			return input.focus();
-		}
-		controls.disabled = true;
-		try {
-			patch(result, h("p", null, await run(reason)));
-			drafts.delete(item);
-			input.value = "";
-		} catch (error) {
-			patch(result, failure(error));
-		}
-		if (session.state === "connected") await refresh();
-		controls.disabled = false;
-		result.focus();
-	}
-
-	/**
-	 * Sets the buttons.
-	 * @param {(Action | false | undefined)[]} actions
-	 */
-	function offer(actions) {
-		patch(
-			buttons,
-			actions.map(
-				(a) =>
-					a &&
-					h(
-						"button",
-						{ type: "button", "data-key": a.verb, class: a.main && "main", disabled: a.disabled, onclick: () => perform(a) },
-						a.verb,
-					),
-			),
-		);
-		controls.hidden = !actions.some(Boolean);
-	}
-	return { element, offer };
-}
+import { isMe } from "./inbox-docket.js";
+import { reasonForm } from "./inbox-form.js";
+import { keyLine } from "./inbox-key.js";
 
 /** @param {string} sequence @param {AbortSignal} signal */
 export function decisionForm(sequence, signal) {

@@ -6,9 +6,10 @@ import { h, patch } from "../dom.js";
 import { entryLink, time } from "../format.js";
 import { hasRole } from "../session.js";
 import { failure, notAllowed } from "../states.js";
-import { reasonForm } from "./inbox-decide.js";
 import { docket, governing, isMe, mayClose } from "./inbox-docket.js";
-import { block, commandLine, exact, facts, heading, payload, section } from "./inbox-parts.js";
+import { reasonForm } from "./inbox-form.js";
+import { facts, heading, section } from "./inbox-parts.js";
+import { block, commandLine, exact, payload } from "./inbox-text.js";
 
 /**
  * Returns a section about an act's payload, which fills once the entry is read.

@@ -18,9 +18,10 @@ import { folded } from "../verdict.js";
 import { decisionForm } from "./inbox-decide.js";
 import { digest } from "./inbox-digest.js";
 import { docket, governing, isMe, rivalsOf } from "./inbox-docket.js";
-import { block, commandLine, exact, facts, heading, outcomeWord, payload, section, textOf, unsettled } from "./inbox-parts.js";
+import { facts, heading, outcomeWord, section, unsettled } from "./inbox-parts.js";
+import { block, commandLine, exact, payload, textOf } from "./inbox-text.js";
+import { entriesDialog, sequencesIn } from "./records-entries.js";
 import { restOffers } from "./records-erasures.js";
-import { entriesDialog, sequencesIn } from "./records-selection.js";
 
 /** The kinds of the acts that can delete payloads, apart from erasures and amendments. */
 const deleting = ["chain.release", "chain.loss", "chain.expire.resume"];

@@ -3,8 +3,8 @@
 
 import { h, patch } from "../dom.js";
 import { ago, date, duration, number, plural } from "../format.js";
-import { stayBox } from "../frame.js";
 import { askForToken, session, tokenless } from "../session.js";
+import { stayBox } from "../signin.js";
 import { failure, loading, narrowed, state } from "../states.js";
 import { docket, isMe, mayClose, refresh, updates } from "./inbox-docket.js";
 import { showPermit, showReview } from "./inbox-followup.js";

@@ -1,7 +1,8 @@
 // The column beside the lab's map: faults in effect, probe writes, the equivalent command, and the timeline.
 
-import { h, tableHead, visible } from "../dom.js";
+import { h, visible } from "../dom.js";
 import { duration, number, plural, sentence, time } from "../format.js";
+import { tableHead } from "../table.js";
 import { runs } from "./lab-api.js";
 import { brief, names } from "./lab-story.js";
 

@@ -1,11 +1,13 @@
 // The Overview: is the cluster healthy, and if not, what must be done?
 
 import { get, local, poll, post, rpc } from "../api.js";
-import { canvas, h, patch, svg, tableHead, visible } from "../dom.js";
+import { chart } from "../chart.js";
+import { canvas, h, patch, svg, visible } from "../dom.js";
 import { ago, entryLink, list, number, plural } from "../format.js";
-import { byName, chart, map } from "../map.js";
+import { byName, map } from "../map.js";
 import { ask, changes, origins, session } from "../session.js";
 import { failure, loading, state } from "../states.js";
+import { tableHead } from "../table.js";
 import { disks } from "./overview-disks.js";
 import { problems } from "./overview-problems.js";
 

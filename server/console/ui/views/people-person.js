@@ -1,12 +1,15 @@
 // Shows one principal: roles, tokens, keys and suspensions, with the buttons that change them.
 
-import { h, patch, tableHead } from "../dom.js";
+import { h, patch } from "../dom.js";
 import { date, entryLink, list, time } from "../format.js";
 import { hasRole } from "../session.js";
 import { state } from "../states.js";
+import { tableHead } from "../table.js";
 import { docket, governing, isMe } from "./inbox-docket.js";
-import { exact, heading, keyLine, section } from "./inbox-parts.js";
-import { actForm } from "./people-acts.js";
+import { keyLine } from "./inbox-key.js";
+import { heading, section } from "./inbox-parts.js";
+import { exact } from "./inbox-text.js";
+import { actForm } from "./people-form.js";
 import { tokenExpiry } from "./people-tokens.js";
 
 import * as acts from "./people-acts.js";

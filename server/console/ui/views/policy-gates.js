@@ -1,10 +1,11 @@
 // Shows a policy's gates: all of them as a table, and the chosen one with its kinds.
 
-import { h, icon, tableHead, visible } from "../dom.js";
+import { h, icon, visible } from "../dom.js";
 import { sentence } from "../format.js";
 import { oldProtectItem } from "../oldnodes.js";
 import { exceeded, position, scale, scales, value } from "../scales.js";
 import { state } from "../states.js";
+import { tableHead } from "../table.js";
 
 const dimensions = ["risk", "fairness", "privacy", "novelty", "security", "norm"];
 

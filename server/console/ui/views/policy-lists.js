@@ -1,8 +1,9 @@
 // Shows the lists of a policy: what it protects, overrides, approvals and rules.
 
-import { h, tableHead, visible } from "../dom.js";
+import { h, visible } from "../dom.js";
 import { list, plural } from "../format.js";
 import { decimal } from "../scales.js";
+import { tableHead } from "../table.js";
 import { code, folded, severities } from "../verdict.js";
 
 /**

@@ -1,105 +1,14 @@
-// Erases entries after a preview, lists erasures with their results, and offers to erase what they had to leave.
+// Lists erasures with their results, and offers to erase what they had to leave.
 
-import { get, pause, post } from "../api.js";
-import { confirmation, fill, openDialog } from "../dialog.js";
-import { h, patch, rowButton, table, visible } from "../dom.js";
+import { get, pause } from "../api.js";
+import { fill, openDialog } from "../dialog.js";
+import { h, patch, visible } from "../dom.js";
 import { followErasure, numberOf, verdictLine } from "../erasure-result.js";
-import { folded, particulars, prospect, remainders } from "../erasure.js";
 import { localProse, number, plural, sentence, time } from "../format.js";
 import { hasFullRole } from "../session.js";
-import { doubts, failure, loading, state } from "../states.js";
-import { askForSelection, nearMisses, selectionFacts, withoutSearch } from "./records-selection.js";
-
-/**
- * Opens the dialog. Without a request, it asks for a selection first.
- * @param {v1.ErasureRequest} [request]
- */
-export function eraseDialog(request) {
-	const dialog = openDialog("Erase payloads");
-	if (request) preview(dialog, request);
-	else askForSelection(dialog, "Erase…", (part, selection) => preview(part, { selection }));
-}
-
-/** @param {Dialog} dialog @param {v1.ErasureRequest} request */
-async function preview(dialog, { selection, rest_of, reason }) {
-	if (selection && Object.keys(selection).length === 0) {
-		return fill(dialog, state("Search first", "An erasure covers the entries that match the search, such as those of one person."));
-	}
-	const chosen = selection
-		? selectionFacts(selection)
-		: h("p", { class: "selection" }, `The entries of erasure ${number(rest_of)}, which had to leave some`);
-	fill(dialog, chosen, loading("Reading the entries"));
-	/** @type {Erasure} */
-	let e;
-	try {
-		e = await post("/v1/erasure-preview", { selection, rest_of }, dialog.signal, true);
-	} catch (error) {
-		return fill(dialog, chosen, failure(error, "These entries can't be erased"));
-	}
-	const again = (/** @type {Record<string, string>} */ changed) => preview(dialog, { selection: changed, reason });
-	const missed = [...doubts(e), selection && nearMisses(dialog, selection, e.near_misses, again)];
-	if (e.entries === 0) {
-		return fill(
-			dialog,
-			chosen,
-			missed,
-			remainders(e),
-			state(
-				"No event matches",
-				"The cluster's own entries are permanent, and a search in payloads doesn't find those that are already erased.",
-			),
-		);
-	}
-	const pinned = selection && { ...selection, to: String(Math.min(Number(selection.to ?? Infinity), e.chain_size)) }; // later entries aren't covered
-
-	/** @param {string} reason */
-	async function run(reason) {
-		const started = await post("/v1/erasures", { selection: pinned, rest_of, at_most: e.to_erase, reason }, dialog.signal);
-		return followErasure(started, dialog.signal);
-	}
-
-	/** @param {string} reason */
-	async function check(reason) {
-		if (!selection) return undefined;
-		return (await post("/v1/erasure-preview", { selection: withoutSearch(selection), reason }, dialog.signal, true)).name_warning;
-	}
-	const choices = [
-		h("a", { href: `#events?${new URLSearchParams({ ...selection, others: "only" })}` }, "Show them"),
-		h("button", { type: "button", onclick: () => again({ ...selection, others: "omit" }) }, "Leave them out"),
-	];
-	const share = e.to_erase < e.entries ? `${number(e.to_erase)} of ` : "";
-	fill(
-		dialog,
-		h(
-			"h3",
-			{ class: "decision" },
-			`${share}${plural(e.entries, "entry")} to erase`,
-			e.erased > 0 && `, ${number(e.erased)} already erased`,
-		),
-		chosen,
-		missed,
-		prospect(e, choices),
-		folded(
-			h(
-				"p",
-				null,
-				h("span", { class: "of-approvals" }, "The count includes requests and calls. "),
-				"Entries that arrive later aren't covered.",
-			),
-			particulars(e),
-		),
-		e.to_erase > 0 &&
-			confirmation(dialog, {
-				verb: `Erase ${plural(e.to_erase, "payload")}`,
-				deletes: true,
-				reason,
-				check,
-				run,
-				later: "The cluster erases the payloads",
-			}),
-	);
-	dialog.body.scrollIntoView({ block: "nearest" });
-}
+import { failure } from "../states.js";
+import { rowButton, table } from "../table.js";
+import { eraseDialog } from "./records-erase.js";
 
 /**
  * Reads the newest erasures, other than those that wait for approval.

@@ -6,8 +6,9 @@ import { confirmation, field, fill, openDialog, outcome, textInput } from "../di
 import { h, visible } from "../dom.js";
 import { entryLink, number, plural, randomId } from "../format.js";
 import { failure, loading, remarks, state } from "../states.js";
+import { entriesDialog } from "./records-entries.js";
 import { restOffers } from "./records-erasures.js";
-import { askForSelection, entriesDialog, nearMisses, selectionFacts, withoutSearch } from "./records-selection.js";
+import { askForSelection, nearMisses, selectionFacts, withoutSearch } from "./records-selection.js";
 
 /**
  * Returns "30 entries" or "at least 30 entries".

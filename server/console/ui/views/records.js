@@ -1,84 +1,21 @@
 // The Records view: the legal holds, the retention periods, the erasures, and the requests about them.
 
 import { followActs, retentionActs } from "../acts.js";
-import { get, local, rpc } from "../api.js";
+import { get, rpc } from "../api.js";
 import { periodCounts, selected } from "../deletion.js";
-import { h, icon, patch, rowButton, table, visible } from "../dom.js";
-import { ago, fullTime, list, plural, sentence, time } from "../format.js";
-import { oldEventSequence } from "../oldnodes.js";
-import { changes, hasFullRole, session } from "../session.js";
+import { h, patch, visible } from "../dom.js";
+import { list, plural } from "../format.js";
+import { hasFullRole, session } from "../session.js";
 import { failure, loading, narrowed, notAllowed, remarks } from "../states.js";
+import { rowButton, table } from "../table.js";
 import { described } from "./events-filter.js";
-import { docket, governing, rivalsOf, updates } from "./inbox-docket.js";
-import { eraseDialog, erasureTable, offer, readErasures, rests } from "./records-erasures.js";
+import { governing, updates } from "./inbox-docket.js";
+import { eraseDialog } from "./records-erase.js";
+import { erasureTable, offer, readErasures, rests } from "./records-erasures.js";
 import { covered, extendDialog, heldEntriesDialog, holdDialog, releaseDialog } from "./records-hold.js";
 import { periodDialog, removalDialog, resumeDialog } from "./records-period.js";
-
-const requestKinds = [...retentionActs, "chain.erase", "chain.redact", "chain.expire.resume", "chain.loss"];
-
-/** How many of the newest requests, of any kind, are looked at. */
-const lookBack = 50;
-
-const waitingRequests = () =>
-	docket.requests.filter((r) => r.workspace === "system" && r.state !== "over" && requestKinds.includes(r.kind));
-
-/** @param {v1.Request} r */
-const link = (r) => h("a", { href: `#inbox/${r.sequence}` }, visible(r.title));
-
-/** @param {v1.Request} r */
-const requestLine = (r) => h("li", null, link(r), h("span", null, `${r.actor} asked ${ago(r.openedUnixNano)}. `, prospect(r)));
-
-/** @param {v1.Request} r */
-function prospect(r) {
-	if (rivalsOf(r).length > 0) return h("b", { class: "alarm" }, "Only one of these changes of the policy can take effect.");
-	if (r.commitsUnixNano) return ["It is approved, and takes effect after ", time(r.commitsUnixNano), "."];
-	return r.awaitsCaller ? "It waits for you." : "It is not in effect yet.";
-}
-
-/**
- * Returns the function that lists the recent requests that were rejected, expired or failed otherwise. It describes
- * each request once, since that reads its event.
- * @param {AbortSignal} signal
- */
-function failedRequests(signal) {
-	/** @type {Map<number, Child[] | null>} */
-	const rows = new Map();
-
-	/** @param {number} sequence @returns {Promise<Child[] | null>} */
-	async function rowOf(sequence) {
-		/** @type {v1.Description} */
-		const { request: r, ending, eventSequence } = await rpc("GovernanceService/DescribeRequest", { sequence, ...local }, signal);
-		if (!ending && r.state !== "over") return null;
-		const approved = eventSequence ?? oldEventSequence(ending ?? "");
-		const row = approved
-			? null
-			: [link(r), r.actor, time(r.openedUnixNano), visible(sentence(`it ${ending ?? "expired, or circumstances changed"}`))];
-		rows.set(sequence, row);
-		return row;
-	}
-
-	return async () => {
-		/** @type {{entries?: Entry[], next_page_token?: string}} */
-		const page = await get(
-			"/v1/entries",
-			{ workspace: "system", kind: "governance.escalate", reverse: true, limit: lookBack, consistency: "stale" },
-			signal,
-		);
-		const waiting = new Set(waitingRequests().map((r) => Number(r.sequence)));
-		const found = [];
-		for (const { sequence, payload } of page.entries ?? []) {
-			if (!requestKinds.includes(payload.data?.kind) || waiting.has(sequence)) continue;
-			const row = rows.has(sequence) ? rows.get(sequence) : await rowOf(sequence);
-			if (row) found.push(row);
-		}
-		return (
-			found.length > 0 && [
-				table(["Request", "By", "Asked", "Reason"], found),
-				remarks([page.next_page_token && `This covers the cluster's last ${lookBack} requests.`]),
-			]
-		);
-	};
-}
+import { failedRequests, requestLine, waitingRequests } from "./records-requests.js";
+import { restoredBanner } from "./records-restored.js";
 
 /** The kinds of the acts that change this view. Counting is costly, so it loads again only after one of them. */
 const acts = [...retentionActs, "chain.erase", "chain.erase.end", "chain.expire", "chain.expire.resume", "chain.loss"];
@@ -273,33 +210,4 @@ function periodList({ periods, paused, notes, offers }) {
 		remarks([!periods.some((p) => p.what === "*") && "Other payloads are kept for ever.", ...notes]),
 		offers.map(offer),
 	];
-}
-
-/**
- * Warns of a restore or a recovery. The node reports each one until its review is closed.
- * @param {AbortSignal} signal
- */
-function restoredBanner(signal) {
-	const root = h("div", { role: "status" });
-	const draw = () => patch(root, session.status?.recoveries?.map(warning));
-	changes.addEventListener("change", draw, { signal });
-	draw();
-	return root;
-}
-
-/** @param {{sequence: string, backTo: string}} recovery */
-function warning({ sequence, backTo }) {
-	return h(
-		"div",
-		{ class: "restored" },
-		icon("warn"),
-		h("b", null, "A restore or recovery took the cluster back to ", fullTime(backTo)),
-		h(
-			"p",
-			null,
-			"Erased data may be back. Repeat all later erasures, holds and lock-outs. Then ask a judge to ",
-			h("a", { href: `#inbox/review/${sequence}` }, "close the review"),
-			".",
-		),
-	);
 }
