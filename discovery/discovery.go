@@ -1,6 +1,9 @@
 // Package discovery finds addresses where peers may listen, by multicast DNS and from seeds. An
 // address proves nothing: the transport's handshake tells which node answers there.
 //
+// This package is not meant for use in other programs.
+// To work with a cluster, use [github.com/exonode/exonode/client].
+//
 // The package doesn't connect to the addresses, and remembers nothing across restarts. Package node
 // records what it reports as discovery.found and discovery.lost.
 package discovery

@@ -1,6 +1,9 @@
 // Package fsm is the state machine that raft replicates. It turns commands into chain entries and
 // folded state, and creates and installs snapshots.
 //
+// This package is not meant for use in other programs.
+// To verify entries, use [github.com/exonode/exonode/chain].
+//
 // A command is a raft log entry. It carries events for which the leader has already decided
 // everything nondeterministic: timestamp, salts, sealing node, principal and verdict.
 // FSM.ApplyBatch answers duplicates, conflicts and stale evaluations. It seals the remaining

@@ -1,6 +1,9 @@
 // Package membership decides which nodes belong to the cluster. It makes a plan from gossip and
 // the raft configuration, and the leader carries it out.
 //
+// This package is not meant for use in other programs.
+// To work with a cluster, use [github.com/exonode/exonode/client].
+//
 // Each kind of change has exactly one part of the package that decides on it:
 //
 //	first configuration       Form: the node with the lowest server ID proposes,

@@ -1,5 +1,8 @@
 // Package node starts a node in named phases, connects its parts, and stops them in order.
 //
+// This package is not meant for use in other programs.
+// To run a node in a test, use [github.com/exonode/exonode/client/clienttest].
+//
 // # Parts
 //
 // Node boots, connects, runs and closes its parts, which own all state. docs/ARCHITECTURE.md lists them. A part with a

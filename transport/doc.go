@@ -2,6 +2,9 @@
 // calls (forwarded requests), range fetches, and the calls for forming and joining. One listener
 // serves all four classes. The TLS application protocol gives a connection's class.
 //
+// This package is not meant for use in other programs.
+// To work with a cluster, use [github.com/exonode/exonode/client].
+//
 // The peer is authenticated before any payload is read. Every node has its own Ed25519 key, and its
 // node ID is a hash of that key. So the mutual TLS 1.3 handshake proves the ID, with self-signed
 // certificates. After a rotation, the certificate links the new key to the first one. A dialer
