@@ -4,11 +4,13 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// TestIndex checks that docs/README.md links to every page of the manual. It lists the decisions only as a folder.
+// TestIndex checks that docs/README.md links to every page of the manual. The decisions have an index of their own.
 func TestIndex(t *testing.T) {
 	listed := map[string]bool{"README.md": true}
 	for _, m := range markdownLink.FindAllStringSubmatch(read(t, "../../docs/README.md"), -1) {
@@ -26,5 +28,53 @@ func TestIndex(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// TestDecisionsIndex checks that docs/decisions/README.md links to every decision, under its title.
+func TestDecisionsIndex(t *testing.T) {
+	const folder = "../../docs/decisions/"
+	index := read(t, folder+"README.md")
+	pages, err := os.ReadDir(folder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range pages {
+		if page.Name() == "README.md" || path.Ext(page.Name()) != ".md" {
+			continue
+		}
+		title, _, _ := strings.Cut(read(t, folder+page.Name()), "\n")
+		link := "[" + strings.TrimPrefix(title, "# ") + "](" + page.Name() + ")"
+		if !strings.Contains(index, link) {
+			t.Errorf("add %s to docs/decisions/README.md", link)
+		}
+	}
+}
+
+// TestTestsIndex checks that test/README.md has a row for each folder of test, and for no other. The targets that it
+// names must exist.
+func TestTestsIndex(t *testing.T) {
+	page := read(t, "../README.md")
+	_, tables, _ := strings.Cut(page, "\n## Folders\n")
+	listed := firstColumn(tables)
+	entries, err := os.ReadDir("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, entry := range entries {
+		if entry.IsDir() && !slices.Contains(listed, entry.Name()) {
+			t.Errorf("add %s to test/README.md", entry.Name())
+		}
+	}
+	for _, folder := range listed {
+		if _, err := os.Stat("../" + folder); err != nil {
+			t.Errorf("test/README.md lists %s: %v", folder, err)
+		}
+	}
+	makefile := read(t, "../../Makefile")
+	for _, m := range regexp.MustCompile("`make ([\\w-]+)").FindAllStringSubmatch(page, -1) {
+		if !strings.Contains(makefile, "\n"+m[1]+":") {
+			t.Errorf("test/README.md names the target %s, which the Makefile lacks", m[1])
+		}
 	}
 }
