@@ -285,7 +285,7 @@ func (n *network) gossiped(e membership.GossipEvent) {
 		return
 	}
 	if e.State == membership.GossipAlive { // a node that is not alive may have moved
-		n.members.Locate(e.NodeID, e.Meta.PeerAddr)
+		n.members.Announced(e.NodeID, e.Meta.PeerAddr)
 		wait.Wake(n.reroute, struct{}{})
 	}
 	for _, sighted := range n.sightings.gossiped(e.GossipMember, n.store.view().Rules()) {

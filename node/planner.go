@@ -384,7 +384,7 @@ func (p *planner) admit(ctx context.Context, m membership.Member) error {
 	if err := p.checkForgottenRole(ctx, m); err != nil {
 		return err
 	}
-	p.members.Locate(m.NodeID, m.PeerAddr)
+	p.members.Announced(m.NodeID, m.PeerAddr)
 	// Take a snapshot first. The joining node has fetched the chain up to a member's head. It
 	// can't go back to an older manifest, and would fetch the whole chain again.
 	if _, member := p.members.Server(m.NodeID); !member {

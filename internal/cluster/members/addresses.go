@@ -14,9 +14,9 @@ import (
 // maxAddrs is the number of addresses kept per node.
 const maxAddrs = 4
 
-// Locate records the address that a node announces. A new address comes first. A known one
+// Announced records the address that a node announces. A new address comes first. A known one
 // keeps its place, since several nodes may announce the same address, such as their router's.
-func (m *Set) Locate(nodeID, addr string) {
+func (m *Set) Announced(nodeID, addr string) {
 	m.mu.RLock()
 	known := slices.Contains(m.addrs[nodeID], addr)
 	m.mu.RUnlock()
@@ -51,7 +51,7 @@ func (m *Set) Missed(nodeID, addr string) {
 // the member up.
 func (m *Set) Moved(nodeID, addr string) {
 	if _, ok := m.Member(nodeID); ok {
-		m.Locate(nodeID, addr)
+		m.Announced(nodeID, addr)
 	}
 }
 

@@ -56,9 +56,9 @@ func TestMembers(t *testing.T) {
 	}
 	m.Pin("n2.old", "one:2")
 	m.Pin("n3.c", "one:3")
-	m.Locate("n1", "myself:1")
-	m.Locate("", "nobody:1")
-	m.Locate("n3", "")
+	m.Announced("n1", "myself:1")
+	m.Announced("", "nobody:1")
+	m.Announced("n3", "")
 	if id, ok := m.Member("n2"); !ok || id != "n2.old" {
 		t.Errorf("a pinned node: %s, %v", id, ok)
 	}
@@ -101,7 +101,7 @@ func TestMembers(t *testing.T) {
 	if addr, _ := m.Resolve("n2"); addr != "new:2" {
 		t.Errorf("n2 is at %q after it said that it is at new:2", addr)
 	}
-	m.Locate("n4", "new:4")
+	m.Announced("n4", "new:4")
 	if addr, _ := m.Resolve("n4"); addr != "new:4" {
 		t.Errorf("n4 is at %q, the news are new:4", addr)
 	}
@@ -123,18 +123,18 @@ func TestAddresses(t *testing.T) {
 		}
 	}
 	m.Reached("n2", "ten:2")
-	m.Locate("n2", "router:1")
+	m.Announced("n2", "router:1")
 	at("router:1") // it may have moved
 	m.Missed("n2", "router:1")
 	at("ten:2")
-	m.Locate("n2", "router:1") // announced again
+	m.Announced("n2", "router:1") // announced again
 	at("ten:2")
 	m.Missed("n2", "router:1") // from an old attempt
 	at("ten:2")
-	m.Locate("n2", "ten:3")
+	m.Announced("n2", "ten:3")
 	at("ten:3")
 	for i := range 2 * maxAddrs {
-		m.Locate("n2", "new:"+string(rune('0'+i)))
+		m.Announced("n2", "new:"+string(rune('0'+i)))
 	}
 	if got := m.addrs["n2"]; len(got) != maxAddrs {
 		t.Errorf("%d addresses are kept", len(got))
