@@ -114,7 +114,7 @@ func openEventParts(p networkParts, largeCommands func() bool, committed func(ti
 		Log:      p.host,
 		Peer:     peerCaller{p.net.trans},
 		Identify: access.Identify,
-		Denied:   access.Denied,
+		Denied:   access.RecordDeniedEvent,
 		View:     store.view,
 		Head:     store.head,
 		Find:     store.read(context.Background()).Find, // a lookup never needs the archive
@@ -145,7 +145,7 @@ func openEventParts(p networkParts, largeCommands func() bool, committed func(ti
 		Leader:            p.members.Leader,
 		Clock:             p.faults.Now,
 		Check:             access.Recheck,
-		Refused:           access.RefusedAct,
+		Refused:           access.RecordRefusedAct,
 		KubernetesAccount: p.cfg.API.KubernetesAccount,
 		Storage:           p.net.storageWithLeader,
 	})

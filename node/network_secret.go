@@ -286,7 +286,7 @@ func (m *maintenance) RotateSecret(ctx context.Context, caller nodeapi.Caller, c
 	if err != nil {
 		return nil, err
 	}
-	m.access.DidAlways(caller, rotation.MethodRotate, fmt.Sprint("generation ", state.Generation))
+	m.access.RecordOperationAlways(caller, rotation.MethodRotate, fmt.Sprint("generation ", state.Generation))
 	if err := k.record(state); err != nil {
 		return nil, err
 	}

@@ -105,7 +105,7 @@ func (o *operator) transferHere(_ context.Context, caller nodeapi.Caller, nodeID
 	if err := r.Transfer(to); err != nil {
 		return none, &api.Error{Code: api.Precondition, Message: fmt.Sprintf("leadership was not transferred: %v", err), Hint: "retry"}
 	}
-	o.access.Did(caller, catalog.KindClusterTransfer, nodeID)
+	o.access.RecordOperation(caller, catalog.KindClusterTransfer, nodeID)
 	return none, nil
 }
 

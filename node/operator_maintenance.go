@@ -78,7 +78,7 @@ func relay[Q, A any](ctx context.Context, m *maintenance, caller nodeapi.Caller,
 	if err != nil {
 		return none, &api.Error{Code: api.Precondition, Message: fmt.Sprintf("%s got no answer from it: %v", m.cfg.Name, err), Hint: "run `exonode status`"}
 	}
-	m.access.Did(caller, what, nodeID)
+	m.access.RecordOperation(caller, what, nodeID)
 	return answer, nil
 }
 

@@ -79,7 +79,7 @@ func (m *maintenance) RotateNodeKey(ctx context.Context, caller nodeapi.Caller, 
 			continue
 		}
 		if p.Rotations < n && next.Rotations >= n {
-			m.access.Did(caller, "rotate-node-key", nodeID)
+			m.access.RecordOperation(caller, "rotate-node-key", nodeID)
 		}
 		p = next
 	}

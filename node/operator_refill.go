@@ -59,7 +59,7 @@ func (n *Node) RefillArchive(ctx context.Context, caller nodeapi.Caller, request
 		result.Problem = cmp.Or(others.problem, "another node still reports a fault, which this one does not find")
 	}
 	if result.Entries > 0 {
-		n.access.Did(caller, methodRefill, fmt.Sprintf("%d entries, restore erased: %t", result.Entries, request.RestoreErased))
+		n.access.RecordOperation(caller, methodRefill, fmt.Sprintf("%d entries, restore erased: %t", result.Entries, request.RestoreErased))
 	}
 	return result, nil
 }

@@ -36,7 +36,7 @@ func (p *planner) promote(ctx context.Context, caller nodeapi.Caller, nodeID str
 	// Only leaders write cluster.promote, so the caller needs the rights for the other change of voters.
 	if err := p.store.view().Gates().Writes(caller.Principal, catalog.KindClusterPeerRemove); err != nil {
 		err = pipeline.Refusal(err)
-		p.access.RefusedAct(caller, catalog.KindClusterPromote, nodeID, err)
+		p.access.RecordRefusedAct(caller, catalog.KindClusterPromote, nodeID, err)
 		return none, err
 	}
 	server, member := p.members.Server(nodeID)
@@ -80,7 +80,7 @@ func (p *planner) recordPromoter(a membership.Action) error {
 	if !waits {
 		return errors.New("the operator no longer asks for the promotion")
 	}
-	p.access.DidAlways(caller, catalog.KindClusterPromote, a.NodeID)
+	p.access.RecordOperationAlways(caller, catalog.KindClusterPromote, a.NodeID)
 	return nil
 }
 

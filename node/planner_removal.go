@@ -95,7 +95,7 @@ func (p *planner) remove(ctx context.Context, caller nodeapi.Caller, nodeID stri
 	// approval.
 	if err := p.store.view().Gates().Writes(caller.Principal, catalog.KindClusterPeerRemove); err != nil {
 		err = pipeline.Refusal(err)
-		p.access.RefusedAct(caller, catalog.KindClusterPeerRemove, nodeID, err)
+		p.access.RecordRefusedAct(caller, catalog.KindClusterPeerRemove, nodeID, err)
 		return none, err
 	}
 	if !p.members.RemovalRecorded(nodeID) { // an earlier attempt may have recorded it

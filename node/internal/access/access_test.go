@@ -148,10 +148,10 @@ func TestRejectedRecordsAreCounted(t *testing.T) {
 		w.records = nil
 	}
 	olga := nodeapi.Caller{Principal: "olga"}
-	w.Rejected(olga, "otlp", api.BadField, 5)
-	w.Rejected(olga, "otlp", api.UnknownKind, 1)
-	w.Rejected(olga, "otlp", api.BadField, 3)
-	w.Rejected(olga, "otlp", api.BadField, 1)
+	w.RecordDroppedLogs(olga, "otlp", api.BadField, 5)
+	w.RecordDroppedLogs(olga, "otlp", api.UnknownKind, 1)
+	w.RecordDroppedLogs(olga, "otlp", api.BadField, 3)
+	w.RecordDroppedLogs(olga, "otlp", api.BadField, 1)
 	expect(`"reason":"bad_field","count":5`, `"reason":"unknown_kind","count":1`)
 	w.flush()
 	expect(`"reason":"bad_field","count":4`)
@@ -217,7 +217,7 @@ func TestIdentifyCertificate(t *testing.T) {
 	if err := w.Recheck(nodeapi.Caller{Principal: "jane", Credential: olga.Credential}, certified(t, keys[0], began)); api.CodeOf(err) != api.Unauthorized {
 		t.Errorf("another's name: %v", err)
 	}
-	if err := w.Refused(nodeapi.Caller{Credential: "mtls"}, "192.0.2.1", &api.Error{Code: api.Unauthorized}); err == nil || !strings.Contains(w.records[0], `"method":"mtls"`) {
+	if err := w.RecordUnauthorized(nodeapi.Caller{Credential: "mtls"}, "192.0.2.1", &api.Error{Code: api.Unauthorized}); err == nil || !strings.Contains(w.records[0], `"method":"mtls"`) {
 		t.Errorf("%v; recorded %s", err, w.records)
 	}
 }
@@ -258,7 +258,7 @@ func TestAttemptsAreFolded(t *testing.T) {
 	w := newWatched(t, nil)
 	refused := &api.Error{Code: api.Unauthorized, Message: "no"}
 	for i := range 150 {
-		err := w.Refused(nodeapi.Caller{Credential: "token"}, "192.0.2.1", refused)
+		err := w.RecordUnauthorized(nodeapi.Caller{Credential: "token"}, "192.0.2.1", refused)
 		if want := api.Unauthorized; i < maxRefused && api.CodeOf(err) != want {
 			t.Fatalf("request %d: %v", i, err)
 		} else if i >= maxRefused && api.CodeOf(err) != api.QueueFull {
@@ -268,7 +268,7 @@ func TestAttemptsAreFolded(t *testing.T) {
 	if _, err := w.Identify(goodToken); err != nil {
 		t.Errorf("a good token is held up: %v", err)
 	}
-	if err := w.Refused(nodeapi.Caller{Credential: "token"}, "192.0.2.2", refused); err != refused {
+	if err := w.RecordUnauthorized(nodeapi.Caller{Credential: "token"}, "192.0.2.2", refused); err != refused {
 		t.Errorf("another host is told to wait: %v", err)
 	}
 	w.flush()
@@ -282,13 +282,13 @@ func TestAttemptsAreFolded(t *testing.T) {
 	}
 	w.records = nil
 	for i := range 1000 {
-		w.RefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, fmt.Sprint(i), refused)
+		w.RecordRefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, fmt.Sprint(i), refused)
 	}
 	// Attempts by another method or principal are still recorded separately.
-	w.RefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthRevoke, "judge", refused)
-	w.RefusedAct(nodeapi.Caller{Principal: "jane"}, catalog.KindAuthGrant, "jane", refused)
-	w.Denied(pipeline.Denial{Principal: "olga", Workspace: "payments", Kind: "tool.execute", Gate: "tool.execute", Reasons: "tool.rate"})
-	w.Denied(pipeline.Denial{Principal: "olga"})
+	w.RecordRefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthRevoke, "judge", refused)
+	w.RecordRefusedAct(nodeapi.Caller{Principal: "jane"}, catalog.KindAuthGrant, "jane", refused)
+	w.RecordDeniedEvent(pipeline.Denial{Principal: "olga", Workspace: "payments", Kind: "tool.execute", Gate: "tool.execute", Reasons: "tool.rate"})
+	w.RecordDeniedEvent(pipeline.Denial{Principal: "olga"})
 	w.flush()
 	for _, want := range []string{
 		`auth.decision {"principal":"olga","method":"auth.revoke","resource":"judge","allowed":false,"reason":"no"}`,
@@ -306,13 +306,13 @@ func TestAttemptsAreFolded(t *testing.T) {
 		t.Errorf("%d records, the last %s", len(w.records), w.records[len(w.records)-1])
 	}
 	w.records = nil
-	w.RefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, "x", &api.Error{Code: api.Escalated, HasSequence: true})
-	w.RefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, "x", &api.Error{Code: api.NoLeader})
-	w.RefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindGovernancePermit, "x", &api.Error{Code: api.GateDenied})
+	w.RecordRefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, "x", &api.Error{Code: api.Escalated, HasSequence: true})
+	w.RecordRefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindAuthGrant, "x", &api.Error{Code: api.NoLeader})
+	w.RecordRefusedAct(nodeapi.Caller{Principal: "olga"}, catalog.KindGovernancePermit, "x", &api.Error{Code: api.GateDenied})
 	if len(w.records) != 0 {
 		t.Errorf("recorded %s", w.records)
 	}
-	w.Did(nodeapi.Caller{Principal: "olga"}, catalog.KindClusterTransfer, "n2")
+	w.RecordOperation(nodeapi.Caller{Principal: "olga"}, catalog.KindClusterTransfer, "n2")
 	w.flush()
 	if want := []string{`auth.decision {"principal":"olga","method":"cluster.transfer","resource":"n2","allowed":true,"reason":"done"}`}; !slices.Equal(w.records, want) {
 		t.Errorf("recorded %s, want %s", w.records, want)
@@ -326,7 +326,7 @@ func TestRefusedEventsAreFolded(t *testing.T) {
 	for i := range 1000 {
 		kind := fmt.Sprintf("my.kind%d", i)
 		for range 2 {
-			w.Denied(pipeline.Denial{Principal: "olga", Workspace: "w", Kind: kind, Reasons: "no " + kind})
+			w.RecordDeniedEvent(pipeline.Denial{Principal: "olga", Workspace: "w", Kind: kind, Reasons: "no " + kind})
 		}
 	}
 	if len(w.records) != 0 {

@@ -37,8 +37,9 @@ const (
 	maxRefused = 100
 )
 
-// Refused implements server.Access.
-func (a *Access) Refused(caller nodeapi.Caller, remote string, err error) error {
+// RecordUnauthorized records a request that failed authorization with err, and returns the error for the caller. That is
+// err, unless the remote host has failed too often.
+func (a *Access) RecordUnauthorized(caller nodeapi.Caller, remote string, err error) error {
 	e := api.AsError(err)
 	if e.Code != api.Unauthorized {
 		return err
@@ -60,9 +61,9 @@ func (a *Access) Refused(caller nodeapi.Caller, remote string, err error) error 
 	}
 }
 
-// Rejected implements server.Access. The first count is written at once, and later ones are added up and
-// written every minute. Codes are few, so senders can't flood the chain.
-func (a *Access) Rejected(caller nodeapi.Caller, protocol string, code api.Code, count int) {
+// RecordDroppedLogs counts log records that their sender won't send again. The first count is written at once, and later
+// ones are added up and written every minute. Codes are few, so senders can't flood the chain.
+func (a *Access) RecordDroppedLogs(caller nodeapi.Caller, protocol string, code api.Code, count int) {
 	a.noteMany(attempt{kind: catalog.KindAuthDecision, principal: caller.Principal, method: protocol, resource: "records", reason: string(code)}, count)
 }
 
@@ -201,8 +202,8 @@ func (a *Access) flush() {
 	}
 }
 
-// RefusedAct records that a caller tried something that it is not allowed to do.
-func (a *Access) RefusedAct(caller nodeapi.Caller, kind, subject string, err error) {
+// RecordRefusedAct records that a caller tried something that it is not allowed to do.
+func (a *Access) RecordRefusedAct(caller nodeapi.Caller, kind, subject string, err error) {
 	e := api.AsError(err)
 	switch {
 	case a.cfg.Open, e == nil, e.HasSequence, e.Code == api.GateDenied, e.Code.Retryable(), e.Code == api.DeadlineExceeded, e.Code == api.Canceled:
@@ -211,16 +212,16 @@ func (a *Access) RefusedAct(caller nodeapi.Caller, kind, subject string, err err
 	a.note(attempt{kind: catalog.KindAuthDecision, principal: caller.Principal, method: kind, resource: subject, reason: e.Message})
 }
 
-// Did records an action that a node performed for a caller, if no entry names the caller.
-func (a *Access) Did(caller nodeapi.Caller, what, subject string) {
+// RecordOperation records an operation that a node performed for a caller, if no entry names the caller.
+func (a *Access) RecordOperation(caller nodeapi.Caller, what, subject string) {
 	if !a.cfg.Open {
 		a.noteSoon(done(caller, what, subject))
 	}
 }
 
-// Denied records an event that was denied, refused or not evaluated, and has no entry of its
-// own.
-func (a *Access) Denied(d pipeline.Denial) {
+// RecordDeniedEvent records an event that was denied, refused or not evaluated, and has no entry
+// of its own.
+func (a *Access) RecordDeniedEvent(d pipeline.Denial) {
 	t := attempt{kind: catalog.KindAuthDecision, principal: d.Principal, method: d.Gate, resource: d.Workspace + " " + d.Kind, reason: d.Reasons}
 	if d.Gate == "" {
 		t.method = "submit"
@@ -232,8 +233,8 @@ func (a *Access) Denied(d pipeline.Denial) {
 	a.noteSoon(t)
 }
 
-// DidAlways is like Did, but records at once, also on an open chain, and never as part of a count.
-func (a *Access) DidAlways(caller nodeapi.Caller, what, subject string) {
+// RecordOperationAlways is like RecordOperation, but records at once, also on an open chain, and never as part of a count.
+func (a *Access) RecordOperationAlways(caller nodeapi.Caller, what, subject string) {
 	a.write(done(caller, what, subject), 0)
 }
 
