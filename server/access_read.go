@@ -346,3 +346,29 @@ func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, str
 	}
 	return r, how, nil
 }
+
+// limited reports whether all of the caller's roles have a scope.
+func (g *guarded) limited(ctx context.Context) bool {
+	return g.visibility(ctx).limited(g.View().Gates())
+}
+
+// unlimited returns an error if the caller is limited. what names the thing that it has asked for.
+func (g *guarded) unlimited(ctx context.Context, what string) error {
+	return g.visibility(ctx).unlimited(g.View().Gates(), what)
+}
+
+// mayReadPolicy returns an error unless the caller may read the policy, and earlier ones.
+func (g *guarded) mayReadPolicy(ctx context.Context) error {
+	return g.visibility(ctx).mayReadPolicy(g.View().Gates())
+}
+
+// mayQuotePolicy reports whether the caller may see the conditions behind the verdict on an item.
+func (g *guarded) mayQuotePolicy(ctx context.Context, of item) bool {
+	return g.visibility(ctx).mayQuotePolicy(g.View().Gates(), of)
+}
+
+// fix returns the caller's visibility, and a context whose reads use it even if the caller's rights change meanwhile.
+func (g *guarded) fix(ctx context.Context) (context.Context, visibility) {
+	v := g.visibility(ctx)
+	return context.WithValue(ctx, visibilityKey{}, v), v
+}

@@ -176,11 +176,10 @@ func (s *service) scanCalls(ctx context.Context, q *query, list listing, full fu
 	if err != nil {
 		return out, err
 	}
-	v := s.node.visibility(ctx)
+	ctx, v := s.node.fix(ctx)
 	if err := v.stopped(gates.Scope{Workspace: f.Workspace}); err != nil {
 		return out, err
 	}
-	ctx = v.fix(ctx)
 	p := callPager{
 		pager:   pager{reverse: list.reverse, due: time.Now().Add(pageTime), rest: list.rest(at)},
 		node:    s.node,

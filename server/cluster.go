@@ -38,7 +38,7 @@ func (s *service) status(ctx context.Context, ask bool) (Status, error) {
 		status.Ready = false
 		status.NotReady = why.Message
 	}
-	if v := s.node.visibility(ctx); v.rights != nil && !v.oversees("") {
+	if v := s.node.visibility(ctx); !v.open() && !v.oversees("") {
 		hidden := func(w nodeapi.WorkspaceLoad) bool { return !v.covers(chain.Filter{Workspace: w.Workspace}) }
 		status.Busiest = slices.DeleteFunc(status.Busiest, hidden)
 	}

@@ -55,7 +55,7 @@ func (s *service) previewDeletion(ctx context.Context, change api.DeletionReques
 		if change, err = s.requestedChange(ctx, request); err != nil {
 			return d, err
 		}
-		decides = v.decides(request) || slices.Contains(requestItem(request).deciders, v.who)
+		decides = v.decides(request) || slices.Contains(requestItem(request).deciders, v.principal())
 	}
 	allowed := decides || v.mayPreview(change)
 	switch {

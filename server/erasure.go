@@ -164,7 +164,7 @@ func (s *service) reportErasure(r *http.Request) (api.Erasure, error) {
 		if pending {
 			of = requestItem(&request)
 		} else if _, _, err := s.node.Ended(ctx, seq); err == nil { // as for those who decided it
-			of.deciders = []string{v.who}
+			of.deciders = []string{v.principal()}
 		}
 		if _, err := s.node.recordFor(ctx, seq, of); err != nil {
 			return api.Erasure{}, err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -29,13 +28,7 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 		req.Selection = nil
 		return nodeapi.Targets{Sequences: slices.Sorted(slices.Values(req.Sequences)), Named: true}, nil
 	}
-	q := &query{values: url.Values{}}
-	for name, value := range req.Selection {
-		q.values.Set(name, value)
-		if strings.TrimSpace(value) == "" { // the empty filter would match everything
-			q.fail(name, "is empty", "give it a value, or omit it")
-		}
-	}
+	q := queryFromSelection(req.Selection)
 	filter := q.filter()
 	from, to := q.sequences()
 	if _, set := req.Selection["to"]; set && to == 0 {
@@ -54,7 +47,7 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 			Hint: "name a ticket instead",
 		}
 	}
-	v := s.node.visibility(ctx)
+	fixed, v := s.node.fix(ctx)
 	if !v.covers(search.filter) || !v.docket() {
 		return t, &api.Error{
 			Code: api.Unauthorized, Field: "selection", Message: "you may not read every entry that the filters could match, so the erasure could miss some",
@@ -72,7 +65,7 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 	t.Searched = search.readsPayloads()
 	t.ByName = cmp.Or(search.filter.Actor, search.filter.Subject, search.filter.Person) != ""
 	search.people = newPeopleSeen(search.person)
-	found, err := s.selected(v.fix(ctx), search, sequences{min(from, to), to}, t.Searched)
+	found, err := s.selected(fixed, search, sequences{min(from, to), to}, t.Searched)
 	if err != nil {
 		return t, err
 	}

@@ -62,7 +62,7 @@ type extraction struct {
 // that programs which only save the body fail too.
 func (s *service) serveExtract(w http.ResponseWriter, r *http.Request) error {
 	x := &extraction{service: s}
-	v := s.node.visibility(r.Context())
+	fixed, v := s.node.fix(r.Context())
 	if err := x.prepare(r, v); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (s *service) serveExtract(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	body := newExtractBody(w)
-	err := x.write(r.Context(), v, body)
+	err := x.write(r.Context(), fixed, body)
 	if err != nil {
 		failure := api.AsError(interrupted(r.Context(), err))
 		_ = json.NewEncoder(body).Encode(map[string]any{"error": failure.JSON()}) // send reports a failed write
@@ -97,7 +97,7 @@ func (s *service) serveExtract(w http.ResponseWriter, r *http.Request) error {
 func (x *extraction) prepare(r *http.Request, v visibility) (err error) {
 	q := newQuery(r)
 	selection := &x.info.Selection
-	given := maps.Clone(q.values)
+	given := q.unread()
 	filter := q.filter()
 	usersOnly := q.bool("user_events")
 	complete := q.bool("complete")
@@ -111,7 +111,7 @@ func (x *extraction) prepare(r *http.Request, v visibility) (err error) {
 		bareFlag := name == "user_events" && usersOnly || name == "complete" && complete
 		if given.Get(name) == "" && !bareFlag { // an unset variable must not hand over everything
 			q.fail(name, "is empty", "give it a value, or omit it")
-			return q.err
+			return q.done()
 		}
 	}
 	if x.search, err = searchFrom(filter); err != nil {
@@ -195,7 +195,7 @@ func (x *extraction) authorize(ctx context.Context, v visibility) error {
 	}
 	return &api.Error{
 		Code:    api.Unauthorized,
-		Message: fmt.Sprintf("%s may not read the workspace %s", v.who, workspace),
+		Message: fmt.Sprintf("%s may not read the workspace %s", v.principal(), workspace),
 		Hint:    "check the name, or ask an operator for the role reader in that workspace",
 	}
 }
@@ -223,8 +223,8 @@ func (t nodeTiles) ReadTile(level int, index uint64, width int) ([]byte, error) 
 	return t.node.ReadTile(t.ctx, level, index, width)
 }
 
-// write writes all lines. The caller's visibility at the start decides about all entries.
-func (x *extraction) write(ctx context.Context, v visibility, body *extractBody) (err error) {
+// write writes all lines. fixed is ctx with the caller's visibility at the start, which decides about all entries.
+func (x *extraction) write(ctx, fixed context.Context, body *extractBody) (err error) {
 	x.checked = time.Now() // before the write, so that a slow reader doesn't put off the first check
 	stop := body.keepAlive()
 	defer stop()
@@ -242,19 +242,18 @@ func (x *extraction) write(ctx context.Context, v visibility, body *extractBody)
 	}
 	rest := sequences{x.info.Selection.From, x.info.Selection.To}
 	for rest.size() > 0 {
-		if rest.from, err = x.writeMatches(ctx, v, rest); err != nil {
+		if rest.from, err = x.writeMatches(ctx, fixed, rest); err != nil {
 			return err
 		}
 		if err := x.checkRights(ctx); err != nil {
 			return err
 		}
 	}
-	return x.finish(v.fix(ctx))
+	return x.finish(fixed)
 }
 
 // writeMatches searches some entries for about extractTick, and returns where to continue.
-func (x *extraction) writeMatches(ctx context.Context, v visibility, entries sequences) (next uint64, _ error) {
-	fixed := v.fix(ctx)
+func (x *extraction) writeMatches(ctx, fixed context.Context, entries sequences) (next uint64, _ error) {
 	limited, cancel := nodeapi.WithScanLimit(fixed, extractTick)
 	defer cancel()
 	q := seek.Query{Filter: x.search.filter, From: entries.from, To: entries.to, Want: seek.All}

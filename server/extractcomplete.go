@@ -45,7 +45,7 @@ func (x *extraction) prepareComplete(v visibility, ranged bool, size uint64) err
 	case f.Workspace == catalog.SystemWorkspace: // its entries have the keys that hide the other workspaces
 		return refuse(api.BadField, "an extract of the workspace system", "name another one")
 	case x.info.Selection.Partial:
-		what := fmt.Sprintf("%s may read only some entries of the workspace %s, so the extract", v.who, f.Workspace)
+		what := fmt.Sprintf("%s may read only some entries of the workspace %s, so the extract", v.principal(), f.Workspace)
 		return refuse(api.Unauthorized, what, "use a reader of all its kinds and sources")
 	case !hasTallies:
 		return refuse(api.Precondition, "this node has no tallies, so the extract", "use a cluster")

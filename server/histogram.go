@@ -81,11 +81,11 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 		defer end()
 	}
 	all := list.rest(list.first(size))
-	v := s.node.visibility(ctx)
+	fixed, v := s.node.fix(ctx)
 	all.from = min(all.from, all.to)
 	began := time.Now()
 	p := pager{search: search, count: &h, reverse: true, due: pageDue(ctx), rest: all}
-	if err := p.fill(v.fix(ctx), s.node); err != nil {
+	if err := p.fill(fixed, s.node); err != nil {
 		return nil, err
 	}
 	p.doubts.hint(search.hints(len(h.counts) > 0)...)

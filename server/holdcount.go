@@ -186,7 +186,7 @@ func (c *holdCount) names(ctx context.Context, r *chain.Record, withSystem bool)
 	if !withSystem && e.Header.Workspace == catalog.SystemWorkspace {
 		return e, nil, nil
 	}
-	if c.v.rights != nil {
+	if !c.v.open() {
 		if seen, err := c.node.seesRecord(ctx, c.v, r); !seen {
 			return e, nil, err
 		}

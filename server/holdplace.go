@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/url"
-	"strings"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -21,13 +19,7 @@ func (s *service) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest
 	if err := cmp.Or(required("id", req.GetId(), ""), requiredReason(req.GetReason())); err != nil && !req.GetPreview() {
 		return nil, err
 	}
-	q := &query{values: url.Values{}}
-	for name, value := range req.GetSelection() {
-		q.values.Set(name, value)
-		if strings.TrimSpace(value) == "" { // the empty filter would match everything
-			q.fail(name, "is empty", "give it a value, or omit it")
-		}
-	}
+	q := queryFromSelection(req.GetSelection())
 	filter := q.filter()
 	from, to := q.sequences()
 	if err := q.done(); err != nil {

@@ -52,9 +52,9 @@ func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 		due:     pageDue(ctx),
 		rest:    list.rest(at),
 	}
-	v := s.node.visibility(ctx)
+	fixed, v := s.node.fix(ctx)
 	began := time.Now()
-	if err := p.fill(v.fix(ctx), s.node); err != nil {
+	if err := p.fill(fixed, s.node); err != nil {
 		return nil, err
 	}
 	if req.GetPageToken() == "" {

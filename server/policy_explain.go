@@ -48,7 +48,7 @@ type policyJSON struct {
 func (s *service) getPolicy(r *http.Request) (any, error) {
 	ctx := r.Context()
 	q := newQuery(r)
-	past := q.values.Get("at") != ""
+	past := q.unread().Get("at") != ""
 	at := q.uint("at", math.MaxUint64)
 	c := q.consistency()
 	if err := q.done(); err != nil {

@@ -25,10 +25,17 @@ const (
 	checkEvery = time.Second
 )
 
+// probedNode is the part of a node that shows whether it is stale. Its methods are safe for concurrent use.
+type probedNode interface {
+	// Ready returns why the node doesn't serve, or nil. It doesn't block.
+	Ready() error
+	Await(ctx context.Context, c Consistency) (size uint64, err error)
+}
+
 // presence finds out whether the node is stale. All callers share its probes, and there are none without callers.
 type presence struct {
-	node     Node
-	running  *tracker
+	node     probedNode
+	start    func(probe func()) error
 	stopping context.Context
 
 	mu      sync.Mutex // guards the fields below
@@ -37,13 +44,19 @@ type presence struct {
 	failure *api.Error // of the last probe
 }
 
+// newPresence returns the presence of a node. start runs a probe in a goroutine, or fails if the server has closed.
+// Probes end when stopping does.
+func newPresence(stopping context.Context, node probedNode, start func(probe func()) error) *presence {
+	return &presence{node: node, start: start, stopping: stopping}
+}
+
 // check returns an error if the node is known to be stale. It doesn't block, but starts a probe if one is due.
 func (p *presence) check() *api.Error {
 	ready := api.AsError(p.node.Ready())
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.probing && time.Since(p.passed) >= probeEvery {
-		err := p.running.start(p.probe)
+		err := p.start(p.probe)
 		p.probing = err == nil
 	}
 	cause := p.failure

@@ -26,6 +26,7 @@ type query struct {
 	empty string
 }
 
+// newQuery returns the parameters of a request's URL.
 func newQuery(r *http.Request) *query {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -34,6 +35,25 @@ func newQuery(r *http.Request) *query {
 	return &query{raw: r.URL.RawQuery, values: values}
 }
 
+// queryFromValues returns a query of parameters that don't come from a URL. It leaves values unchanged.
+func queryFromValues(values url.Values) *query { return &query{values: maps.Clone(values)} }
+
+// queryFromSelection returns a query of a selection in a request's body.
+func queryFromSelection(selection map[string]string) *query {
+	q := &query{values: url.Values{}}
+	for name, value := range selection {
+		q.values.Set(name, value)
+		if strings.TrimSpace(value) == "" { // the empty filter would match everything
+			q.fail(name, "is empty", "give it a value, or omit it")
+		}
+	}
+	return q
+}
+
+// unread returns a copy of the parameters that have not been read yet.
+func (q *query) unread() url.Values { return maps.Clone(q.values) }
+
+// text returns a parameter's value, or "".
 func (q *query) text(name string) string {
 	list := q.values[name]
 	delete(q.values, name)
@@ -58,6 +78,7 @@ func (q *query) lines(name string) string {
 	return strings.Join(list, "\n")
 }
 
+// uint returns a number up to limit, or 0 if the parameter is absent.
 func (q *query) uint(name string, limit uint64) uint64 {
 	text := q.text(name)
 	if text == "" {
@@ -153,6 +174,7 @@ func (q *query) protoValue(name string, kind protoreflect.Kind) protoreflect.Val
 	return protoreflect.Value{}
 }
 
+// consistency reads the parameters consistency and at_least.
 func (q *query) consistency() *exonodev1.Consistency {
 	level := q.text("consistency")
 	sequence := q.uint("at_least", math.MaxUint64)
@@ -172,6 +194,7 @@ func (q *query) consistency() *exonodev1.Consistency {
 	}
 }
 
+// fail notes what is wrong with a parameter, unless there is an earlier error.
 func (q *query) fail(name, what, hint string) {
 	if q.err == nil {
 		q.err = &api.Error{Code: api.BadField, Field: name, Message: "query parameter " + name + " " + what, Hint: hint}

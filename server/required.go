@@ -10,6 +10,7 @@ func required[T comparable](field string, value T, hint string) error {
 	return &api.Error{Code: api.BadField, Field: field, Message: field + " is required", Hint: hint}
 }
 
+// requiredReason is required for the reason of an act.
 func requiredReason(reason string) error {
 	return required("reason", reason, "give the reason for the record")
 }

@@ -63,7 +63,7 @@ func (s *service) getRetention(r *http.Request) (any, error) {
 			return api.Retention{}, err
 		}
 		v := s.node.visibility(ctx)
-		v.dropHiddenHolds(c)
+		c.State = v.dropHiddenHolds(c.State)
 		retention, err := c.Retention(ctx, v.eventTest())
 		retention.Offers = v.readableOffers(retention.Offers)
 		if !v.docket() {
@@ -76,13 +76,14 @@ func (s *service) getRetention(r *http.Request) (any, error) {
 // hiddenHoldsNote is for all callers who may not see every hold, so it doesn't tell whether there is one.
 const hiddenHoldsNote = "This leaves out any legal holds that you may not see."
 
-// dropHiddenHolds removes the holds that the caller may not see, since counts would reveal them.
-func (v visibility) dropHiddenHolds(c *forecast.Chain) {
-	for _, h := range c.State.LegalHolds() {
+// dropHiddenHolds returns a state without the holds that the caller may not see, since counts would reveal them.
+func (v visibility) dropHiddenHolds(state gates.State) gates.State {
+	for _, h := range state.LegalHolds() {
 		if !v.sees(holdItem(&h)) {
-			c.State = c.State.WithoutHold(h.ID)
+			state = state.WithoutHold(h.ID)
 		}
 	}
+	return state
 }
 
 // eventTest returns a function that reports whether the caller sees the events of a scope, or nil if it sees all.
@@ -127,7 +128,7 @@ func (s *service) getEntryRetention(r *http.Request) (any, error) {
 		return nil, err
 	}
 	v := s.node.visibility(ctx)
-	v.dropHiddenHolds(c)
+	c.State = v.dropHiddenHolds(c.State)
 	var ids []string
 	for _, h := range holdsOf(c.State, &entry) {
 		ids = append(ids, h.ID)

@@ -25,7 +25,7 @@ import (
 func (s *Server) routes() http.Handler {
 	refused := new(refusals)
 	received := newBodies()
-	present := &presence{node: s.cfg.Node, running: &s.readers, stopping: s.stopping}
+	present := newPresence(s.stopping, s.cfg.Node, s.readers.start)
 	node := &guarded{Node: s.cfg.Node, access: s.cfg.Access, tracer: s.cfg.Tracer, presence: present}
 	interceptors := []connect.Interceptor{&interceptor{s, refused, present, node}}
 	if s.cfg.Tracer != nil {

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"maps"
 	"net/url"
 
 	"github.com/exonode/exonode/chain"
@@ -14,7 +13,7 @@ type Selection struct{ search *search }
 
 // Select returns the selection that query parameters describe. The error is an *api.Error.
 func Select(parameters url.Values) (Selection, error) {
-	q := &query{values: maps.Clone(parameters)}
+	q := queryFromValues(parameters)
 	filter := q.filter()
 	if err := q.done(); err != nil {
 		return Selection{}, err

@@ -18,7 +18,7 @@ import (
 // applies the same rights to what concerns the whole cluster.
 type visibility struct {
 	who    string
-	rights Rights // nil if the cluster is open
+	rights readRights // nil if the cluster is open
 }
 
 // visibilityKey is the context key of a visibility that several reads share.
@@ -29,17 +29,32 @@ func (g *guarded) visibility(ctx context.Context) visibility {
 	if v, ok := ctx.Value(visibilityKey{}).(visibility); ok {
 		return v
 	}
-	v := visibility{who: callerOf(ctx).Principal}
-	if !g.access.Open() {
-		v.rights = g.access.Rights()
+	who := callerOf(ctx).Principal
+	if g.access.Open() {
+		return newVisibility(who, nil)
 	}
-	return v
+	return newVisibility(who, g.access.Rights())
 }
 
-// fix returns a context whose reads use v, even if the caller's rights change meanwhile.
-func (v visibility) fix(ctx context.Context) context.Context {
-	return context.WithValue(ctx, visibilityKey{}, v)
+// readRights is the part of gates.State that decides what a principal may see.
+type readRights interface {
+	Has(principal string, role gates.Role) bool
+	Holds(principal string, role gates.Role, workspace, kind, source string) bool
+	Stopped(principal, workspace, kind string) error
+	Curbed(principal string) error
+	BranchFor(r *gates.Request, principal string) (gates.Branch, error)
 }
+
+// newVisibility returns what a principal may see. rights is nil if the cluster is open.
+func newVisibility(principal string, rights readRights) visibility {
+	return visibility{who: principal, rights: rights}
+}
+
+// principal returns the caller's name.
+func (v visibility) principal() string { return v.who }
+
+// open reports whether the cluster has no principals, so that every caller sees everything.
+func (v visibility) open() bool { return v.rights == nil }
 
 // item is something that a caller may or may not see.
 type item struct {
@@ -67,6 +82,7 @@ type item struct {
 // none is the scope of a field of item that doesn't apply.
 var none gates.Scope
 
+// act returns the scope of an act's entries.
 func act(kind, source string) gates.Scope {
 	return gates.Scope{Workspace: catalog.SystemWorkspace, Kind: kind, Source: source}
 }
@@ -74,6 +90,7 @@ func act(kind, source string) gates.Scope {
 // requestEntry is the scope of the entries that open requests.
 var requestEntry = act(catalog.KindGovernanceEscalate, gates.SourceGovernance)
 
+// requestItem returns the item of a request.
 func requestItem(r *gates.Request) item {
 	event := about.Event{Workspace: r.Workspace, Source: r.Source, Kind: r.Kind, Subject: r.Subject}
 	it := item{entry: requestEntry, event: event.Scope(), owner: r.Actor, request: r}
@@ -94,10 +111,12 @@ func requestedItem(r *gates.Request) item {
 	return it
 }
 
+// permitItem returns the item of a permit.
 func permitItem(p *gates.OpenPermit) item {
 	return item{entry: act(catalog.KindGovernancePermit, ""), operation: gates.Scope{Workspace: p.Workspace, Kind: p.Kind, Source: p.Source}, owner: p.Principal}
 }
 
+// holdItem returns the item of a legal hold.
 func holdItem(h *gates.Hold) item {
 	return item{entry: act(catalog.KindChainHold, ""), event: scopeOf(&chain.Filter{Workspace: h.Workspace, Kind: h.Kind, Source: h.Source})}
 }
@@ -182,7 +201,7 @@ func (v visibility) decides(r *gates.Request) bool {
 // governs reports whether the caller has a governing role in any scope. It may then list who has which
 // role or token, since it may have to manage them.
 func (v visibility) governs() bool {
-	return v.rights == nil || slices.ContainsFunc(governs.roles, func(role gates.Role) bool { return v.rights.Has(v.who, role) })
+	return v.rights == nil || slices.ContainsFunc(gates.SystemReaders(), func(role gates.Role) bool { return v.rights.Has(v.who, role) })
 }
 
 // scopeOf returns the narrowest scope that contains all entries that match a filter.

@@ -18,8 +18,7 @@ import (
 
 // limited reports whether all of the caller's roles have a scope, which doesn't include the policy's entries. A team
 // has the scope of the items that it approves.
-func (g *guarded) limited(ctx context.Context) bool {
-	v := g.visibility(ctx)
+func (v visibility) limited(state gates.State) bool {
 	if v.rights == nil {
 		return false
 	}
@@ -30,7 +29,6 @@ func (g *guarded) limited(ctx context.Context) bool {
 	if v.reads(act(catalog.KindGovernanceAmend, gates.SourceGovernance)) {
 		return false
 	}
-	state := g.View().Gates()
 	teams := state.TeamsOf(v.who)
 	if teams == nil {
 		return true
@@ -50,8 +48,8 @@ func approvesEverywhere(teams []string, p *gates.Protection) bool {
 }
 
 // unlimited returns an error if the caller is limited. what names the thing that it has asked for.
-func (g *guarded) unlimited(ctx context.Context, what string) error {
-	if !g.limited(ctx) {
+func (v visibility) unlimited(state gates.State, what string) error {
+	if !v.limited(state) {
 		return nil
 	}
 	return &api.Error{
@@ -63,10 +61,8 @@ func (g *guarded) unlimited(ctx context.Context, what string) error {
 
 // mayReadPolicy returns an error unless the caller may read the policy, and earlier ones. It gets all or nothing, since a
 // filtered policy would fail its hash. Approvers of a pending amendment must see what that changes.
-func (g *guarded) mayReadPolicy(ctx context.Context) error {
-	state := g.View().Gates()
-	v := g.visibility(ctx)
-	err := g.unlimited(ctx, "the policy")
+func (v visibility) mayReadPolicy(state gates.State) error {
+	err := v.unlimited(state, "the policy")
 	if err == nil || !state.PolicyIsPrivate() {
 		return nil
 	}
@@ -81,15 +77,14 @@ func (g *guarded) mayReadPolicy(ctx context.Context) error {
 
 // mayQuotePolicy reports whether the caller may see the conditions behind a verdict, which can name other workspaces.
 // A request's owner and approvers need them.
-func (g *guarded) mayQuotePolicy(ctx context.Context, of item) bool {
-	v := g.visibility(ctx)
+func (v visibility) mayQuotePolicy(state gates.State, of item) bool {
 	if of.owner == v.who || slices.Contains(of.deciders, v.who) {
 		return true
 	}
 	if of.request != nil && v.decides(of.request) {
 		return true
 	}
-	return g.mayReadPolicy(ctx) == nil
+	return v.mayReadPolicy(state) == nil
 }
 
 // hidePeople keeps the caller, and the grants within the scopes of its governing roles. It keeps a principal's tokens, keys
@@ -118,7 +113,7 @@ func (v visibility) hidePeople(all map[string]*exonodev1.Principal) {
 // oversees reports whether the caller has a governing role for a scope, which is given as text.
 func (v visibility) oversees(scope string) bool {
 	s, err := gates.ParseScope(scope)
-	return err == nil && slices.ContainsFunc(governs.roles, func(role gates.Role) bool { return v.holds(role, s) })
+	return err == nil && slices.ContainsFunc(gates.SystemReaders(), func(role gates.Role) bool { return v.holds(role, s) })
 }
 
 // usesKinds returns a function that reports whether a limited caller has a use for a kind: it is built in, the caller may

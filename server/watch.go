@@ -124,11 +124,11 @@ func runWatch(ctx context.Context, node *guarded, all *watchers, req *exonodev1.
 // run delivers entries and heartbeats until an error occurs. Unless stale is set, it ends once a stale node has
 // delivered all its entries. Exports depend on getting those without a quorum.
 func (w *watch) run(ctx context.Context, stale bool) error {
-	presence := w.node.presence
+	monitor := w.node.presence
 	if stale {
-		presence = nil
+		monitor = nil
 	}
-	present, stop := presence.while(ctx)
+	present, stop := monitor.while(ctx)
 	defer stop()
 	pollOver := w.poll.timeout()
 	if err := w.catchUp(ctx); err != nil {
@@ -150,7 +150,7 @@ func (w *watch) run(ctx context.Context, stale bool) error {
 			return w.endStale(ctx, context.Cause(present))
 		case <-pollOver:
 			// Without this error, the caller would never leave a stale node.
-			if cause := presence.checkCall(ctx); cause != nil {
+			if cause := monitor.checkCall(ctx); cause != nil {
 				return w.endStale(ctx, cause)
 			}
 			w.next = max(w.next, w.news.passed())
@@ -220,7 +220,8 @@ func (w *watch) due() bool {
 
 // deliver sends the matching entries below to, and advances next.
 func (w *watch) deliver(ctx context.Context, to uint64) error {
-	v, err := w.visibility(ctx)
+	fixed, v := w.node.fix(ctx)
+	err := v.shrunk(w.rights, w.search.filter)
 	// A busy watch has no heartbeats. It must report the rights that it gains, or their loss would go unnoticed.
 	if err == nil && !slices.Equal(w.rights, v.describe(w.search.filter)) {
 		err = w.heartbeat(ctx)
@@ -230,7 +231,7 @@ func (w *watch) deliver(ctx context.Context, to uint64) error {
 	}
 	var batch []*exonodev1.Entry
 	bytes := 0
-	for record, err := range w.node.Scan(v.fix(ctx), w.search.filter, w.next, to, false) {
+	for record, err := range w.node.Scan(fixed, w.search.filter, w.next, to, false) {
 		if err != nil {
 			return err
 		}
@@ -286,8 +287,8 @@ func (w *watch) heartbeat(ctx context.Context) error {
 	if err := w.node.recheck(callerOf(ctx)); err != nil {
 		return err
 	}
-	v, err := w.visibility(ctx)
-	if err != nil {
+	v := w.node.visibility(ctx)
+	if err := v.shrunk(w.rights, w.search.filter); err != nil {
 		return err
 	}
 	w.rights = v.describe(w.search.filter)
@@ -295,12 +296,6 @@ func (w *watch) heartbeat(ctx context.Context) error {
 		NextSequence: w.next, Head: nodeapi.HeadToProto(head), Searches: true, Partial: !v.covers(w.search.filter), Rights: w.rights,
 		SearchVersion: api.SearchVersionOthers,
 	})
-}
-
-// visibility returns what the caller may see, or an error if that is less than before.
-func (w *watch) visibility(ctx context.Context) (visibility, error) {
-	v := w.node.visibility(ctx)
-	return v, v.shrunk(w.rights, w.search.filter)
 }
 
 func (w *watch) message(m *exonodev1.WatchResponse) error {
