@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/tlogwitness"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/server/internal/visibility"
 	"github.com/exonode/exonode/server/otlp"
 )
 
@@ -43,14 +44,6 @@ type Rights interface {
 	Stopped(principal, workspace, kind string) error
 	Curbed(principal string) error
 	BranchFor(r *gates.Request, principal string) (gates.Branch, error)
-}
-
-// suspension converts an error of Barred, Stopped or Curbed to the API's. It keeps nil.
-func suspension(err error) error {
-	if err == nil {
-		return nil
-	}
-	return &api.Error{Code: api.Unauthorized, Message: err.Error(), Hint: "ask a judge to lift the suspension"}
 }
 
 // open is the Access of a server without one. The server calls no other method of an open Access.
@@ -353,7 +346,7 @@ func permitted(rights Rights, principal string, n need, known bool) error {
 			err = rights.Curbed(principal)
 		}
 		if err != nil {
-			return suspension(err)
+			return visibility.Suspension(err)
 		}
 	}
 	if n.roleless {
@@ -368,7 +361,7 @@ func permitted(rights Rights, principal string, n need, known bool) error {
 	if n.everywhere {
 		for _, role := range n.roles {
 			if err := rights.Barred(principal, role, "", "", ""); err != nil {
-				return suspension(err)
+				return visibility.Suspension(err)
 			}
 		}
 		want += " without a restriction"

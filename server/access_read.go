@@ -17,6 +17,8 @@ import (
 	"github.com/exonode/exonode/internal/records/about"
 	"github.com/exonode/exonode/internal/records/calls"
 	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/server/internal/presence"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // guarded is a node that shows each caller only what its visibility allows, and reports that to Access. The caller
@@ -26,25 +28,25 @@ type guarded struct {
 	access Access
 	tracer trace.Tracer // may be nil
 	// presence ends waits if the node is stale. It may be nil.
-	presence *presence
+	presence *presence.Monitor
 	senders  senders
 }
 
 // itemOf returns the item of an entry.
-func (g *guarded) itemOf(ctx context.Context, r *chain.Record) (item, error) {
+func (g *guarded) itemOf(ctx context.Context, r *chain.Record) (visibility.Item, error) {
 	t, err := topicOf(r)
 	if err != nil {
-		return item{entry: t.Entry}, err
+		return visibility.Item{Entry: t.Entry}, err
 	}
 	it, err := g.itemAbout(ctx, &t)
-	if err != nil || it.ended == (chain.Key{}) {
+	if err != nil || it.Ended == (chain.Key{}) {
 		return it, err
 	}
 	envelope, err := chain.DecodeEnvelope(r.Envelope)
 	if err != nil {
 		return it, err
 	}
-	it.ended.ID, err = about.SubmittedID(envelope.Payload)
+	it.Ended.ID, err = about.SubmittedID(envelope.Payload)
 	return it, err
 }
 
@@ -69,22 +71,22 @@ func (g *guarded) topicAt(ctx context.Context, seq uint64) (seek.Topic, error) {
 }
 
 // itemAbout is like itemOf, but leaves out the ID in item.ended.
-func (g *guarded) itemAbout(ctx context.Context, t *seek.Topic) (item, error) {
-	it := item{entry: t.Entry, event: t.Event, operation: t.Operation}
+func (g *guarded) itemAbout(ctx context.Context, t *seek.Topic) (visibility.Item, error) {
+	it := visibility.Item{Entry: t.Entry, Event: t.Event, Operation: t.Operation}
 	row := gates.ActOf(t.Entry.Workspace, t.Entry.Kind)
 	switch {
-	case t.Held != none:
-		it.about = scopeOf(&chain.Filter{Workspace: t.Held.Workspace, Kind: t.Held.Kind})
+	case t.Held != visibility.None:
+		it.About = visibility.ScopeOf(&chain.Filter{Workspace: t.Held.Workspace, Kind: t.Held.Kind})
 	case row.Kind == catalog.KindGovernanceEscalate && g.hasEnded(t.Sequence):
-		it.ended = chain.Key{Workspace: t.Event.Workspace, Source: t.Event.Source}
+		it.Ended = chain.Key{Workspace: t.Event.Workspace, Source: t.Event.Source}
 	case !t.Refers:
 	case row.Kind == catalog.KindGovernanceApprove:
 		request, err := g.requestAt(ctx, t.Target)
-		it.about = request.concerns()
+		it.About = request.Concerns()
 		return it, err
 	case !row.Ends():
 		permit, err := g.itemAt(ctx, t.Target, catalog.KindGovernancePermit, catalog.KindGovernanceWarn)
-		it.operation = permit.operation
+		it.Operation = permit.Operation
 		return it, err
 	default:
 		return g.endingItem(ctx, it, t.Target)
@@ -93,7 +95,7 @@ func (g *guarded) itemAbout(ctx context.Context, t *seek.Topic) (item, error) {
 }
 
 // endingItem completes the item of an act that ends a request, or redacts an entry. Those who see that target see the act.
-func (g *guarded) endingItem(ctx context.Context, own item, target uint64) (item, error) {
+func (g *guarded) endingItem(ctx context.Context, own visibility.Item, target uint64) (visibility.Item, error) {
 	topic, err := g.topicAt(ctx, target)
 	if err != nil {
 		return own, err
@@ -104,15 +106,15 @@ func (g *guarded) endingItem(ctx context.Context, own item, target uint64) (item
 	}
 	it, err := g.itemAbout(ctx, &topic)
 	if !isAct { // a redaction of an event or call
-		it.event = it.concerns()
+		it.Event = it.Concerns()
 	}
-	it.entry = own.entry
-	it.ended = chain.Key{}
+	it.Entry = own.Entry
+	it.Ended = chain.Key{}
 	return it, err
 }
 
 // seesRecord reports whether the caller may see an entry.
-func (g *guarded) seesRecord(ctx context.Context, v visibility, r *chain.Record) (bool, error) {
+func (g *guarded) seesRecord(ctx context.Context, v visibility.Visibility, r *chain.Record) (bool, error) {
 	it, err := g.itemOf(ctx, r)
 	if err != nil {
 		return false, err
@@ -128,72 +130,61 @@ func (g *guarded) hasEnded(request uint64) bool {
 }
 
 // sees is like visibility.sees, for the item of an entry. Only the chain says who decided a request that has ended.
-func (g *guarded) sees(ctx context.Context, v visibility, it item) (bool, error) {
-	if seen := v.sees(it); seen || !v.needsDeciders(&it) {
+func (g *guarded) sees(ctx context.Context, v visibility.Visibility, it visibility.Item) (bool, error) {
+	if seen := v.Sees(it); seen || !v.NeedsDeciders(&it) {
 		return seen, nil
 	}
-	c, err := calls.HistoryOf(ctx, unguarded{g.Node}, it.ended)
-	it.deciders = c.Deciders()
-	return err == nil && v.sees(it), err
+	c, err := calls.HistoryOf(ctx, unguarded{g.Node}, it.Ended)
+	it.Deciders = c.Deciders()
+	return err == nil && v.Sees(it), err
 }
 
 // requestAt returns the item of an entry if that is a request, and otherwise an empty one.
-func (g *guarded) requestAt(ctx context.Context, seq uint64) (item, error) {
+func (g *guarded) requestAt(ctx context.Context, seq uint64) (visibility.Item, error) {
 	return g.itemAt(ctx, seq, catalog.KindGovernanceEscalate)
 }
 
 // itemAt is like itemAbout for an entry that has one of some kinds, and otherwise returns an empty item.
-func (g *guarded) itemAt(ctx context.Context, seq uint64, kinds ...string) (item, error) {
+func (g *guarded) itemAt(ctx context.Context, seq uint64, kinds ...string) (visibility.Item, error) {
 	t, err := g.topicAt(ctx, seq)
 	if err != nil || !slices.Contains(kinds, t.Entry.Kind) {
-		return item{}, err
+		return visibility.Item{}, err
 	}
 	return g.itemAbout(ctx, &t)
 }
 
 // Record implements Reader.
 func (g *guarded) Record(ctx context.Context, seq uint64) (chain.Record, error) {
-	return g.recordFor(ctx, seq, item{})
+	return g.recordFor(ctx, seq, visibility.Item{})
 }
 
 // requested returns the entry of a pending request. Its approvers can always read it, because they must see
 // what they sign.
 func (g *guarded) requested(ctx context.Context, r *gates.Request) (chain.Record, error) {
-	return g.recordFor(ctx, r.Sequence, requestItem(r))
+	return g.recordFor(ctx, r.Sequence, visibility.RequestItem(r))
 }
 
 // recordFor returns an entry if the caller may see it. If that is a request, of says who may decide it and who has.
-func (g *guarded) recordFor(ctx context.Context, seq uint64, of item) (chain.Record, error) {
+func (g *guarded) recordFor(ctx context.Context, seq uint64, of visibility.Item) (chain.Record, error) {
 	r, err := g.Node.Record(ctx, seq)
 	if err != nil {
 		return r, err
 	}
-	if v := g.visibility(ctx); !v.covers(chain.Filter{}) {
+	if v := g.visibility(ctx); !v.Covers(chain.Filter{}) {
 		it, err := g.itemOf(ctx, &r)
 		if err != nil {
 			return chain.Record{}, err
 		}
-		it.request = of.request
-		it.deciders = of.deciders
+		it.Request = of.Request
+		it.Deciders = of.Deciders
 		if seen, err := g.sees(ctx, v, it); !seen {
-			return chain.Record{}, cmp.Or(err, v.refusal(&it, seq))
+			return chain.Record{}, cmp.Or(err, v.Refusal(&it, seq))
 		}
 	}
 	if err := g.tell(ctx, r.Header); err != nil {
 		return chain.Record{}, err
 	}
 	return r, nil
-}
-
-// refusal returns the error for an entry that the caller may not see.
-func (v visibility) refusal(it *item, seq uint64) error {
-	if err := v.stopped(it.concerns()); err != nil {
-		return err
-	}
-	return &api.Error{
-		Code: api.Unauthorized, Message: "you are not allowed to read this entry", Sequence: seq, HasSequence: true,
-		Hint: "ask an operator for the reader role on its workspace; workspace system requires auditor",
-	}
 }
 
 // tell reports to Access that the caller read an entry, even if the request has ended. The workspace that the entry is
@@ -210,7 +201,7 @@ func (g *guarded) tell(ctx context.Context, header []byte) (ended error) {
 		}
 		it, err := g.itemOf(ctx, &r) // after an error, it concerns the entry itself
 		ended = ifEnded(ctx, err)
-		return it.concerns().Workspace
+		return it.Concerns().Workspace
 	})
 	return ended
 }
@@ -226,8 +217,8 @@ func ifEnded(ctx context.Context, err error) error {
 
 // shows reports whether the caller may see a request, permit or review. If so, that counts as a read of its
 // entry. It returns false and an error if that read can't be recorded.
-func (g *guarded) shows(ctx context.Context, it item, seq uint64) (bool, error) {
-	if !g.visibility(ctx).sees(it) {
+func (g *guarded) shows(ctx context.Context, it visibility.Item, seq uint64) (bool, error) {
+	if !g.visibility(ctx).Sees(it) {
 		return false, nil
 	}
 	if !g.logsReads() {
@@ -250,7 +241,7 @@ func (g *guarded) logsReads() bool {
 func (g *guarded) pending(ctx context.Context, state gates.State, seq uint64) (r gates.Request, shown bool, err error) {
 	r, shown = state.Request(seq)
 	if shown {
-		shown, err = g.shows(ctx, requestItem(&r), seq)
+		shown, err = g.shows(ctx, visibility.RequestItem(&r), seq)
 	}
 	if !shown || !r.ErasableNames {
 		return r, shown, err
@@ -290,7 +281,7 @@ func (g *guarded) recheck(caller Caller) (err error) {
 func (g *guarded) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
 	v := g.visibility(ctx)
 	found, err := g.Node.Lookup(ctx, key)
-	if v.covers(chain.Filter{Workspace: key.Workspace, Source: key.Source}) || err != nil && api.CodeOf(err) != api.NotFound {
+	if v.Covers(chain.Filter{Workspace: key.Workspace, Source: key.Source}) || err != nil && api.CodeOf(err) != api.NotFound {
 		return found, err
 	}
 	if err == nil {
@@ -302,7 +293,7 @@ func (g *guarded) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
 			return found, err
 		}
 	}
-	return Lookup{}, cmp.Or[error](v.stopped(gates.Scope{Workspace: key.Workspace}), &api.Error{
+	return Lookup{}, cmp.Or[error](v.Stopped(gates.Scope{Workspace: key.Workspace}), &api.Error{
 		Code: api.Unauthorized, Field: "workspace", Message: "no event that you may read has this id, and you are not allowed to read this workspace or source in full",
 		Hint: "`exonode principal show` lists your roles; an operator can give you the reader role on it",
 	})
@@ -332,14 +323,14 @@ func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, str
 	if err != nil {
 		return r, how, err
 	}
-	it := requestItem(&r)
-	it.request = nil
-	if !g.visibility(ctx).sees(it) {
+	it := visibility.RequestItem(&r)
+	it.Request = nil
+	if !g.visibility(ctx).Sees(it) {
 		c, err := calls.HistoryOf(ctx, unguarded{g.Node}, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})
 		if err != nil {
 			return gates.Request{}, "", err
 		}
-		it.deciders = c.Deciders()
+		it.Deciders = c.Deciders()
 	}
 	if shown, err := g.shows(ctx, it, request); !shown {
 		return gates.Request{}, "", cmp.Or[error](err, NoRequest(request))
@@ -349,26 +340,60 @@ func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, str
 
 // limited reports whether all of the caller's roles have a scope.
 func (g *guarded) limited(ctx context.Context) bool {
-	return g.visibility(ctx).limited(g.View().Gates())
+	return g.visibility(ctx).Limited(g.View().Gates())
 }
 
 // unlimited returns an error if the caller is limited. what names the thing that it has asked for.
 func (g *guarded) unlimited(ctx context.Context, what string) error {
-	return g.visibility(ctx).unlimited(g.View().Gates(), what)
+	return g.visibility(ctx).Unlimited(g.View().Gates(), what)
 }
 
 // mayReadPolicy returns an error unless the caller may read the policy, and earlier ones.
 func (g *guarded) mayReadPolicy(ctx context.Context) error {
-	return g.visibility(ctx).mayReadPolicy(g.View().Gates())
+	return g.visibility(ctx).MayReadPolicy(g.View().Gates())
 }
 
 // mayQuotePolicy reports whether the caller may see the conditions behind the verdict on an item.
-func (g *guarded) mayQuotePolicy(ctx context.Context, of item) bool {
-	return g.visibility(ctx).mayQuotePolicy(g.View().Gates(), of)
+func (g *guarded) mayQuotePolicy(ctx context.Context, of visibility.Item) bool {
+	return g.visibility(ctx).MayQuotePolicy(g.View().Gates(), of)
 }
 
 // fix returns the caller's visibility, and a context whose reads use it even if the caller's rights change meanwhile.
-func (g *guarded) fix(ctx context.Context) (context.Context, visibility) {
+func (g *guarded) fix(ctx context.Context) (context.Context, visibility.Visibility) {
 	v := g.visibility(ctx)
 	return context.WithValue(ctx, visibilityKey{}, v), v
+}
+
+// Await implements Reader.
+func (g *guarded) Await(ctx context.Context, c Consistency) (uint64, error) {
+	var code api.Code
+	switch c.Level {
+	case Stale:
+		return g.Node.Await(ctx, c)
+	case Session:
+		code = api.BehindSession
+	}
+	return presence.Wait(ctx, g.presence, code, func(ctx context.Context) (uint64, error) { return g.Node.Await(ctx, c) })
+}
+
+// FinalCheckpoint implements Checkpoints.
+func (g *guarded) FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (Checkpoint, error) {
+	return presence.Wait(ctx, g.presence, api.NotFinal, func(ctx context.Context) (Checkpoint, error) {
+		return g.Node.FinalCheckpoint(ctx, size, witnessed)
+	})
+}
+
+// visibilityKey is the context key of a visibility that several reads share.
+type visibilityKey struct{}
+
+// visibility returns the visibility that ctx carries, or else the caller's current one.
+func (g *guarded) visibility(ctx context.Context) visibility.Visibility {
+	if v, ok := ctx.Value(visibilityKey{}).(visibility.Visibility); ok {
+		return v
+	}
+	who := callerOf(ctx).Principal
+	if g.access.Open() {
+		return visibility.New(who, nil)
+	}
+	return visibility.New(who, g.access.Rights())
 }

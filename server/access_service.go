@@ -65,7 +65,7 @@ func (s *service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincip
 	}
 	limited := s.node.limited(ctx)
 	if limited {
-		s.node.visibility(ctx).hidePeople(all)
+		s.node.visibility(ctx).HidePeople(all)
 	}
 	byName := func(a, b *exonodev1.Principal) int { return cmp.Compare(a.GetName(), b.GetName()) }
 	return &exonodev1.ListPrincipalsResponse{Principals: slices.SortedFunc(maps.Values(all), byName), Partial: limited}, nil

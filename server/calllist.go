@@ -17,6 +17,8 @@ import (
 	"github.com/exonode/exonode/internal/records/calls"
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // A page of sessions ends after this many calls.
@@ -96,10 +98,10 @@ type sessionsJSON struct {
 
 // getCalls lists guarded calls with their verdicts, approvers and outcomes.
 func (s *service) getCalls(r *http.Request) (any, error) {
-	q := newQuery(r)
+	q := query.FromRequest(r)
 	// Only the page token uses Text: scans ignore it.
-	list := listing{filter: chain.Filter{Text: q.text("session")}, from: q.uint("from", math.MaxUint64), to: q.uint("to", math.MaxUint64), reverse: q.bool("reverse")}
-	limit := int(cmp.Or(q.uint("limit", maxPage), defaultPage))
+	list := listing{filter: chain.Filter{Text: q.Text("session")}, from: q.Uint("from", math.MaxUint64), to: q.Uint("to", math.MaxUint64), reverse: q.Bool("reverse")}
+	limit := int(cmp.Or(q.Uint("limit", maxPage), defaultPage))
 	calls := []callJSON{}
 	policies := make(policies)
 	full := func() bool { return len(calls) == limit }
@@ -116,8 +118,8 @@ func (s *service) getCalls(r *http.Request) (any, error) {
 
 // getSessions lists the sessions of recent calls, the most recently active first.
 func (s *service) getSessions(r *http.Request) (any, error) {
-	q := newQuery(r)
-	limit := int(cmp.Or(q.uint("limit", maxPage), defaultPage))
+	q := query.FromRequest(r)
+	limit := int(cmp.Or(q.Uint("limit", maxPage), defaultPage))
 	sessions := []sessionJSON{}
 	calls := 0
 	index := make(map[[2]string]int) // any caller can claim a session's name, so it counts together with the principal
@@ -141,7 +143,7 @@ func (s *service) getSessions(r *http.Request) (any, error) {
 		if waiting == nil {
 			waiting = make(map[string]bool)
 			for _, r := range s.node.View().Gates().Requests() {
-				waiting[r.ID] = waiting[r.ID] || gates.IsPermit(r.Workspace, r.Kind) && s.node.visibility(ctx).sees(requestItem(r))
+				waiting[r.ID] = waiting[r.ID] || gates.IsPermit(r.Workspace, r.Kind) && s.node.visibility(ctx).Sees(visibility.RequestItem(r))
 			}
 		}
 		sessions[i].Calls++
@@ -157,14 +159,14 @@ func (s *service) getSessions(r *http.Request) (any, error) {
 // scanCalls reads the remaining parameters of q, and passes the calls of one page to take, if the caller may see them.
 // take returns false if the page is full without the call. full is as seek.Query.Enough.
 // Pages end where those of entries do: see pager.
-func (s *service) scanCalls(ctx context.Context, q *query, list listing, full func() bool, take func(context.Context, *chain.Entry) (bool, error)) (out callPage, _ error) {
+func (s *service) scanCalls(ctx context.Context, q *query.Params, list listing, full func() bool, take func(context.Context, *chain.Entry) (bool, error)) (out callPage, _ error) {
 	f := &list.filter
 	f.Kind = catalog.KindGovernanceCall
-	f.Workspace = q.text("workspace")
-	f.Principal = q.text("principal")
-	token := q.text("page_token")
-	c := q.consistency()
-	if err := q.done(); err != nil {
+	f.Workspace = q.Text("workspace")
+	f.Principal = q.Text("principal")
+	token := q.Text("page_token")
+	c := q.Consistency()
+	if err := q.Done(); err != nil {
 		return out, err
 	}
 	head, err := s.node.Head(ctx)
@@ -177,7 +179,7 @@ func (s *service) scanCalls(ctx context.Context, q *query, list listing, full fu
 		return out, err
 	}
 	ctx, v := s.node.fix(ctx)
-	if err := v.stopped(gates.Scope{Workspace: f.Workspace}); err != nil {
+	if err := v.Stopped(gates.Scope{Workspace: f.Workspace}); err != nil {
 		return out, err
 	}
 	p := callPager{
@@ -190,7 +192,7 @@ func (s *service) scanCalls(ctx context.Context, q *query, list listing, full fu
 	if err := p.fillWithCalls(ctx); err != nil {
 		return out, err
 	}
-	seesAll := v.covers(chain.Filter{Workspace: f.Workspace, Kind: f.Kind}) && v.docket()
+	seesAll := v.Covers(chain.Filter{Workspace: f.Workspace, Kind: f.Kind}) && v.Docket()
 	out = callPage{ChainSize: at.size, Partial: !seesAll}
 	if p.rest.size() > 0 {
 		at.next = p.position()
@@ -282,7 +284,7 @@ func (g *guarded) visibleCall(ctx context.Context, record *chain.Record, session
 	if err != nil {
 		return nil, err
 	}
-	if !g.visibility(ctx).sees(it) {
+	if !g.visibility(ctx).Sees(it) {
 		c, err := g.historyOfCall(ctx, &h)
 		if err != nil {
 			return nil, err
@@ -301,17 +303,17 @@ func (g *guarded) seesHistory(ctx context.Context, c *callHistory) (bool, error)
 		return false, nil
 	}
 	if r, pending := g.View().Gates().Request(c.Request); pending {
-		return g.visibility(ctx).sees(requestedItem(&r)), nil
+		return g.visibility(ctx).Sees(visibility.RequestedItem(&r)), nil
 	}
 	it, err := g.requestAt(ctx, c.Request)
-	it.deciders = c.Deciders()
-	return err == nil && g.visibility(ctx).sees(it), err
+	it.Deciders = c.Deciders()
+	return err == nil && g.visibility(ctx).Sees(it), err
 }
 
 // seesEntry reports whether the caller may see an entry.
 func (g *guarded) seesEntry(ctx context.Context, seq uint64) (bool, error) {
 	v := g.visibility(ctx)
-	if v.covers(chain.Filter{}) {
+	if v.Covers(chain.Filter{}) {
 		return true, nil
 	}
 	record, err := g.Node.Record(ctx, seq)
@@ -369,9 +371,9 @@ func (s *service) describeCall(ctx context.Context, call *chain.Entry, known pol
 	}
 	out.Verdict = &callVerdictJSON{Sequence: c.first.Header.Sequence, Decision: v.Decision.String()}
 	if v.Decision != chain.Permit {
-		of := item{owner: h.Principal, deciders: c.Deciders()}
+		of := visibility.Item{Owner: h.Principal, Deciders: c.Deciders()}
 		if r, pending := g.View().Gates().Request(c.Request); pending {
-			of = requestItem(&r)
+			of = visibility.RequestItem(&r)
 		}
 		out.Verdict.Reasons, _, err = s.findings(ctx, known, of, c.first, call.Envelope)
 		if len(out.Verdict.Reasons) == 0 {

@@ -11,6 +11,11 @@ import (
 	"github.com/exonode/exonode/api/cloudevents"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // ListKinds implements exonodev1connect.CatalogServiceHandler.
@@ -58,9 +63,47 @@ func (s *service) RegisterKind(ctx context.Context, req *exonodev1.RegisterKindR
 
 // RetireKind implements exonodev1connect.CatalogServiceHandler.
 func (s *service) RetireKind(ctx context.Context, req *exonodev1.RetireKindRequest) (*exonodev1.RetireKindResponse, error) {
-	if err := cmp.Or(required("name", req.GetName(), ""), requiredReason(req.GetReason())); err != nil {
+	if err := cmp.Or(query.Required("name", req.GetName(), ""), query.RequiredReason(req.GetReason())); err != nil {
 		return nil, err
 	}
 	seq, err := s.node.RetireKind(ctx, callerOf(ctx), req.GetName(), req.GetReason())
 	return &exonodev1.RetireKindResponse{Sequence: seq}, err
+}
+
+// usesKinds returns a function that reports whether a limited caller has a use for a kind: it is built in, the caller may
+// submit it, or an event within one of the caller's scopes has it.
+func (g *guarded) usesKinds(ctx context.Context) func(*catalog.Kind) bool {
+	view := g.View()
+	who := callerOf(ctx).Principal
+	var grants []gates.Grant
+	for _, x := range view.Gates().Grants() {
+		if x.Principal == who && x.Scope != visibility.None {
+			grants = append(grants, x)
+		}
+	}
+	usesWith := func(x gates.Grant, k *catalog.Kind) bool {
+		s := x.Scope
+		if !s.Covers(gates.Scope{Workspace: s.Workspace, Kind: k.Name, Source: s.Source}) {
+			return false
+		}
+		if x.Role == gates.Submitter {
+			if k.SchemaVersion > 0 || declares(view.Gates().Policy(), s.Workspace, k.Name) {
+				return true
+			}
+		}
+		f := chain.Filter{Workspace: s.Workspace, Kind: k.Name, Source: s.Source}
+		_, found, _ := firstMatch(ctx, g.Node, seek.Query{Filter: f, To: view.Head().Size, Reverse: true})
+		return found
+	}
+	return func(k *catalog.Kind) bool {
+		builtIn := k.Schema == nil
+		return builtIn || slices.ContainsFunc(grants, func(x gates.Grant) bool { return usesWith(x, k) })
+	}
+}
+
+// declares reports whether a policy names a kind for a workspace, and not only for others. "" stands for any.
+func declares(p *gates.Policy, workspace, kind string) bool {
+	declared := func(k gates.DeclaredKind) bool { return k.Name == kind }
+	protected := func(x gates.Protection) bool { return x.What == kind || x.What == workspace+"/"+kind }
+	return workspace == "" || slices.ContainsFunc(p.Kinds, declared) || slices.ContainsFunc(p.Protect, protected)
 }

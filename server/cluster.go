@@ -16,7 +16,7 @@ import (
 func (s *service) Status(ctx context.Context, req *exonodev1.StatusRequest) (*exonodev1.StatusResponse, error) {
 	status, err := s.status(ctx, req.GetAskMembers())
 	out := nodeapi.StatusToProto(status)
-	if s.node.visibility(ctx).governs() { // as for ListPrincipals
+	if s.node.visibility(ctx).Governs() { // as for ListPrincipals
 		for _, t := range status.ForgottenTokens {
 			out.ForgottenTokens = append(out.ForgottenTokens, &exonodev1.ForgottenToken{Id: t.ID, Principal: t.Principal})
 		}
@@ -38,8 +38,8 @@ func (s *service) status(ctx context.Context, ask bool) (Status, error) {
 		status.Ready = false
 		status.NotReady = why.Message
 	}
-	if v := s.node.visibility(ctx); !v.open() && !v.oversees("") {
-		hidden := func(w nodeapi.WorkspaceLoad) bool { return !v.covers(chain.Filter{Workspace: w.Workspace}) }
+	if v := s.node.visibility(ctx); !v.Open() && !v.Oversees("") {
+		hidden := func(w nodeapi.WorkspaceLoad) bool { return !v.Covers(chain.Filter{Workspace: w.Workspace}) }
 		status.Busiest = slices.DeleteFunc(status.Busiest, hidden)
 	}
 	if status.Upkeep != nil && !s.node.seesPeople(ctx) {

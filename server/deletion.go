@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
@@ -15,6 +14,8 @@ import (
 	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/records/forecast"
 	"github.com/exonode/exonode/internal/records/holds"
+	"github.com/exonode/exonode/server/internal/presence"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // deletionRoute has no time limit, since it passes over the whole index.
@@ -30,7 +31,7 @@ func (s *service) postDeletionPreview(w http.ResponseWriter, r *http.Request) er
 	if first := slices.Index(given, true); first < 0 || slices.Contains(given[first+1:], true) {
 		return &api.Error{Code: api.BadField, Message: "name exactly one change", Hint: "set one of policy, release, loss, resume and request"}
 	}
-	d, err := whilePresent(r.Context(), s.node.presence, "", func(ctx context.Context) (api.Deletion, error) {
+	d, err := presence.Wait(r.Context(), s.node.presence, "", func(ctx context.Context) (api.Deletion, error) {
 		return s.previewDeletion(ctx, req)
 	})
 	if err == nil {
@@ -55,9 +56,9 @@ func (s *service) previewDeletion(ctx context.Context, change api.DeletionReques
 		if change, err = s.requestedChange(ctx, request); err != nil {
 			return d, err
 		}
-		decides = v.decides(request) || slices.Contains(requestItem(request).deciders, v.principal())
+		decides = v.Decides(request) || slices.Contains(visibility.RequestItem(request).Deciders, v.Principal())
 	}
-	allowed := decides || v.mayPreview(change)
+	allowed := decides || v.MayPreview(change)
 	switch {
 	case change.Policy != "":
 		d, err = s.previewAmendment(ctx, c, []byte(change.Policy), allowed)
@@ -72,9 +73,9 @@ func (s *service) previewDeletion(ctx context.Context, change api.DeletionReques
 	}
 	if err == nil && !decides { // approvers must see what they sign
 		kinds := api.Erasure{Kinds: d.Kinds}
-		v.hideKinds(&kinds)
+		v.HideKinds(&kinds)
 		d.Kinds = kinds.Kinds
-		d.Offers = v.readableOffers(d.Offers)
+		d.Offers = v.ReadableOffers(d.Offers)
 	}
 	return d, err
 }
@@ -99,36 +100,12 @@ func (s *service) requestedChange(ctx context.Context, r *gates.Request) (api.De
 	return forecast.ChangeOf(p.Kind, p.Payload)
 }
 
-// mayPreview reports whether the caller may propose a change, or could count its payloads anyway. Other callers would
-// learn how many events other workspaces have.
-func (v visibility) mayPreview(change api.DeletionRequest) bool {
-	switch {
-	case v.covers(chain.Filter{}):
-		return true
-	case v.rights.Curbed(v.who) != nil:
-		return false
-	case change.Policy != "":
-		return v.holds(gates.Legislator, act(catalog.KindGovernanceAmend, gates.SourceGovernance))
-	case change.Release != "":
-		return v.holds(gates.Judge, none)
-	}
-	return v.holds(gates.Operator, none)
-}
-
 func mayNotPreview() error {
 	return &api.Error{
 		Code:    api.Unauthorized,
 		Message: "only those who may propose or decide this change, or read all entries, may see what it would delete",
 		Hint:    "`exonode principal show` lists your roles",
 	}
-}
-
-// readableOffers drops the offers to erase events that the caller may not read. It couldn't take them up.
-func (v visibility) readableOffers(offers []api.ErasureOffer) []api.ErasureOffer {
-	return slices.DeleteFunc(offers, func(o api.ErasureOffer) bool {
-		selection := o.Erasure.Selection
-		return selection != nil && !v.covers(chain.Filter{Workspace: selection["workspace"], Kind: selection["kind"]})
-	})
 }
 
 // previewAmendment previews a policy. Any reader of the policy may learn that no period changes, even if it isn't allowed counts.
@@ -151,7 +128,7 @@ func (s *service) parsePolicy(ctx context.Context, text []byte) (p gates.Policy,
 	if len(text) > policyfile.MaxSize {
 		return p, nil, &api.Error{Code: api.TooLarge, Field: "policy", Message: fmt.Sprintf("the policy is larger than %d bytes", policyfile.MaxSize)}
 	}
-	end, err := s.checking.take(ctx)
+	end, err := s.checking.Take(ctx)
 	if err != nil {
 		return p, nil, err
 	}

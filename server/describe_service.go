@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/internal/records/calls"
 	"github.com/exonode/exonode/internal/wording"
 	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // requestFor returns a pending request with the fields that people and the caller need.
@@ -25,7 +26,7 @@ func (s *service) requestFor(ctx context.Context, state gates.State, r *gates.Re
 	out := RequestToProto(state, r)
 	out.Title = describe.Title(r.Workspace, r.Kind, r.Subject)
 	// Reading the event for other callers would record a refusal each time they list requests.
-	if describe.AboutNode(r.Workspace, r.Kind) && (s.node.access.Open() || s.node.visibility(ctx).decides(r)) {
+	if describe.AboutNode(r.Workspace, r.Kind) && (s.node.access.Open() || s.node.visibility(ctx).Decides(r)) {
 		if record, err := s.node.requested(ctx, r); err == nil {
 			if p, err := fsm.Requested(&record); err == nil {
 				out.Title = titleOf(&p)
@@ -71,7 +72,7 @@ func (s *service) DescribeRequest(ctx context.Context, req *exonodev1.DescribeRe
 	if out.Request, err = s.withReasons(ctx, s.requestFor(ctx, state, &r)); err != nil {
 		return nil, err
 	}
-	if s.node.visibility(ctx).governs() {
+	if s.node.visibility(ctx).Governs() {
 		out.Deciders = state.Deciders(&r)
 	}
 	if roster, known := s.node.roster(state); known {
@@ -84,7 +85,7 @@ func (s *service) DescribeRequest(ctx context.Context, req *exonodev1.DescribeRe
 	out.MayReject = err == nil
 	out.WaitSeconds = (state.Commits(&r) - r.Since) / int64(time.Second)
 	record, err := s.node.requested(ctx, &r)
-	if err := s.describeEvent(ctx, out, requestItem(&r), &record, err); err != nil {
+	if err := s.describeEvent(ctx, out, visibility.RequestItem(&r), &record, err); err != nil {
 		return out, err
 	}
 	if r.Workspace == catalog.SystemWorkspace {
@@ -111,7 +112,7 @@ func (s *service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 	if c.Last != nil && c.Last.Header.Key() == key {
 		out.EventSequence = c.Last.Header.Sequence
 	}
-	of := item{owner: r.Actor, deciders: c.Deciders()}
+	of := visibility.Item{Owner: r.Actor, Deciders: c.Deciders()}
 	record, err := s.node.recordFor(ctx, request, of)
 	if api.CodeOf(err) == api.Unauthorized {
 		out.Unseen = "the event " + describe.NoLongerVisible
@@ -155,7 +156,7 @@ func (s *service) describeRejection(ctx context.Context, out *exonodev1.Describe
 }
 
 // describeEvent adds a request's event to out, given the result of reading the request's entry.
-func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequestResponse, of item, record *chain.Record, err error) error {
+func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequestResponse, of visibility.Item, record *chain.Record, err error) error {
 	var p fsm.Proposal
 	if err == nil {
 		p, err = fsm.Requested(record)
@@ -232,7 +233,7 @@ type policies map[chain.Hash]gates.State
 
 // findings describes the items of the protect list that held or denied the event of an entry. read is the payload that
 // their conditions have read, or nil if it is redacted.
-func (s *service) findings(ctx context.Context, known policies, of item, e *chain.Entry, read *chain.Envelope) (list, conditions []string, err error) {
+func (s *service) findings(ctx context.Context, known policies, of visibility.Item, e *chain.Entry, read *chain.Envelope) (list, conditions []string, err error) {
 	v := e.Header.Verdict
 	if v == nil || !s.node.mayQuotePolicy(ctx, of) {
 		return nil, nil, nil
@@ -280,7 +281,7 @@ func (s *service) target(ctx context.Context, state gates.State, kind string, pa
 	}
 	if p, ok := describe.Payload[catalog.AuthTokenRevoke](kind, payload); ok {
 		for _, t := range state.Tokens() {
-			if t.ID == p.TokenID && v.governs() {
+			if t.ID == p.TokenID && v.Governs() {
 				return lines("revokes", "a token of "+t.Principal, "name", t.Name, "issued by", t.By, "expires", instant(t.Expires))
 			}
 		}
@@ -292,7 +293,7 @@ func (s *service) target(ctx context.Context, state gates.State, kind string, pa
 	if p, ok := describe.Payload[catalog.ChainRelease](kind, payload); ok {
 		h, active := state.LegalHold(p.HoldID)
 		switch {
-		case !active || !v.sees(holdItem(&h)):
+		case !active || !v.Sees(visibility.HoldItem(&h)):
 			return unseen
 		case h.Listed > 0:
 			return lines("releases", "hold "+h.ID, "lists", plural.Long(h.Listed, "entry"), "reason", h.Reason)

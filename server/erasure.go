@@ -4,12 +4,13 @@ import (
 	"context"
 	"math"
 	"net/http"
-	"slices"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/server/internal/presence"
+	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // The plain routes of erasures. They have no time limit, since they read every entry concerned.
@@ -46,21 +47,21 @@ func (s *service) erasureHistory() (nodeapi.ErasureHistory, error) {
 func (s *service) postErasure(w http.ResponseWriter, r *http.Request) error {
 	var body struct {
 		api.ErasureRequest
-		Selection jsonSelection `json:"selection"`
+		Selection query.Selection `json:"selection"`
 	}
 	if err := s.readJSON(w, r, &body); err != nil {
 		return err
 	}
 	req := body.ErasureRequest
 	req.Selection = body.Selection
-	if err := requiredReason(req.Reason); err != nil && r.Pattern == eraseRoute {
+	if err := query.RequiredReason(req.Reason); err != nil && r.Pattern == eraseRoute {
 		return err
 	}
 	node, err := s.erasures()
 	if err != nil {
 		return err
 	}
-	e, err := viaLeader(r.Context(), s.node.presence, func(ctx context.Context) (api.Erasure, error) {
+	e, err := presence.ViaLeader(r.Context(), s.node.presence, func(ctx context.Context) (api.Erasure, error) {
 		targets, err := s.targetsOrRest(ctx, &req)
 		if err != nil {
 			return api.Erasure{}, err
@@ -75,7 +76,7 @@ func (s *service) postErasure(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if len(req.Selection) == 0 { // the caller may read all entries of a selection
-		s.node.visibility(r.Context()).hideKinds(&e)
+		s.node.visibility(r.Context()).HideKinds(&e)
 	}
 	e.NameWarning = erasures.NameWarning(req.Selection, "", req.Reason)
 	if e.Sequence == 0 {
@@ -95,7 +96,7 @@ func (s *service) targetsOrRest(ctx context.Context, req *api.ErasureRequest) (n
 	if len(req.Selection) > 0 || len(req.Sequences) > 0 {
 		return nodeapi.Targets{}, &api.Error{Code: api.BadField, Field: "rest_of", Message: "rest_of takes no selection and no sequences", Hint: "omit them"}
 	}
-	if err := s.node.visibility(ctx).mayListErasures(); err != nil {
+	if err := s.node.visibility(ctx).MayListErasures(); err != nil {
 		return nodeapi.Targets{}, err
 	}
 	node, err := s.erasureHistory()
@@ -105,32 +106,21 @@ func (s *service) targetsOrRest(ctx context.Context, req *api.ErasureRequest) (n
 	return node.RestOf(ctx, req.RestOf)
 }
 
-// mayListErasures returns an error unless the caller sees all erasures, and all requests for them.
-func (v visibility) mayListErasures() error {
-	if v.docket() {
-		return nil
-	}
-	return &api.Error{
-		Code: api.Unauthorized, Message: "you may not read the workspace system, which has the erasures",
-		Hint: "ask for the role auditor or operator, without a scope",
-	}
-}
-
 // getErasures lists erasures.
 func (s *service) getErasures(r *http.Request) (any, error) {
-	q := newQuery(r)
-	to := q.uint("to", math.MaxUint64)
-	if err := q.done(); err != nil {
+	q := query.FromRequest(r)
+	to := q.Uint("to", math.MaxUint64)
+	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	if err := s.node.visibility(r.Context()).mayListErasures(); err != nil {
+	if err := s.node.visibility(r.Context()).MayListErasures(); err != nil {
 		return nil, err
 	}
 	node, err := s.erasureHistory()
 	if err != nil {
 		return nil, err
 	}
-	return whilePresent(r.Context(), s.node.presence, "", func(ctx context.Context) (api.ErasureList, error) {
+	return presence.Wait(r.Context(), s.node.presence, "", func(ctx context.Context) (api.ErasureList, error) {
 		list, err := node.Erasures(ctx, to, erasuresPerPage)
 		if to == 0 {
 			s.judgeAll(ctx, list.Erasures)
@@ -143,28 +133,28 @@ func (s *service) getErasure(r *http.Request) (any, error) { return s.reportEras
 
 // reportErasure reports on an erasure, for callers who may read its entry or see its request.
 func (s *service) reportErasure(r *http.Request) (api.Erasure, error) {
-	seq, err := pathSequence(r)
+	seq, err := query.PathSequence(r)
 	if err != nil {
 		return api.Erasure{}, err
 	}
-	if err := newQuery(r).done(); err != nil {
+	if err := query.FromRequest(r).Done(); err != nil {
 		return api.Erasure{}, err
 	}
 	node, err := s.erasures()
 	if err != nil {
 		return api.Erasure{}, err
 	}
-	return whilePresent(r.Context(), s.node.presence, "", func(ctx context.Context) (api.Erasure, error) {
+	return presence.Wait(r.Context(), s.node.presence, "", func(ctx context.Context) (api.Erasure, error) {
 		if _, err := await(ctx, s.node, nil); err != nil {
 			return api.Erasure{}, err
 		}
 		v := s.node.visibility(ctx)
-		of := item{}
+		of := visibility.Item{}
 		request, pending := s.node.View().Gates().Request(seq)
 		if pending {
-			of = requestItem(&request)
+			of = visibility.RequestItem(&request)
 		} else if _, _, err := s.node.Ended(ctx, seq); err == nil { // as for those who decided it
-			of.deciders = []string{v.principal()}
+			of.Deciders = []string{v.Principal()}
 		}
 		if _, err := s.node.recordFor(ctx, seq, of); err != nil {
 			return api.Erasure{}, err
@@ -174,25 +164,9 @@ func (s *service) reportErasure(r *http.Request) (api.Erasure, error) {
 			return e, err
 		}
 		s.judge(ctx, &e)
-		if !pending || !v.decides(&request) { // approvers must see what they sign
-			v.hideKinds(&e)
+		if !pending || !v.Decides(&request) { // approvers must see what they sign
+			v.HideKinds(&e)
 		}
 		return e, nil
 	})
-}
-
-// hideKinds merges the kinds that the caller may not read into one count.
-func (v visibility) hideKinds(e *api.Erasure) {
-	var hidden api.ErasureKind
-	e.Kinds = slices.DeleteFunc(e.Kinds, func(k api.ErasureKind) bool {
-		shown := v.covers(chain.Filter{Workspace: k.Workspace, Kind: k.Kind})
-		if !shown {
-			hidden.Count += k.Count
-			hidden.Erased += k.Erased
-		}
-		return !shown
-	})
-	if hidden.Count > 0 {
-		e.Kinds = append(e.Kinds, hidden)
-	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/internal/records/seqlist"
 	"github.com/exonode/exonode/internal/search/spelling"
 	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // targets returns the entries that a request names or selects.
@@ -28,13 +29,13 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 		req.Selection = nil
 		return nodeapi.Targets{Sequences: slices.Sorted(slices.Values(req.Sequences)), Named: true}, nil
 	}
-	q := queryFromSelection(req.Selection)
-	filter := q.filter()
-	from, to := q.sequences()
+	q := query.FromSelection(req.Selection)
+	filter := q.Filter()
+	from, to := q.Sequences()
 	if _, set := req.Selection["to"]; set && to == 0 {
-		q.fail("to", "is 0", "omit it to select up to the end of the chain")
+		q.Fail("to", "is 0", "omit it to select up to the end of the chain")
 	}
-	if err := q.done(); err != nil {
+	if err := q.Done(); err != nil {
 		return t, err
 	}
 	search, err := searchFrom(filter)
@@ -48,7 +49,7 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 		}
 	}
 	fixed, v := s.node.fix(ctx)
-	if !v.covers(search.filter) || !v.docket() {
+	if !v.Covers(search.filter) || !v.Docket() {
 		return t, &api.Error{
 			Code: api.Unauthorized, Field: "selection", Message: "you may not read every entry that the filters could match, so the erasure could miss some",
 			Hint: "add the --workspace that you may read, or ask for the reader role on all workspaces",

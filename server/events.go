@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/internal/intake"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // workspaceHeader is the header with the workspace for events that don't name one. The query
@@ -66,9 +67,9 @@ func ackStatus(a *Ack, async bool) int {
 // postEvents accepts CloudEvents 1.0 in structured, batched and binary mode. The response to a single
 // event is its entry or its error. The response to a batch has a result for each event.
 func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
-	q := newQuery(r)
-	workspace := cmp.Or(q.text("workspace"), r.Header.Get(workspaceHeader))
-	if err := q.done(); err != nil {
+	q := query.FromRequest(r)
+	workspace := cmp.Or(q.Text("workspace"), r.Header.Get(workspaceHeader))
+	if err := q.Done(); err != nil {
 		return err
 	}
 	body, err := s.body(w, r)

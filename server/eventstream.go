@@ -12,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // watchRoute is the pattern of Watch over plain HTTP.
@@ -20,19 +21,19 @@ const watchRoute = "GET /v1/watch"
 // getWatch follows the chain as server-sent events (HTML Living Standard, section 9.2). Errors before the first
 // message get an ordinary response.
 func (s *service) getWatch(w http.ResponseWriter, r *http.Request) error {
-	q := newQuery(r)
-	req := &exonodev1.WatchRequest{Filter: q.filter(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW, NewOnly: true}
-	own := q.bool("user_events")
-	level := q.text("consistency")
+	q := query.FromRequest(r)
+	req := &exonodev1.WatchRequest{Filter: q.Filter(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW, NewOnly: true}
+	own := q.Bool("user_events")
+	level := q.Text("consistency")
 	req.Stale = level == "stale"
 	if !req.Stale && level != "" && level != "linearizable" {
-		q.fail("consistency", fmt.Sprintf("is %q", level), "use linearizable or stale")
+		q.Fail("consistency", fmt.Sprintf("is %q", level), "use linearizable or stale")
 	}
-	if from := q.sequence("from"); from != nil {
+	if from := q.Sequence("from"); from != nil {
 		req.SequenceFrom = *from
 		req.NewOnly = false
 	}
-	if err := q.done(); err != nil {
+	if err := q.Done(); err != nil {
 		return err
 	}
 	// A client that reconnects repeats its URL, so the header wins over from.

@@ -8,11 +8,12 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // ResumeExpiry implements exonodev1connect.RedactionServiceHandler.
 func (s *service) ResumeExpiry(ctx context.Context, req *exonodev1.ResumeExpiryRequest) (*exonodev1.ResumeExpiryResponse, error) {
-	if err := requiredReason(req.GetReason()); err != nil {
+	if err := query.RequiredReason(req.GetReason()); err != nil {
 		return nil, err
 	}
 	if _, err := s.node.Await(ctx, Consistency{Level: Linearizable}); err != nil {

@@ -21,6 +21,9 @@ import (
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/proofs/extract"
 	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/server/internal/oldclients"
+	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 const (
@@ -94,24 +97,24 @@ func (s *service) serveExtract(w http.ResponseWriter, r *http.Request) error {
 }
 
 // prepare reads the request, and waits for a checkpoint that covers its range.
-func (x *extraction) prepare(r *http.Request, v visibility) (err error) {
-	q := newQuery(r)
+func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err error) {
+	q := query.FromRequest(r)
 	selection := &x.info.Selection
-	given := q.unread()
-	filter := q.filter()
-	usersOnly := q.bool("user_events")
-	complete := q.bool("complete")
-	consistency := q.consistency()
-	from, to := q.sequences()
-	x.previous = q.uint("previous_size", math.MaxInt64)
-	if err := q.done(); err != nil {
+	given := q.Unread()
+	filter := q.Filter()
+	usersOnly := q.Bool("user_events")
+	complete := q.Bool("complete")
+	consistency := q.Consistency()
+	from, to := q.Sequences()
+	x.previous = q.Uint("previous_size", math.MaxInt64)
+	if err := q.Done(); err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		bareFlag := name == "user_events" && usersOnly || name == "complete" && complete
 		if given.Get(name) == "" && !bareFlag { // an unset variable must not hand over everything
-			q.fail(name, "is empty", "give it a value, or omit it")
-			return q.done()
+			q.Fail(name, "is empty", "give it a value, or omit it")
+			return q.Done()
 		}
 	}
 	if x.search, err = searchFrom(filter); err != nil {
@@ -143,8 +146,8 @@ func (x *extraction) prepare(r *http.Request, v visibility) (err error) {
 	}
 	selection.To = cmp.Or(to, size)
 	selection.From = min(from, selection.To)
-	selection.Partial = !v.covers(x.search.filter)
-	x.rights = v.describe(x.search.filter)
+	selection.Partial = !v.Covers(x.search.filter)
+	x.rights = v.Describe(x.search.filter)
 	selection.Filter = extract.Claim(api.Selection(x.search.filter, 0, 0))
 	x.search.usersOnly = usersOnly
 	if usersOnly {
@@ -181,7 +184,7 @@ func readKeep(in io.Reader) ([]uint64, error) {
 }
 
 // authorize refuses a caller who may not run the search, or may read nothing in the workspace that it names.
-func (x *extraction) authorize(ctx context.Context, v visibility) error {
+func (x *extraction) authorize(ctx context.Context, v visibility.Visibility) error {
 	if err := x.node.mayScan(ctx, v, &x.search.filter); err != nil {
 		return err
 	}
@@ -190,12 +193,12 @@ func (x *extraction) authorize(ctx context.Context, v visibility) error {
 	if workspace == "" || workspace == catalog.SystemWorkspace {
 		return nil
 	}
-	if v.covers(x.search.filter) || len(v.grants(workspace)) > 0 {
+	if v.Covers(x.search.filter) || len(v.Grants(workspace)) > 0 {
 		return nil
 	}
 	return &api.Error{
 		Code:    api.Unauthorized,
-		Message: fmt.Sprintf("%s may not read the workspace %s", v.principal(), workspace),
+		Message: fmt.Sprintf("%s may not read the workspace %s", v.Principal(), workspace),
 		Hint:    "check the name, or ask an operator for the role reader in that workspace",
 	}
 }
@@ -282,7 +285,7 @@ func (x *extraction) checkRights(ctx context.Context) error {
 	}
 	x.checked = time.Now()
 	callerErr := x.node.recheck(callerOf(ctx))
-	rightsErr := x.node.visibility(ctx).shrunk(x.rights, x.search.filter)
+	rightsErr := x.node.visibility(ctx).Shrunk(x.rights, x.search.filter)
 	return cmp.Or(callerErr, rightsErr)
 }
 
@@ -307,7 +310,7 @@ func (x *extraction) take(ctx context.Context, r *chain.Record) error {
 		return nil
 	}
 	if x.oldCaller && e.Header.ErasableNames {
-		return errNamesUnknown(r.Sequence)
+		return oldclients.ErrNamesUnknown(r.Sequence)
 	}
 	if err := x.explainUpTo(ctx, r.Sequence); err != nil {
 		return err

@@ -7,11 +7,12 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/server/internal/oldclients"
 )
 
 // prepareNames adapts an extraction to a chain that may have erasable names.
 func (x *extraction) prepareNames(r *http.Request) {
-	x.oldCaller = predatesNames(r.UserAgent())
+	x.oldCaller = oldclients.PredatesNames(r.UserAgent())
 	if !x.node.View().Gates().HadErasableNames() {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/proofs/extract"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // A complete extract may have to wait a minute for its tally, which is longer than clients and proxies wait for a first
@@ -24,7 +25,7 @@ const (
 
 // prepareComplete refuses a selection that tallies can't prove complete. The extract must have the workspace's entries
 // below size, unless its period ends earlier.
-func (x *extraction) prepareComplete(v visibility, ranged bool, size uint64) error {
+func (x *extraction) prepareComplete(v visibility.Visibility, ranged bool, size uint64) error {
 	f := &x.search.filter
 	refuse := func(code api.Code, what, hint string) error {
 		// Clients take an error about the field complete for that of an older node.
@@ -45,7 +46,7 @@ func (x *extraction) prepareComplete(v visibility, ranged bool, size uint64) err
 	case f.Workspace == catalog.SystemWorkspace: // its entries have the keys that hide the other workspaces
 		return refuse(api.BadField, "an extract of the workspace system", "name another one")
 	case x.info.Selection.Partial:
-		what := fmt.Sprintf("%s may read only some entries of the workspace %s, so the extract", v.principal(), f.Workspace)
+		what := fmt.Sprintf("%s may read only some entries of the workspace %s, so the extract", v.Principal(), f.Workspace)
 		return refuse(api.Unauthorized, what, "use a reader of all its kinds and sources")
 	case !hasTallies:
 		return refuse(api.Precondition, "this node has no tallies, so the extract", "use a cluster")

@@ -15,6 +15,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // view returns the node's view, once it has a consistency.
@@ -30,10 +32,10 @@ func (s *service) ListRequests(ctx context.Context, req *exonodev1.ListRequestsR
 		return nil, err
 	}
 	summarise := s.summariser(ctx, view)
-	out := &exonodev1.ListRequestsResponse{Partial: !s.node.visibility(ctx).docket()}
+	out := &exonodev1.ListRequestsResponse{Partial: !s.node.visibility(ctx).Docket()}
 	var unread error
 	for _, r := range view.Gates().Requests() {
-		shown, err := s.node.shows(ctx, requestItem(r), r.Sequence)
+		shown, err := s.node.shows(ctx, visibility.RequestItem(r), r.Sequence)
 		unread = cmp.Or(unread, err)
 		if shown {
 			summary := summarise(r)
@@ -141,7 +143,7 @@ func (s *service) tooLate(ctx context.Context, request uint64, err error) error 
 	if api.CodeOf(err) == api.NotFound {
 		return s.ended(ctx, request)
 	}
-	if r, ok := s.node.View().Gates().Request(request); err == nil || ok && s.node.visibility(ctx).sees(requestItem(&r)) {
+	if r, ok := s.node.View().Gates().Request(request); err == nil || ok && s.node.visibility(ctx).Sees(visibility.RequestItem(&r)) {
 		return err
 	}
 	cause := map[api.Reason]error{api.NotApprover: gates.ErrNotApprover, api.NotRequester: gates.ErrNotRequester}[api.ReasonOf(err)]
@@ -282,11 +284,11 @@ func (s *service) ListPermits(ctx context.Context, req *exonodev1.ListPermitsReq
 	if err != nil {
 		return nil, err
 	}
-	out := &exonodev1.ListPermitsResponse{Partial: !s.node.visibility(ctx).docket()}
+	out := &exonodev1.ListPermitsResponse{Partial: !s.node.visibility(ctx).Docket()}
 	now := s.node.Now().UnixNano()
 	var unread error
 	for _, p := range view.Gates().Permits() {
-		if shown, err := s.node.shows(ctx, permitItem(p), p.Sequence); !shown {
+		if shown, err := s.node.shows(ctx, visibility.PermitItem(p), p.Sequence); !shown {
 			unread = cmp.Or(unread, err)
 			continue
 		}
@@ -327,7 +329,7 @@ func (s *service) ListReviews(ctx context.Context, req *exonodev1.ListReviewsReq
 	if err != nil {
 		return nil, err
 	}
-	out := &exonodev1.ListReviewsResponse{Partial: !s.node.visibility(ctx).docket()}
+	out := &exonodev1.ListReviewsResponse{Partial: !s.node.visibility(ctx).Docket()}
 	for _, r := range view.Gates().Reviews() {
 		record, err := s.node.Node.Record(ctx, r.Sequence) // only the entry names the workspace
 		if err != nil {
@@ -337,7 +339,7 @@ func (s *service) ListReviews(ctx context.Context, req *exonodev1.ListReviewsReq
 		if err != nil {
 			return nil, err
 		}
-		it.owner = r.Principal
+		it.Owner = r.Principal
 		if shown, err := s.node.shows(ctx, it, r.Sequence); err != nil {
 			return nil, err
 		} else if !shown {
@@ -352,7 +354,7 @@ func (s *service) ListReviews(ctx context.Context, req *exonodev1.ListReviewsReq
 
 // CloseReview implements exonodev1connect.GovernanceServiceHandler.
 func (s *service) CloseReview(ctx context.Context, req *exonodev1.CloseReviewRequest) (*exonodev1.CloseReviewResponse, error) {
-	if err := cmp.Or(required("review_id", req.GetReviewId(), ""), required("verdict", req.GetVerdict(), "")); err != nil {
+	if err := cmp.Or(query.Required("review_id", req.GetReviewId(), ""), query.Required("verdict", req.GetVerdict(), "")); err != nil {
 		return nil, err
 	}
 	seq, err := s.node.CloseReview(ctx, callerOf(ctx), req.GetReviewId(), req.GetVerdict(), req.GetReason())

@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 const (
@@ -51,17 +52,17 @@ type bucketJSON struct {
 // entries, and ends where such a page would, so that its progress doesn't reveal hidden entries: see pager.
 func (s *service) getHistogram(r *http.Request) (any, error) {
 	ctx := r.Context()
-	q := newQuery(r)
-	filter := q.filter()
-	usersOnly := q.bool("user_events")
-	c := q.consistency()
+	q := query.FromRequest(r)
+	filter := q.Filter()
+	usersOnly := q.Bool("user_events")
+	c := q.Consistency()
 	list := listing{reverse: true}
-	list.from, list.to = q.sequences()
-	h := histogram{origin: firstMonday - q.offset("utc_offset"), events: q.eventClock("clock"), counts: make(map[int64]uint64)}
-	if q.bool("top") {
+	list.from, list.to = q.Sequences()
+	h := histogram{origin: firstMonday - offset(q, "utc_offset"), events: eventClock(q, "clock"), counts: make(map[int64]uint64)}
+	if q.Bool("top") {
 		h.top = newTopCounter()
 	}
-	if err := q.done(); err != nil {
+	if err := q.Done(); err != nil {
 		return nil, err
 	}
 	search, err := searchFrom(filter)
@@ -74,7 +75,7 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if _, indexed := s.node.Node.(nodeapi.Searcher); !indexed || search.readsPayloads() {
-		end, err := s.counting.take(ctx)
+		end, err := s.counting.Take(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -91,34 +92,9 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 	p.doubts.hint(search.hints(len(h.counts) > 0)...)
 	return histogramJSON{
 		IntervalSeconds: intervals[h.level], Buckets: h.buckets(), Top: h.top.result(), From: p.rest.to, To: all.to, ChainSize: size,
-		Complete: p.rest.size() == 0, Partial: !v.covers(search.filter), Notice: p.notice(began, all.size()),
+		Complete: p.rest.size() == 0, Partial: !v.Covers(search.filter), Notice: p.notice(began, all.size()),
 		Others: p.doubts.others, Undecided: p.doubts.undecided, Hints: p.doubts.hints,
 	}, nil
-}
-
-// offset returns a time zone's distance from UTC, in seconds.
-func (q *query) offset(name string) int64 {
-	text := q.text(name)
-	if text == "" {
-		return 0
-	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < -day || n > day {
-		q.fail(name, "is "+strconv.Quote(text), "use the seconds east of UTC, such as 3600 or -18000")
-	}
-	return n
-}
-
-// eventClock reports whether a histogram counts the times of events.
-func (q *query) eventClock(name string) bool {
-	switch text := q.text(name); text {
-	case "event":
-		return true
-	case "", "entry":
-	default:
-		q.fail(name, "is "+strconv.Quote(text), "use entry for the time of the commit, or event for the time at which the event happened")
-	}
-	return false
 }
 
 // histogram counts times in the shortest intervals that need at most maxBuckets.
@@ -207,4 +183,29 @@ func (h *histogram) buckets() []bucketJSON {
 		list = append(list, bucketJSON{view.Time(t * int64(time.Second)), h.counts[t]})
 	}
 	return list
+}
+
+// offset returns a time zone's distance from UTC, in seconds.
+func offset(q *query.Params, name string) int64 {
+	text := q.Text(name)
+	if text == "" {
+		return 0
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < -day || n > day {
+		q.Fail(name, "is "+strconv.Quote(text), "use the seconds east of UTC, such as 3600 or -18000")
+	}
+	return n
+}
+
+// eventClock reports whether a histogram counts the times of events.
+func eventClock(q *query.Params, name string) bool {
+	switch text := q.Text(name); text {
+	case "event":
+		return true
+	case "", "entry":
+	default:
+		q.Fail(name, "is "+strconv.Quote(text), "use entry for the time of the commit, or event for the time at which the event happened")
+	}
+	return false
 }

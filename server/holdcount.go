@@ -14,6 +14,8 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/holds"
+	"github.com/exonode/exonode/server/internal/limits"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 const (
@@ -26,7 +28,7 @@ const (
 // holdCount counts the entries that holds cover, and that a caller may read. It shows no entry, so it logs no read.
 type holdCount struct {
 	node        *guarded
-	v           visibility
+	v           visibility.Visibility
 	rules, size uint64
 	// workspaces and sources are those of the sample, once it has been read.
 	workspaces, sources []string
@@ -71,7 +73,7 @@ func (s *service) coverage(ctx context.Context, list ...gates.Hold) (all []*exon
 		return all
 	}
 	view := s.node.View()
-	limit := min(holdCountTime, answerWithin(ctx, 2*holdCountTime)/2)
+	limit := min(holdCountTime, limits.AnswerWithin(ctx, 2*holdCountTime)/2)
 	c := holdCount{node: s.node, v: s.node.visibility(ctx), rules: view.Rules(), size: view.Head().Size}
 	index, _ := s.cfg.Node.(nodeapi.EventCounter)
 	scans := c.scansFor(counts, index)
@@ -80,7 +82,7 @@ func (s *service) coverage(ctx context.Context, list ...gates.Hold) (all []*exon
 	ctx, cancel := context.WithTimeout(ctx, limit/2)
 	defer cancel()
 	for _, h := range counts {
-		readsAll := c.v.covers(filterOf(h.Hold)) && c.v.docket()
+		readsAll := c.v.Covers(filterOf(h.Hold)) && c.v.Docket()
 		if !readsAll { // this replaces other limits, which would reveal hidden entries
 			h.markInexact("you may not read all entries that it could cover; an auditor can run `exonode hold list`")
 		}
@@ -102,7 +104,7 @@ func (c *holdCount) scansFor(counts []countedHold, index nodeapi.EventCounter) [
 			continue
 		}
 		events := &holdScan{filter: f, to: c.size, holds: []countedHold{h}}
-		if c.v.covers(f) {
+		if c.v.Covers(f) {
 			events.index = index
 		}
 		scans = append(scans, events)
@@ -186,7 +188,7 @@ func (c *holdCount) names(ctx context.Context, r *chain.Record, withSystem bool)
 	if !withSystem && e.Header.Workspace == catalog.SystemWorkspace {
 		return e, nil, nil
 	}
-	if !c.v.open() {
+	if !c.v.Open() {
 		if seen, err := c.node.seesRecord(ctx, c.v, r); !seen {
 			return e, nil, err
 		}

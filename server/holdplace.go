@@ -12,17 +12,18 @@ import (
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/erasures"
 	"github.com/exonode/exonode/internal/records/holds"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // PlaceHold implements exonodev1connect.RedactionServiceHandler.
 func (s *service) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest) (*exonodev1.PlaceHoldResponse, error) {
-	if err := cmp.Or(required("id", req.GetId(), ""), requiredReason(req.GetReason())); err != nil && !req.GetPreview() {
+	if err := cmp.Or(query.Required("id", req.GetId(), ""), query.RequiredReason(req.GetReason())); err != nil && !req.GetPreview() {
 		return nil, err
 	}
-	q := queryFromSelection(req.GetSelection())
-	filter := q.filter()
-	from, to := q.sequences()
-	if err := q.done(); err != nil {
+	q := query.FromSelection(req.GetSelection())
+	filter := q.Filter()
+	from, to := q.Sequences()
+	if err := q.Done(); err != nil {
 		return nil, err
 	}
 	if holds.Standing(req.GetSelection()) {

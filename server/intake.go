@@ -51,7 +51,7 @@ func (s *service) inTurn(ctx context.Context, size int) (end func(), err error) 
 	if size < 4*smallBody {
 		return func() {}, nil
 	}
-	return s.batches.take(ctx)
+	return s.batches.Take(ctx)
 }
 
 // source returns the sender of a request, with the mapping that its header names.

@@ -9,6 +9,9 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
+	"github.com/exonode/exonode/server/internal/limits"
+	"github.com/exonode/exonode/server/internal/oldclients"
+	"github.com/exonode/exonode/server/internal/presence"
 	"github.com/exonode/exonode/server/otlp"
 )
 
@@ -17,11 +20,11 @@ import (
 type interceptor struct {
 	*Server
 	refused  *refusals
-	presence *presence
+	presence *presence.Monitor
 	node     *guarded
 }
 
-// notActs lists the unary writes that don't use viaLeader. Events have their own limit, and the others need no leader.
+// notActs lists the unary writes that don't use ViaLeader. Events have their own limit, and the others need no leader.
 var notActs = []string{
 	exonodev1connect.LedgerServiceAppendProcedure, exonodev1connect.LedgerServiceAppendBatchProcedure, otlp.Procedure,
 	exonodev1connect.ClusterServiceScrubProcedure, exonodev1connect.ArchiveServiceRefillArchiveProcedure,
@@ -36,14 +39,14 @@ func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if err := i.refused.take(req.Any()); err != nil {
 			return nil, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, answerWithin(ctx, i.cfg.RequestTimeout))
+		ctx, cancel := context.WithTimeout(ctx, limits.AnswerWithin(ctx, i.cfg.RequestTimeout))
 		defer cancel()
 		if spec := req.Spec(); spec.IdempotencyLevel == connect.IdempotencyNoSideEffects || slices.Contains(notActs, spec.Procedure) {
 			res, err := next(ctx, req)
 			if err != nil {
 				return nil, err
 			}
-			return res, checkNamesKnown(req.Header(), res.Any())
+			return res, oldclients.CheckNamesKnown(req.Header(), res.Any())
 		}
 		return i.act(ctx, next, req)
 	}
@@ -53,10 +56,10 @@ func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 func (i *interceptor) act(ctx context.Context, next connect.UnaryFunc, req connect.AnyRequest) (connect.AnyResponse, error) {
 	call := func(ctx context.Context) (connect.AnyResponse, error) { return next(ctx, req) }
 	if need := needs[req.Spec().Procedure]; need.records || need.public {
-		return viaLeader(ctx, i.presence, call)
+		return presence.ViaLeader(ctx, i.presence, call)
 	}
 	warn := i.node.watchingDuties(ctx)
-	res, err := viaLeader(ctx, i.presence, call)
+	res, err := presence.ViaLeader(ctx, i.presence, call)
 	if err == nil || api.CodeOf(err) == api.Escalated {
 		warn()
 	}
@@ -77,20 +80,6 @@ func (s *Server) finish(ctx context.Context, procedure string, err *error) {
 	s.metrics.requests.WithLabelValues(procedure, code).Inc()
 }
 
-// maxHeadStart is the maximum time between an answer and the caller's deadline.
-const maxHeadStart = 500 * time.Millisecond
-
-// answerWithin returns the time limit of a request. It is a little shorter than the caller's, so that the
-// caller gets the node's error, such as a missing leader, and not just a timeout.
-func answerWithin(ctx context.Context, without time.Duration) time.Duration {
-	deadline, ok := ctx.Deadline()
-	if !ok {
-		return without
-	}
-	left := time.Until(deadline)
-	return left - min(left/10, maxHeadStart)
-}
-
 // WrapStreamingHandler implements connect.Interceptor.
 func (i *interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) (err error) {
@@ -99,8 +88,8 @@ func (i *interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) co
 		conn.ResponseHeader().Set("X-Accel-Buffering", "no") // or nginx would hold messages back
 		received, _ := ctx.Value(bodyKey{}).(*body)
 		conn = checked{conn, i.refused, received}
-		if predatesNames(conn.RequestHeader().Get("User-Agent")) {
-			conn = namelessStream{conn}
+		if oldclients.PredatesNames(conn.RequestHeader().Get("User-Agent")) {
+			conn = oldclients.NamelessStream{StreamingHandlerConn: conn}
 		}
 		if d := noteCall(ctx, conn.Spec().Procedure, conn.RequestHeader()); d != nil {
 			conn = &oldWatch{StreamingHandlerConn: conn, dialogue: d}

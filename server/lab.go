@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // Lab is the supervisor of the chaos lab that started this node. Its methods are safe for concurrent use, need no
@@ -36,7 +37,7 @@ func (s *service) inLab(route webRoute) webRoute {
 				status: http.StatusUnsupportedMediaType,
 			}
 		}
-		if err := cmp.Or(s.node.unlimited(r.Context(), "the lab"), newQuery(r).done()); err != nil {
+		if err := cmp.Or(s.node.unlimited(r.Context(), "the lab"), query.FromRequest(r).Done()); err != nil {
 			return err
 		}
 		w.Header().Set("Cache-Control", "no-store")

@@ -11,6 +11,7 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // await waits for the consistency that a request needs.
@@ -55,7 +56,7 @@ func (s *service) entry(ctx context.Context, seq uint64, form exonodev1.EntryFor
 // Lookup implements exonodev1connect.LedgerServiceHandler.
 func (s *service) Lookup(ctx context.Context, req *exonodev1.LookupRequest) (*exonodev1.LookupResponse, error) {
 	key := chain.Key{Workspace: cmp.Or(req.GetWorkspace(), api.DefaultWorkspace), Source: req.GetSource(), ID: req.GetId()}
-	if err := cmp.Or(required("source", key.Source, ""), required("id", key.ID, "")); err != nil {
+	if err := cmp.Or(query.Required("source", key.Source, ""), query.Required("id", key.ID, "")); err != nil {
 		return nil, err
 	}
 	if _, err := await(ctx, s.node, req.GetConsistency()); err != nil {

@@ -66,7 +66,7 @@ func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 		ChainSize:     at.size,
 		Scanned:       total - p.rest.size(),
 		Total:         total,
-		Partial:       !v.covers(search.filter),
+		Partial:       !v.Covers(search.filter),
 		Notice:        p.notice(began, list.rest(at).size()),
 		Undecided:     p.doubts.undecided,
 		Hints:         p.doubts.hints,

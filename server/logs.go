@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/internal/intake"
+	"github.com/exonode/exonode/server/internal/query"
 	"github.com/exonode/exonode/server/otlp"
 )
 
@@ -22,9 +23,9 @@ const kindHeader = "X-Exonode-Kind"
 
 // postLogs accepts OpenTelemetry logs over OTLP/HTTP.
 func (s *service) postLogs(w http.ResponseWriter, r *http.Request) error {
-	q := newQuery(r)
-	workspace := cmp.Or(q.text("workspace"), r.Header.Get(workspaceHeader))
-	if err := q.done(); err != nil {
+	q := query.FromRequest(r)
+	workspace := cmp.Or(q.Text("workspace"), r.Header.Get(workspaceHeader))
+	if err := q.Done(); err != nil {
 		return err
 	}
 	contentType := otlp.ContentType(r.Header)

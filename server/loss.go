@@ -7,11 +7,12 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // RecordLoss implements exonodev1connect.RedactionServiceHandler.
 func (s *service) RecordLoss(ctx context.Context, req *exonodev1.RecordLossRequest) (*exonodev1.RecordLossResponse, error) {
-	if err := requiredReason(req.GetReason()); err != nil {
+	if err := query.RequiredReason(req.GetReason()); err != nil {
 		return nil, err
 	}
 	var ranges chain.Losses

@@ -178,11 +178,12 @@ func checkRoutes(t *testing.T, s *server.Server, operations map[string]part) {
 	}
 }
 
-// inSource returns the first group of each match in the package's source.
+// inSource returns the first group of each match in the source of the package and its parts.
 func inSource(t *testing.T, pattern string) (found []string) {
-	files, _ := filepath.Glob("*.go") // the pattern is valid
+	own, _ := filepath.Glob("*.go") // the patterns are valid
+	parts, _ := filepath.Glob("internal/*/*.go")
 	re := regexp.MustCompile(pattern)
-	for _, name := range files {
+	for _, name := range slices.Concat(own, parts) {
 		source, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
@@ -228,7 +229,7 @@ func checkParameters(t *testing.T, h http.Handler, operations map[string]part) {
 	}
 	slices.Sort(others)
 	if read := inSource(t, `URL\.Query\(\)(?:\.Get\("(\w+)"\))?`); !slices.Equal(read, others) {
-		t.Errorf("routes without newQuery read the query parameters %q, but server/openapi.yaml has %q", read, others)
+		t.Errorf("routes without query.FromRequest read the query parameters %q, but server/openapi.yaml has %q", read, others)
 	}
 }
 

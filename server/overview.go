@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/helpers/latency"
 	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // These limit the answers that POST /v1/health evaluates. The work grows with the cube of the number of nodes.
@@ -30,7 +31,7 @@ type healthReport struct {
 
 // getHealth evaluates the cluster as this node sees it.
 func (s *service) getHealth(r *http.Request) (any, error) {
-	if err := newQuery(r).done(); err != nil {
+	if err := query.FromRequest(r).Done(); err != nil {
 		return nil, err
 	}
 	status, err := s.Status(r.Context(), &exonodev1.StatusRequest{AskMembers: true})
@@ -98,7 +99,7 @@ func (s *service) getActivity(r *http.Request) (any, error) {
 	if err := s.node.unlimited(ctx, "the cluster's activity"); err != nil {
 		return nil, err
 	}
-	if err := newQuery(r).done(); err != nil {
+	if err := query.FromRequest(r).Done(); err != nil {
 		return nil, err
 	}
 	node := s.cfg.Node // unguarded: every caller may know the chain's size

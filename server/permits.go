@@ -16,6 +16,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/presence"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // The plain routes of permits.
@@ -33,7 +35,7 @@ const (
 
 // readJSON reads a request's body into v. Unknown fields are errors.
 func (s *service) readJSON(w http.ResponseWriter, r *http.Request, v any) error {
-	if err := newQuery(r).done(); err != nil {
+	if err := query.FromRequest(r).Done(); err != nil {
 		return err
 	}
 	body, err := s.body(w, r)
@@ -130,7 +132,7 @@ func (s *service) postPermit(w http.ResponseWriter, r *http.Request) error {
 	defer stop()
 	for {
 		ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
-		permit, err := viaLeader(ctx, s.node.presence, func(ctx context.Context) (api.CallPermit, error) {
+		permit, err := presence.ViaLeader(ctx, s.node.presence, func(ctx context.Context) (api.CallPermit, error) {
 			return calls.Ask(ctx, callerOf(ctx), call)
 		})
 		cancel()
@@ -142,7 +144,7 @@ func (s *service) postPermit(w http.ResponseWriter, r *http.Request) error {
 		if e.Code != api.Escalated {
 			return err
 		}
-		_, waitErr := whilePresent(waiting, s.node.presence, "", func(ctx context.Context) (any, error) {
+		_, waitErr := presence.Wait(waiting, s.node.presence, "", func(ctx context.Context) (any, error) {
 			if s.awaitDecision(ctx, e.Sequence) {
 				return nil, nil
 			}
@@ -176,7 +178,7 @@ func (s *service) awaitDecision(ctx context.Context, request uint64) bool {
 
 // postOutcome records what became of a permitted call.
 func (s *service) postOutcome(w http.ResponseWriter, r *http.Request) error {
-	permit, err := pathSequence(r)
+	permit, err := query.PathSequence(r)
 	if err != nil {
 		return err
 	}
@@ -199,7 +201,7 @@ func (s *service) postOutcome(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 	defer cancel()
-	ack, err := viaLeader(ctx, s.node.presence, func(ctx context.Context) (Ack, error) {
+	ack, err := presence.ViaLeader(ctx, s.node.presence, func(ctx context.Context) (Ack, error) {
 		return calls.Tell(ctx, callerOf(ctx), permit, report)
 	})
 	if err == nil {
@@ -226,9 +228,9 @@ type permitJSON struct {
 }
 
 func (s *service) getPermits(r *http.Request) (any, error) {
-	q := newQuery(r)
-	req := &exonodev1.ListPermitsRequest{Consistency: q.consistency()}
-	if err := q.done(); err != nil {
+	q := query.FromRequest(r)
+	req := &exonodev1.ListPermitsRequest{Consistency: q.Consistency()}
+	if err := q.Done(); err != nil {
 		return nil, err
 	}
 	res, err := s.ListPermits(r.Context(), req)

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // GetPolicy implements exonodev1connect.PolicyServiceHandler.
@@ -26,10 +27,10 @@ func (s *service) GetPolicy(ctx context.Context, req *exonodev1.GetPolicyRequest
 // Amend implements exonodev1connect.PolicyServiceHandler.
 func (s *service) Amend(ctx context.Context, req *exonodev1.AmendRequest) (*exonodev1.AmendResponse, error) {
 	if err := cmp.Or(
-		required("id", req.GetId(), "use a random id, and reuse it when you retry"),
-		required("policy", req.GetPolicy(), "run `exonode policy check FILE -o json` to convert a document"),
-		required("from_revision", req.GetFromRevision(), "use the revision that GetPolicy returns"),
-		requiredReason(req.GetReason()),
+		query.Required("id", req.GetId(), "use a random id, and reuse it when you retry"),
+		query.Required("policy", req.GetPolicy(), "run `exonode policy check FILE -o json` to convert a document"),
+		query.Required("from_revision", req.GetFromRevision(), "use the revision that GetPolicy returns"),
+		query.RequiredReason(req.GetReason()),
 	); err != nil {
 		return nil, err
 	}

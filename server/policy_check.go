@@ -14,20 +14,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/server/internal/query"
 )
-
-// turn admits as many callers at a time as its capacity says.
-type turn chan struct{}
-
-// take waits for the caller's turn. The caller must then call end.
-func (t turn) take(ctx context.Context) (end func(), err error) {
-	select {
-	case t <- struct{}{}:
-		return func() { <-t }, nil
-	case <-ctx.Done():
-		return nil, &api.Error{Code: api.QueueFull, Message: "the node is busy with the requests of other callers", Hint: "try again, or ask another node"}
-	}
-}
 
 // candidate is a policy that a caller sent, with the state that it would amend.
 type candidate struct {
@@ -40,10 +28,10 @@ type candidate struct {
 
 // readCandidate reads the body of a request: a policy file, or the canonical form if the query has "canonical". The
 // caller must have read its own parameters from q.
-func (s *service) readCandidate(r *http.Request, q *query) (c candidate, err error) {
-	canonical := q.bool("canonical")
-	consistency := q.consistency()
-	if err := q.done(); err != nil {
+func (s *service) readCandidate(r *http.Request, q *query.Params) (c candidate, err error) {
+	canonical := q.Bool("canonical")
+	consistency := q.Consistency()
+	if err := q.Done(); err != nil {
 		return c, err
 	}
 	text, err := io.ReadAll(io.LimitReader(r.Body, policyfile.MaxSize+1))
@@ -64,7 +52,7 @@ func (s *service) readCandidate(r *http.Request, q *query) (c candidate, err err
 	if c.now.Policy() == nil {
 		return c, &api.Error{Code: api.NotReady, Message: "the chain has no policy yet"}
 	}
-	end, err := s.checking.take(ctx)
+	end, err := s.checking.Take(ctx)
 	if err != nil {
 		return c, err
 	}
@@ -129,7 +117,7 @@ type checkJSON struct {
 
 // postPolicyCheck checks a policy, and compares it with the one in force.
 func (s *service) postPolicyCheck(r *http.Request) (any, error) {
-	c, err := s.readCandidate(r, newQuery(r))
+	c, err := s.readCandidate(r, query.FromRequest(r))
 	if err != nil {
 		return nil, err
 	}

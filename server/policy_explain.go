@@ -15,6 +15,8 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/explain"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // policyAt returns the policy after the first size entries of the chain.
@@ -47,11 +49,11 @@ type policyJSON struct {
 // getPolicy describes the policy in force, or an earlier one, with today's kinds and roles.
 func (s *service) getPolicy(r *http.Request) (any, error) {
 	ctx := r.Context()
-	q := newQuery(r)
-	past := q.unread().Get("at") != ""
-	at := q.uint("at", math.MaxUint64)
-	c := q.consistency()
-	if err := q.done(); err != nil {
+	q := query.FromRequest(r)
+	past := q.Unread().Get("at") != ""
+	at := q.Uint("at", math.MaxUint64)
+	c := q.Consistency()
+	if err := q.Done(); err != nil {
 		return nil, err
 	}
 	size, err := await(ctx, s.node, c)
@@ -84,7 +86,7 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 	}
 	now := s.node.View().Gates()
 	state := gates.Sketch(policy, now.Catalog(), explain.Placeholder())
-	if s.node.visibility(ctx).governs() && !s.node.limited(ctx) { // other callers may not list who has a role
+	if s.node.visibility(ctx).Governs() && !s.node.limited(ctx) { // other callers may not list who has a role
 		state = now.Supposing(state)
 	}
 	return policyJSON{p.Revision, p.Sequence, since, p.Hash, string(document), p.Document, builtIn.Encode(), explain.Gates(state, api.DefaultWorkspace, s.node.Now().UnixNano()), periodsInWords(policy)}, nil
@@ -99,14 +101,14 @@ type verdictJSON struct {
 
 // getVerdict explains an entry's verdict under the policy that was in force for it.
 func (s *service) getVerdict(r *http.Request) (any, error) {
-	seq, err := pathSequence(r)
+	seq, err := query.PathSequence(r)
 	if err != nil {
 		return nil, err
 	}
 	ctx := r.Context()
-	q := newQuery(r)
-	c := q.consistency()
-	if err := q.done(); err != nil {
+	q := query.FromRequest(r)
+	c := q.Consistency()
+	if err := q.Done(); err != nil {
 		return nil, err
 	}
 	folded, err := s.view(ctx, c)
@@ -114,9 +116,9 @@ func (s *service) getVerdict(r *http.Request) (any, error) {
 		return nil, err
 	}
 	var record chain.Record
-	var of item
+	var of visibility.Item
 	if request, pending := folded.Gates().Request(seq); pending {
-		of = requestItem(&request)
+		of = visibility.RequestItem(&request)
 		record, err = s.node.requested(ctx, &request)
 	} else {
 		record, err = s.node.Record(ctx, seq)

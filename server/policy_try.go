@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 const (
@@ -63,8 +64,8 @@ type tryChange struct {
 // postPolicyTry reports the recent verdicts that a policy would change, among the entries that the caller may read.
 // The response has one JSON object per line, so that callers can show progress.
 func (s *service) postPolicyTry(w http.ResponseWriter, r *http.Request) error {
-	q := newQuery(r)
-	to := q.uint("to", math.MaxUint64)
+	q := query.FromRequest(r)
+	to := q.Uint("to", math.MaxUint64)
 	c, err := s.readCandidate(r, q)
 	if err != nil {
 		return err
@@ -74,7 +75,7 @@ func (s *service) postPolicyTry(w http.ResponseWriter, r *http.Request) error {
 	}
 	waiting, cancel := context.WithTimeout(r.Context(), tryTime)
 	defer cancel()
-	end, err := s.trying.take(waiting)
+	end, err := s.trying.Take(waiting)
 	if err != nil {
 		return err
 	}
@@ -151,7 +152,7 @@ func (l *tryLines) stop() {
 
 // try compares the entries of a line, and advances its Next. If ctx ends, it returns what it has found so far.
 func (s *service) try(ctx context.Context, preview *fsm.Preview, line *tryLine, progress func()) (*tryResult, error) {
-	res := &tryResult{Restricted: !s.node.visibility(ctx).covers(chain.Filter{}), Changes: []tryChange{}}
+	res := &tryResult{Restricted: !s.node.visibility(ctx).Covers(chain.Filter{}), Changes: []tryChange{}}
 	for line.Next < line.To && ctx.Err() == nil {
 		progress()
 		end := min(line.Next+tryStep, line.To)

@@ -5,18 +5,20 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/receipt"
+	"github.com/exonode/exonode/server/internal/oldclients"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // getReceipt answers with the receipt of an entry, once a final checkpoint covers it.
 func (s *service) getReceipt(w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
-	q := newQuery(r)
-	seq, err := pathSequence(r)
+	q := query.FromRequest(r)
+	seq, err := query.PathSequence(r)
 	if err != nil {
 		return err
 	}
-	consistency := q.consistency()
-	if err := q.done(); err != nil {
+	consistency := q.Consistency()
+	if err := q.Done(); err != nil {
 		return err
 	}
 	if _, err := await(ctx, s.node, consistency); err != nil {
@@ -26,8 +28,8 @@ func (s *service) getReceipt(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if predatesNames(r.UserAgent()) && record.HasNames() {
-		return errNamesUnknown(seq)
+	if oldclients.PredatesNames(r.UserAgent()) && record.HasNames() {
+		return oldclients.ErrNamesUnknown(seq)
 	}
 	final, err := s.node.FinalCheckpoint(ctx, seq+1, false)
 	if err != nil {

@@ -15,6 +15,9 @@ import (
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/seqlist"
 	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/server/internal/limits"
+	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // maxRedactions bounds one request, because its entries commit together.
@@ -28,7 +31,7 @@ func (s *service) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*ex
 	case n > maxRedactions:
 		return nil, &api.Error{Code: api.TooLarge, Field: "sequences", Message: "more than 1000 entries at once", Hint: "send several requests"}
 	case req.GetReason() == "":
-		return nil, requiredReason("")
+		return nil, query.RequiredReason("")
 	}
 	done, err := s.node.Redact(ctx, callerOf(ctx), req.GetSequences(), req.GetReason())
 	if err != nil {
@@ -54,8 +57,8 @@ func (s *service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) 
 	for _, m := range members {
 		resp.Members = append(resp.Members, nodeapi.PurgeToProto(m))
 	}
-	if finder, ok := s.cfg.Node.(nodeapi.CopyFinder); ok && req.GetFirstErased() != 0 && s.node.visibility(ctx).docket() {
-		search, cancel := context.WithTimeout(ctx, answerWithin(ctx, time.Minute))
+	if finder, ok := s.cfg.Node.(nodeapi.CopyFinder); ok && req.GetFirstErased() != 0 && s.node.visibility(ctx).Docket() {
+		search, cancel := context.WithTimeout(ctx, limits.AnswerWithin(ctx, time.Minute))
 		defer cancel()
 		copies := finder.FindCopies(search, req.GetFirstErased(), req.GetSequence(), members)
 		resp.Searched = true
@@ -72,7 +75,7 @@ const periodHint = "a hold's period means the time at which entries were committ
 // AddHold implements exonodev1connect.RedactionServiceHandler.
 func (s *service) AddHold(ctx context.Context, req *exonodev1.AddHoldRequest) (*exonodev1.AddHoldResponse, error) {
 	h := req.GetHold()
-	if err := cmp.Or(required("hold.id", h.GetId(), ""), requiredReason(h.GetReason())); err != nil {
+	if err := cmp.Or(query.Required("hold.id", h.GetId(), ""), query.RequiredReason(h.GetReason())); err != nil {
 		return nil, err
 	}
 	hold, err := holdPayload(h)
@@ -99,7 +102,7 @@ func holdPayload(h *exonodev1.Hold) (hold catalog.ChainHold, _ error) {
 		return hold, &api.Error{Code: api.BadField, Field: "hold.listed", Message: "AddHold can't list entries", Hint: "pass the selection to PlaceHold"}
 	}
 	// A hold that no entry can match would protect nothing.
-	entries, err := filterFrom(&exonodev1.Filter{Workspace: h.GetWorkspace(), Source: h.GetSource(), Kind: h.GetKind()})
+	entries, err := query.Filter(&exonodev1.Filter{Workspace: h.GetWorkspace(), Source: h.GetSource(), Kind: h.GetKind()})
 	if err != nil {
 		return hold, err
 	}
@@ -144,7 +147,7 @@ func (s *service) coverageText(ctx context.Context, hold catalog.ChainHold) stri
 
 // ReleaseHold implements exonodev1connect.RedactionServiceHandler.
 func (s *service) ReleaseHold(ctx context.Context, req *exonodev1.ReleaseHoldRequest) (*exonodev1.ReleaseHoldResponse, error) {
-	if err := cmp.Or(required("id", req.GetId(), ""), requiredReason(req.GetReason())); err != nil {
+	if err := cmp.Or(query.Required("id", req.GetId(), ""), query.RequiredReason(req.GetReason())); err != nil {
 		return nil, err
 	}
 	seq, err := s.node.ReleaseHold(ctx, callerOf(ctx), req.GetId(), req.GetReason())
@@ -154,11 +157,11 @@ func (s *service) ReleaseHold(ctx context.Context, req *exonodev1.ReleaseHoldReq
 // ListHolds implements exonodev1connect.RedactionServiceHandler.
 func (s *service) ListHolds(ctx context.Context, req *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
 	v := s.node.visibility(ctx)
-	resp := &exonodev1.ListHoldsResponse{Partial: !v.docket()}
+	resp := &exonodev1.ListHoldsResponse{Partial: !v.Docket()}
 	var shown []gates.Hold
 	state := s.node.View().Gates()
 	for _, h := range state.LegalHolds() {
-		if !v.sees(holdItem(&h)) {
+		if !v.Sees(visibility.HoldItem(&h)) {
 			continue
 		}
 		p := &exonodev1.Hold{Id: h.ID, Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, Reason: h.Reason, Listed: uint64(h.Listed)}

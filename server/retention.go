@@ -7,9 +7,11 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/records/forecast"
 	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/server/internal/limits"
+	"github.com/exonode/exonode/server/internal/presence"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 const (
@@ -21,12 +23,12 @@ const (
 // sharedIndex lets only a few callers at a time pass over the index.
 type sharedIndex struct {
 	forecast.Index
-	turn turn
+	turn limits.Turn
 }
 
 // Outlines implements forecast.Index.
 func (x sharedIndex) Outlines(ctx context.Context, from, to uint64, visit func(*seek.Outline)) error {
-	end, err := x.turn.take(ctx)
+	end, err := x.turn.Take(ctx)
 	if err != nil {
 		return err
 	}
@@ -52,21 +54,21 @@ func (s *service) forecastChain(ctx context.Context, c *exonodev1.Consistency) (
 
 // getRetention reports on the periods in force, with the events that the caller may read.
 func (s *service) getRetention(r *http.Request) (any, error) {
-	q := newQuery(r)
-	consistency := q.consistency()
-	if err := q.done(); err != nil {
+	q := query.FromRequest(r)
+	consistency := q.Consistency()
+	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	return whilePresent(r.Context(), s.node.presence, "", func(ctx context.Context) (api.Retention, error) {
+	return presence.Wait(r.Context(), s.node.presence, "", func(ctx context.Context) (api.Retention, error) {
 		c, err := s.forecastChain(ctx, consistency)
 		if err = cmp.Or(err, s.node.mayReadPolicy(ctx)); err != nil {
 			return api.Retention{}, err
 		}
 		v := s.node.visibility(ctx)
-		c.State = v.dropHiddenHolds(c.State)
-		retention, err := c.Retention(ctx, v.eventTest())
-		retention.Offers = v.readableOffers(retention.Offers)
-		if !v.docket() {
+		c.State = v.DropHiddenHolds(c.State)
+		retention, err := c.Retention(ctx, v.EventTest())
+		retention.Offers = v.ReadableOffers(retention.Offers)
+		if !v.Docket() {
 			retention.Notes = append(retention.Notes, hiddenHoldsNote)
 		}
 		return retention, err
@@ -76,43 +78,13 @@ func (s *service) getRetention(r *http.Request) (any, error) {
 // hiddenHoldsNote is for all callers who may not see every hold, so it doesn't tell whether there is one.
 const hiddenHoldsNote = "This leaves out any legal holds that you may not see."
 
-// dropHiddenHolds returns a state without the holds that the caller may not see, since counts would reveal them.
-func (v visibility) dropHiddenHolds(state gates.State) gates.State {
-	for _, h := range state.LegalHolds() {
-		if !v.sees(holdItem(&h)) {
-			state = state.WithoutHold(h.ID)
-		}
-	}
-	return state
-}
-
-// eventTest returns a function that reports whether the caller sees the events of a scope, or nil if it sees all.
-func (v visibility) eventTest() func(gates.Scope) bool {
-	if v.rights == nil || v.reads(none) && v.rights.Curbed(v.who) == nil {
-		return nil
-	}
-	const most = 1 << 16 // each event may have its own source
-	answers := make(map[gates.Scope]bool)
-	return func(scope gates.Scope) bool {
-		seen, known := answers[scope]
-		if known {
-			return seen
-		}
-		if len(answers) == most {
-			clear(answers)
-		}
-		answers[scope] = v.sees(item{entry: scope})
-		return answers[scope]
-	}
-}
-
 // getEntryRetention tells a reader of an entry how long that keeps its payload.
 func (s *service) getEntryRetention(r *http.Request) (any, error) {
 	ctx := r.Context()
-	q := newQuery(r)
-	consistency := q.consistency()
-	seq, err := pathSequence(r)
-	if err = cmp.Or(err, q.done()); err != nil {
+	q := query.FromRequest(r)
+	consistency := q.Consistency()
+	seq, err := query.PathSequence(r)
+	if err = cmp.Or(err, q.Done()); err != nil {
 		return nil, err
 	}
 	c, err := s.forecastChain(ctx, consistency)
@@ -128,13 +100,13 @@ func (s *service) getEntryRetention(r *http.Request) (any, error) {
 		return nil, err
 	}
 	v := s.node.visibility(ctx)
-	c.State = v.dropHiddenHolds(c.State)
+	c.State = v.DropHiddenHolds(c.State)
 	var ids []string
 	for _, h := range holdsOf(c.State, &entry) {
 		ids = append(ids, h.ID)
 	}
 	retention, err := c.Entry(&entry, ids)
-	if !v.docket() && !retention.Expires.IsZero() {
+	if !v.Docket() && !retention.Expires.IsZero() {
 		retention.Summary += " " + hiddenHoldsNote
 	}
 	return retention, err

@@ -18,6 +18,8 @@ import (
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/chain/tlogwitness"
 	"github.com/exonode/exonode/internal/helpers/logdedup"
+	"github.com/exonode/exonode/server/internal/limits"
+	"github.com/exonode/exonode/server/internal/presence"
 	"github.com/exonode/exonode/server/otlp"
 )
 
@@ -25,7 +27,7 @@ import (
 func (s *Server) routes() http.Handler {
 	refused := new(refusals)
 	received := newBodies()
-	present := newPresence(s.stopping, s.cfg.Node, s.readers.start)
+	present := presence.NewMonitor(s.stopping, s.cfg.Node, s.readers.start)
 	node := &guarded{Node: s.cfg.Node, access: s.cfg.Access, tracer: s.cfg.Tracer, presence: present}
 	interceptors := []connect.Interceptor{&interceptor{s, refused, present, node}}
 	if s.cfg.Tracer != nil {
@@ -48,11 +50,11 @@ func (s *Server) routes() http.Handler {
 	rpc := &service{Server: s, node: node, watchers: newWatchers(s.cfg.Node, &s.readers)}
 	rpc.bodies = received
 	rpc.rates = newRates(&s.cfg)
-	rpc.checking = make(turn, 1)
-	rpc.trying = make(turn, 1)
-	rpc.counting = make(turn, 1)
-	rpc.forecasting = make(turn, 2)
-	rpc.batches = make(turn, 2)
+	rpc.checking = make(limits.Turn, 1)
+	rpc.trying = make(limits.Turn, 1)
+	rpc.counting = make(limits.Turn, 1)
+	rpc.forecasting = make(limits.Turn, 2)
+	rpc.batches = make(limits.Turn, 2)
 
 	private := &muxer{ServeMux: http.NewServeMux()}
 	private.Handle(exonodev1connect.NewLedgerServiceHandler(rpc, options...))
@@ -96,7 +98,7 @@ func (s *Server) routes() http.Handler {
 	public.Handle("/", origins.Handler(knownMethods(s.recording(private.ServeMux, s.authorize(private.ServeMux)))))
 	s.guarded = private.patterns
 	s.public = public.patterns
-	return s.recovered(s.fence(received.limited(present.mark(public))))
+	return s.recovered(s.fence(received.limited(present.Mark(public))))
 }
 
 // service implements the API's services and plain routes over a node. Its methods return *api.Error and
@@ -109,11 +111,11 @@ type service struct {
 	bodies   *bodies
 	rates    *rates
 	// One caller at a time may check a policy, try one, or count a histogram. Each can keep a processor busy.
-	checking, trying, counting turn
+	checking, trying, counting limits.Turn
 	// forecasting admits the passes over the index that count what expires.
-	forecasting turn
+	forecasting limits.Turn
 	// batches admits large deliveries. If they all shared the processors, all could outlast their senders' patience.
-	batches   turn
+	batches   limits.Turn
 	hookLog   logdedup.Filter
 	summaries summaries
 	// hashedIDs has the remedies that warnOfHashedIDs has logged.

@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/internal/search/spelling"
 	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // search is a filter whose conditions on payloads are ready to use. searchVisible applies the other conditions, and
@@ -24,9 +25,9 @@ type search struct {
 	usersOnly bool             // only users' events match
 }
 
-// searchFrom is like filterFrom, but also checks the conditions on payloads.
+// searchFrom is like Filter, but also checks the conditions on payloads.
 func searchFrom(p *exonodev1.Filter) (*search, error) {
-	f, err := filterFrom(p)
+	f, err := query.Filter(p)
 	if err != nil {
 		return nil, err
 	}

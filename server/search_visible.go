@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"slices"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // A caller's rights limit a search twice. The index asks an admission, so that the ledger needn't read hidden entries. But it may
@@ -29,7 +29,7 @@ func (g *guarded) searchVisible(ctx context.Context, q seek.Query) iter.Seq2[cha
 	if err := g.mayScan(ctx, v, &q.Filter); err != nil {
 		return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, err) }
 	}
-	seesAll := v.covers(chain.Filter{Workspace: q.Filter.Workspace})
+	seesAll := v.Covers(chain.Filter{Workspace: q.Filter.Workspace})
 	records := searchAll(ctx, g.Node, g.withAdmission(ctx, q, v, seesAll))
 	ctx = nodeapi.WithoutScanLimit(ctx) // the limit must not end the reads that a match needs
 	return func(yield func(chain.Record, error) bool) {
@@ -57,11 +57,11 @@ func (g *guarded) searchVisible(ctx context.Context, q seek.Query) iter.Seq2[cha
 }
 
 // mayScan returns an error if the caller's token has ended, or it is suspended from all that f selects.
-func (g *guarded) mayScan(ctx context.Context, v visibility, f *chain.Filter) error {
+func (g *guarded) mayScan(ctx context.Context, v visibility.Visibility, f *chain.Filter) error {
 	if err := g.recheck(callerOf(ctx)); err != nil {
 		return err
 	}
-	return v.stopped(gates.Scope{Workspace: f.Workspace, Kind: f.Kind})
+	return v.Stopped(gates.Scope{Workspace: f.Workspace, Kind: f.Kind})
 }
 
 // searchAll runs a query without regard to rights, by the node's index if it has one.
@@ -91,7 +91,7 @@ func firstMatch(ctx context.Context, node Node, q seek.Query) (seq uint64, found
 // admission tells a node's index which entries a caller may see.
 type admission struct {
 	node       *guarded
-	visibility visibility
+	visibility visibility.Visibility
 	// seesAll is set if the caller sees all entries that the query selects.
 	seesAll bool
 	// wants is the query's own Admits, or nil.
@@ -107,7 +107,7 @@ type searchLog interface {
 }
 
 // withAdmission returns a query that lets the index omit what the caller may not see.
-func (g *guarded) withAdmission(ctx context.Context, q seek.Query, v visibility, seesAll bool) seek.Query {
+func (g *guarded) withAdmission(ctx context.Context, q seek.Query, v visibility.Visibility, seesAll bool) seek.Query {
 	a := &admission{node: g, visibility: v, seesAll: seesAll, wants: q.Admits}
 	// A count, or a test of a payload, tells the caller about entries that it never gets.
 	readsWithoutYielding := q.Counter != nil || q.Payload != nil
@@ -120,7 +120,7 @@ func (g *guarded) withAdmission(ctx context.Context, q seek.Query, v visibility,
 		}
 	}
 	if !seesAll {
-		q.Workspaces = v.workspaces()
+		q.Workspaces = v.Workspaces()
 	}
 	if seesAll && a.log == nil {
 		return q
@@ -142,44 +142,25 @@ func (a *admission) admits(ctx context.Context, t *seek.Topic) seek.Answer {
 	if err != nil {
 		return seek.Unsure
 	}
-	if a.seesAll || a.visibility.sees(it) {
+	if a.seesAll || a.visibility.Sees(it) {
 		a.logRead(ctx, t, &it)
 		return seek.Yes
 	}
-	if a.visibility.needsDeciders(&it) {
+	if a.visibility.NeedsDeciders(&it) {
 		return seek.Unsure
 	}
 	return seek.No
 }
 
 // logRead records the read of an entry's workspaces, as Access.Shown would.
-func (a *admission) logRead(ctx context.Context, t *seek.Topic, it *item) {
-	if a.log == nil || t.Entry == act(catalog.KindAuthDecision, t.Entry.Source) {
+func (a *admission) logRead(ctx context.Context, t *seek.Topic, it *visibility.Item) {
+	if a.log == nil || t.Entry == visibility.Act(catalog.KindAuthDecision, t.Entry.Source) {
 		return
 	}
-	for _, workspace := range [...]string{t.Entry.Workspace, it.concerns().Workspace} {
+	for _, workspace := range [...]string{t.Entry.Workspace, it.Concerns().Workspace} {
 		if !a.logged[workspace] {
 			a.logged[workspace] = true
 			a.log.Searched(callerOf(ctx).Principal, workspace)
 		}
 	}
-}
-
-// workspaces returns those in which the caller may see entries, or nil if it can't list them.
-func (v visibility) workspaces() []string {
-	listed, ok := v.rights.(listedRights)
-	if !ok {
-		return nil
-	}
-	list := []string{catalog.SystemWorkspace}
-	for _, g := range listed.Grants() {
-		if g.Principal == v.who {
-			list = append(list, g.Scope.Workspace)
-		}
-	}
-	slices.Sort(list)
-	if list[0] == "" {
-		return nil
-	}
-	return slices.Compact(list)
 }

@@ -5,6 +5,7 @@ import (
 	"net/url"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // Selection is a filter of /v1/entries, for readers inside the node. It checks no rights, and is safe for
@@ -13,9 +14,9 @@ type Selection struct{ search *search }
 
 // Select returns the selection that query parameters describe. The error is an *api.Error.
 func Select(parameters url.Values) (Selection, error) {
-	q := queryFromValues(parameters)
-	filter := q.filter()
-	if err := q.done(); err != nil {
+	q := query.FromValues(parameters)
+	filter := q.Filter()
+	if err := q.Done(); err != nil {
 		return Selection{}, err
 	}
 	s, err := searchFrom(filter)

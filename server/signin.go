@@ -10,6 +10,7 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // ListProviders implements exonodev1connect.SignInServiceHandler. It omits the items for CI jobs, since anyone may
@@ -41,7 +42,7 @@ func (s *service) ListProviders(ctx context.Context, _ *exonodev1.ListProvidersR
 
 // SignIn implements exonodev1connect.SignInServiceHandler.
 func (s *service) SignIn(ctx context.Context, req *exonodev1.SignInRequest) (*exonodev1.SignInResponse, error) {
-	if err := required("id_token", req.GetIdToken(), "send the ID token of your provider, or run `exonode login`"); err != nil {
+	if err := query.Required("id_token", req.GetIdToken(), "send the ID token of your provider, or run `exonode login`"); err != nil {
 		return nil, err
 	}
 	in, err := s.signIn(ctx, Secret(req.GetIdToken()), Secret(req.GetAccessToken()))

@@ -11,6 +11,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 const (
@@ -28,10 +30,10 @@ type nameList struct {
 
 // getNames returns workspaces or kinds of which the caller may see an entry.
 func (s *service) getNames(r *http.Request) (any, error) {
-	q := newQuery(r)
-	of := q.text("of")
-	prefix := q.text("prefix")
-	if err := q.done(); err != nil {
+	q := query.FromRequest(r)
+	of := q.Text("of")
+	prefix := q.Text("prefix")
+	if err := q.Done(); err != nil {
 		return nil, err
 	}
 	if of != "workspace" && of != "kind" {
@@ -52,8 +54,8 @@ func (s *service) getNames(r *http.Request) (any, error) {
 }
 
 // workspacesFor returns candidates for a caller. Its own workspaces may be few among very many, so its grants name those.
-func workspacesFor(ctx context.Context, index nodeapi.NameIndex, v visibility, prefix string) ([]string, error) {
-	granted := v.workspaces()
+func workspacesFor(ctx context.Context, index nodeapi.NameIndex, v visibility.Visibility, prefix string) ([]string, error) {
+	granted := v.Workspaces()
 	if granted == nil {
 		return index.WorkspaceNames(ctx, prefix)
 	}
@@ -66,7 +68,7 @@ func (s *service) visibleNames(ctx context.Context, names []string, filterOf fun
 	list := nameList{Names: []string{}}
 	for _, name := range names {
 		f := filterOf(name)
-		if v.covers(f) || s.seesAny(ctx, f) {
+		if v.Covers(f) || s.seesAny(ctx, f) {
 			list.Names = append(list.Names, name)
 		}
 		if len(list.Names) == maxNames {

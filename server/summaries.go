@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // summaries remembers the summaries of pending requests. Consoles list the requests every two seconds, and each event
@@ -55,7 +56,7 @@ func (s *service) summariser(ctx context.Context, view *fsm.View) func(*gates.Re
 		return !pending
 	})
 	return func(r *gates.Request) requestSummary {
-		seesEvent := v.sees(requestedItem(r))
+		seesEvent := v.Sees(visibility.RequestedItem(r))
 		if !seesEvent && !r.ErasableNames {
 			return requestSummary{}
 		}

@@ -96,7 +96,7 @@ func runWatch(ctx context.Context, node *guarded, all *watchers, req *exonodev1.
 			return err
 		}
 	}
-	if len(w.rights) > 0 && node.visibility(ctx).shrunk(w.rights, w.search.filter) != nil {
+	if len(w.rights) > 0 && node.visibility(ctx).Shrunk(w.rights, w.search.filter) != nil {
 		// This node may lag behind the one that reported the rights.
 		soon, cancel := context.WithTimeout(ctx, historyWait)
 		_, _ = node.Await(soon, Consistency{Level: Linearizable})
@@ -128,7 +128,7 @@ func (w *watch) run(ctx context.Context, stale bool) error {
 	if stale {
 		monitor = nil
 	}
-	present, stop := monitor.while(ctx)
+	present, stop := monitor.While(ctx)
 	defer stop()
 	pollOver := w.poll.timeout()
 	if err := w.catchUp(ctx); err != nil {
@@ -150,7 +150,7 @@ func (w *watch) run(ctx context.Context, stale bool) error {
 			return w.endStale(ctx, context.Cause(present))
 		case <-pollOver:
 			// Without this error, the caller would never leave a stale node.
-			if cause := monitor.checkCall(ctx); cause != nil {
+			if cause := monitor.CheckCall(ctx); cause != nil {
 				return w.endStale(ctx, cause)
 			}
 			w.next = max(w.next, w.news.passed())
@@ -221,9 +221,9 @@ func (w *watch) due() bool {
 // deliver sends the matching entries below to, and advances next.
 func (w *watch) deliver(ctx context.Context, to uint64) error {
 	fixed, v := w.node.fix(ctx)
-	err := v.shrunk(w.rights, w.search.filter)
+	err := v.Shrunk(w.rights, w.search.filter)
 	// A busy watch has no heartbeats. It must report the rights that it gains, or their loss would go unnoticed.
-	if err == nil && !slices.Equal(w.rights, v.describe(w.search.filter)) {
+	if err == nil && !slices.Equal(w.rights, v.Describe(w.search.filter)) {
 		err = w.heartbeat(ctx)
 	}
 	if err != nil {
@@ -288,12 +288,12 @@ func (w *watch) heartbeat(ctx context.Context) error {
 		return err
 	}
 	v := w.node.visibility(ctx)
-	if err := v.shrunk(w.rights, w.search.filter); err != nil {
+	if err := v.Shrunk(w.rights, w.search.filter); err != nil {
 		return err
 	}
-	w.rights = v.describe(w.search.filter)
+	w.rights = v.Describe(w.search.filter)
 	return w.message(&exonodev1.WatchResponse{
-		NextSequence: w.next, Head: nodeapi.HeadToProto(head), Searches: true, Partial: !v.covers(w.search.filter), Rights: w.rights,
+		NextSequence: w.next, Head: nodeapi.HeadToProto(head), Searches: true, Partial: !v.Covers(w.search.filter), Rights: w.rights,
 		SearchVersion: api.SearchVersionOthers,
 	})
 }

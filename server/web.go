@@ -2,15 +2,14 @@ package server
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // webRoute is a plain HTTP route, which accepts CloudEvents or returns JSON.
@@ -61,18 +60,18 @@ type pageJSON struct {
 }
 
 func (s *service) getEntries(r *http.Request) (any, error) {
-	q := newQuery(r)
+	q := query.FromRequest(r)
 	req := &exonodev1.ListRequest{
-		Filter:      q.filter(),
-		Reverse:     q.bool("reverse"),
-		PageSize:    int32(q.uint("limit", maxPage)),
-		PageToken:   q.text("page_token"),
-		Consistency: q.consistency(),
+		Filter:      q.Filter(),
+		Reverse:     q.Bool("reverse"),
+		PageSize:    int32(q.Uint("limit", maxPage)),
+		PageToken:   q.Text("page_token"),
+		Consistency: q.Consistency(),
 		Form:        exonodev1.EntryForm_ENTRY_FORM_RAW,
 	}
-	req.SequenceFrom, req.SequenceTo = q.sequences()
-	usersOnly := q.bool("user_events")
-	if err := q.done(); err != nil {
+	req.SequenceFrom, req.SequenceTo = q.Sequences()
+	usersOnly := q.Bool("user_events")
+	if err := q.Done(); err != nil {
 		return nil, err
 	}
 	res, err := s.list(r.Context(), req, usersOnly)
@@ -93,23 +92,14 @@ func (s *service) getEntries(r *http.Request) (any, error) {
 	return page, nil
 }
 
-// pathSequence returns the sequence in a request's path.
-func pathSequence(r *http.Request) (uint64, error) {
-	seq, err := strconv.ParseUint(r.PathValue("sequence"), 10, 64)
-	if err != nil {
-		return 0, &api.Error{Code: api.BadField, Field: "sequence", Message: fmt.Sprintf("%q is not a sequence", r.PathValue("sequence")), Hint: "use a whole number from 0"}
-	}
-	return seq, nil
-}
-
 func (s *service) getEntry(r *http.Request) (any, error) {
-	seq, err := pathSequence(r)
+	seq, err := query.PathSequence(r)
 	if err != nil {
 		return nil, err
 	}
-	q := newQuery(r)
-	req := &exonodev1.GetRequest{Sequence: seq, Consistency: q.consistency(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW}
-	if err := q.done(); err != nil {
+	q := query.FromRequest(r)
+	req := &exonodev1.GetRequest{Sequence: seq, Consistency: q.Consistency(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW}
+	if err := q.Done(); err != nil {
 		return nil, err
 	}
 	res, err := s.Get(r.Context(), req)
@@ -126,15 +116,15 @@ type lookupJSON struct {
 }
 
 func (s *service) getLookup(r *http.Request) (any, error) {
-	q := newQuery(r)
+	q := query.FromRequest(r)
 	req := &exonodev1.LookupRequest{
-		Workspace:   q.text("workspace"),
-		Source:      q.text("source"),
-		Id:          q.text("id"),
-		Consistency: q.consistency(),
+		Workspace:   q.Text("workspace"),
+		Source:      q.Text("source"),
+		Id:          q.Text("id"),
+		Consistency: q.Consistency(),
 		Form:        exonodev1.EntryForm_ENTRY_FORM_RAW,
 	}
-	if err := q.done(); err != nil {
+	if err := q.Done(); err != nil {
 		return nil, err
 	}
 	res, err := s.Lookup(r.Context(), req)
@@ -161,9 +151,9 @@ func entryJSON(p *exonodev1.Entry) (view.Entry, error) {
 }
 
 func (s *service) getHead(r *http.Request) (any, error) {
-	q := newQuery(r)
-	c := q.consistency()
-	if err := q.done(); err != nil {
+	q := query.FromRequest(r)
+	c := q.Consistency()
+	if err := q.Done(); err != nil {
 		return nil, err
 	}
 	if _, err := await(r.Context(), s.node, c); err != nil {
@@ -173,7 +163,7 @@ func (s *service) getHead(r *http.Request) (any, error) {
 }
 
 func (s *service) getStatus(r *http.Request) (any, error) {
-	if err := newQuery(r).done(); err != nil {
+	if err := query.FromRequest(r).Done(); err != nil {
 		return nil, err
 	}
 	status, err := s.status(r.Context(), false)

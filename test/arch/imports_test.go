@@ -15,6 +15,9 @@ const module = "github.com/exonode/exonode/"
 // These are the folders of the code that only one program uses.
 const exonode, exoguard = "cmd/exonode/internal/", "cmd/exoguard/internal/"
 
+// serverPart is the folder of the server's parts.
+const serverPart = "server/internal/"
+
 // may orders the packages. A package may import those in its rule, and whatever they may import.
 // A rule also covers the folders below it that have none, but each package under node/ or a folder
 // named internal needs its own. docs/ARCHITECTURE.md says what each package is for.
@@ -109,7 +112,7 @@ var may = map[string][]string{
 	"node/internal/expired":     {"node/shared", "gates"},
 	"node/tokenuse":             {"node/shared", "internal/nodeapi"},
 	"node/webhook":              {"catalog", "node/shared", "chain", "internal/helpers/backoff", "internal/network/httpanswer", "internal/network/outbound", "internal/reread", "internal/wording"},
-	"server":                    {"api/health", "internal/records/erasures", "internal/records/calls", "internal/proofs/extract", "internal/records/forecast", "internal/intake", "internal/storage/losses", "internal/nodeapi", "internal/network/conns", "internal/network/framed", "internal/network/httpgzip", "internal/helpers/latency", "internal/helpers/logdedup", "internal/search/spelling", "internal/wording"},
+	"server":                    {serverPart + "query", serverPart + "visibility", serverPart + "limits", serverPart + "presence", serverPart + "oldclients", "api/health", "internal/records/erasures", "internal/records/calls", "internal/proofs/extract", "internal/records/forecast", "internal/intake", "internal/storage/losses", "internal/nodeapi", "internal/network/conns", "internal/network/framed", "internal/network/httpgzip", "internal/helpers/latency", "internal/helpers/logdedup", "internal/search/spelling", "internal/wording"},
 	"internal/records/forecast": {"internal/storage/losses", "internal/seek"},
 	"internal/storage/losses":   {"internal/storage/lastcopy"},
 	"internal/records/erasures": {"api", "internal/records/about", "internal/search/spelling"},
@@ -131,6 +134,13 @@ var may = map[string][]string{
 	"discovery":                 {"internal/helpers/backoff"},
 	"faults":                    {"internal/helpers/backoff"},
 	"outbox":                    {"internal/durable"},
+
+	// The parts of the server
+	serverPart + "visibility": {"api", "gates"},
+	serverPart + "presence":   {"internal/nodeapi"},
+	serverPart + "oldclients": {"api", "gates"},
+	serverPart + "query":      {"api"},
+	serverPart + "limits":     {"api"},
 
 	// Formats and rules
 	"api/health":                {"internal/storage/lastcopy", "internal/helpers/hostinfo", "internal/helpers/backupage"},
@@ -203,7 +213,7 @@ var may = map[string][]string{
 // rules below it.
 var foreign = map[string][]string{
 	"cel.dev/cel-go":                      {"gates"},
-	"connectrpc.com":                      {"api", "server", "client", "bench"},
+	"connectrpc.com":                      {"api", "server/...", "client", "bench"},
 	"github.com/anishathalye/porcupine":   {"chaos"},
 	"github.com/cockroachdb/pebble":       {"ledger/...", "internal/search/index", "internal/testkit/corrupt"},
 	"github.com/coreos/go-oidc":           {"internal/network/idtoken"},
@@ -220,7 +230,7 @@ var foreign = map[string][]string{
 	"go.opentelemetry.io":                 {"server", "node/...", exonode + "cli/..."},
 	"golang.org/x/oauth2":                 {"internal/network/idtoken"},
 	"golang.org/x/tools":                  {"audit", "scripts"},
-	"google.golang.org/protobuf":          {"api", "server", "client", "internal/network/framed", "internal/nodeapi"},
+	"google.golang.org/protobuf":          {"api", "server/...", "client", "internal/network/framed", "internal/nodeapi"},
 	"mvdan.cc/sh":                         {exoguard + "shell"},
 }
 

@@ -21,7 +21,7 @@ func TestLogKeysHaveOneType(t *testing.T) {
 	readImports(t) // so that a change invalidates go test's cache
 	loaded, err := packages.Load(&packages.Config{Dir: "../..", Mode: packages.LoadSyntax},
 		"./node/...", "./internal/cluster/...", "./internal/search/...", "./internal/storage/datadir",
-		"./server", "./fsm", "./ledger", "./transport", "./membership", "./discovery")
+		"./server", "./server/internal/...", "./fsm", "./ledger", "./transport", "./membership", "./discovery")
 	if err != nil || packages.PrintErrors(loaded) > 0 {
 		t.Fatalf("load the packages: %v", err)
 	}

@@ -1,4 +1,4 @@
-package server
+package visibility
 
 import (
 	"slices"
@@ -32,7 +32,7 @@ func touches(of, workspace string) bool {
 }
 
 // suspensions returns the caller's suspensions that matter to a workspace.
-func (v visibility) suspensions(workspace string) (list []string) {
+func (v Visibility) suspensions(workspace string) (list []string) {
 	if v.rights.Curbed(v.who) == nil {
 		return nil
 	}
@@ -48,10 +48,10 @@ func (v visibility) suspensions(workspace string) (list []string) {
 	return list
 }
 
-func (v visibility) curbed(workspace string) bool { return v.suspensions(workspace) != nil }
+func (v Visibility) curbed(workspace string) bool { return v.suspensions(workspace) != nil }
 
-// grants returns the caller's grants that let it read entries, and that matter to a workspace.
-func (v visibility) grants(workspace string) (list []gates.Grant) {
+// Grants returns the caller's grants that let it read entries, and that matter to a workspace.
+func (v Visibility) Grants(workspace string) (list []gates.Grant) {
 	listed, ok := v.rights.(listedRights)
 	if !ok {
 		return nil
@@ -65,29 +65,29 @@ func (v visibility) grants(workspace string) (list []gates.Grant) {
 }
 
 // readsAs reports whether the caller reads all entries that a role in a scope would let it read.
-func (v visibility) readsAs(role gates.Role, s gates.Scope) bool {
+func (v Visibility) readsAs(role gates.Role, s gates.Scope) bool {
 	if role == gates.Reader || role == gates.Auditor {
 		return v.holds(role, s) || v.holds(gates.Auditor, s)
 	}
-	acts := act(s.Kind, s.Source)
+	acts := Act(s.Kind, s.Source)
 	return slices.Contains(gates.SystemReaders(), role) && s.Covers(acts) && v.reads(acts)
 }
 
-// describe returns the caller's rights to the entries that match a filter, for WatchResponse.rights.
-func (v visibility) describe(f chain.Filter) []string {
-	if v.covers(f) {
+// Describe returns the caller's rights to the entries that match a filter, for WatchResponse.rights.
+func (v Visibility) Describe(f chain.Filter) []string {
+	if v.Covers(f) {
 		return []string{allRights}
 	}
 	list := v.suspensions(f.Workspace)
-	for _, g := range v.grants(f.Workspace) {
+	for _, g := range v.Grants(f.Workspace) {
 		list = append(list, strings.TrimSpace(string(g.Role)+" "+g.Scope.String()))
 	}
 	return list
 }
 
-// shrunk returns an error if the caller may see less of a filter's entries than when describe returned before.
-func (v visibility) shrunk(before []string, f chain.Filter) error {
-	if len(before) == 0 || v.covers(f) {
+// Shrunk returns an error if the caller may see less of a filter's entries than when Describe returned before.
+func (v Visibility) Shrunk(before []string, f chain.Filter) error {
+	if len(before) == 0 || v.Covers(f) {
 		return nil
 	}
 	lost := slices.ContainsFunc(v.suspensions(f.Workspace), func(x string) bool { return !slices.Contains(before, x) })
@@ -107,4 +107,23 @@ func (v visibility) shrunk(before []string, f chain.Filter) error {
 		Code: api.Unauthorized, Field: "rights", Message: message,
 		Hint: "get the rights back and resume, or start a new stream without these entries; `exonode principal show` lists your roles",
 	}
+}
+
+// Workspaces returns those in which the caller may see entries, or nil if it can't list them.
+func (v Visibility) Workspaces() []string {
+	listed, ok := v.rights.(listedRights)
+	if !ok {
+		return nil
+	}
+	list := []string{catalog.SystemWorkspace}
+	for _, g := range listed.Grants() {
+		if g.Principal == v.who {
+			list = append(list, g.Scope.Workspace)
+		}
+	}
+	slices.Sort(list)
+	if list[0] == "" {
+		return nil
+	}
+	return slices.Compact(list)
 }

@@ -1,4 +1,5 @@
-package server
+// Package presence finds out whether a node is stale, and ends the calls that would wait for it.
+package presence
 
 import (
 	"cmp"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // A node is stale if it can't complete a linearizable read within staleAfter. That read needs a leader, its quorum,
@@ -25,16 +27,16 @@ const (
 	checkEvery = time.Second
 )
 
-// probedNode is the part of a node that shows whether it is stale. Its methods are safe for concurrent use.
-type probedNode interface {
+// Node is the part of a node that shows whether it is stale. Its methods are safe for concurrent use.
+type Node interface {
 	// Ready returns why the node doesn't serve, or nil. It doesn't block.
 	Ready() error
-	Await(ctx context.Context, c Consistency) (size uint64, err error)
+	Await(ctx context.Context, c nodeapi.Consistency) (size uint64, err error)
 }
 
-// presence finds out whether the node is stale. All callers share its probes, and there are none without callers.
-type presence struct {
-	node     probedNode
+// Monitor finds out whether the node is stale. All callers share its probes, and there are none without callers.
+type Monitor struct {
+	node     Node
 	start    func(probe func()) error
 	stopping context.Context
 
@@ -44,14 +46,14 @@ type presence struct {
 	failure *api.Error // of the last probe
 }
 
-// newPresence returns the presence of a node. start runs a probe in a goroutine, or fails if the server has closed.
+// NewMonitor returns the presence of a node. start runs a probe in a goroutine, or fails if the server has closed.
 // Probes end when stopping does.
-func newPresence(stopping context.Context, node probedNode, start func(probe func()) error) *presence {
-	return &presence{node: node, start: start, stopping: stopping}
+func NewMonitor(stopping context.Context, node Node, start func(probe func()) error) *Monitor {
+	return &Monitor{node: node, start: start, stopping: stopping}
 }
 
-// check returns an error if the node is known to be stale. It doesn't block, but starts a probe if one is due.
-func (p *presence) check() *api.Error {
+// Check returns an error if the node is known to be stale. It doesn't block, but starts a probe if one is due.
+func (p *Monitor) Check() *api.Error {
 	ready := api.AsError(p.node.Ready())
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -76,10 +78,10 @@ func (p *presence) check() *api.Error {
 }
 
 // probe reads until it succeeds, so that a failure is never out of date.
-func (p *presence) probe() {
+func (p *Monitor) probe() {
 	for p.stopping.Err() == nil {
 		ctx, cancel := context.WithTimeout(p.stopping, staleAfter)
-		_, err := p.node.Await(ctx, Consistency{Level: Linearizable})
+		_, err := p.node.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable})
 		if err != nil {
 			<-ctx.Done()
 		}
@@ -92,7 +94,7 @@ func (p *presence) probe() {
 }
 
 // noteProbe records the result of one read.
-func (p *presence) noteProbe(err error) {
+func (p *Monitor) noteProbe(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err == nil {
@@ -120,11 +122,11 @@ func followsChain(r *http.Request) bool {
 		r.Header.Get("X-Exonode-Console") != ""
 }
 
-// mark tells callers that follow the chain if the node is stale.
-func (p *presence) mark(next http.Handler) http.Handler {
+// Mark tells callers that follow the chain if the node is stale.
+func (p *Monitor) Mark(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if followsChain(r) {
-			if stale := p.check(); stale != nil {
+			if stale := p.Check(); stale != nil {
 				w.Header().Set(api.StaleHeader, "true")
 				r = r.WithContext(context.WithValue(r.Context(), staleKey{}, stale))
 			}
@@ -133,25 +135,25 @@ func (p *presence) mark(next http.Handler) http.Handler {
 	})
 }
 
-// checkCall returns an error if a call must end because the node is stale. A marked response ends even if the node has
+// CheckCall returns an error if a call must end because the node is stale. A marked response ends even if the node has
 // recovered, so that its caller gets one without the mark. If p is nil, the node is never stale.
-func (p *presence) checkCall(ctx context.Context) *api.Error {
+func (p *Monitor) CheckCall(ctx context.Context) *api.Error {
 	if p == nil {
 		return nil
 	}
 	marked, _ := ctx.Value(staleKey{}).(*api.Error)
-	return cmp.Or(marked, p.check())
+	return cmp.Or(marked, p.Check())
 }
 
-// while returns a context that also ends when checkCall fails.
-func (p *presence) while(ctx context.Context) (context.Context, context.CancelFunc) {
+// While returns a context that also ends when CheckCall fails.
+func (p *Monitor) While(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var check func()
 	check = func() {
 		if p == nil || ctx.Err() != nil {
 			return
 		}
-		if stale := p.checkCall(ctx); stale != nil {
+		if stale := p.CheckCall(ctx); stale != nil {
 			cancel(stale)
 		} else {
 			time.AfterFunc(checkEvery, check)
@@ -164,9 +166,9 @@ func (p *presence) while(ctx context.Context) (context.Context, context.CancelFu
 	}
 }
 
-// whilePresent calls wait, and ends it if the node is stale. The error then has the given code, unless that is "".
-func whilePresent[T any](ctx context.Context, p *presence, code api.Code, wait func(context.Context) (T, error)) (T, error) {
-	ctx, stop := p.while(ctx)
+// Wait calls wait, and ends it if the node is stale. The error then has the given code, unless that is "".
+func Wait[T any](ctx context.Context, p *Monitor, code api.Code, wait func(context.Context) (T, error)) (T, error) {
+	ctx, stop := p.While(ctx)
 	defer stop()
 	v, err := wait(ctx)
 	if cause := context.Cause(ctx); err != nil && api.ReasonOf(cause) == api.NodeStale {
@@ -177,15 +179,15 @@ func whilePresent[T any](ctx context.Context, p *presence, code api.Code, wait f
 	return v, err
 }
 
-// viaLeader performs a write that needs the leader. A stale node refuses it at once, so that the caller can safely use
+// ViaLeader performs a write that needs the leader. A stale node refuses it at once, so that the caller can safely use
 // another node. If the node turns stale meanwhile, the write ends, and its outcome is unknown unless write knows better.
-func viaLeader[T any](ctx context.Context, p *presence, write func(context.Context) (T, error)) (v T, err error) {
-	if stale := p.check(); stale != nil {
+func ViaLeader[T any](ctx context.Context, p *Monitor, write func(context.Context) (T, error)) (v T, err error) {
+	if stale := p.Check(); stale != nil {
 		stale.Code = api.NoLeader
 		stale.Hint = "use another node, or run `exonode status`"
 		return v, stale
 	}
-	ctx, stop := p.while(ctx)
+	ctx, stop := p.While(ctx)
 	defer stop()
 	v, err = write(ctx)
 	if err == nil || api.ReasonOf(context.Cause(ctx)) != api.NodeStale {
@@ -201,34 +203,4 @@ func viaLeader[T any](ctx context.Context, p *presence, write func(context.Conte
 		e.Reason = api.NodeStale
 	}
 	return v, &e
-}
-
-// unlessStale returns a route that a stale node refuses at once. Unlike viaLeader, it doesn't interrupt the route, and
-// doesn't send the caller to another node.
-func (s *service) unlessStale(failure string, route webRoute) webRoute {
-	return func(w http.ResponseWriter, r *http.Request) error {
-		if stale := s.node.presence.check(); stale != nil {
-			return &api.Error{Code: api.Precondition, Message: failure + ": " + stale.Message, Hint: "retry once this node has a leader"}
-		}
-		return route(w, r)
-	}
-}
-
-// Await implements Reader.
-func (g *guarded) Await(ctx context.Context, c Consistency) (uint64, error) {
-	var code api.Code
-	switch c.Level {
-	case Stale:
-		return g.Node.Await(ctx, c)
-	case Session:
-		code = api.BehindSession
-	}
-	return whilePresent(ctx, g.presence, code, func(ctx context.Context) (uint64, error) { return g.Node.Await(ctx, c) })
-}
-
-// FinalCheckpoint implements Checkpoints.
-func (g *guarded) FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (Checkpoint, error) {
-	return whilePresent(ctx, g.presence, api.NotFinal, func(ctx context.Context) (Checkpoint, error) {
-		return g.Node.FinalCheckpoint(ctx, size, witnessed)
-	})
 }

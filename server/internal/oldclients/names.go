@@ -1,4 +1,5 @@
-package server
+// Package oldclients keeps entries with erasable names from the clients that would misread them.
+package oldclients
 
 import (
 	"fmt"
@@ -17,8 +18,8 @@ import (
 // Clients of earlier releases call an envelope with erasable names damaged, and overlook the names beside a request.
 // So a node refuses to send them the bytes of such an entry. They can still submit, and read the forms that a node decodes.
 
-// predatesNames reports whether a User-Agent is that of such a client. Before 4c3aa112, the Go client sent its library's.
-func predatesNames(agent string) bool {
+// PredatesNames reports whether a User-Agent is that of such a client. Before 4c3aa112, the Go client sent its library's.
+func PredatesNames(agent string) bool {
 	if !strings.HasPrefix(agent, "exonode-") {
 		return strings.HasPrefix(agent, "grpc-go-connect/")
 	}
@@ -28,7 +29,7 @@ func predatesNames(agent string) bool {
 	return err == nil && rules < gates.NamesRules
 }
 
-func errNamesUnknown(seq uint64) error {
+func ErrNamesUnknown(seq uint64) error {
 	return &api.Error{
 		Code:    api.Precondition,
 		Message: fmt.Sprintf("this client is too old to read entry %d, whose subject and actor are erasable: upgrade it", seq),
@@ -36,8 +37,8 @@ func errNamesUnknown(seq uint64) error {
 	}
 }
 
-// checkNamesKnown returns an error if the response of an RPC has names that its caller can't read.
-func checkNamesKnown(request http.Header, response any) error {
+// CheckNamesKnown returns an error if the response of an RPC has names that its caller can't read.
+func CheckNamesKnown(request http.Header, response any) error {
 	var entries []*exonodev1.Entry
 	switch m := response.(type) {
 	case interface{ GetEntries() []*exonodev1.Entry }:
@@ -45,24 +46,24 @@ func checkNamesKnown(request http.Header, response any) error {
 	case interface{ GetEntry() *exonodev1.Entry }:
 		entries = append(entries, m.GetEntry())
 	}
-	if len(entries) == 0 || !predatesNames(request.Get("User-Agent")) {
+	if len(entries) == 0 || !PredatesNames(request.Get("User-Agent")) {
 		return nil
 	}
 	for _, e := range entries {
 		record := chain.Record{Envelope: e.GetEnvelope(), Beside: e.GetBeside()}
 		if e.GetReadable() == nil && record.HasNames() {
-			return errNamesUnknown(e.GetSequence())
+			return ErrNamesUnknown(e.GetSequence())
 		}
 	}
 	return nil
 }
 
-// namelessStream is a stream to a client that predates erasable names.
-type namelessStream struct{ connect.StreamingHandlerConn }
+// NamelessStream is a stream to a client that predates erasable names.
+type NamelessStream struct{ connect.StreamingHandlerConn }
 
 // Send implements connect.StreamingHandlerConn.
-func (s namelessStream) Send(message any) error {
-	if err := checkNamesKnown(s.RequestHeader(), message); err != nil {
+func (s NamelessStream) Send(message any) error {
+	if err := CheckNamesKnown(s.RequestHeader(), message); err != nil {
 		return err
 	}
 	return s.StreamingHandlerConn.Send(message)

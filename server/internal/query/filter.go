@@ -1,4 +1,4 @@
-package server
+package query
 
 import (
 	"cmp"
@@ -16,10 +16,10 @@ import (
 // severalKinds is the hint for clients that want entries of several kinds.
 const severalKinds = `send one request for each kind, or use a prefix such as "agent.*"`
 
-// filterFrom returns the filter that p describes. It refuses a filter that no entry can match, because
+// Filter returns the filter that p describes. It refuses a filter that no entry can match, because
 // an empty result would look like an answer. All listings and watches use it, so that every client gets
 // the same rules.
-func filterFrom(p *exonodev1.Filter) (chain.Filter, error) {
+func Filter(p *exonodev1.Filter) (chain.Filter, error) {
 	f, err := api.FilterFromProto(p)
 	if tooLarge := api.CheckFilterSize(&f); tooLarge != nil {
 		return f, tooLarge

@@ -1,4 +1,4 @@
-package server
+package query
 
 import (
 	"encoding/json"
@@ -6,17 +6,17 @@ import (
 	"strings"
 )
 
-// jsonSelection is a selection in a request's body. A value may be a number, such as a preview's chain_size, and the
+// Selection is a selection in a request's body. A value may be a number, such as a preview's chain_size, and the
 // filter person may be a list.
-type jsonSelection map[string]string
+type Selection map[string]string
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (s *jsonSelection) UnmarshalJSON(text []byte) error {
+func (s *Selection) UnmarshalJSON(text []byte) error {
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(text, &members); err != nil {
 		return fmt.Errorf("the selection is not an object: %w", err)
 	}
-	*s = make(jsonSelection, len(members))
+	*s = make(Selection, len(members))
 	for name, raw := range members {
 		var value string
 		var number json.Number
