@@ -1,17 +1,20 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"time"
 
-	"go.opentelemetry.io/otel/trace"
-
 	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/about"
@@ -21,19 +24,60 @@ import (
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
-// guarded is a node that shows each caller only what its visibility allows, and reports that to Access. The caller
-// is in the context.
-type guarded struct {
-	Node
-	access Access
-	tracer trace.Tracer // may be nil
-	// presence ends waits if the node is stale. It may be nil.
-	presence *presence.Monitor
-	senders  senders
+// readNode is the node behind a reader. Its methods are safe for concurrent use. The reader also uses the optional
+// interfaces of package nodeapi, if the node has them.
+type readNode interface {
+	Reader
+	Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte, error]
+	Ended(ctx context.Context, request uint64) (r gates.Request, how string, err error)
+	FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (Checkpoint, error)
 }
 
+// readAccess knows the callers, and records their reads. Its methods are safe for concurrent use and never block.
+type readAccess interface {
+	// Caller returns the caller of a request, and whether it was identified.
+	Caller(ctx context.Context) (caller Caller, identified bool)
+	// Rights returns the current rights, or nil if the cluster has no principals.
+	Rights() visibility.Rights
+	// Identify returns an error if a token is no longer valid.
+	Identify(token Secret) (Caller, error)
+	// Shown is called with the header of each entry that a principal reads. about returns the workspace of the event that
+	// the entry is about.
+	Shown(principal string, header []byte, about func(*chain.Header) string)
+	// SearchLog returns a function that records the read of a workspace without one of its headers, or nil if there is none.
+	SearchLog() func(principal, workspace string)
+}
+
+// reader reads a node's chain. It shows each caller only what its visibility allows, and reports that to Access. The
+// caller is in the context. A reader is safe for concurrent use.
+type reader struct {
+	node     readNode
+	access   readAccess
+	presence *presence.Monitor
+}
+
+// newReader returns the reader of a node. monitor ends waits if the node is stale, and may be nil.
+func newReader(node readNode, access readAccess, monitor *presence.Monitor) *reader {
+	return &reader{node: node, access: access, presence: monitor}
+}
+
+// Caller returns the caller of a request.
+func (g *reader) Caller(ctx context.Context) Caller {
+	caller, _ := g.access.Caller(ctx)
+	return caller
+}
+
+// View returns the folded state.
+func (g *reader) View() *fsm.View { return g.node.View() }
+
+// Now returns the chain's time.
+func (g *reader) Now() time.Time { return g.node.Now() }
+
+// Head returns the chain's head, which every caller may know.
+func (g *reader) Head(ctx context.Context) (Head, error) { return g.node.Head(ctx) }
+
 // itemOf returns the item of an entry.
-func (g *guarded) itemOf(ctx context.Context, r *chain.Record) (visibility.Item, error) {
+func (g *reader) itemOf(ctx context.Context, r *chain.Record) (visibility.Item, error) {
 	t, err := topicOf(r)
 	if err != nil {
 		return visibility.Item{Entry: t.Entry}, err
@@ -59,11 +103,11 @@ func topicOf(r *chain.Record) (seek.Topic, error) {
 }
 
 // topicAt returns the topic of an entry, if possible without reading that.
-func (g *guarded) topicAt(ctx context.Context, seq uint64) (seek.Topic, error) {
-	if index, ok := g.Node.(nodeapi.Searcher); ok {
+func (g *reader) topicAt(ctx context.Context, seq uint64) (seek.Topic, error) {
+	if index, ok := g.node.(nodeapi.Searcher); ok {
 		return index.Topic(ctx, seq)
 	}
-	r, err := g.Node.Record(ctx, seq)
+	r, err := g.node.Record(ctx, seq)
 	if err != nil {
 		return seek.Topic{}, err
 	}
@@ -71,7 +115,7 @@ func (g *guarded) topicAt(ctx context.Context, seq uint64) (seek.Topic, error) {
 }
 
 // itemAbout is like itemOf, but leaves out the ID in item.ended.
-func (g *guarded) itemAbout(ctx context.Context, t *seek.Topic) (visibility.Item, error) {
+func (g *reader) itemAbout(ctx context.Context, t *seek.Topic) (visibility.Item, error) {
 	it := visibility.Item{Entry: t.Entry, Event: t.Event, Operation: t.Operation}
 	row := gates.ActOf(t.Entry.Workspace, t.Entry.Kind)
 	switch {
@@ -95,7 +139,7 @@ func (g *guarded) itemAbout(ctx context.Context, t *seek.Topic) (visibility.Item
 }
 
 // endingItem completes the item of an act that ends a request, or redacts an entry. Those who see that target see the act.
-func (g *guarded) endingItem(ctx context.Context, own visibility.Item, target uint64) (visibility.Item, error) {
+func (g *reader) endingItem(ctx context.Context, own visibility.Item, target uint64) (visibility.Item, error) {
 	topic, err := g.topicAt(ctx, target)
 	if err != nil {
 		return own, err
@@ -114,7 +158,7 @@ func (g *guarded) endingItem(ctx context.Context, own visibility.Item, target ui
 }
 
 // seesRecord reports whether the caller may see an entry.
-func (g *guarded) seesRecord(ctx context.Context, v visibility.Visibility, r *chain.Record) (bool, error) {
+func (g *reader) seesRecord(ctx context.Context, v visibility.Visibility, r *chain.Record) (bool, error) {
 	it, err := g.itemOf(ctx, r)
 	if err != nil {
 		return false, err
@@ -123,29 +167,29 @@ func (g *guarded) seesRecord(ctx context.Context, v visibility.Visibility, r *ch
 }
 
 // hasEnded reports whether a request has ended. The store has a new request just before the folded state.
-func (g *guarded) hasEnded(request uint64) bool {
+func (g *reader) hasEnded(request uint64) bool {
 	view := g.View()
 	_, pending := view.Gates().Request(request)
 	return !pending && request < view.Head().Size
 }
 
 // sees is like visibility.sees, for the item of an entry. Only the chain says who decided a request that has ended.
-func (g *guarded) sees(ctx context.Context, v visibility.Visibility, it visibility.Item) (bool, error) {
+func (g *reader) sees(ctx context.Context, v visibility.Visibility, it visibility.Item) (bool, error) {
 	if seen := v.Sees(it); seen || !v.NeedsDeciders(&it) {
 		return seen, nil
 	}
-	c, err := calls.HistoryOf(ctx, unguarded{g.Node}, it.Ended)
+	c, err := calls.HistoryOf(ctx, allEntries{Reader: g.node}, it.Ended)
 	it.Deciders = c.Deciders()
 	return err == nil && v.Sees(it), err
 }
 
 // requestAt returns the item of an entry if that is a request, and otherwise an empty one.
-func (g *guarded) requestAt(ctx context.Context, seq uint64) (visibility.Item, error) {
+func (g *reader) requestAt(ctx context.Context, seq uint64) (visibility.Item, error) {
 	return g.itemAt(ctx, seq, catalog.KindGovernanceEscalate)
 }
 
 // itemAt is like itemAbout for an entry that has one of some kinds, and otherwise returns an empty item.
-func (g *guarded) itemAt(ctx context.Context, seq uint64, kinds ...string) (visibility.Item, error) {
+func (g *reader) itemAt(ctx context.Context, seq uint64, kinds ...string) (visibility.Item, error) {
 	t, err := g.topicAt(ctx, seq)
 	if err != nil || !slices.Contains(kinds, t.Entry.Kind) {
 		return visibility.Item{}, err
@@ -153,48 +197,52 @@ func (g *guarded) itemAt(ctx context.Context, seq uint64, kinds ...string) (visi
 	return g.itemAbout(ctx, &t)
 }
 
-// Record implements Reader.
-func (g *guarded) Record(ctx context.Context, seq uint64) (chain.Record, error) {
-	return g.recordFor(ctx, seq, visibility.Item{})
-}
-
-// requested returns the entry of a pending request. Its approvers can always read it, because they must see
-// what they sign.
-func (g *guarded) requested(ctx context.Context, r *gates.Request) (chain.Record, error) {
-	return g.recordFor(ctx, r.Sequence, visibility.RequestItem(r))
-}
-
-// recordFor returns an entry if the caller may see it. If that is a request, of says who may decide it and who has.
-func (g *guarded) recordFor(ctx context.Context, seq uint64, of visibility.Item) (chain.Record, error) {
-	r, err := g.Node.Record(ctx, seq)
+// Record returns an entry if the caller may see it.
+func (g *reader) Record(ctx context.Context, seq uint64) (chain.Record, error) {
+	r, err := g.node.Record(ctx, seq)
 	if err != nil {
 		return r, err
 	}
-	if v := g.visibility(ctx); !v.Covers(chain.Filter{}) {
-		it, err := g.itemOf(ctx, &r)
-		if err != nil {
-			return chain.Record{}, err
-		}
-		it.Request = of.Request
-		it.Deciders = of.Deciders
-		if seen, err := g.sees(ctx, v, it); !seen {
-			return chain.Record{}, cmp.Or(err, v.Refusal(&it, seq))
-		}
-	}
-	if err := g.tell(ctx, r.Header); err != nil {
+	if err := g.admit(ctx, &r, visibility.Item{}); err != nil {
 		return chain.Record{}, err
 	}
 	return r, nil
 }
 
+// mayRead is like admit, for the entry with a sequence.
+func (g *reader) mayRead(ctx context.Context, seq uint64, of visibility.Item) error {
+	r, err := g.node.Record(ctx, seq)
+	if err != nil {
+		return err
+	}
+	return g.admit(ctx, &r, of)
+}
+
+// admit records the read of an entry, or returns an error if the caller may not see it. If the entry is a request, of says
+// who may decide it and who has.
+func (g *reader) admit(ctx context.Context, r *chain.Record, of visibility.Item) error {
+	if v := g.visibility(ctx); !v.Covers(chain.Filter{}) {
+		it, err := g.itemOf(ctx, r)
+		if err != nil {
+			return err
+		}
+		it.Request = of.Request
+		it.Deciders = of.Deciders
+		if seen, err := g.sees(ctx, v, it); !seen {
+			return cmp.Or(err, v.Refusal(&it, r.Sequence))
+		}
+	}
+	return g.tell(ctx, r.Header)
+}
+
 // tell reports to Access that the caller read an entry, even if the request has ended. The workspace that the entry is
 // about may be in another entry. If ctx ends the wait for that one, tell fails, and the caller must not get the entry.
-func (g *guarded) tell(ctx context.Context, header []byte) (ended error) {
-	g.access.Shown(callerOf(ctx).Principal, header, func(h *chain.Header) string {
+func (g *reader) tell(ctx context.Context, header []byte) (ended error) {
+	g.access.Shown(g.Caller(ctx).Principal, header, func(h *chain.Header) string {
 		if h.Workspace != catalog.SystemWorkspace {
 			return h.Workspace
 		}
-		r, err := g.Node.Record(ctx, h.Sequence)
+		r, err := g.node.Record(ctx, h.Sequence)
 		if err != nil {
 			ended = ifEnded(ctx, err)
 			return h.Workspace
@@ -217,14 +265,14 @@ func ifEnded(ctx context.Context, err error) error {
 
 // shows reports whether the caller may see a request, permit or review. If so, that counts as a read of its
 // entry. It returns false and an error if that read can't be recorded.
-func (g *guarded) shows(ctx context.Context, it visibility.Item, seq uint64) (bool, error) {
+func (g *reader) shows(ctx context.Context, it visibility.Item, seq uint64) (bool, error) {
 	if !g.visibility(ctx).Sees(it) {
 		return false, nil
 	}
 	if !g.logsReads() {
 		return true, nil
 	}
-	r, err := g.Node.Record(ctx, seq)
+	r, err := g.node.Record(ctx, seq)
 	if err == nil {
 		err = g.tell(ctx, r.Header)
 	}
@@ -232,13 +280,13 @@ func (g *guarded) shows(ctx context.Context, it visibility.Item, seq uint64) (bo
 }
 
 // logsReads reports whether the policy has the reads of any workspace recorded.
-func (g *guarded) logsReads() bool {
+func (g *reader) logsReads() bool {
 	policy := g.View().Gates().Policy()
 	return policy != nil && len(policy.ReadLogging) > 0
 }
 
 // pending returns a pending request with its subject, and is otherwise like shows.
-func (g *guarded) pending(ctx context.Context, state gates.State, seq uint64) (r gates.Request, shown bool, err error) {
+func (g *reader) pending(ctx context.Context, state gates.State, seq uint64) (r gates.Request, shown bool, err error) {
 	r, shown = state.Request(seq)
 	if shown {
 		shown, err = g.shows(ctx, visibility.RequestItem(&r), seq)
@@ -246,7 +294,7 @@ func (g *guarded) pending(ctx context.Context, state gates.State, seq uint64) (r
 	if !shown || !r.ErasableNames {
 		return r, shown, err
 	}
-	record, err := g.Node.Record(ctx, seq) // the folded state has no erasable name
+	record, err := g.node.Record(ctx, seq) // the folded state has no erasable name
 	if err != nil {
 		return r, false, err
 	}
@@ -255,37 +303,24 @@ func (g *guarded) pending(ctx context.Context, state gates.State, seq uint64) (r
 	return r, err == nil, err
 }
 
-// Submit implements Writer. It checks the token again, since a stream can outlive it. The client can resend
-// the refused events with another token.
-func (g *guarded) Submit(ctx context.Context, caller Caller, events []chain.Event) (Pending, error) {
-	if err := g.recheck(caller); err != nil {
-		return nil, err
-	}
-	g.senders.count(caller.Principal, events, time.Now())
-	if g.tracer != nil {
-		return tracedSubmit(ctx, g.tracer, g.Node, caller, events)
-	}
-	return g.Node.Submit(ctx, caller, events)
-}
-
 // recheck returns an error if a caller's token is no longer valid.
-func (g *guarded) recheck(caller Caller) (err error) {
+func (g *reader) recheck(caller Caller) (err error) {
 	if caller.Token != "" {
 		_, err = g.access.Identify(caller.Token)
 	}
 	return err
 }
 
-// Lookup implements Reader. A caller that may read only part of a workspace and source gets the same refusal for
+// Lookup finds an event by its key. A caller that may read only part of a workspace and source gets the same refusal for
 // a hidden event as for an unused ID. So it can neither probe IDs, nor take a hidden event for a missing one.
-func (g *guarded) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
+func (g *reader) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
 	v := g.visibility(ctx)
-	found, err := g.Node.Lookup(ctx, key)
+	found, err := g.node.Lookup(ctx, key)
 	if v.Covers(chain.Filter{Workspace: key.Workspace, Source: key.Source}) || err != nil && api.CodeOf(err) != api.NotFound {
 		return found, err
 	}
 	if err == nil {
-		r, err := g.Node.Record(ctx, found.Sequence)
+		r, err := g.node.Record(ctx, found.Sequence)
 		if err != nil {
 			return Lookup{}, err
 		}
@@ -299,10 +334,11 @@ func (g *guarded) Lookup(ctx context.Context, key chain.Key) (Lookup, error) {
 	})
 }
 
-// Headers implements Reader. Readers of a public log aren't identified.
-func (g *guarded) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte, error] {
-	all := g.Node.Headers(ctx, from, to)
-	if _, known := ctx.Value(callerKey{}).(Caller); !known {
+// Headers yields the headers of [from, to), and records their reads. It hides none: only auditors may ask for them.
+// Readers of a public log aren't identified.
+func (g *reader) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte, error] {
+	all := g.node.Headers(ctx, from, to)
+	if _, known := g.access.Caller(ctx); !known {
 		return all
 	}
 	return func(yield func([]byte, error) bool) {
@@ -317,16 +353,16 @@ func (g *guarded) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte
 	}
 }
 
-// Ended implements Acts. Those who could have decided a request see its end only if they did.
-func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, string, error) {
-	r, how, err := g.Node.Ended(ctx, request)
+// Ended returns a request that has ended, and how. Those who could have decided a request see its end only if they did.
+func (g *reader) Ended(ctx context.Context, request uint64) (gates.Request, string, error) {
+	r, how, err := g.node.Ended(ctx, request)
 	if err != nil {
 		return r, how, err
 	}
 	it := visibility.RequestItem(&r)
 	it.Request = nil
 	if !g.visibility(ctx).Sees(it) {
-		c, err := calls.HistoryOf(ctx, unguarded{g.Node}, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})
+		c, err := calls.HistoryOf(ctx, allEntries{Reader: g.node}, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})
 		if err != nil {
 			return gates.Request{}, "", err
 		}
@@ -339,47 +375,47 @@ func (g *guarded) Ended(ctx context.Context, request uint64) (gates.Request, str
 }
 
 // limited reports whether all of the caller's roles have a scope.
-func (g *guarded) limited(ctx context.Context) bool {
+func (g *reader) limited(ctx context.Context) bool {
 	return g.visibility(ctx).Limited(g.View().Gates())
 }
 
 // unlimited returns an error if the caller is limited. what names the thing that it has asked for.
-func (g *guarded) unlimited(ctx context.Context, what string) error {
+func (g *reader) unlimited(ctx context.Context, what string) error {
 	return g.visibility(ctx).Unlimited(g.View().Gates(), what)
 }
 
 // mayReadPolicy returns an error unless the caller may read the policy, and earlier ones.
-func (g *guarded) mayReadPolicy(ctx context.Context) error {
+func (g *reader) mayReadPolicy(ctx context.Context) error {
 	return g.visibility(ctx).MayReadPolicy(g.View().Gates())
 }
 
 // mayQuotePolicy reports whether the caller may see the conditions behind the verdict on an item.
-func (g *guarded) mayQuotePolicy(ctx context.Context, of visibility.Item) bool {
+func (g *reader) mayQuotePolicy(ctx context.Context, of visibility.Item) bool {
 	return g.visibility(ctx).MayQuotePolicy(g.View().Gates(), of)
 }
 
 // fix returns the caller's visibility, and a context whose reads use it even if the caller's rights change meanwhile.
-func (g *guarded) fix(ctx context.Context) (context.Context, visibility.Visibility) {
+func (g *reader) fix(ctx context.Context) (context.Context, visibility.Visibility) {
 	v := g.visibility(ctx)
 	return context.WithValue(ctx, visibilityKey{}, v), v
 }
 
-// Await implements Reader.
-func (g *guarded) Await(ctx context.Context, c Consistency) (uint64, error) {
+// Await returns the chain's size once reads satisfy c. It ends if the node is stale.
+func (g *reader) Await(ctx context.Context, c Consistency) (uint64, error) {
 	var code api.Code
 	switch c.Level {
 	case Stale:
-		return g.Node.Await(ctx, c)
+		return g.node.Await(ctx, c)
 	case Session:
 		code = api.BehindSession
 	}
-	return presence.Wait(ctx, g.presence, code, func(ctx context.Context) (uint64, error) { return g.Node.Await(ctx, c) })
+	return presence.Wait(ctx, g.presence, code, func(ctx context.Context) (uint64, error) { return g.node.Await(ctx, c) })
 }
 
-// FinalCheckpoint implements Checkpoints.
-func (g *guarded) FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (Checkpoint, error) {
+// FinalCheckpoint waits for a final checkpoint of size entries. It ends if the node is stale.
+func (g *reader) FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (Checkpoint, error) {
 	return presence.Wait(ctx, g.presence, api.NotFinal, func(ctx context.Context) (Checkpoint, error) {
-		return g.Node.FinalCheckpoint(ctx, size, witnessed)
+		return g.node.FinalCheckpoint(ctx, size, witnessed)
 	})
 }
 
@@ -387,13 +423,81 @@ func (g *guarded) FinalCheckpoint(ctx context.Context, size uint64, witnessed bo
 type visibilityKey struct{}
 
 // visibility returns the visibility that ctx carries, or else the caller's current one.
-func (g *guarded) visibility(ctx context.Context) visibility.Visibility {
+func (g *reader) visibility(ctx context.Context) visibility.Visibility {
 	if v, ok := ctx.Value(visibilityKey{}).(visibility.Visibility); ok {
 		return v
 	}
-	who := callerOf(ctx).Principal
-	if g.access.Open() {
-		return visibility.New(who, nil)
+	return visibility.New(g.Caller(ctx).Principal, g.access.Rights())
+}
+
+// awaitConsistency waits for the consistency that a request needs.
+func (g *reader) awaitConsistency(ctx context.Context, p *exonodev1.Consistency) (uint64, error) {
+	var c Consistency
+	switch p.GetLevel() {
+	case exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_UNSPECIFIED, exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_LINEARIZABLE:
+		if p.GetSequence() != 0 {
+			return 0, &api.Error{Code: api.BadField, Field: "consistency.sequence", Message: "only session reads have a sequence", Hint: "set level to CONSISTENCY_LEVEL_SESSION"}
+		}
+	case exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_SESSION:
+		c = Consistency{Level: Session, Sequence: p.GetSequence()}
+	case exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_STALE:
+		c.Level = Stale
+	default:
+		return 0, &api.Error{Code: api.BadField, Field: "consistency.level", Message: "unknown consistency level"}
 	}
-	return visibility.New(who, g.access.Rights())
+	size, err := g.Await(ctx, c)
+	if c.Level == Session && errors.Is(err, context.DeadlineExceeded) {
+		return 0, &api.Error{Code: api.BehindSession, Message: fmt.Sprintf("the node does not have entry %d yet", c.Sequence), Hint: "wait, or use another node", Sequence: c.Sequence, HasSequence: true}
+	}
+	return size, err
+}
+
+// waiting returns a pending request, if the caller may see it.
+func (g *reader) waiting(ctx context.Context, request uint64, c *exonodev1.Consistency) (*fsm.View, *gates.Request, error) {
+	if _, err := g.awaitConsistency(ctx, c); err != nil {
+		return nil, nil, err
+	}
+	view := g.View()
+	r, shown, err := g.pending(ctx, view.Gates(), request)
+	if err == nil && !shown {
+		err = g.endedError(ctx, request)
+	}
+	return view, &r, err
+}
+
+// endedError returns the error for a request that isn't pending. It says how the request ended, if the caller may know.
+func (g *reader) endedError(ctx context.Context, request uint64) error {
+	_, how, err := g.Ended(ctx, request)
+	if err != nil {
+		return err
+	}
+	return &api.Error{Code: api.NotFound, Message: fmt.Sprintf("request %d %s", request, how), Sequence: request, HasSequence: true}
+}
+
+// expired reports whether a record's payload has expired, and wasn't lost before. For a request, that is the payload
+// of the event beside it.
+func (g *reader) expired(r *chain.Record) bool {
+	return g.View().Expiry().CoversRecord(r) && g.lostBy(r) == 0
+}
+
+// lostBy returns the entry that records the loss of a record's payload, or 0. For a request, that is the payload of
+// the event beside it.
+func (g *reader) lostBy(r *chain.Record) uint64 {
+	if node, ok := g.node.(nodeapi.Losses); ok {
+		return node.LostBy(r)
+	}
+	return 0
+}
+
+// entryOf returns a record as a message in the requested form. Every entry that the server sends comes from here.
+func (g *reader) entryOf(r chain.Record, form exonodev1.EntryForm) (*exonodev1.Entry, error) {
+	p, err := api.RecordToProto(r, form)
+	if err == nil && (r.Envelope == nil || bytes.Contains(r.Header, []byte(catalog.KindGovernanceEscalate))) { // faster than decoding
+		p.Expired = g.expired(&r)
+		p.Lost = g.lostBy(&r)
+		if p.Lost != 0 && p.Readable != nil {
+			p.Readable.Redacted = false
+		}
+	}
+	return p, err
 }

@@ -204,7 +204,7 @@ func (s *service) scanCalls(ctx context.Context, q *query.Params, list listing, 
 // callPager collects the calls of one page. Its functions are those of scanCalls.
 type callPager struct {
 	pager
-	node *guarded
+	node *guardedNode
 	// filter has the session in Text.
 	filter  chain.Filter
 	isFull  func() bool
@@ -275,7 +275,7 @@ func (p *callPager) offer(ctx context.Context, call *chain.Entry) (taken bool, _
 
 // visibleCall returns a call's entry if it belongs to a session, and the caller may see it or its request. The session ""
 // stands for all.
-func (g *guarded) visibleCall(ctx context.Context, record *chain.Record, session string) (*chain.Entry, error) {
+func (g *guardedNode) visibleCall(ctx context.Context, record *chain.Record, session string) (*chain.Entry, error) {
 	h, err := chain.DecodeHeader(record.Header)
 	if _, _, ok := describe.Called(&h); err != nil || !ok || session != "" && describe.Session(&h) != session {
 		return nil, err
@@ -298,7 +298,7 @@ func (g *guarded) visibleCall(ctx context.Context, record *chain.Record, session
 }
 
 // seesHistory reports whether a history has a request, and the caller may see that request's entry.
-func (g *guarded) seesHistory(ctx context.Context, c *callHistory) (bool, error) {
+func (g *guardedNode) seesHistory(ctx context.Context, c *callHistory) (bool, error) {
 	if c.Request == 0 {
 		return false, nil
 	}
@@ -311,7 +311,7 @@ func (g *guarded) seesHistory(ctx context.Context, c *callHistory) (bool, error)
 }
 
 // seesEntry reports whether the caller may see an entry.
-func (g *guarded) seesEntry(ctx context.Context, seq uint64) (bool, error) {
+func (g *guardedNode) seesEntry(ctx context.Context, seq uint64) (bool, error) {
 	v := g.visibility(ctx)
 	if v.Covers(chain.Filter{}) {
 		return true, nil
@@ -338,7 +338,7 @@ func (s *service) describeCall(ctx context.Context, call *chain.Entry, known pol
 	if err != nil || c.Last == nil {
 		return out, err
 	}
-	o, err := calls.OutcomeOf(ctx, unguarded{g.Node}, calls.PermitKeyOf(h), &c.History)
+	o, err := calls.OutcomeOf(ctx, allEntries{Reader: g.Node}, calls.PermitKeyOf(h), &c.History)
 	if err != nil {
 		return out, err
 	}

@@ -72,7 +72,7 @@ func (s *service) RetireKind(ctx context.Context, req *exonodev1.RetireKindReque
 
 // usesKinds returns a function that reports whether a limited caller has a use for a kind: it is built in, the caller may
 // submit it, or an event within one of the caller's scopes has it.
-func (g *guarded) usesKinds(ctx context.Context) func(*catalog.Kind) bool {
+func (g *guardedNode) usesKinds(ctx context.Context) func(*catalog.Kind) bool {
 	view := g.View()
 	who := callerOf(ctx).Principal
 	var grants []gates.Grant

@@ -21,14 +21,14 @@ import (
 const mostWarnings = 3
 
 // seesPeople reports whether the caller may learn who has which tokens and roles, in the whole cluster.
-func (g *guarded) seesPeople(ctx context.Context) bool {
+func (g *guardedNode) seesPeople(ctx context.Context) bool {
 	return g.visibility(ctx).Governs() && !g.limited(ctx)
 }
 
 // watchingDuties returns a function for the end of an act that is about to begin. That adds a warning to the response for each
 // duty that the act has put in danger, or would once it is approved. Nothing is computed before the act, since a revocation
 // must not wait.
-func (g *guarded) watchingDuties(ctx context.Context) (warn func()) {
+func (g *guardedNode) watchingDuties(ctx context.Context) (warn func()) {
 	upkeep, ok := g.Node.(nodeapi.Upkeeper)
 	call, isRPC := connect.CallInfoForHandlerContext(ctx)
 	if !ok || !isRPC || g.access.Open() {
@@ -75,7 +75,7 @@ func advanced(before, after gates.State, principal string) *gates.Request {
 }
 
 // onceGranted returns the state as it would be if a request's act took effect now.
-func (g *guarded) onceGranted(ctx context.Context, view *fsm.View, r *gates.Request) (gates.State, error) {
+func (g *guardedNode) onceGranted(ctx context.Context, view *fsm.View, r *gates.Request) (gates.State, error) {
 	record, err := g.Node.Record(ctx, r.Sequence)
 	if err != nil {
 		return gates.State{}, err
@@ -115,7 +115,7 @@ func headerText(text string) string {
 }
 
 // roster returns who can approve requests in a state, and whether the node knows that.
-func (g *guarded) roster(state gates.State) (runout.Roster, bool) {
+func (g *guardedNode) roster(state gates.State) (runout.Roster, bool) {
 	upkeep, ok := g.Node.(nodeapi.Upkeeper)
 	if !ok {
 		return runout.Roster{}, false

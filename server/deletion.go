@@ -8,12 +8,9 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/records/forecast"
-	"github.com/exonode/exonode/internal/records/holds"
 	"github.com/exonode/exonode/server/internal/presence"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
@@ -42,18 +39,15 @@ func (s *service) postDeletionPreview(w http.ResponseWriter, r *http.Request) er
 
 // previewDeletion returns the same counts to every caller who may have them.
 func (s *service) previewDeletion(ctx context.Context, change api.DeletionRequest) (d api.Deletion, err error) {
-	c, err := s.forecastChain(ctx, nil)
+	c, err := s.node.forecastAt(ctx, nil, s.forecasting)
 	if err != nil {
 		return d, err
 	}
 	v := s.node.visibility(ctx)
 	decides := false
 	if change.Request != 0 {
-		_, request, err := s.waiting(ctx, change.Request, nil)
-		if err != nil {
-			return d, err
-		}
-		if change, err = s.requestedChange(ctx, request); err != nil {
+		var request *gates.Request
+		if change, request, err = s.node.requestedChange(ctx, change.Request); err != nil {
 			return d, err
 		}
 		decides = v.Decides(request) || slices.Contains(visibility.RequestItem(request).Deciders, v.Principal())
@@ -80,26 +74,6 @@ func (s *service) previewDeletion(ctx context.Context, change api.DeletionReques
 	return d, err
 }
 
-// requestedChange returns the change that a pending request asks for.
-func (s *service) requestedChange(ctx context.Context, r *gates.Request) (api.DeletionRequest, error) {
-	if !forecast.Previews(r.Workspace, r.Kind) {
-		return api.DeletionRequest{}, &api.Error{
-			Code: api.BadField, Field: "request",
-			Message: fmt.Sprintf("request %d doesn't amend the policy, release a hold, record a loss or resume expiry", r.Sequence),
-			Hint:    "for an erasure, use GET " + api.ErasuresPath + "/{sequence}",
-		}
-	}
-	record, err := s.node.Node.Record(ctx, r.Sequence)
-	if err != nil {
-		return api.DeletionRequest{}, err
-	}
-	p, err := fsm.Requested(&record)
-	if err != nil {
-		return api.DeletionRequest{}, err
-	}
-	return forecast.ChangeOf(p.Kind, p.Payload)
-}
-
 func mayNotPreview() error {
 	return &api.Error{
 		Code:    api.Unauthorized,
@@ -109,7 +83,7 @@ func mayNotPreview() error {
 }
 
 // previewAmendment previews a policy. Any reader of the policy may learn that no period changes, even if it isn't allowed counts.
-func (s *service) previewAmendment(ctx context.Context, c *forecast.Chain, text []byte, allowed bool) (api.Deletion, error) {
+func (s *service) previewAmendment(ctx context.Context, c *deletionForecast, text []byte, allowed bool) (api.Deletion, error) {
 	if err := s.node.mayReadPolicy(ctx); err != nil && !allowed {
 		return api.Deletion{}, err
 	}
@@ -117,7 +91,7 @@ func (s *service) previewAmendment(ctx context.Context, c *forecast.Chain, text 
 	if err != nil {
 		return api.Deletion{}, err
 	}
-	if !allowed && !slices.Equal(next.Retain, c.State.Policy().Retain) {
+	if !allowed && !slices.Equal(next.Retain, c.State().Policy().Retain) {
 		return api.Deletion{}, mayNotPreview()
 	}
 	return c.Amendment(ctx, &next, document)
@@ -142,40 +116,33 @@ func (s *service) parsePolicy(ctx context.Context, text []byte) (p gates.Policy,
 	return p, text, nil
 }
 
-func previewResumption(ctx context.Context, c *forecast.Chain) (api.Deletion, error) {
-	if _, paused := c.State.Jump(); !paused {
+func previewResumption(ctx context.Context, c *deletionForecast) (api.Deletion, error) {
+	if _, paused := c.State().Jump(); !paused {
 		return api.Deletion{}, notPaused()
 	}
 	return c.Resumption(ctx)
 }
 
-func previewLoss(ctx context.Context, c *forecast.Chain, ranges chain.Losses) (api.Deletion, error) {
-	if _, err := chain.ParseLosses(fmt.Appendf(nil, `{"ranges":%s}`, ranges.Encode()), c.Size); err != nil {
+func previewLoss(ctx context.Context, c *deletionForecast, ranges chain.Losses) (api.Deletion, error) {
+	if _, err := chain.ParseLosses(fmt.Appendf(nil, `{"ranges":%s}`, ranges.Encode()), c.Size()); err != nil {
 		return api.Deletion{}, &api.Error{Code: api.BadField, Field: "loss", Message: err.Error()}
 	}
 	return c.Loss(ctx, ranges)
 }
 
 // previewRelease also offers the rest of the erasures that the hold has blocked.
-func (s *service) previewRelease(ctx context.Context, c *forecast.Chain, id string) (api.Deletion, error) {
-	if _, active := c.State.LegalHold(id); !active {
+func (s *service) previewRelease(ctx context.Context, c *deletionForecast, id string) (api.Deletion, error) {
+	if _, active := c.State().LegalHold(id); !active {
 		return api.Deletion{}, &api.Error{Code: api.NotFound, Field: "release", Message: fmt.Sprintf("there is no active hold %.80q", id), Hint: "run `exonode hold list`"}
 	}
-	node, err := s.erasureHistory()
-	if err != nil {
+	if _, err := s.erasureHistory(); err != nil {
 		return api.Deletion{}, err
 	}
 	d, err := c.Release(ctx, id)
 	if err != nil {
 		return d, err
 	}
-	heldTwice := false
-	blocked, err := node.BlockedErasures(ctx, func(e *chain.Entry) bool {
-		covering := holdsOf(c.State, e)
-		held := !e.Lacks() && slices.ContainsFunc(covering, func(h gates.Hold) bool { return h.ID == id })
-		heldTwice = heldTwice || held && len(covering) > 1
-		return held
-	})
+	blocked, heldTwice, err := c.BlockedErasures(ctx, id)
 	if err != nil {
 		d.Notes = append(d.Notes, "It is unknown whether this hold has blocked an erasure: "+api.AsError(err).Message+".")
 		return d, ctx.Err()
@@ -191,13 +158,4 @@ func (s *service) previewRelease(ctx context.Context, c *forecast.Chain, id stri
 		d.Notes = append(d.Notes, "Another hold also covers entries that an erasure has left, so those can't be erased yet.")
 	}
 	return d, nil
-}
-
-// holdsOf returns the legal holds that cover an entry.
-func holdsOf(state gates.State, e *chain.Entry) []gates.Hold {
-	var payload []byte
-	if e.Envelope != nil {
-		payload = e.Envelope.Payload
-	}
-	return holds.Covering(state, &e.Header, payload)
 }

@@ -105,7 +105,7 @@ func (s *service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 		Gate: r.Gate, Actor: r.Actor, Title: describe.Title(r.Workspace, r.Kind, r.Subject),
 	}}
 	key := chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID}
-	c, err := calls.HistoryOf(ctx, unguarded{s.node.Node}, key)
+	c, err := calls.HistoryOf(ctx, allEntries{Reader: s.node.Node}, key)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (s *service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 			Sequence: d.Sequence, Principal: d.Principal, Approved: d.Approved, Reason: d.Reason, TimeUnixNano: d.Time,
 		})
 	}
-	o, err := calls.OutcomeOf(ctx, unguarded{s.node.Node}, key, &c)
+	o, err := calls.OutcomeOf(ctx, allEntries{Reader: s.node.Node}, key, &c)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (s *service) describeRejection(ctx context.Context, out *exonodev1.Describe
 	}
 	permit, _ := describe.Payload[catalog.GovernancePermit](catalog.KindGovernancePermit, out.GetEvent().GetData())
 	ttl := time.Duration(permit.ExpiresAt - out.GetRequest().GetOpenedUnixNano()).Round(time.Second)
-	r, err := calls.RejectionOf(ctx, unguarded{s.node.Node}.EntryWith, last, ttl, s.node.View().Gates().Rules())
+	r, err := calls.RejectionOf(ctx, allEntries{Reader: s.node.Node}.EntryWith, last, ttl, s.node.View().Gates().Rules())
 	if r == nil {
 		return err
 	}

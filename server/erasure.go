@@ -145,7 +145,7 @@ func (s *service) reportErasure(r *http.Request) (api.Erasure, error) {
 		return api.Erasure{}, err
 	}
 	return presence.Wait(r.Context(), s.node.presence, "", func(ctx context.Context) (api.Erasure, error) {
-		if _, err := await(ctx, s.node, nil); err != nil {
+		if _, err := s.node.awaitConsistency(ctx, nil); err != nil {
 			return api.Erasure{}, err
 		}
 		v := s.node.visibility(ctx)
@@ -156,7 +156,7 @@ func (s *service) reportErasure(r *http.Request) (api.Erasure, error) {
 		} else if _, _, err := s.node.Ended(ctx, seq); err == nil { // as for those who decided it
 			of.Deciders = []string{v.Principal()}
 		}
-		if _, err := s.node.recordFor(ctx, seq, of); err != nil {
+		if err := s.node.mayRead(ctx, seq, of); err != nil {
 			return api.Erasure{}, err
 		}
 		e, err := node.Erasure(ctx, seq)

@@ -55,7 +55,7 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 			Hint: "add the --workspace that you may read, or ask for the reader role on all workspaces",
 		}
 	}
-	size, err := await(ctx, s.node, nil)
+	size, err := s.node.awaitConsistency(ctx, nil)
 	if err != nil {
 		return t, err
 	}

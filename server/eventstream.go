@@ -46,7 +46,7 @@ func (s *service) getWatch(w http.ResponseWriter, r *http.Request) error {
 		if err == nil && !at.bare {
 			req.Epoch = &at.epoch
 		} else if err == nil && at.size != req.SequenceFrom { // from may lie in the future
-			err = checkPosition(r.Context(), s.node.Node, lastEventID, at)
+			err = s.node.checkPosition(r.Context(), lastEventID, at)
 		}
 		if err != nil {
 			return err
@@ -54,7 +54,7 @@ func (s *service) getWatch(w http.ResponseWriter, r *http.Request) error {
 		req.SequenceFrom = at.size
 		req.NewOnly = false
 	}
-	stream := eventStream{w: w, head: r.Method == http.MethodHead, ids: eventIDs{ctx: r.Context(), node: s.node.Node}}
+	stream := eventStream{w: w, head: r.Method == http.MethodHead, ids: eventIDs{ctx: r.Context(), node: s.node.reader}}
 	err := s.watch(r.Context(), req, own, stream.send)
 	if err == nil || !stream.started {
 		return err
@@ -89,7 +89,7 @@ func parseRights(text string) ([]string, error) {
 // eventIDs makes the IDs of a stream's events. An ID is a sequence. Beyond bareLimit, a hyphen and the epoch follow.
 type eventIDs struct {
 	ctx  context.Context
-	node Reader
+	node *reader
 	// limit is the result of bareLimit for epoch and rules.
 	limit, epoch, rules uint64
 }
@@ -106,7 +106,7 @@ func (ids *eventIDs) update() error {
 	}
 	ids.epoch = head.Epoch
 	ids.rules = rules
-	ids.limit, err = bareLimit(ids.ctx, ids.node)
+	ids.limit, err = ids.node.bareLimit(ids.ctx)
 	if api.CodeOf(err) == api.NotReady {
 		// An old entry can't be read, and an ID with an epoch is always valid.
 		ids.limit = 0

@@ -1,13 +1,11 @@
 package server
 
 import (
-	"bytes"
 	"container/heap"
 	"context"
 	"iter"
 	"slices"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
@@ -27,7 +25,7 @@ func (x *explanations) add(seq uint64) {
 }
 
 // find adds the entries that explain why a record lacks its payload.
-func (x *explanations) find(ctx context.Context, node *guarded, r *chain.Record) error {
+func (x *explanations) find(ctx context.Context, node *guardedNode, r *chain.Record) error {
 	if found, err := x.look(ctx, node, r); found || err != nil {
 		return err
 	}
@@ -40,7 +38,7 @@ func (x *explanations) find(ctx context.Context, node *guarded, r *chain.Record)
 }
 
 // look is one attempt of find. It reports whether it found an explanation.
-func (x *explanations) look(ctx context.Context, node *guarded, r *chain.Record) (found bool, err error) {
+func (x *explanations) look(ctx context.Context, node *guardedNode, r *chain.Record) (found bool, err error) {
 	if index, ok := node.Node.(nodeapi.Redactions); ok {
 		redaction, err := index.RedactedBy(r.Sequence)
 		if err != nil {
@@ -79,26 +77,16 @@ func (x *explanations) isNew(key any) bool {
 	return !known
 }
 
-// addSweep searches for the entry of a sweep, which comes soon after the entries that the sweep covers.
-func (x *explanations) addSweep(ctx context.Context, node *guarded, sweep *chain.Sweep) error {
+// addSweep adds the entry of a sweep.
+func (x *explanations) addSweep(ctx context.Context, node *guardedNode, sweep *chain.Sweep) error {
 	if !x.isNew(sweep) {
 		return nil
 	}
-	size, err := node.Await(ctx, Consistency{Level: Session, Sequence: node.View().Head().Size - 1})
-	if err != nil {
-		return err
+	seq, found, err := node.findSweep(ctx, sweep)
+	if found {
+		x.add(seq)
 	}
-	payload := sweep.Encode()
-	for r, err := range node.Node.Scan(ctx, chain.Filter{Workspace: catalog.SystemWorkspace, Kind: chain.ExpireKind}, sweep.Size, size, false) {
-		if err != nil {
-			return err
-		}
-		if bytes.Contains(r.Envelope, payload) {
-			x.add(r.Sequence)
-			break
-		}
-	}
-	return nil
+	return err
 }
 
 // before removes and yields the waiting entries before a sequence, in ascending order. It drops the one at that sequence.

@@ -130,7 +130,7 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 	if err := x.authorize(ctx, v); err != nil {
 		return err
 	}
-	size, err := await(ctx, x.node, consistency)
+	size, err := x.node.awaitConsistency(ctx, consistency)
 	if err != nil {
 		return err
 	}
@@ -327,7 +327,7 @@ func (x *extraction) take(ctx context.Context, r *chain.Record) error {
 func (x *extraction) explainUpTo(ctx context.Context, selected uint64) error {
 	due := slices.Collect(x.explanations.before(selected))
 	for batch := range slices.Chunk(due, nodeapi.PrefetchEntries) {
-		if _, err := nodeapi.Prefetch(ctx, x.node.Node, batch); err != nil {
+		if err := x.node.prefetch(ctx, batch); err != nil {
 			return err
 		}
 		for _, seq := range batch {
@@ -342,24 +342,18 @@ func (x *extraction) explainUpTo(ctx context.Context, selected uint64) error {
 // explain writes an explanation, if the caller may see it. It sees the redactions of its entries, but perhaps not sweeps and
 // losses, which tell about other workspaces.
 func (x *extraction) explain(ctx context.Context, seq uint64) error {
-	r, err := x.node.Node.Record(ctx, seq)
-	if err != nil {
+	if slices.Contains(x.tallies, seq) {
+		tally, err := x.node.tally(ctx, seq)
+		if err != nil {
+			return err
+		}
+		return x.out.Add(&tally, extract.Marks{Explains: true})
+	}
+	r, err := x.node.recordUnless(ctx, seq, x.hidesSweep)
+	if r == nil {
 		return err
 	}
-	if slices.Contains(x.tallies, seq) { // a tally tells nothing about other workspaces
-		return x.out.Add(&r, extract.Marks{Explains: true})
-	}
-	if hidden, err := x.hidesSweep(&r); hidden || err != nil {
-		return err
-	}
-	seen, err := x.node.seesRecord(ctx, x.node.visibility(ctx), &r)
-	if err != nil || !seen {
-		return err
-	}
-	if err := x.node.tell(ctx, r.Header); err != nil {
-		return err
-	}
-	return x.out.Add(&r, extract.Marks{Explains: true})
+	return x.out.Add(r, extract.Marks{Explains: true})
 }
 
 // finish writes the remaining explanations, and the last line. An explanation may be newer than the first checkpoint.

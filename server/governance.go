@@ -21,7 +21,7 @@ import (
 
 // view returns the node's view, once it has a consistency.
 func (s *service) view(ctx context.Context, c *exonodev1.Consistency) (*fsm.View, error) {
-	_, err := await(ctx, s.node, c)
+	_, err := s.node.awaitConsistency(ctx, c)
 	return s.node.View(), err
 }
 
@@ -51,7 +51,7 @@ func (s *service) ListRequests(ctx context.Context, req *exonodev1.ListRequestsR
 
 // GetRequest implements exonodev1connect.GovernanceServiceHandler.
 func (s *service) GetRequest(ctx context.Context, req *exonodev1.GetRequestRequest) (*exonodev1.GetRequestResponse, error) {
-	view, r, err := s.waiting(ctx, req.GetSequence(), req.GetConsistency())
+	view, r, err := s.node.waiting(ctx, req.GetSequence(), req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (s *service) reasonOf(ctx context.Context, approval uint64) (string, error)
 
 // GetRequested implements exonodev1connect.GovernanceServiceHandler.
 func (s *service) GetRequested(ctx context.Context, req *exonodev1.GetRequestedRequest) (*exonodev1.GetRequestedResponse, error) {
-	_, r, err := s.waiting(ctx, req.GetSequence(), req.GetConsistency())
+	_, r, err := s.node.waiting(ctx, req.GetSequence(), req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (s *service) GetRequested(ctx context.Context, req *exonodev1.GetRequestedR
 	if err != nil {
 		return nil, err
 	}
-	entry, err := entryOf(s.node, record, exonodev1.EntryForm_ENTRY_FORM_RAW)
+	entry, err := s.node.entryOf(record, exonodev1.EntryForm_ENTRY_FORM_RAW)
 	out := &exonodev1.GetRequestedResponse{Entry: entry}
 	p, unread := fsm.Requested(&record)
 	if err != nil || unread != nil { // the caller finds that error in the entry
@@ -110,38 +110,16 @@ func (s *service) GetRequested(ctx context.Context, req *exonodev1.GetRequestedR
 	}
 	call, err := s.node.callOf(ctx, &p.Event, p.Principal)
 	if call != nil {
-		out.Call, err = entryOf(s.node, *call, exonodev1.EntryForm_ENTRY_FORM_RAW)
+		out.Call, err = s.node.entryOf(*call, exonodev1.EntryForm_ENTRY_FORM_RAW)
 	}
 	return out, err
 }
 
-// waiting returns a pending request, if the caller may see it.
-func (s *service) waiting(ctx context.Context, request uint64, c *exonodev1.Consistency) (*fsm.View, *gates.Request, error) {
-	view, err := s.view(ctx, c)
-	if err != nil {
-		return nil, nil, err
-	}
-	r, shown, err := s.node.pending(ctx, view.Gates(), request)
-	if err == nil && !shown {
-		err = s.ended(ctx, request)
-	}
-	return view, &r, err
-}
-
-// ended returns the error for a request that isn't pending. It says how the request ended, if the caller may know.
-func (s *service) ended(ctx context.Context, request uint64) error {
-	_, how, err := s.node.Ended(ctx, request)
-	if err != nil {
-		return err
-	}
-	return &api.Error{Code: api.NotFound, Message: fmt.Sprintf("request %d %s", request, how), Sequence: request, HasSequence: true}
-}
-
-// tooLate returns the error of ended if a node refused an action because its request has ended. Other
+// tooLate returns the error of endedError if a node refused an action because its request has ended. Other
 // refusals lose their details, such as the requester and the missing teams, if the caller may not see the request.
 func (s *service) tooLate(ctx context.Context, request uint64, err error) error {
 	if api.CodeOf(err) == api.NotFound {
-		return s.ended(ctx, request)
+		return s.node.endedError(ctx, request)
 	}
 	if r, ok := s.node.View().Gates().Request(request); err == nil || ok && s.node.visibility(ctx).Sees(visibility.RequestItem(&r)) {
 		return err

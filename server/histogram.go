@@ -10,7 +10,6 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
-	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/internal/query"
 )
 
@@ -70,11 +69,11 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 		return nil, err
 	}
 	search.usersOnly = usersOnly
-	size, err := await(ctx, s.node, c)
+	size, err := s.node.awaitConsistency(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if _, indexed := s.node.Node.(nodeapi.Searcher); !indexed || search.readsPayloads() {
+	if !s.node.indexed() || search.readsPayloads() {
 		end, err := s.counting.Take(ctx)
 		if err != nil {
 			return nil, err

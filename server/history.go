@@ -28,14 +28,14 @@ type position struct {
 }
 
 // checkPosition returns an error, about a field of the request, unless this chain continues a position.
-func checkPosition(ctx context.Context, node Reader, field string, p position) error {
-	head, err := node.Head(ctx)
+func (g *reader) checkPosition(ctx context.Context, field string, p position) error {
+	head, err := g.node.Head(ctx)
 	if err != nil || p.size == 0 {
 		return err
 	}
 	if p.bare && p.size > head.Size || p.epoch > head.Epoch { // either this node lags, or the entries are gone
 		soon, cancel := context.WithTimeout(ctx, historyWait)
-		_, err := node.Await(soon, Consistency{Level: Linearizable})
+		_, err := g.node.Await(soon, Consistency{Level: Linearizable})
 		cancel()
 		if err != nil && p.bare {
 			return nil // reading needs no leader
@@ -45,7 +45,7 @@ func checkPosition(ctx context.Context, node Reader, field string, p position) e
 				Hint: "retry, or use another node", RetryAfterMillis: 200,
 			}
 		}
-		if head, err = node.Head(ctx); err != nil {
+		if head, err = g.node.Head(ctx); err != nil {
 			return err
 		}
 	}
@@ -56,7 +56,7 @@ func checkPosition(ctx context.Context, node Reader, field string, p position) e
 	var same uint64 // the number of entries that both histories are known to share
 	switch {
 	case p.bare:
-		limit, err := bareLimit(ctx, node)
+		limit, err := g.bareLimit(ctx)
 		if err != nil || p.size <= min(limit, head.Size) {
 			return err
 		}
@@ -64,7 +64,7 @@ func checkPosition(ctx context.Context, node Reader, field string, p position) e
 	case p.epoch == head.Epoch:
 		return nil // this node may lag, and a watch may start beyond the head
 	case p.epoch < head.Epoch:
-		header := func(seq uint64) (chain.Header, error) { return headerAt(ctx, node, seq) }
+		header := func(seq uint64) (chain.Header, error) { return headerAt(ctx, g.node, seq) }
 		if same, err = nodeapi.EpochEnd(header, p.epoch, head.Size); err != nil || same == 0 {
 			break
 		}
@@ -86,6 +86,7 @@ func checkPosition(ctx context.Context, node Reader, field string, p position) e
 	return changed
 }
 
+// headerAt returns the header of an entry.
 func headerAt(ctx context.Context, node Reader, seq uint64) (chain.Header, error) {
 	r, err := node.Record(ctx, seq)
 	if err != nil {
@@ -96,13 +97,13 @@ func headerAt(ctx context.Context, node Reader, seq uint64) (chain.Header, error
 
 // bareLimit returns the size up to which positions need no epoch. Before the first recovery, a sequence has only
 // one meaning. And until gates.PositionRules, older builds may have issued the position, or may get it back.
-func bareLimit(ctx context.Context, node Reader) (uint64, error) {
-	head, err := node.Head(ctx)
-	if err != nil || node.View().Rules() < gates.PositionRules {
+func (g *reader) bareLimit(ctx context.Context) (uint64, error) {
+	head, err := g.node.Head(ctx)
+	if err != nil || g.node.View().Rules() < gates.PositionRules {
 		return math.MaxUint64, err
 	}
 	first := func(kind string, otherwise uint64) uint64 {
-		for r, failure := range node.Scan(ctx, chain.Filter{Workspace: catalog.SystemWorkspace, Kind: kind}, 0, head.Size, false) {
+		for r, failure := range g.node.Scan(ctx, chain.Filter{Workspace: catalog.SystemWorkspace, Kind: kind}, 0, head.Size, false) {
 			if failure != nil {
 				err = failure
 			}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/holds"
 	"github.com/exonode/exonode/server/internal/limits"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
@@ -27,9 +27,9 @@ const (
 
 // holdCount counts the entries that holds cover, and that a caller may read. It shows no entry, so it logs no read.
 type holdCount struct {
-	node        *guarded
-	v           visibility.Visibility
-	rules, size uint64
+	node *guardedNode
+	v    visibility.Visibility
+	size uint64
 	// workspaces and sources are those of the sample, once it has been read.
 	workspaces, sources []string
 }
@@ -72,9 +72,9 @@ func (s *service) coverage(ctx context.Context, list ...gates.Hold) (all []*exon
 	if len(counts) == 0 {
 		return all
 	}
-	view := s.node.View()
 	limit := min(holdCountTime, limits.AnswerWithin(ctx, 2*holdCountTime)/2)
-	c := holdCount{node: s.node, v: s.node.visibility(ctx), rules: view.Rules(), size: view.Head().Size}
+	ctx, v := s.node.fix(ctx)
+	c := holdCount{node: s.node, v: v, size: s.node.View().Head().Size}
 	index, _ := s.cfg.Node.(nodeapi.EventCounter)
 	scans := c.scansFor(counts, index)
 	c.run(ctx, scans, time.Now().Add(limit))
@@ -156,48 +156,22 @@ func (c *holdCount) advance(ctx context.Context, s *holdScan) error {
 		s.to = rest
 		return err
 	}
-	for r, err := range c.node.Node.Scan(ctx, s.filter, 0, s.to, true) {
+	for target, err := range c.node.holdTargets(ctx, s.filter, s.to, s.filter.Workspace == catalog.SystemWorkspace) {
 		if i, ok := errors.AsType[*nodeapi.Interrupted](err); ok {
 			s.to = i.Next
 		}
-		if err != nil {
-			return err
-		}
-		e, names, err := c.names(ctx, &r, s.filter.Workspace == catalog.SystemWorkspace)
-		if err != nil {
+		if err := cmp.Or(err, target.Err); err != nil {
 			return err
 		}
 		for _, h := range s.holds {
-			covered := func(n gates.Scope) bool { return h.Covers(n.Workspace, n.Source, n.Kind, e.Header.Time) }
-			if slices.ContainsFunc(names, covered) {
+			covered := func(n gates.Scope) bool { return h.Covers(n.Workspace, n.Source, n.Kind, target.Time) }
+			if slices.ContainsFunc(target.Names, covered) {
 				h.Entries++
 			}
 		}
-		s.to = r.Sequence
+		s.to = target.Sequence
 	}
 	return nil
-}
-
-// names returns an entry with the names by which holds select it. There are no names if the caller may not see the
-// entry. An entry of workspace system has names only if withSystem is set.
-func (c *holdCount) names(ctx context.Context, r *chain.Record, withSystem bool) (chain.Entry, []gates.Scope, error) {
-	e, err := r.Decode()
-	if err != nil {
-		return e, nil, err
-	}
-	if !withSystem && e.Header.Workspace == catalog.SystemWorkspace {
-		return e, nil, nil
-	}
-	if !c.v.Open() {
-		if seen, err := c.node.seesRecord(ctx, c.v, r); !seen {
-			return e, nil, err
-		}
-	}
-	var payload []byte
-	if e.Envelope != nil {
-		payload = e.Envelope.Payload
-	}
-	return e, holds.Names(c.rules, &e.Header, payload), nil
 }
 
 // warning says that no entry was found for a hold, and gives the likely cause. It returns "" if the count only ended
@@ -257,21 +231,20 @@ func typoWarning(text, field, name string, known []string) string {
 
 // visit passes the events that match a filter, and that the caller may see, to more until that returns false. It looks
 // at no more than holdSample entries, newest first, and stops at an error.
-func (c *holdCount) visit(ctx context.Context, f chain.Filter, more func(*chain.Header) bool) {
+func (c *holdCount) visit(ctx context.Context, f chain.Filter, more func(*holdTarget) bool) {
 	if ctx.Err() != nil {
 		return
 	}
 	seen := 0
-	for r, err := range c.node.Node.Scan(ctx, f, 0, c.size, true) {
+	for target, err := range c.node.holdTargets(ctx, f, c.size, false) {
 		seen++
 		if err != nil || seen > holdSample {
 			return
 		}
-		e, names, _ := c.names(ctx, &r, false)
-		if names == nil {
+		if target.Names == nil {
 			continue
 		}
-		if !more(&e.Header) {
+		if !more(&target) {
 			return
 		}
 	}
@@ -279,7 +252,7 @@ func (c *holdCount) visit(ctx context.Context, f chain.Filter, more func(*chain.
 
 // finds reports whether visit finds an event that matches a filter.
 func (c *holdCount) finds(ctx context.Context, f chain.Filter) (found bool) {
-	c.visit(ctx, f, func(*chain.Header) bool {
+	c.visit(ctx, f, func(*holdTarget) bool {
 		found = true
 		return false
 	})
@@ -296,7 +269,7 @@ func (c *holdCount) mayExist(ctx context.Context, f chain.Filter) bool {
 func (c *holdCount) sample(ctx context.Context) {
 	workspaces := []string{}
 	sources := []string{}
-	c.visit(ctx, chain.Filter{}, func(h *chain.Header) bool {
+	c.visit(ctx, chain.Filter{}, func(h *holdTarget) bool {
 		workspaces = append(workspaces, h.Workspace)
 		sources = append(sources, h.Source)
 		return true

@@ -21,7 +21,7 @@ type interceptor struct {
 	*Server
 	refused  *refusals
 	presence *presence.Monitor
-	node     *guarded
+	node     *guardedNode
 }
 
 // notActs lists the unary writes that don't use ViaLeader. Events have their own limit, and the others need no leader.

@@ -34,7 +34,7 @@ func TestWatchHeartbeat(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		began := time.Now()
 		var at []time.Duration
-		err := runWatch(ctx, &guarded{Node: emptyChain{}, access: open{}}, newWatchers(emptyChain{}, new(tracker)), &exonodev1.WatchRequest{SequenceFrom: 1, Heartbeat: durationpb.New(3 * time.Second)}, false, func(m *exonodev1.WatchResponse) error {
+		err := runWatch(ctx, newGuardedNode(&Config{Node: emptyChain{}, Access: open{}}, nil), newWatchers(emptyChain{}, new(tracker)), &exonodev1.WatchRequest{SequenceFrom: 1, Heartbeat: durationpb.New(3 * time.Second)}, false, func(m *exonodev1.WatchResponse) error {
 			if m.GetHead().GetSize() != 1 || m.GetNextSequence() != 1 || len(m.GetEntries()) != 0 {
 				t.Errorf("heartbeat %v", m)
 			}

@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -14,31 +13,9 @@ import (
 	"github.com/exonode/exonode/server/internal/query"
 )
 
-// await waits for the consistency that a request needs.
-func await(ctx context.Context, r Reader, p *exonodev1.Consistency) (uint64, error) {
-	var c Consistency
-	switch p.GetLevel() {
-	case exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_UNSPECIFIED, exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_LINEARIZABLE:
-		if p.GetSequence() != 0 {
-			return 0, &api.Error{Code: api.BadField, Field: "consistency.sequence", Message: "only session reads have a sequence", Hint: "set level to CONSISTENCY_LEVEL_SESSION"}
-		}
-	case exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_SESSION:
-		c = Consistency{Level: Session, Sequence: p.GetSequence()}
-	case exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_STALE:
-		c.Level = Stale
-	default:
-		return 0, &api.Error{Code: api.BadField, Field: "consistency.level", Message: "unknown consistency level"}
-	}
-	size, err := r.Await(ctx, c)
-	if c.Level == Session && errors.Is(err, context.DeadlineExceeded) {
-		return 0, &api.Error{Code: api.BehindSession, Message: fmt.Sprintf("the node does not have entry %d yet", c.Sequence), Hint: "wait, or use another node", Sequence: c.Sequence, HasSequence: true}
-	}
-	return size, err
-}
-
 // Get implements exonodev1connect.LedgerServiceHandler.
 func (s *service) Get(ctx context.Context, req *exonodev1.GetRequest) (*exonodev1.GetResponse, error) {
-	if _, err := await(ctx, s.node, req.GetConsistency()); err != nil {
+	if _, err := s.node.awaitConsistency(ctx, req.GetConsistency()); err != nil {
 		return nil, err
 	}
 	entry, err := s.entry(ctx, req.GetSequence(), req.GetForm())
@@ -50,7 +27,7 @@ func (s *service) entry(ctx context.Context, seq uint64, form exonodev1.EntryFor
 	if err != nil {
 		return nil, err
 	}
-	return entryOf(s.node, record, form)
+	return s.node.entryOf(record, form)
 }
 
 // Lookup implements exonodev1connect.LedgerServiceHandler.
@@ -59,7 +36,7 @@ func (s *service) Lookup(ctx context.Context, req *exonodev1.LookupRequest) (*ex
 	if err := cmp.Or(query.Required("source", key.Source, ""), query.Required("id", key.ID, "")); err != nil {
 		return nil, err
 	}
-	if _, err := await(ctx, s.node, req.GetConsistency()); err != nil {
+	if _, err := s.node.awaitConsistency(ctx, req.GetConsistency()); err != nil {
 		return nil, err
 	}
 	found, err := s.node.Lookup(ctx, key)
@@ -81,11 +58,11 @@ func (s *service) Head(ctx context.Context, req *exonodev1.HeadRequest) (*exonod
 	if req.Epoch != nil && s.cfg.Rehearsal { // a writer would conclude that its cluster has lost events
 		return nil, errRehearsal
 	}
-	if _, err := await(ctx, s.node, req.GetConsistency()); err != nil {
+	if _, err := s.node.awaitConsistency(ctx, req.GetConsistency()); err != nil {
 		return nil, err
 	}
 	if req.Epoch != nil {
-		if err := checkPosition(ctx, s.node.Node, "epoch", position{size: req.GetSize(), epoch: req.GetEpoch()}); err != nil {
+		if err := s.node.checkPosition(ctx, "epoch", position{size: req.GetSize(), epoch: req.GetEpoch()}); err != nil {
 			return nil, err
 		}
 	}
@@ -149,7 +126,7 @@ func (s *service) GetTrustPolicy(ctx context.Context, _ *exonodev1.GetTrustPolic
 
 // treeSize returns the tree size for a proof: the requested one, or the newest.
 func (s *service) treeSize(ctx context.Context, field string, want uint64, c *exonodev1.Consistency) (uint64, error) {
-	size, err := await(ctx, s.node, c)
+	size, err := s.node.awaitConsistency(ctx, c)
 	if err != nil {
 		return 0, err
 	}

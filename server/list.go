@@ -83,7 +83,7 @@ func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 // least the chain of the first one, on any node.
 func (s *service) page(ctx context.Context, list listing, token string, c *exonodev1.Consistency) (page, error) {
 	if token == "" {
-		size, err := await(ctx, s.node, c)
+		size, err := s.node.awaitConsistency(ctx, c)
 		if err != nil {
 			return page{}, err
 		}
@@ -97,7 +97,7 @@ func (s *service) page(ctx context.Context, list listing, token string, c *exono
 	if err != nil || at.size == 0 {
 		return at, err
 	}
-	if err := checkPosition(ctx, s.node.Node, "page_token", at.position); err != nil {
+	if err := s.node.checkPosition(ctx, "page_token", at.position); err != nil {
 		return at, err
 	}
 	_, err = s.node.Await(ctx, Consistency{Level: Session, Sequence: at.size - 1})

@@ -26,12 +26,3 @@ func (s *service) RecordLoss(ctx context.Context, req *exonodev1.RecordLossReque
 	seq, err := node.RecordLoss(ctx, callerOf(ctx), ranges, req.GetReason())
 	return &exonodev1.RecordLossResponse{Sequence: seq}, err
 }
-
-// lostBy returns the entry that records the loss of a record's payload, or 0. For a request, that is the payload of
-// the event beside it.
-func (g *guarded) lostBy(r *chain.Record) uint64 {
-	if node, ok := g.Node.(nodeapi.Losses); ok {
-		return node.LostBy(r)
-	}
-	return 0
-}

@@ -108,7 +108,7 @@ func (p *pager) full() bool {
 }
 
 // fill scans until the page is complete, its time is up, or nothing is left.
-func (p *pager) fill(ctx context.Context, node *guarded) error {
+func (p *pager) fill(ctx context.Context, node *guardedNode) error {
 	start := p.position()
 	began := time.Now()
 	timeUp, err := p.scanFor(ctx, node, p.rest, time.Until(p.due))
@@ -126,7 +126,7 @@ func (p *pager) fill(ctx context.Context, node *guarded) error {
 }
 
 // scanFor scans the next entries, and reports whether its time was up before the page was complete.
-func (p *pager) scanFor(ctx context.Context, node *guarded, entries sequences, limit time.Duration) (timeUp bool, _ error) {
+func (p *pager) scanFor(ctx context.Context, node *guardedNode, entries sequences, limit time.Duration) (timeUp bool, _ error) {
 	limited, cancel := nodeapi.WithScanLimit(ctx, limit)
 	defer cancel()
 	err := p.scan(ctx, limited, node, entries)
@@ -171,7 +171,7 @@ func (p *pager) query(ctx context.Context, entries sequences) seek.Query {
 
 // scan scans the next entries, unless the page is complete before their end. If limited ends, it finishes the entry
 // that it is at, so that the next page doesn't meet the same one. If ctx ends, it stops at once.
-func (p *pager) scan(ctx, limited context.Context, node *guarded, entries sequences) error {
+func (p *pager) scan(ctx, limited context.Context, node *guardedNode, entries sequences) error {
 	for record, err := range node.searchVisible(limited, p.query(ctx, entries)) {
 		if err != nil {
 			return err
@@ -208,11 +208,11 @@ func (p *pager) endsBefore(matches bool) bool {
 }
 
 // take adds a match to the page.
-func (p *pager) take(node *guarded, record *chain.Record) error {
+func (p *pager) take(node *guardedNode, record *chain.Record) error {
 	if p.count != nil {
 		return p.count.add(record)
 	}
-	entry, err := entryOf(node, *record, p.form)
+	entry, err := node.entryOf(*record, p.form)
 	p.entries = append(p.entries, entry)
 	p.bytes += recordSize(*record)
 	return err

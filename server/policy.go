@@ -10,7 +10,7 @@ import (
 
 // GetPolicy implements exonodev1connect.PolicyServiceHandler.
 func (s *service) GetPolicy(ctx context.Context, req *exonodev1.GetPolicyRequest) (*exonodev1.GetPolicyResponse, error) {
-	size, err := await(ctx, s.node, req.GetConsistency())
+	size, err := s.node.awaitConsistency(ctx, req.GetConsistency())
 	if err = cmp.Or(err, s.node.mayReadPolicy(ctx)); err != nil {
 		return nil, err
 	}

@@ -56,7 +56,7 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	size, err := await(ctx, s.node, c)
+	size, err := s.node.awaitConsistency(ctx, c)
 	if err = cmp.Or(err, s.node.mayReadPolicy(ctx)); err != nil {
 		return nil, err
 	}

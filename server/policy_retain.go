@@ -25,7 +25,7 @@ func (s *service) postPolicyRetain(w http.ResponseWriter, r *http.Request) error
 		return err
 	}
 	ctx := r.Context()
-	size, err := await(ctx, s.node, nil)
+	size, err := s.node.awaitConsistency(ctx, nil)
 	if err = cmp.Or(err, s.node.mayReadPolicy(ctx)); err != nil {
 		return err
 	}

@@ -14,11 +14,11 @@ import (
 // This file follows a request or a call through the chain. It reads without a guard, so callers must ask visibility
 // before they show what it finds.
 
-// unguarded is a calls.Reader.
-type unguarded struct{ Node }
+// allEntries is a calls.Reader.
+type allEntries struct{ Reader }
 
 // entryAt returns an entry, whether or not the caller may see it.
-func (n unguarded) entryAt(ctx context.Context, seq uint64) (*chain.Entry, error) {
+func (n allEntries) entryAt(ctx context.Context, seq uint64) (*chain.Entry, error) {
 	record, err := n.Record(ctx, seq)
 	if err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func (n unguarded) entryAt(ctx context.Context, seq uint64) (*chain.Entry, error
 }
 
 // EntryWith implements calls.Reader.
-func (n unguarded) EntryWith(ctx context.Context, key chain.Key) (*chain.Entry, error) {
+func (n allEntries) EntryWith(ctx context.Context, key chain.Key) (*chain.Entry, error) {
 	found, err := n.Lookup(ctx, key)
 	if api.CodeOf(err) == api.NotFound {
 		return nil, nil
@@ -47,14 +47,14 @@ type callHistory struct {
 }
 
 // historyOfCall returns the history of a call's permit. It is empty if the call has none, or another request took its ID.
-func (g *guarded) historyOfCall(ctx context.Context, call *chain.Header) (callHistory, error) {
-	c, err := calls.HistoryOf(ctx, unguarded{g.Node}, calls.PermitKeyOf(call))
+func (g *guardedNode) historyOfCall(ctx context.Context, call *chain.Header) (callHistory, error) {
+	c, err := calls.HistoryOf(ctx, allEntries{Reader: g.Node}, calls.PermitKeyOf(call))
 	if err != nil || c.Last == nil {
 		return callHistory{}, err
 	}
 	first := c.Last
 	if c.Request != 0 && c.Request != first.Header.Sequence {
-		if first, err = (unguarded{g.Node}).entryAt(ctx, c.Request); err != nil {
+		if first, err = (allEntries{Reader: g.Node}).entryAt(ctx, c.Request); err != nil {
 			return callHistory{}, err
 		}
 	}
@@ -68,7 +68,7 @@ func (g *guarded) historyOfCall(ctx context.Context, call *chain.Header) (callHi
 
 // callOf returns the entry with the arguments of a permit that a principal requested. It returns nil if the permit
 // names none, or one that isn't its own.
-func (g *guarded) callOf(ctx context.Context, permit *chain.Event, principal string) (*chain.Record, error) {
+func (g *guardedNode) callOf(ctx context.Context, permit *chain.Event, principal string) (*chain.Record, error) {
 	seq, ok := describe.Linked(permit)
 	if !ok {
 		return nil, nil

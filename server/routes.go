@@ -28,7 +28,7 @@ func (s *Server) routes() http.Handler {
 	refused := new(refusals)
 	received := newBodies()
 	present := presence.NewMonitor(s.stopping, s.cfg.Node, s.readers.start)
-	node := &guarded{Node: s.cfg.Node, access: s.cfg.Access, tracer: s.cfg.Tracer, presence: present}
+	node := newGuardedNode(&s.cfg, present)
 	interceptors := []connect.Interceptor{&interceptor{s, refused, present, node}}
 	if s.cfg.Tracer != nil {
 		interceptors = append(interceptors, tracedRPCs(s.cfg.Tracer))
@@ -105,7 +105,7 @@ func (s *Server) routes() http.Handler {
 // context errors, which the interceptor or plain converts.
 type service struct {
 	*Server
-	node *guarded
+	node *guardedNode
 	// watchers wakes watches for new entries.
 	watchers *watchers
 	bodies   *bodies

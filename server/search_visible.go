@@ -16,21 +16,21 @@ import (
 // A caller's rights limit a search twice. The index asks an admission, so that the ledger needn't read hidden entries. But it may
 // yield them all the same, so searchVisible checks each entry that it gets. Both ask visibility.sees.
 
-// Scan implements Reader. It omits entries that the caller may not read. If the caller is suspended from all
+// Scan yields the matching entries of [from, to) that the caller may read. If the caller is suspended from all
 // entries that f selects, it returns an error, because an empty list would look like an answer. It checks the
 // token again, since a watch can outlive it.
-func (g *guarded) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+func (g *reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return g.searchVisible(ctx, seek.Query{Filter: f, From: from, To: to, Reverse: reverse})
 }
 
 // searchVisible is like Scan, for a query. Its Admits must not be Unsure.
-func (g *guarded) searchVisible(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
+func (g *reader) searchVisible(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
 	v := g.visibility(ctx)
 	if err := g.mayScan(ctx, v, &q.Filter); err != nil {
 		return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, err) }
 	}
 	seesAll := v.Covers(chain.Filter{Workspace: q.Filter.Workspace})
-	records := searchAll(ctx, g.Node, g.withAdmission(ctx, q, v, seesAll))
+	records := searchAll(ctx, g.node, g.withAdmission(ctx, q, v, seesAll))
 	ctx = nodeapi.WithoutScanLimit(ctx) // the limit must not end the reads that a match needs
 	return func(yield func(chain.Record, error) bool) {
 		for r, err := range records {
@@ -56,16 +56,22 @@ func (g *guarded) searchVisible(ctx context.Context, q seek.Query) iter.Seq2[cha
 	}
 }
 
+// indexed reports whether the node can pass over entries by its indexes.
+func (g *reader) indexed() bool {
+	_, ok := g.node.(nodeapi.Searcher)
+	return ok
+}
+
 // mayScan returns an error if the caller's token has ended, or it is suspended from all that f selects.
-func (g *guarded) mayScan(ctx context.Context, v visibility.Visibility, f *chain.Filter) error {
-	if err := g.recheck(callerOf(ctx)); err != nil {
+func (g *reader) mayScan(ctx context.Context, v visibility.Visibility, f *chain.Filter) error {
+	if err := g.recheck(g.Caller(ctx)); err != nil {
 		return err
 	}
 	return v.Stopped(gates.Scope{Workspace: f.Workspace, Kind: f.Kind})
 }
 
 // searchAll runs a query without regard to rights, by the node's index if it has one.
-func searchAll(ctx context.Context, node Node, q seek.Query) iter.Seq2[chain.Record, error] {
+func searchAll(ctx context.Context, node Reader, q seek.Query) iter.Seq2[chain.Record, error] {
 	if index, ok := node.(nodeapi.Searcher); ok {
 		return index.Search(ctx, q)
 	}
@@ -73,7 +79,7 @@ func searchAll(ctx context.Context, node Node, q seek.Query) iter.Seq2[chain.Rec
 }
 
 // firstMatch returns the sequence of the first entry that a query selects, and spares the archive if it can.
-func firstMatch(ctx context.Context, node Node, q seek.Query) (seq uint64, found bool, _ error) {
+func firstMatch(ctx context.Context, node Reader, q seek.Query) (seq uint64, found bool, _ error) {
 	q.Enough = func() bool { return true }
 	for r, err := range searchAll(ctx, node, q) {
 		stopped, ok := errors.AsType[*Interrupted](err)
@@ -90,29 +96,24 @@ func firstMatch(ctx context.Context, node Node, q seek.Query) (seq uint64, found
 
 // admission tells a node's index which entries a caller may see.
 type admission struct {
-	node       *guarded
+	node       *reader
 	visibility visibility.Visibility
 	// seesAll is set if the caller sees all entries that the query selects.
 	seesAll bool
 	// wants is the query's own Admits, or nil.
 	wants func(*seek.Topic) seek.Answer
 	// log is set if entries that are never yielded must count as read. logged has the workspaces that it has been told.
-	log    searchLog
+	log    func(principal, workspace string)
 	logged map[string]bool
 }
 
-// searchLog is an Access that can record the read of a workspace without one of its headers.
-type searchLog interface {
-	Searched(principal, workspace string)
-}
-
 // withAdmission returns a query that lets the index omit what the caller may not see.
-func (g *guarded) withAdmission(ctx context.Context, q seek.Query, v visibility.Visibility, seesAll bool) seek.Query {
+func (g *reader) withAdmission(ctx context.Context, q seek.Query, v visibility.Visibility, seesAll bool) seek.Query {
 	a := &admission{node: g, visibility: v, seesAll: seesAll, wants: q.Admits}
 	// A count, or a test of a payload, tells the caller about entries that it never gets.
 	readsWithoutYielding := q.Counter != nil || q.Payload != nil
 	if readsWithoutYielding && g.logsReads() {
-		a.log, _ = g.access.(searchLog)
+		a.log = g.access.SearchLog()
 		a.logged = make(map[string]bool)
 		if a.log == nil { // then each entry must be yielded, which logs it
 			q.Counter = nil
@@ -160,7 +161,7 @@ func (a *admission) logRead(ctx context.Context, t *seek.Topic, it *visibility.I
 	for _, workspace := range [...]string{t.Entry.Workspace, it.Concerns().Workspace} {
 		if !a.logged[workspace] {
 			a.logged[workspace] = true
-			a.log.Searched(callerOf(ctx).Principal, workspace)
+			a.log(a.node.Caller(ctx).Principal, workspace)
 		}
 	}
 }

@@ -53,7 +53,7 @@ func (longChain) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reve
 func TestListInSteps(t *testing.T) {
 	for _, reverse := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := &service{node: &guarded{Node: longChain{}, access: open{}}}
+			l := &service{node: newGuardedNode(&Config{Node: longChain{}, Access: open{}}, nil)}
 			req := &exonodev1.ListRequest{Reverse: reverse}
 			pages := 1
 			for ; ; pages++ {
@@ -113,7 +113,7 @@ func TestProgressHidesMatches(t *testing.T) {
 	for _, reverse := range []bool{false, true} {
 		for _, timeout := range []time.Duration{150 * time.Millisecond, 10 * time.Second} {
 			synctest.Test(t, func(t *testing.T) {
-				l := &service{node: &guarded{Node: hiddenMatches{}, access: open{}}}
+				l := &service{node: newGuardedNode(&Config{Node: hiddenMatches{}, Access: open{}}, nil)}
 				req := &exonodev1.ListRequest{SequenceFrom: 5, Reverse: reverse}
 				for scanned := uint64(0); scanned < hiddenMatchesSize-5; {
 					ctx, cancel := context.WithTimeout(t.Context(), timeout)

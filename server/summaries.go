@@ -102,7 +102,7 @@ func (s *service) mayRedact(ctx context.Context, from, to uint64) bool {
 }
 
 // summaryOf returns the summary of a request, whether or not the caller may see it.
-func (g *guarded) summaryOf(ctx context.Context, request uint64) (requestSummary, error) {
+func (g *guardedNode) summaryOf(ctx context.Context, request uint64) (requestSummary, error) {
 	record, err := g.Node.Record(ctx, request)
 	if err != nil {
 		return requestSummary{}, err
@@ -122,7 +122,7 @@ func (g *guarded) summaryOf(ctx context.Context, request uint64) (requestSummary
 }
 
 // erased returns the summary of a payload that is gone.
-func (g *guarded) erased(r *chain.Record) string {
+func (g *guardedNode) erased(r *chain.Record) string {
 	if g.lostBy(r) != 0 {
 		return describe.Lost
 	}
@@ -132,7 +132,7 @@ func (g *guarded) erased(r *chain.Record) string {
 	return describe.Redacted
 }
 
-func (g *guarded) callSummary(call *chain.Entry) string {
+func (g *guardedNode) callSummary(call *chain.Entry) string {
 	if call.Envelope == nil {
 		return g.erased(&call.Record)
 	}

@@ -24,7 +24,7 @@ const (
 
 // watch is one Watch call. All matching entries below next have been sent.
 type watch struct {
-	node   *guarded
+	node   *guardedNode
 	news   *watcher
 	search *search
 	form   exonodev1.EntryForm
@@ -62,7 +62,7 @@ func (s *service) watch(ctx context.Context, req *exonodev1.WatchRequest, own bo
 }
 
 // runWatch delivers entries until ctx ends or send fails. Only a poll ends without an error.
-func runWatch(ctx context.Context, node *guarded, all *watchers, req *exonodev1.WatchRequest, own bool, send func(*exonodev1.WatchResponse) error) error {
+func runWatch(ctx context.Context, node *guardedNode, all *watchers, req *exonodev1.WatchRequest, own bool, send func(*exonodev1.WatchResponse) error) error {
 	w := &watch{node: node, form: req.GetForm(), next: req.GetSequenceFrom(), send: send, rights: req.GetRights(), every: defaultHeartbeat}
 	if d := req.GetHeartbeat(); d != nil {
 		if err := d.CheckValid(); err != nil || d.AsDuration() < minHeartbeat {
@@ -179,7 +179,7 @@ func (w *watch) size(ctx context.Context) (uint64, error) {
 	if err != nil || w.resumed.size == 0 {
 		return size, err
 	}
-	err = checkPosition(ctx, w.node.Node, "epoch", w.resumed)
+	err = w.node.checkPosition(ctx, "epoch", w.resumed)
 	if size >= w.resumed.size {
 		w.resumed = position{}
 	}
@@ -255,7 +255,7 @@ func (w *watch) deliver(ctx context.Context, to uint64) error {
 		if found.Answer != facts.Yes {
 			continue
 		}
-		entry, err := entryOf(w.node, record, w.form)
+		entry, err := w.node.entryOf(record, w.form)
 		if err != nil {
 			return err
 		}

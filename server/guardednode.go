@@ -1,0 +1,98 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/server/internal/presence"
+	"github.com/exonode/exonode/server/internal/visibility"
+)
+
+// guardedNode is the node as this package's routes use it. The methods of the reader hide those of the node, since they
+// are embedded less deeply. So only the field Node reads without a guard.
+type guardedNode struct {
+	*reader
+	rawNode
+	access Access
+	tracer trace.Tracer // may be nil
+	// presence ends waits if the node is stale. It may be nil.
+	presence *presence.Monitor
+	senders  senders
+}
+
+type rawNode struct{ Node }
+
+func newGuardedNode(cfg *Config, monitor *presence.Monitor) *guardedNode {
+	return &guardedNode{
+		reader:   newReader(cfg.Node, readerAccess{cfg.Access}, monitor),
+		rawNode:  rawNode{cfg.Node},
+		access:   cfg.Access,
+		tracer:   cfg.Tracer,
+		presence: monitor,
+	}
+}
+
+// readerAccess adapts an Access to the guarded reader. Only this package can put a caller into a context.
+type readerAccess struct{ Access }
+
+// Caller implements guarded.Access.
+func (readerAccess) Caller(ctx context.Context) (Caller, bool) {
+	_, identified := ctx.Value(callerKey{}).(Caller)
+	return callerOf(ctx), identified
+}
+
+// Rights implements guarded.Access.
+func (a readerAccess) Rights() visibility.Rights {
+	if a.Open() {
+		return nil
+	}
+	return a.Access.Rights()
+}
+
+// SearchLog implements guarded.Access.
+func (a readerAccess) SearchLog() func(principal, workspace string) {
+	if log, ok := a.Access.(searchLog); ok {
+		return log.Searched
+	}
+	return nil
+}
+
+// searchLog is an Access that can record the read of a workspace without one of its headers.
+type searchLog interface {
+	Searched(principal, workspace string)
+}
+
+// recordFor returns an entry if the caller may see it. If that is a request, of says who may decide it and who has.
+func (g *guardedNode) recordFor(ctx context.Context, seq uint64, of visibility.Item) (chain.Record, error) {
+	r, err := g.Node.Record(ctx, seq)
+	if err != nil {
+		return r, err
+	}
+	if err := g.admit(ctx, &r, of); err != nil {
+		return chain.Record{}, err
+	}
+	return r, nil
+}
+
+// requested returns the entry of a pending request. Its approvers can always read it, because they must see
+// what they sign.
+func (g *guardedNode) requested(ctx context.Context, r *gates.Request) (chain.Record, error) {
+	return g.recordFor(ctx, r.Sequence, visibility.RequestItem(r))
+}
+
+// Submit implements Writer. It checks the token again, since a stream can outlive it. The client can resend
+// the refused events with another token.
+func (g *guardedNode) Submit(ctx context.Context, caller Caller, events []chain.Event) (Pending, error) {
+	if err := g.recheck(caller); err != nil {
+		return nil, err
+	}
+	g.senders.count(caller.Principal, events, time.Now())
+	if g.tracer != nil {
+		return tracedSubmit(ctx, g.tracer, g.Node, caller, events)
+	}
+	return g.Node.Submit(ctx, caller, events)
+}

@@ -1,0 +1,156 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/records/forecast"
+	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/server/internal/limits"
+	"github.com/exonode/exonode/server/internal/visibility"
+)
+
+// deletionForecast counts what expires, and what a change would delete. It passes over all entries, but returns none.
+// Only Retention and Entry apply the caller's rights. Ask Visibility.MayPreview before showing the other counts.
+type deletionForecast struct {
+	reader *reader
+	chain  forecast.Chain
+}
+
+// forecastAt returns the forecast at a consistency, which is linearizable if nil. Each pass over the index takes a turn.
+func (g *reader) forecastAt(ctx context.Context, c *exonodev1.Consistency, turn limits.Turn) (*deletionForecast, error) {
+	index, ok := g.node.(forecast.Index)
+	if !ok {
+		return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not count what expires"}
+	}
+	if _, err := g.awaitConsistency(ctx, c); err != nil {
+		return nil, err
+	}
+	view := g.View()
+	if view.Gates().Policy() == nil {
+		return nil, &api.Error{Code: api.NotReady, Message: "the chain has no policy yet"}
+	}
+	all := forecast.Chain{Index: sharedIndex{index, turn}, State: view.Gates(), Size: view.Head().Size, Now: g.Now()}
+	return &deletionForecast{reader: g, chain: all}, nil
+}
+
+// State returns the governance state at the time of the forecast.
+func (f *deletionForecast) State() gates.State { return f.chain.State }
+
+// Size returns the chain's size at the time of the forecast.
+func (f *deletionForecast) Size() uint64 { return f.chain.Size }
+
+// Amendment counts what a new policy would delete. document is its file, or nil.
+func (f *deletionForecast) Amendment(ctx context.Context, next *gates.Policy, document []byte) (api.Deletion, error) {
+	return f.chain.Amendment(ctx, next, document)
+}
+
+// Release counts what the release of a hold would delete.
+func (f *deletionForecast) Release(ctx context.Context, hold string) (api.Deletion, error) {
+	return f.chain.Release(ctx, hold)
+}
+
+// Resumption counts what would be deleted if expiry resumed.
+func (f *deletionForecast) Resumption(ctx context.Context) (api.Deletion, error) {
+	return f.chain.Resumption(ctx)
+}
+
+// Loss counts what the record of a loss would give up.
+func (f *deletionForecast) Loss(ctx context.Context, ranges chain.Losses) (api.Deletion, error) {
+	return f.chain.Loss(ctx, ranges)
+}
+
+// BlockedErasures returns the erasures that a hold has blocked. heldTwice reports whether another hold also covers some of the
+// entries that they have left.
+func (f *deletionForecast) BlockedErasures(ctx context.Context, hold string) (_ []nodeapi.BlockedErasure, heldTwice bool, _ error) {
+	history, ok := f.reader.node.(nodeapi.ErasureHistory)
+	if !ok {
+		return nil, false, &api.Error{Code: api.Unimplemented, Message: "this server does not list erasures"}
+	}
+	blocked, err := history.BlockedErasures(ctx, func(e *chain.Entry) bool {
+		covering := holdsOf(f.chain.State, e)
+		held := !e.Lacks() && slices.ContainsFunc(covering, func(h gates.Hold) bool { return h.ID == hold })
+		heldTwice = heldTwice || held && len(covering) > 1
+		return held
+	})
+	return blocked, heldTwice, err
+}
+
+// Retention reports on the periods in force, with the events and holds that the caller may see.
+func (f *deletionForecast) Retention(ctx context.Context) (api.Retention, error) {
+	v := f.reader.visibility(ctx)
+	return f.seenWith(v).Retention(ctx, v.EventTest())
+}
+
+// Entry tells a reader of an entry how long that keeps its payload, under the holds that the caller may see.
+func (f *deletionForecast) Entry(ctx context.Context, seq uint64) (api.EntryRetention, error) {
+	record, err := f.reader.Record(ctx, seq)
+	if err != nil {
+		return api.EntryRetention{}, err
+	}
+	entry, err := record.Decode()
+	if err != nil {
+		return api.EntryRetention{}, err
+	}
+	seen := f.seenWith(f.reader.visibility(ctx))
+	var ids []string
+	for _, h := range holdsOf(seen.State, &entry) {
+		ids = append(ids, h.ID)
+	}
+	return seen.Entry(&entry, ids)
+}
+
+// seenWith returns the chain without the holds that a caller may not see.
+func (f *deletionForecast) seenWith(v visibility.Visibility) *forecast.Chain {
+	seen := f.chain
+	seen.State = v.DropHiddenHolds(seen.State)
+	return &seen
+}
+
+// sharedIndex lets only a few callers at a time pass over the index.
+type sharedIndex struct {
+	forecast.Index
+	turn limits.Turn
+}
+
+// Outlines implements forecast.Index.
+func (x sharedIndex) Outlines(ctx context.Context, from, to uint64, visit func(*seek.Outline)) error {
+	end, err := x.turn.Take(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	return x.Index.Outlines(ctx, from, to, visit)
+}
+
+// requestedChange returns a pending request that the caller may see, and the change that it asks for.
+func (g *reader) requestedChange(ctx context.Context, request uint64) (api.DeletionRequest, *gates.Request, error) {
+	_, r, err := g.waiting(ctx, request, nil)
+	if err != nil {
+		return api.DeletionRequest{}, nil, err
+	}
+	if !forecast.Previews(r.Workspace, r.Kind) {
+		return api.DeletionRequest{}, nil, &api.Error{
+			Code: api.BadField, Field: "request",
+			Message: fmt.Sprintf("request %d doesn't amend the policy, release a hold, record a loss or resume expiry", r.Sequence),
+			Hint:    "for an erasure, use GET " + api.ErasuresPath + "/{sequence}",
+		}
+	}
+	record, err := g.node.Record(ctx, r.Sequence)
+	if err != nil {
+		return api.DeletionRequest{}, nil, err
+	}
+	p, err := fsm.Requested(&record)
+	if err != nil {
+		return api.DeletionRequest{}, nil, err
+	}
+	change, err := forecast.ChangeOf(p.Kind, p.Payload)
+	return change, r, err
+}
