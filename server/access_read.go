@@ -20,7 +20,7 @@ import (
 	"github.com/exonode/exonode/internal/records/about"
 	"github.com/exonode/exonode/internal/records/calls"
 	"github.com/exonode/exonode/internal/seek"
-	"github.com/exonode/exonode/server/internal/presence"
+	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
@@ -51,14 +51,14 @@ type readAccess interface {
 // reader reads a node's chain. It shows each caller only what its visibility allows, and reports that to Access. The
 // caller is in the context. A reader is safe for concurrent use.
 type reader struct {
-	node     readNode
-	access   readAccess
-	presence *presence.Monitor
+	node    readNode
+	access  readAccess
+	monitor *staleness.Monitor
 }
 
 // newReader returns the reader of a node. monitor ends waits if the node is stale, and may be nil.
-func newReader(node readNode, access readAccess, monitor *presence.Monitor) *reader {
-	return &reader{node: node, access: access, presence: monitor}
+func newReader(node readNode, access readAccess, monitor *staleness.Monitor) *reader {
+	return &reader{node: node, access: access, monitor: monitor}
 }
 
 // Caller returns the caller of a request.
@@ -409,12 +409,12 @@ func (g *reader) Await(ctx context.Context, c Consistency) (uint64, error) {
 	case Session:
 		code = api.BehindSession
 	}
-	return presence.Wait(ctx, g.presence, code, func(ctx context.Context) (uint64, error) { return g.node.Await(ctx, c) })
+	return staleness.Wait(ctx, g.monitor, code, func(ctx context.Context) (uint64, error) { return g.node.Await(ctx, c) })
 }
 
 // FinalCheckpoint waits for a final checkpoint of size entries. It ends if the node is stale.
 func (g *reader) FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (Checkpoint, error) {
-	return presence.Wait(ctx, g.presence, api.NotFinal, func(ctx context.Context) (Checkpoint, error) {
+	return staleness.Wait(ctx, g.monitor, api.NotFinal, func(ctx context.Context) (Checkpoint, error) {
 		return g.node.FinalCheckpoint(ctx, size, witnessed)
 	})
 }

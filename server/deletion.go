@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/server/internal/presence"
+	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
@@ -28,7 +28,7 @@ func (s *service) postDeletionPreview(w http.ResponseWriter, r *http.Request) er
 	if first := slices.Index(given, true); first < 0 || slices.Contains(given[first+1:], true) {
 		return &api.Error{Code: api.BadField, Message: "name exactly one change", Hint: "set one of policy, release, loss, resume and request"}
 	}
-	d, err := presence.Wait(r.Context(), s.node.presence, "", func(ctx context.Context) (api.Deletion, error) {
+	d, err := staleness.Wait(r.Context(), s.node.monitor, "", func(ctx context.Context) (api.Deletion, error) {
 		return s.previewDeletion(ctx, req)
 	})
 	if err == nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/erasures"
-	"github.com/exonode/exonode/server/internal/presence"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
@@ -61,7 +61,7 @@ func (s *service) postErasure(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	e, err := presence.ViaLeader(r.Context(), s.node.presence, func(ctx context.Context) (api.Erasure, error) {
+	e, err := staleness.ViaLeader(r.Context(), s.node.monitor, func(ctx context.Context) (api.Erasure, error) {
 		targets, err := s.targetsOrRest(ctx, &req)
 		if err != nil {
 			return api.Erasure{}, err
@@ -120,7 +120,7 @@ func (s *service) getErasures(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return presence.Wait(r.Context(), s.node.presence, "", func(ctx context.Context) (api.ErasureList, error) {
+	return staleness.Wait(r.Context(), s.node.monitor, "", func(ctx context.Context) (api.ErasureList, error) {
 		list, err := node.Erasures(ctx, to, erasuresPerPage)
 		if to == 0 {
 			s.judgeAll(ctx, list.Erasures)
@@ -144,7 +144,7 @@ func (s *service) reportErasure(r *http.Request) (api.Erasure, error) {
 	if err != nil {
 		return api.Erasure{}, err
 	}
-	return presence.Wait(r.Context(), s.node.presence, "", func(ctx context.Context) (api.Erasure, error) {
+	return staleness.Wait(r.Context(), s.node.monitor, "", func(ctx context.Context) (api.Erasure, error) {
 		if _, err := s.node.awaitConsistency(ctx, nil); err != nil {
 			return api.Erasure{}, err
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/erasures"
-	"github.com/exonode/exonode/server/internal/limits"
+	"github.com/exonode/exonode/server/internal/deadline"
 )
 
 // A verdict reads every entry of its erasure. So a list has only the verdicts that stay within these limits.
@@ -56,7 +56,7 @@ func (s *service) judgeAll(ctx context.Context, list []api.ErasureSummary) {
 	if err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, limits.AnswerWithin(ctx, judgeListWithin))
+	ctx, cancel := context.WithTimeout(ctx, deadline.AnswerWithin(ctx, judgeListWithin))
 	defer cancel()
 	var wg sync.WaitGroup
 	for i, summary := range list[:min(len(list), 2*erasuresPerPage)] {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/server/internal/presence"
+	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
@@ -19,20 +19,20 @@ type guardedNode struct {
 	rawNode
 	access Access
 	tracer trace.Tracer // may be nil
-	// presence ends waits if the node is stale. It may be nil.
-	presence *presence.Monitor
-	senders  senders
+	// monitor ends waits if the node is stale. It may be nil.
+	monitor *staleness.Monitor
+	senders senders
 }
 
 type rawNode struct{ Node }
 
-func newGuardedNode(cfg *Config, monitor *presence.Monitor) *guardedNode {
+func newGuardedNode(cfg *Config, monitor *staleness.Monitor) *guardedNode {
 	return &guardedNode{
-		reader:   newReader(cfg.Node, readerAccess{cfg.Access}, monitor),
-		rawNode:  rawNode{cfg.Node},
-		access:   cfg.Access,
-		tracer:   cfg.Tracer,
-		presence: monitor,
+		reader:  newReader(cfg.Node, readerAccess{cfg.Access}, monitor),
+		rawNode: rawNode{cfg.Node},
+		access:  cfg.Access,
+		tracer:  cfg.Tracer,
+		monitor: monitor,
 	}
 }
 

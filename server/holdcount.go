@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/server/internal/limits"
+	"github.com/exonode/exonode/server/internal/deadline"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
@@ -72,7 +72,7 @@ func (s *service) coverage(ctx context.Context, list ...gates.Hold) (all []*exon
 	if len(counts) == 0 {
 		return all
 	}
-	limit := min(holdCountTime, limits.AnswerWithin(ctx, 2*holdCountTime)/2)
+	limit := min(holdCountTime, deadline.AnswerWithin(ctx, 2*holdCountTime)/2)
 	ctx, v := s.node.fix(ctx)
 	c := holdCount{node: s.node, v: v, size: s.node.View().Head().Size}
 	index, _ := s.cfg.Node.(nodeapi.EventCounter)

@@ -9,9 +9,9 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
-	"github.com/exonode/exonode/server/internal/limits"
+	"github.com/exonode/exonode/server/internal/deadline"
 	"github.com/exonode/exonode/server/internal/oldclients"
-	"github.com/exonode/exonode/server/internal/presence"
+	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/otlp"
 )
 
@@ -19,9 +19,9 @@ import (
 // errors to Connect's.
 type interceptor struct {
 	*Server
-	refused  *refusals
-	presence *presence.Monitor
-	node     *guardedNode
+	refused *refusals
+	monitor *staleness.Monitor
+	node    *guardedNode
 }
 
 // notActs lists the unary writes that don't use ViaLeader. Events have their own limit, and the others need no leader.
@@ -39,7 +39,7 @@ func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if err := i.refused.take(req.Any()); err != nil {
 			return nil, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, limits.AnswerWithin(ctx, i.cfg.RequestTimeout))
+		ctx, cancel := context.WithTimeout(ctx, deadline.AnswerWithin(ctx, i.cfg.RequestTimeout))
 		defer cancel()
 		if spec := req.Spec(); spec.IdempotencyLevel == connect.IdempotencyNoSideEffects || slices.Contains(notActs, spec.Procedure) {
 			res, err := next(ctx, req)
@@ -56,10 +56,10 @@ func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 func (i *interceptor) act(ctx context.Context, next connect.UnaryFunc, req connect.AnyRequest) (connect.AnyResponse, error) {
 	call := func(ctx context.Context) (connect.AnyResponse, error) { return next(ctx, req) }
 	if need := needs[req.Spec().Procedure]; need.records || need.public {
-		return presence.ViaLeader(ctx, i.presence, call)
+		return staleness.ViaLeader(ctx, i.monitor, call)
 	}
 	warn := i.node.watchingDuties(ctx)
-	res, err := presence.ViaLeader(ctx, i.presence, call)
+	res, err := staleness.ViaLeader(ctx, i.monitor, call)
 	if err == nil || api.CodeOf(err) == api.Escalated {
 		warn()
 	}

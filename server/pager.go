@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/seek"
-	"github.com/exonode/exonode/server/internal/limits"
+	"github.com/exonode/exonode/server/internal/deadline"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 
 // pageDue returns when a page that starts now must end.
 func pageDue(ctx context.Context) time.Time {
-	return time.Now().Add(min(pageTime, limits.AnswerWithin(ctx, 2*pageTime)/2))
+	return time.Now().Add(min(pageTime, deadline.AnswerWithin(ctx, 2*pageTime)/2))
 }
 
 // sequences is the range [from, to). It is empty unless from is less than to.

@@ -16,8 +16,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/server/internal/presence"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/staleness"
 )
 
 // The plain routes of permits.
@@ -132,7 +132,7 @@ func (s *service) postPermit(w http.ResponseWriter, r *http.Request) error {
 	defer stop()
 	for {
 		ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
-		permit, err := presence.ViaLeader(ctx, s.node.presence, func(ctx context.Context) (api.CallPermit, error) {
+		permit, err := staleness.ViaLeader(ctx, s.node.monitor, func(ctx context.Context) (api.CallPermit, error) {
 			return calls.Ask(ctx, callerOf(ctx), call)
 		})
 		cancel()
@@ -144,7 +144,7 @@ func (s *service) postPermit(w http.ResponseWriter, r *http.Request) error {
 		if e.Code != api.Escalated {
 			return err
 		}
-		_, waitErr := presence.Wait(waiting, s.node.presence, "", func(ctx context.Context) (any, error) {
+		_, waitErr := staleness.Wait(waiting, s.node.monitor, "", func(ctx context.Context) (any, error) {
 			if s.awaitDecision(ctx, e.Sequence) {
 				return nil, nil
 			}
@@ -201,7 +201,7 @@ func (s *service) postOutcome(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 	defer cancel()
-	ack, err := presence.ViaLeader(ctx, s.node.presence, func(ctx context.Context) (Ack, error) {
+	ack, err := staleness.ViaLeader(ctx, s.node.monitor, func(ctx context.Context) (Ack, error) {
 		return calls.Tell(ctx, callerOf(ctx), permit, report)
 	})
 	if err == nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/forecast"
 	"github.com/exonode/exonode/internal/seek"
-	"github.com/exonode/exonode/server/internal/limits"
+	"github.com/exonode/exonode/server/internal/semaphore"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
@@ -25,7 +25,7 @@ type deletionForecast struct {
 }
 
 // forecastAt returns the forecast at a consistency, which is linearizable if nil. Each pass over the index takes a turn.
-func (g *reader) forecastAt(ctx context.Context, c *exonodev1.Consistency, turn limits.Turn) (*deletionForecast, error) {
+func (g *reader) forecastAt(ctx context.Context, c *exonodev1.Consistency, turn semaphore.Turn) (*deletionForecast, error) {
 	index, ok := g.node.(forecast.Index)
 	if !ok {
 		return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not count what expires"}
@@ -117,7 +117,7 @@ func (f *deletionForecast) seenWith(v visibility.Visibility) *forecast.Chain {
 // sharedIndex lets only a few callers at a time pass over the index.
 type sharedIndex struct {
 	forecast.Index
-	turn limits.Turn
+	turn semaphore.Turn
 }
 
 // Outlines implements forecast.Index.

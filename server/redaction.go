@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/seqlist"
 	"github.com/exonode/exonode/internal/wording"
-	"github.com/exonode/exonode/server/internal/limits"
+	"github.com/exonode/exonode/server/internal/deadline"
 	"github.com/exonode/exonode/server/internal/query"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
@@ -58,7 +58,7 @@ func (s *service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) 
 		resp.Members = append(resp.Members, nodeapi.PurgeToProto(m))
 	}
 	if finder, ok := s.cfg.Node.(nodeapi.CopyFinder); ok && req.GetFirstErased() != 0 && s.node.visibility(ctx).Docket() {
-		search, cancel := context.WithTimeout(ctx, limits.AnswerWithin(ctx, time.Minute))
+		search, cancel := context.WithTimeout(ctx, deadline.AnswerWithin(ctx, time.Minute))
 		defer cancel()
 		copies := finder.FindCopies(search, req.GetFirstErased(), req.GetSequence(), members)
 		resp.Searched = true

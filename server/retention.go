@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/server/internal/presence"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/staleness"
 )
 
 const (
@@ -23,7 +23,7 @@ func (s *service) getRetention(r *http.Request) (any, error) {
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	return presence.Wait(r.Context(), s.node.presence, "", func(ctx context.Context) (api.Retention, error) {
+	return staleness.Wait(r.Context(), s.node.monitor, "", func(ctx context.Context) (api.Retention, error) {
 		c, err := s.node.forecastAt(ctx, consistency, s.forecasting)
 		if err = cmp.Or(err, s.node.mayReadPolicy(ctx)); err != nil {
 			return api.Retention{}, err

@@ -18,8 +18,8 @@ import (
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/chain/tlogwitness"
 	"github.com/exonode/exonode/internal/helpers/logdedup"
-	"github.com/exonode/exonode/server/internal/limits"
-	"github.com/exonode/exonode/server/internal/presence"
+	"github.com/exonode/exonode/server/internal/semaphore"
+	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/otlp"
 )
 
@@ -27,7 +27,7 @@ import (
 func (s *Server) routes() http.Handler {
 	refused := new(refusals)
 	received := newBodies()
-	present := presence.NewMonitor(s.stopping, s.cfg.Node, s.readers.start)
+	present := staleness.NewMonitor(s.stopping, s.cfg.Node, s.readers.start)
 	node := newGuardedNode(&s.cfg, present)
 	interceptors := []connect.Interceptor{&interceptor{s, refused, present, node}}
 	if s.cfg.Tracer != nil {
@@ -50,11 +50,11 @@ func (s *Server) routes() http.Handler {
 	rpc := &service{Server: s, node: node, watchers: newWatchers(s.cfg.Node, &s.readers)}
 	rpc.bodies = received
 	rpc.rates = newRates(&s.cfg)
-	rpc.checking = make(limits.Turn, 1)
-	rpc.trying = make(limits.Turn, 1)
-	rpc.counting = make(limits.Turn, 1)
-	rpc.forecasting = make(limits.Turn, 2)
-	rpc.batches = make(limits.Turn, 2)
+	rpc.checking = make(semaphore.Turn, 1)
+	rpc.trying = make(semaphore.Turn, 1)
+	rpc.counting = make(semaphore.Turn, 1)
+	rpc.forecasting = make(semaphore.Turn, 2)
+	rpc.batches = make(semaphore.Turn, 2)
 
 	private := &muxer{ServeMux: http.NewServeMux()}
 	private.Handle(exonodev1connect.NewLedgerServiceHandler(rpc, options...))
@@ -111,11 +111,11 @@ type service struct {
 	bodies   *bodies
 	rates    *rates
 	// One caller at a time may check a policy, try one, or count a histogram. Each can keep a processor busy.
-	checking, trying, counting limits.Turn
+	checking, trying, counting semaphore.Turn
 	// forecasting admits the passes over the index that count what expires.
-	forecasting limits.Turn
+	forecasting semaphore.Turn
 	// batches admits large deliveries. If they all shared the processors, all could outlast their senders' patience.
-	batches   limits.Turn
+	batches   semaphore.Turn
 	hookLog   logdedup.Filter
 	summaries summaries
 	// hashedIDs has the remedies that warnOfHashedIDs has logged.

@@ -10,7 +10,7 @@ import (
 // doesn't send the caller to another node.
 func (s *service) unlessStale(failure string, route webRoute) webRoute {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		if stale := s.node.presence.Check(); stale != nil {
+		if stale := s.node.monitor.Check(); stale != nil {
 			return &api.Error{Code: api.Precondition, Message: failure + ": " + stale.Message, Hint: "retry once this node has a leader"}
 		}
 		return route(w, r)

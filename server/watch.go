@@ -124,7 +124,7 @@ func runWatch(ctx context.Context, node *guardedNode, all *watchers, req *exonod
 // run delivers entries and heartbeats until an error occurs. Unless stale is set, it ends once a stale node has
 // delivered all its entries. Exports depend on getting those without a quorum.
 func (w *watch) run(ctx context.Context, stale bool) error {
-	monitor := w.node.presence
+	monitor := w.node.monitor
 	if stale {
 		monitor = nil
 	}

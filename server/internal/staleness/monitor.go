@@ -1,5 +1,5 @@
-// Package presence finds out whether a node is stale, and ends the calls that would wait for it.
-package presence
+// Package staleness finds out whether a node is stale, and ends the calls that would wait for it.
+package staleness
 
 import (
 	"cmp"
@@ -46,7 +46,7 @@ type Monitor struct {
 	failure *api.Error // of the last probe
 }
 
-// NewMonitor returns the presence of a node. start runs a probe in a goroutine, or fails if the server has closed.
+// NewMonitor returns the monitor of a node. start runs a probe in a goroutine, or fails if the server has closed.
 // Probes end when stopping does.
 func NewMonitor(stopping context.Context, node Node, start func(probe func()) error) *Monitor {
 	return &Monitor{node: node, start: start, stopping: stopping}
