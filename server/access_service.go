@@ -25,7 +25,7 @@ func (s *service) WhoAmI(ctx context.Context, _ *exonodev1.WhoAmIRequest) (*exon
 	name := callerOf(ctx).Principal
 	me := cmp.Or(principals(s.node.View().Gates())[name], &exonodev1.Principal{Name: name})
 	markExpired(me, s.node.Now())
-	return &exonodev1.WhoAmIResponse{Principal: me, Open: s.node.access.Open(), ChainId: head.Chain.String(), Limited: s.node.limited(ctx)}, err
+	return &exonodev1.WhoAmIResponse{Principal: me, Open: s.node.access.Open(), ChainId: head.Chain.String(), Limited: s.node.Limited(ctx)}, err
 }
 
 // ListPrincipals implements exonodev1connect.AccessServiceHandler.
@@ -63,9 +63,9 @@ func (s *service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincip
 			markExpired(p, s.node.Now())
 		}
 	}
-	limited := s.node.limited(ctx)
+	limited := s.node.Limited(ctx)
 	if limited {
-		s.node.visibility(ctx).HidePeople(all)
+		s.node.Visibility(ctx).HidePeople(all)
 	}
 	byName := func(a, b *exonodev1.Principal) int { return cmp.Compare(a.GetName(), b.GetName()) }
 	return &exonodev1.ListPrincipalsResponse{Principals: slices.SortedFunc(maps.Values(all), byName), Partial: limited}, nil

@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server/describe"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/unguarded"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
@@ -143,7 +144,7 @@ func (s *service) getSessions(r *http.Request) (any, error) {
 		if waiting == nil {
 			waiting = make(map[string]bool)
 			for _, r := range s.node.View().Gates().Requests() {
-				waiting[r.ID] = waiting[r.ID] || gates.IsPermit(r.Workspace, r.Kind) && s.node.visibility(ctx).Sees(visibility.RequestItem(r))
+				waiting[r.ID] = waiting[r.ID] || gates.IsPermit(r.Workspace, r.Kind) && s.node.Visibility(ctx).Sees(visibility.RequestItem(r))
 			}
 		}
 		sessions[i].Calls++
@@ -178,7 +179,7 @@ func (s *service) scanCalls(ctx context.Context, q *query.Params, list listing, 
 	if err != nil {
 		return out, err
 	}
-	ctx, v := s.node.fix(ctx)
+	ctx, v := s.node.Fix(ctx)
 	if err := v.Stopped(gates.Scope{Workspace: f.Workspace}); err != nil {
 		return out, err
 	}
@@ -193,7 +194,7 @@ func (s *service) scanCalls(ctx context.Context, q *query.Params, list listing, 
 		return out, err
 	}
 	seesAll := v.Covers(chain.Filter{Workspace: f.Workspace, Kind: f.Kind}) && v.Docket()
-	out = callPage{ChainSize: at.size, Partial: !seesAll}
+	out = callPage{ChainSize: at.Size, Partial: !seesAll}
 	if p.rest.size() > 0 {
 		at.next = p.position()
 		out.NextPageToken = list.token(at)
@@ -230,7 +231,7 @@ func (p *callPager) scanWindow(ctx, limited context.Context) (complete bool, _ e
 	session := p.filter.Text
 	q := seek.Query{Filter: p.filter, From: window.from, To: window.to, Reverse: p.reverse, Call: seek.Call{Session: session}, Enough: p.isFull}
 	p.moved = false
-	for record, err := range searchAll(limited, p.node.Node, q) {
+	for record, err := range unguarded.Search(limited, p.node.Node, q) {
 		if interrupted, ok := errors.AsType[*Interrupted](err); ok && ctx.Err() == nil {
 			if !errors.Is(interrupted.Err, seek.ErrEnough) { // otherwise it is at a call, which may be hidden
 				p.moveTo(interrupted.Next)
@@ -257,7 +258,7 @@ func (p *callPager) scanWindow(ctx, limited context.Context) (complete bool, _ e
 		}
 		p.moved = true
 		p.movePast(sequences{record.Sequence, record.Sequence + 1})
-		if err := p.node.tell(ctx, record.Header); err != nil {
+		if err := p.node.Tell(ctx, record.Header); err != nil {
 			return false, err
 		}
 	}
@@ -280,11 +281,11 @@ func (g *guardedNode) visibleCall(ctx context.Context, record *chain.Record, ses
 	if _, _, ok := describe.Called(&h); err != nil || !ok || session != "" && describe.Session(&h) != session {
 		return nil, err
 	}
-	it, err := g.itemOf(ctx, record)
+	it, err := g.ItemOf(ctx, record)
 	if err != nil {
 		return nil, err
 	}
-	if !g.visibility(ctx).Sees(it) {
+	if !g.Visibility(ctx).Sees(it) {
 		c, err := g.historyOfCall(ctx, &h)
 		if err != nil {
 			return nil, err
@@ -303,16 +304,16 @@ func (g *guardedNode) seesHistory(ctx context.Context, c *callHistory) (bool, er
 		return false, nil
 	}
 	if r, pending := g.View().Gates().Request(c.Request); pending {
-		return g.visibility(ctx).Sees(visibility.RequestedItem(&r)), nil
+		return g.Visibility(ctx).Sees(visibility.RequestedItem(&r)), nil
 	}
-	it, err := g.requestAt(ctx, c.Request)
+	it, err := g.RequestAt(ctx, c.Request)
 	it.Deciders = c.Deciders()
-	return err == nil && g.visibility(ctx).Sees(it), err
+	return err == nil && g.Visibility(ctx).Sees(it), err
 }
 
 // seesEntry reports whether the caller may see an entry.
 func (g *guardedNode) seesEntry(ctx context.Context, seq uint64) (bool, error) {
-	v := g.visibility(ctx)
+	v := g.Visibility(ctx)
 	if v.Covers(chain.Filter{}) {
 		return true, nil
 	}
@@ -320,7 +321,7 @@ func (g *guardedNode) seesEntry(ctx context.Context, seq uint64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return g.seesRecord(ctx, v, &record)
+	return g.SeesRecord(ctx, v, &record)
 }
 
 // describeCall returns a call that the caller may see, with as much of its history as the caller may see.
@@ -330,7 +331,7 @@ func (s *service) describeCall(ctx context.Context, call *chain.Entry, known pol
 	out := callJSON{
 		Sequence: h.Sequence, Time: view.Time(h.Time), Principal: h.Principal, Session: describe.Session(h),
 		Workspace: h.Workspace, Source: h.Source, Summary: g.callSummary(call),
-		Expired: call.Envelope == nil && g.expired(&call.Record), Lost: g.lostBy(&call.Record),
+		Expired: call.Envelope == nil && g.Expired(&call.Record), Lost: g.LostBy(&call.Record),
 	}
 	out.Redacted = call.Envelope == nil && out.Lost == 0
 	out.Kind, out.Subject, _ = describe.Called(h)
@@ -338,7 +339,7 @@ func (s *service) describeCall(ctx context.Context, call *chain.Entry, known pol
 	if err != nil || c.Last == nil {
 		return out, err
 	}
-	o, err := calls.OutcomeOf(ctx, allEntries{Reader: g.Node}, calls.PermitKeyOf(h), &c.History)
+	o, err := calls.OutcomeOf(ctx, unguarded.Entries{Reader: g.Node}, calls.PermitKeyOf(h), &c.History)
 	if err != nil {
 		return out, err
 	}

@@ -15,12 +15,13 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/unguarded"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // ListKinds implements exonodev1connect.CatalogServiceHandler.
 func (s *service) ListKinds(ctx context.Context, req *exonodev1.ListKindsRequest) (*exonodev1.ListKindsResponse, error) {
-	resp := &exonodev1.ListKindsResponse{Partial: s.node.limited(ctx)}
+	resp := &exonodev1.ListKindsResponse{Partial: s.node.Limited(ctx)}
 	state := s.node.View().Gates()
 	kinds := state.Kinds()
 	// If the prefix is a kind that only a pattern covers, list it too.
@@ -92,7 +93,7 @@ func (g *guardedNode) usesKinds(ctx context.Context) func(*catalog.Kind) bool {
 			}
 		}
 		f := chain.Filter{Workspace: s.Workspace, Kind: k.Name, Source: s.Source}
-		_, found, _ := firstMatch(ctx, g.Node, seek.Query{Filter: f, To: view.Head().Size, Reverse: true})
+		_, found, _ := unguarded.FirstMatch(ctx, g.Node, seek.Query{Filter: f, To: view.Head().Size, Reverse: true})
 		return found
 	}
 	return func(k *catalog.Kind) bool {

@@ -16,11 +16,11 @@ import (
 func (s *service) Status(ctx context.Context, req *exonodev1.StatusRequest) (*exonodev1.StatusResponse, error) {
 	status, err := s.status(ctx, req.GetAskMembers())
 	out := nodeapi.StatusToProto(status)
-	if s.node.visibility(ctx).Governs() { // as for ListPrincipals
+	if s.node.Visibility(ctx).Governs() { // as for ListPrincipals
 		for _, t := range status.ForgottenTokens {
 			out.ForgottenTokens = append(out.ForgottenTokens, &exonodev1.ForgottenToken{Id: t.ID, Principal: t.Principal})
 		}
-		if !s.node.limited(ctx) {
+		if !s.node.Limited(ctx) {
 			out.UnreadableSources = s.node.senders.unreadable(time.Now())
 		}
 	}
@@ -38,14 +38,14 @@ func (s *service) status(ctx context.Context, ask bool) (Status, error) {
 		status.Ready = false
 		status.NotReady = why.Message
 	}
-	if v := s.node.visibility(ctx); !v.Open() && !v.Oversees("") {
+	if v := s.node.Visibility(ctx); !v.Open() && !v.Oversees("") {
 		hidden := func(w nodeapi.WorkspaceLoad) bool { return !v.Covers(chain.Filter{Workspace: w.Workspace}) }
 		status.Busiest = slices.DeleteFunc(status.Busiest, hidden)
 	}
 	if status.Upkeep != nil && !s.node.seesPeople(ctx) {
 		status.Upkeep = status.Upkeep.Nameless()
 	}
-	if s.node.limited(ctx) {
+	if s.node.Limited(ctx) {
 		status = nodeapi.ForFailover(status)
 	}
 	return status, err

@@ -22,7 +22,7 @@ const mostWarnings = 3
 
 // seesPeople reports whether the caller may learn who has which tokens and roles, in the whole cluster.
 func (g *guardedNode) seesPeople(ctx context.Context) bool {
-	return g.visibility(ctx).Governs() && !g.limited(ctx)
+	return g.Visibility(ctx).Governs() && !g.Limited(ctx)
 }
 
 // watchingDuties returns a function for the end of an act that is about to begin. That adds a warning to the response for each

@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/server/internal/guarded"
 	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
@@ -39,15 +40,15 @@ func (s *service) postDeletionPreview(w http.ResponseWriter, r *http.Request) er
 
 // previewDeletion returns the same counts to every caller who may have them.
 func (s *service) previewDeletion(ctx context.Context, change api.DeletionRequest) (d api.Deletion, err error) {
-	c, err := s.node.forecastAt(ctx, nil, s.forecasting)
+	c, err := s.node.Forecast(ctx, nil, s.forecasting)
 	if err != nil {
 		return d, err
 	}
-	v := s.node.visibility(ctx)
+	v := s.node.Visibility(ctx)
 	decides := false
 	if change.Request != 0 {
 		var request *gates.Request
-		if change, request, err = s.node.requestedChange(ctx, change.Request); err != nil {
+		if change, request, err = s.node.RequestedChange(ctx, change.Request); err != nil {
 			return d, err
 		}
 		decides = v.Decides(request) || slices.Contains(visibility.RequestItem(request).Deciders, v.Principal())
@@ -83,8 +84,8 @@ func mayNotPreview() error {
 }
 
 // previewAmendment previews a policy. Any reader of the policy may learn that no period changes, even if it isn't allowed counts.
-func (s *service) previewAmendment(ctx context.Context, c *deletionForecast, text []byte, allowed bool) (api.Deletion, error) {
-	if err := s.node.mayReadPolicy(ctx); err != nil && !allowed {
+func (s *service) previewAmendment(ctx context.Context, c *guarded.Forecast, text []byte, allowed bool) (api.Deletion, error) {
+	if err := s.node.MayReadPolicy(ctx); err != nil && !allowed {
 		return api.Deletion{}, err
 	}
 	next, document, err := s.parsePolicy(ctx, text)
@@ -116,14 +117,14 @@ func (s *service) parsePolicy(ctx context.Context, text []byte) (p gates.Policy,
 	return p, text, nil
 }
 
-func previewResumption(ctx context.Context, c *deletionForecast) (api.Deletion, error) {
+func previewResumption(ctx context.Context, c *guarded.Forecast) (api.Deletion, error) {
 	if _, paused := c.State().Jump(); !paused {
 		return api.Deletion{}, notPaused()
 	}
 	return c.Resumption(ctx)
 }
 
-func previewLoss(ctx context.Context, c *deletionForecast, ranges chain.Losses) (api.Deletion, error) {
+func previewLoss(ctx context.Context, c *guarded.Forecast, ranges chain.Losses) (api.Deletion, error) {
 	if _, err := chain.ParseLosses(fmt.Appendf(nil, `{"ranges":%s}`, ranges.Encode()), c.Size()); err != nil {
 		return api.Deletion{}, &api.Error{Code: api.BadField, Field: "loss", Message: err.Error()}
 	}
@@ -131,7 +132,7 @@ func previewLoss(ctx context.Context, c *deletionForecast, ranges chain.Losses) 
 }
 
 // previewRelease also offers the rest of the erasures that the hold has blocked.
-func (s *service) previewRelease(ctx context.Context, c *deletionForecast, id string) (api.Deletion, error) {
+func (s *service) previewRelease(ctx context.Context, c *guarded.Forecast, id string) (api.Deletion, error) {
 	if _, active := c.State().LegalHold(id); !active {
 		return api.Deletion{}, &api.Error{Code: api.NotFound, Field: "release", Message: fmt.Sprintf("there is no active hold %.80q", id), Hint: "run `exonode hold list`"}
 	}

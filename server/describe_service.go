@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/internal/records/calls"
 	"github.com/exonode/exonode/internal/wording"
 	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/server/internal/unguarded"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
@@ -26,7 +27,7 @@ func (s *service) requestFor(ctx context.Context, state gates.State, r *gates.Re
 	out := RequestToProto(state, r)
 	out.Title = describe.Title(r.Workspace, r.Kind, r.Subject)
 	// Reading the event for other callers would record a refusal each time they list requests.
-	if describe.AboutNode(r.Workspace, r.Kind) && (s.node.access.Open() || s.node.visibility(ctx).Decides(r)) {
+	if describe.AboutNode(r.Workspace, r.Kind) && (s.node.access.Open() || s.node.Visibility(ctx).Decides(r)) {
 		if record, err := s.node.requested(ctx, r); err == nil {
 			if p, err := fsm.Requested(&record); err == nil {
 				out.Title = titleOf(&p)
@@ -60,7 +61,7 @@ func (s *service) DescribeRequest(ctx context.Context, req *exonodev1.DescribeRe
 		return nil, err
 	}
 	state := view.Gates()
-	r, shown, err := s.node.pending(ctx, state, req.GetSequence())
+	r, shown, err := s.node.Pending(ctx, state, req.GetSequence())
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +73,7 @@ func (s *service) DescribeRequest(ctx context.Context, req *exonodev1.DescribeRe
 	if out.Request, err = s.withReasons(ctx, s.requestFor(ctx, state, &r)); err != nil {
 		return nil, err
 	}
-	if s.node.visibility(ctx).Governs() {
+	if s.node.Visibility(ctx).Governs() {
 		out.Deciders = state.Deciders(&r)
 	}
 	if roster, known := s.node.roster(state); known {
@@ -105,7 +106,7 @@ func (s *service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 		Gate: r.Gate, Actor: r.Actor, Title: describe.Title(r.Workspace, r.Kind, r.Subject),
 	}}
 	key := chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID}
-	c, err := calls.HistoryOf(ctx, allEntries{Reader: s.node.Node}, key)
+	c, err := calls.HistoryOf(ctx, unguarded.Entries{Reader: s.node.Node}, key)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +127,7 @@ func (s *service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 			Sequence: d.Sequence, Principal: d.Principal, Approved: d.Approved, Reason: d.Reason, TimeUnixNano: d.Time,
 		})
 	}
-	o, err := calls.OutcomeOf(ctx, allEntries{Reader: s.node.Node}, key, &c)
+	o, err := calls.OutcomeOf(ctx, unguarded.Entries{Reader: s.node.Node}, key, &c)
 	if err != nil {
 		return nil, err
 	}
@@ -139,13 +140,13 @@ func (s *service) describeRejection(ctx context.Context, out *exonodev1.Describe
 	if out.GetCall() == nil || out.GetCall().GetRedacted() { // no call equals one without arguments
 		return nil
 	}
-	call, err := headerAt(ctx, s.node.Node, out.GetCall().GetSequence())
+	call, err := unguarded.HeaderAt(ctx, s.node.Node, out.GetCall().GetSequence())
 	if err != nil || calls.Attempt(call.Extensions) == "" {
 		return err
 	}
 	permit, _ := describe.Payload[catalog.GovernancePermit](catalog.KindGovernancePermit, out.GetEvent().GetData())
 	ttl := time.Duration(permit.ExpiresAt - out.GetRequest().GetOpenedUnixNano()).Round(time.Second)
-	r, err := calls.RejectionOf(ctx, allEntries{Reader: s.node.Node}.EntryWith, last, ttl, s.node.View().Gates().Rules())
+	r, err := calls.RejectionOf(ctx, unguarded.Entries{Reader: s.node.Node}.EntryWith, last, ttl, s.node.View().Gates().Rules())
 	if r == nil {
 		return err
 	}
@@ -165,10 +166,10 @@ func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequ
 	case api.CodeOf(err) == api.Unauthorized:
 		out.Unseen = "the event " + describe.NotVisible
 		return nil
-	case errors.Is(err, fsm.ErrRedacted) && s.node.lostBy(record) != 0:
+	case errors.Is(err, fsm.ErrRedacted) && s.node.LostBy(record) != 0:
 		out.Unseen = "the event is lost"
 		return nil
-	case errors.Is(err, fsm.ErrRedacted) && s.node.expired(record):
+	case errors.Is(err, fsm.ErrRedacted) && s.node.Expired(record):
 		out.Unseen = "the event has expired"
 		return nil
 	case errors.Is(err, fsm.ErrRedacted):
@@ -207,8 +208,8 @@ func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequ
 		call = &e
 		read = e.Envelope
 		out.Call = &exonodev1.CallArguments{Sequence: e.Header.Sequence, Redacted: read == nil, Session: describe.Session(&e.Header)}
-		out.Call.Expired = read == nil && s.node.expired(linked)
-		out.Call.Lost = s.node.lostBy(linked)
+		out.Call.Expired = read == nil && s.node.Expired(linked)
+		out.Call.Lost = s.node.LostBy(linked)
 		out.Request.Summary = s.node.callSummary(call)
 		if read != nil {
 			out.Call.Arguments = read.Payload
@@ -235,7 +236,7 @@ type policies map[chain.Hash]gates.State
 // their conditions have read, or nil if it is redacted.
 func (s *service) findings(ctx context.Context, known policies, of visibility.Item, e *chain.Entry, read *chain.Envelope) (list, conditions []string, err error) {
 	v := e.Header.Verdict
-	if v == nil || !s.node.mayQuotePolicy(ctx, of) {
+	if v == nil || !s.node.MayQuotePolicy(ctx, of) {
 		return nil, nil, nil
 	}
 	state, ok := known[v.PolicyHash]
@@ -266,7 +267,7 @@ func details(lines []describe.Detail) (out []*exonodev1.Detail) {
 // target describes what an act names only by a number or an ID, as far as the caller may see it. Approvers
 // must see what they delete, revoke or end.
 func (s *service) target(ctx context.Context, state gates.State, kind string, payload []byte) []describe.Detail {
-	v := s.node.visibility(ctx)
+	v := s.node.Visibility(ctx)
 	unseen := lines("target", "not shown: it no longer exists, or you may not see it")
 	var entries []describe.Detail
 	for _, seq := range describe.Targets(kind, payload) {
@@ -302,7 +303,7 @@ func (s *service) target(ctx context.Context, state gates.State, kind string, pa
 	}
 	if p, ok := describe.Payload[catalog.GovernanceVeto](kind, payload); ok {
 		seq, _ := strconv.ParseUint(p.Target, 10, 64) // no request has sequence 0
-		r, shown, err := s.node.pending(ctx, state, seq)
+		r, shown, err := s.node.Pending(ctx, state, seq)
 		if err != nil {
 			return lines("target", "not shown: "+err.Error())
 		}

@@ -76,7 +76,7 @@ func (s *service) postErasure(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if len(req.Selection) == 0 { // the caller may read all entries of a selection
-		s.node.visibility(r.Context()).HideKinds(&e)
+		s.node.Visibility(r.Context()).HideKinds(&e)
 	}
 	e.NameWarning = erasures.NameWarning(req.Selection, "", req.Reason)
 	if e.Sequence == 0 {
@@ -96,7 +96,7 @@ func (s *service) targetsOrRest(ctx context.Context, req *api.ErasureRequest) (n
 	if len(req.Selection) > 0 || len(req.Sequences) > 0 {
 		return nodeapi.Targets{}, &api.Error{Code: api.BadField, Field: "rest_of", Message: "rest_of takes no selection and no sequences", Hint: "omit them"}
 	}
-	if err := s.node.visibility(ctx).MayListErasures(); err != nil {
+	if err := s.node.Visibility(ctx).MayListErasures(); err != nil {
 		return nodeapi.Targets{}, err
 	}
 	node, err := s.erasureHistory()
@@ -113,7 +113,7 @@ func (s *service) getErasures(r *http.Request) (any, error) {
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	if err := s.node.visibility(r.Context()).MayListErasures(); err != nil {
+	if err := s.node.Visibility(r.Context()).MayListErasures(); err != nil {
 		return nil, err
 	}
 	node, err := s.erasureHistory()
@@ -145,10 +145,10 @@ func (s *service) reportErasure(r *http.Request) (api.Erasure, error) {
 		return api.Erasure{}, err
 	}
 	return staleness.Wait(r.Context(), s.node.monitor, "", func(ctx context.Context) (api.Erasure, error) {
-		if _, err := s.node.awaitConsistency(ctx, nil); err != nil {
+		if _, err := s.node.AwaitConsistency(ctx, nil); err != nil {
 			return api.Erasure{}, err
 		}
-		v := s.node.visibility(ctx)
+		v := s.node.Visibility(ctx)
 		of := visibility.Item{}
 		request, pending := s.node.View().Gates().Request(seq)
 		if pending {
@@ -156,7 +156,7 @@ func (s *service) reportErasure(r *http.Request) (api.Erasure, error) {
 		} else if _, _, err := s.node.Ended(ctx, seq); err == nil { // as for those who decided it
 			of.Deciders = []string{v.Principal()}
 		}
-		if err := s.node.mayRead(ctx, seq, of); err != nil {
+		if err := s.node.MayRead(ctx, seq, of); err != nil {
 			return api.Erasure{}, err
 		}
 		e, err := node.Erasure(ctx, seq)

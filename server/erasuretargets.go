@@ -48,14 +48,14 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 			Hint: "name a ticket instead",
 		}
 	}
-	fixed, v := s.node.fix(ctx)
+	fixed, v := s.node.Fix(ctx)
 	if !v.Covers(search.filter) || !v.Docket() {
 		return t, &api.Error{
 			Code: api.Unauthorized, Field: "selection", Message: "you may not read every entry that the filters could match, so the erasure could miss some",
 			Hint: "add the --workspace that you may read, or ask for the reader role on all workspaces",
 		}
 	}
-	size, err := s.node.awaitConsistency(ctx, nil)
+	size, err := s.node.AwaitConsistency(ctx, nil)
 	if err != nil {
 		return t, err
 	}
@@ -132,7 +132,7 @@ func (s *service) selected(ctx context.Context, search *search, within sequences
 		q.From = within.from
 		q.To = within.to
 		q.Want = seek.All
-		for r, err := range s.node.searchVisible(ctx, q) {
+		for r, err := range s.node.Search(ctx, q) {
 			if err != nil {
 				return err
 			}

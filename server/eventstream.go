@@ -12,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/server/internal/guarded"
 	"github.com/exonode/exonode/server/internal/query"
 )
 
@@ -43,18 +44,18 @@ func (s *service) getWatch(w http.ResponseWriter, r *http.Request) error {
 		if err == nil && rights != "" {
 			req.Rights, err = parseRights(rights)
 		}
-		if err == nil && !at.bare {
-			req.Epoch = &at.epoch
-		} else if err == nil && at.size != req.SequenceFrom { // from may lie in the future
-			err = s.node.checkPosition(r.Context(), lastEventID, at)
+		if err == nil && !at.Bare {
+			req.Epoch = &at.Epoch
+		} else if err == nil && at.Size != req.SequenceFrom { // from may lie in the future
+			err = s.node.CheckPosition(r.Context(), lastEventID, at)
 		}
 		if err != nil {
 			return err
 		}
-		req.SequenceFrom = at.size
+		req.SequenceFrom = at.Size
 		req.NewOnly = false
 	}
-	stream := eventStream{w: w, head: r.Method == http.MethodHead, ids: eventIDs{ctx: r.Context(), node: s.node.reader}}
+	stream := eventStream{w: w, head: r.Method == http.MethodHead, ids: eventIDs{ctx: r.Context(), node: s.node.Reader}}
 	err := s.watch(r.Context(), req, own, stream.send)
 	if err == nil || !stream.started {
 		return err
@@ -86,11 +87,11 @@ func parseRights(text string) ([]string, error) {
 	return strings.Split(string(b), "\n"), nil
 }
 
-// eventIDs makes the IDs of a stream's events. An ID is a sequence. Beyond bareLimit, a hyphen and the epoch follow.
+// eventIDs makes the IDs of a stream's events. An ID is a sequence. Beyond BareLimit, a hyphen and the epoch follow.
 type eventIDs struct {
 	ctx  context.Context
-	node *reader
-	// limit is the result of bareLimit for epoch and rules.
+	node *guarded.Reader
+	// limit is the result of BareLimit for epoch and rules.
 	limit, epoch, rules uint64
 }
 
@@ -106,7 +107,7 @@ func (ids *eventIDs) update() error {
 	}
 	ids.epoch = head.Epoch
 	ids.rules = rules
-	ids.limit, err = ids.node.bareLimit(ids.ctx)
+	ids.limit, err = ids.node.BareLimit(ids.ctx)
 	if api.CodeOf(err) == api.NotReady {
 		// An old entry can't be read, and an ID with an epoch is always valid.
 		ids.limit = 0
@@ -124,12 +125,12 @@ func (ids *eventIDs) line(seq uint64) string {
 }
 
 // parseEventID returns the position after the entry with an ID.
-func parseEventID(id string) (position, error) {
+func parseEventID(id string) (guarded.Position, error) {
 	sequence, epoch, named := strings.Cut(id, "-")
 	last, err := strconv.ParseUint(sequence, 10, 63)
-	at := position{size: last + 1, bare: !named}
+	at := guarded.Position{Size: last + 1, Bare: !named}
 	if err == nil && named {
-		at.epoch, err = strconv.ParseUint(epoch, 10, 64)
+		at.Epoch, err = strconv.ParseUint(epoch, 10, 64)
 	}
 	if err != nil {
 		return at, &api.Error{Code: api.BadField, Field: lastEventID, Message: fmt.Sprintf("the header Last-Event-ID is %.40q, not the id of an event", id), Hint: "send the id of the last event that arrived"}

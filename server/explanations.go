@@ -49,7 +49,7 @@ func (x *explanations) look(ctx context.Context, node *guardedNode, r *chain.Rec
 			x.add(redaction)
 		}
 	}
-	if loss := node.lostBy(r); loss != 0 {
+	if loss := node.LostBy(r); loss != 0 {
 		if x.isNew(loss) {
 			x.add(loss)
 		}
@@ -82,7 +82,7 @@ func (x *explanations) addSweep(ctx context.Context, node *guardedNode, sweep *c
 	if !x.isNew(sweep) {
 		return nil
 	}
-	seq, found, err := node.findSweep(ctx, sweep)
+	seq, found, err := node.FindSweep(ctx, sweep)
 	if found {
 		x.add(seq)
 	}

@@ -65,7 +65,7 @@ type extraction struct {
 // that programs which only save the body fail too.
 func (s *service) serveExtract(w http.ResponseWriter, r *http.Request) error {
 	x := &extraction{service: s}
-	fixed, v := s.node.fix(r.Context())
+	fixed, v := s.node.Fix(r.Context())
 	if err := x.prepare(r, v); err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 	if err := x.authorize(ctx, v); err != nil {
 		return err
 	}
-	size, err := x.node.awaitConsistency(ctx, consistency)
+	size, err := x.node.AwaitConsistency(ctx, consistency)
 	if err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func readKeep(in io.Reader) ([]uint64, error) {
 
 // authorize refuses a caller who may not run the search, or may read nothing in the workspace that it names.
 func (x *extraction) authorize(ctx context.Context, v visibility.Visibility) error {
-	if err := x.node.mayScan(ctx, v, &x.search.filter); err != nil {
+	if err := x.node.MayScan(ctx, v, &x.search.filter); err != nil {
 		return err
 	}
 	workspace := x.search.filter.Workspace
@@ -260,7 +260,7 @@ func (x *extraction) writeMatches(ctx, fixed context.Context, entries sequences)
 	limited, cancel := nodeapi.WithScanLimit(fixed, extractTick)
 	defer cancel()
 	q := seek.Query{Filter: x.search.filter, From: entries.from, To: entries.to, Want: seek.All}
-	for r, err := range x.node.searchVisible(limited, q) {
+	for r, err := range x.node.Search(limited, q) {
 		if timeUp, ok := errors.AsType[*Interrupted](err); ok && ctx.Err() == nil {
 			return timeUp.Next, nil
 		}
@@ -284,8 +284,8 @@ func (x *extraction) checkRights(ctx context.Context) error {
 		return nil
 	}
 	x.checked = time.Now()
-	callerErr := x.node.recheck(callerOf(ctx))
-	rightsErr := x.node.visibility(ctx).Shrunk(x.rights, x.search.filter)
+	callerErr := x.node.Recheck(callerOf(ctx))
+	rightsErr := x.node.Visibility(ctx).Shrunk(x.rights, x.search.filter)
 	return cmp.Or(callerErr, rightsErr)
 }
 
@@ -327,7 +327,7 @@ func (x *extraction) take(ctx context.Context, r *chain.Record) error {
 func (x *extraction) explainUpTo(ctx context.Context, selected uint64) error {
 	due := slices.Collect(x.explanations.before(selected))
 	for batch := range slices.Chunk(due, nodeapi.PrefetchEntries) {
-		if err := x.node.prefetch(ctx, batch); err != nil {
+		if err := x.node.Prefetch(ctx, batch); err != nil {
 			return err
 		}
 		for _, seq := range batch {
@@ -343,13 +343,13 @@ func (x *extraction) explainUpTo(ctx context.Context, selected uint64) error {
 // losses, which tell about other workspaces.
 func (x *extraction) explain(ctx context.Context, seq uint64) error {
 	if slices.Contains(x.tallies, seq) {
-		tally, err := x.node.tally(ctx, seq)
+		tally, err := x.node.Tally(ctx, seq)
 		if err != nil {
 			return err
 		}
 		return x.out.Add(&tally, extract.Marks{Explains: true})
 	}
-	r, err := x.node.recordUnless(ctx, seq, x.hidesSweep)
+	r, err := x.node.RecordUnless(ctx, seq, x.hidesSweep)
 	if r == nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func (x *extraction) takeIfNameless(ctx context.Context, seq uint64) error {
 	q := seek.Query{Filter: x.search.filter, From: seq, To: seq + 1, Want: 1}
 	q.Filter.Subject = ""
 	q.Filter.Actor = ""
-	for r, err := range x.node.searchVisible(ctx, q) {
+	for r, err := range x.node.Search(ctx, q) {
 		if err != nil {
 			return err
 		}

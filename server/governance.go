@@ -15,13 +15,14 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/server/internal/guarded"
 	"github.com/exonode/exonode/server/internal/query"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // view returns the node's view, once it has a consistency.
 func (s *service) view(ctx context.Context, c *exonodev1.Consistency) (*fsm.View, error) {
-	_, err := s.node.awaitConsistency(ctx, c)
+	_, err := s.node.AwaitConsistency(ctx, c)
 	return s.node.View(), err
 }
 
@@ -32,10 +33,10 @@ func (s *service) ListRequests(ctx context.Context, req *exonodev1.ListRequestsR
 		return nil, err
 	}
 	summarise := s.summariser(ctx, view)
-	out := &exonodev1.ListRequestsResponse{Partial: !s.node.visibility(ctx).Docket()}
+	out := &exonodev1.ListRequestsResponse{Partial: !s.node.Visibility(ctx).Docket()}
 	var unread error
 	for _, r := range view.Gates().Requests() {
-		shown, err := s.node.shows(ctx, visibility.RequestItem(r), r.Sequence)
+		shown, err := s.node.Shows(ctx, visibility.RequestItem(r), r.Sequence)
 		unread = cmp.Or(unread, err)
 		if shown {
 			summary := summarise(r)
@@ -46,12 +47,12 @@ func (s *service) ListRequests(ctx context.Context, req *exonodev1.ListRequestsR
 			out.Requests = append(out.Requests, request)
 		}
 	}
-	return out, ifEnded(ctx, unread)
+	return out, guarded.IfEnded(ctx, unread)
 }
 
 // GetRequest implements exonodev1connect.GovernanceServiceHandler.
 func (s *service) GetRequest(ctx context.Context, req *exonodev1.GetRequestRequest) (*exonodev1.GetRequestResponse, error) {
-	view, r, err := s.node.waiting(ctx, req.GetSequence(), req.GetConsistency())
+	view, r, err := s.node.Waiting(ctx, req.GetSequence(), req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +95,7 @@ func (s *service) reasonOf(ctx context.Context, approval uint64) (string, error)
 
 // GetRequested implements exonodev1connect.GovernanceServiceHandler.
 func (s *service) GetRequested(ctx context.Context, req *exonodev1.GetRequestedRequest) (*exonodev1.GetRequestedResponse, error) {
-	_, r, err := s.node.waiting(ctx, req.GetSequence(), req.GetConsistency())
+	_, r, err := s.node.Waiting(ctx, req.GetSequence(), req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +103,7 @@ func (s *service) GetRequested(ctx context.Context, req *exonodev1.GetRequestedR
 	if err != nil {
 		return nil, err
 	}
-	entry, err := s.node.entryOf(record, exonodev1.EntryForm_ENTRY_FORM_RAW)
+	entry, err := s.node.EntryOf(record, exonodev1.EntryForm_ENTRY_FORM_RAW)
 	out := &exonodev1.GetRequestedResponse{Entry: entry}
 	p, unread := fsm.Requested(&record)
 	if err != nil || unread != nil { // the caller finds that error in the entry
@@ -110,18 +111,18 @@ func (s *service) GetRequested(ctx context.Context, req *exonodev1.GetRequestedR
 	}
 	call, err := s.node.callOf(ctx, &p.Event, p.Principal)
 	if call != nil {
-		out.Call, err = s.node.entryOf(*call, exonodev1.EntryForm_ENTRY_FORM_RAW)
+		out.Call, err = s.node.EntryOf(*call, exonodev1.EntryForm_ENTRY_FORM_RAW)
 	}
 	return out, err
 }
 
-// tooLate returns the error of endedError if a node refused an action because its request has ended. Other
+// tooLate returns the error of EndedError if a node refused an action because its request has ended. Other
 // refusals lose their details, such as the requester and the missing teams, if the caller may not see the request.
 func (s *service) tooLate(ctx context.Context, request uint64, err error) error {
 	if api.CodeOf(err) == api.NotFound {
-		return s.node.endedError(ctx, request)
+		return s.node.EndedError(ctx, request)
 	}
-	if r, ok := s.node.View().Gates().Request(request); err == nil || ok && s.node.visibility(ctx).Sees(visibility.RequestItem(&r)) {
+	if r, ok := s.node.View().Gates().Request(request); err == nil || ok && s.node.Visibility(ctx).Sees(visibility.RequestItem(&r)) {
 		return err
 	}
 	cause := map[api.Reason]error{api.NotApprover: gates.ErrNotApprover, api.NotRequester: gates.ErrNotRequester}[api.ReasonOf(err)]
@@ -262,11 +263,11 @@ func (s *service) ListPermits(ctx context.Context, req *exonodev1.ListPermitsReq
 	if err != nil {
 		return nil, err
 	}
-	out := &exonodev1.ListPermitsResponse{Partial: !s.node.visibility(ctx).Docket()}
+	out := &exonodev1.ListPermitsResponse{Partial: !s.node.Visibility(ctx).Docket()}
 	now := s.node.Now().UnixNano()
 	var unread error
 	for _, p := range view.Gates().Permits() {
-		if shown, err := s.node.shows(ctx, visibility.PermitItem(p), p.Sequence); !shown {
+		if shown, err := s.node.Shows(ctx, visibility.PermitItem(p), p.Sequence); !shown {
 			unread = cmp.Or(unread, err)
 			continue
 		}
@@ -275,7 +276,7 @@ func (s *service) ListPermits(ctx context.Context, req *exonodev1.ListPermitsReq
 			ExpiresUnixNano: p.Expires, Dangling: p.Expires <= now, Emergency: p.Emergency,
 		})
 	}
-	return out, ifEnded(ctx, unread)
+	return out, guarded.IfEnded(ctx, unread)
 }
 
 // DeclareEmergency implements exonodev1connect.GovernanceServiceHandler.
@@ -307,18 +308,18 @@ func (s *service) ListReviews(ctx context.Context, req *exonodev1.ListReviewsReq
 	if err != nil {
 		return nil, err
 	}
-	out := &exonodev1.ListReviewsResponse{Partial: !s.node.visibility(ctx).Docket()}
+	out := &exonodev1.ListReviewsResponse{Partial: !s.node.Visibility(ctx).Docket()}
 	for _, r := range view.Gates().Reviews() {
 		record, err := s.node.Node.Record(ctx, r.Sequence) // only the entry names the workspace
 		if err != nil {
 			return nil, err
 		}
-		it, err := s.node.itemOf(ctx, &record)
+		it, err := s.node.ItemOf(ctx, &record)
 		if err != nil {
 			return nil, err
 		}
 		it.Owner = r.Principal
-		if shown, err := s.node.shows(ctx, it, r.Sequence); err != nil {
+		if shown, err := s.node.Shows(ctx, it, r.Sequence); err != nil {
 			return nil, err
 		} else if !shown {
 			continue

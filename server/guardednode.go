@@ -8,6 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/server/internal/guarded"
 	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
@@ -15,7 +16,7 @@ import (
 // guardedNode is the node as this package's routes use it. The methods of the reader hide those of the node, since they
 // are embedded less deeply. So only the field Node reads without a guard.
 type guardedNode struct {
-	*reader
+	*guarded.Reader
 	rawNode
 	access Access
 	tracer trace.Tracer // may be nil
@@ -28,7 +29,7 @@ type rawNode struct{ Node }
 
 func newGuardedNode(cfg *Config, monitor *staleness.Monitor) *guardedNode {
 	return &guardedNode{
-		reader:  newReader(cfg.Node, readerAccess{cfg.Access}, monitor),
+		Reader:  guarded.NewReader(cfg.Node, readerAccess{cfg.Access}, monitor),
 		rawNode: rawNode{cfg.Node},
 		access:  cfg.Access,
 		tracer:  cfg.Tracer,
@@ -72,7 +73,7 @@ func (g *guardedNode) recordFor(ctx context.Context, seq uint64, of visibility.I
 	if err != nil {
 		return r, err
 	}
-	if err := g.admit(ctx, &r, of); err != nil {
+	if err := g.Admit(ctx, &r, of); err != nil {
 		return chain.Record{}, err
 	}
 	return r, nil
@@ -87,7 +88,7 @@ func (g *guardedNode) requested(ctx context.Context, r *gates.Request) (chain.Re
 // Submit implements Writer. It checks the token again, since a stream can outlive it. The client can resend
 // the refused events with another token.
 func (g *guardedNode) Submit(ctx context.Context, caller Caller, events []chain.Event) (Pending, error) {
-	if err := g.recheck(caller); err != nil {
+	if err := g.Recheck(caller); err != nil {
 		return nil, err
 	}
 	g.senders.count(caller.Principal, events, time.Now())

@@ -69,11 +69,11 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 		return nil, err
 	}
 	search.usersOnly = usersOnly
-	size, err := s.node.awaitConsistency(ctx, c)
+	size, err := s.node.AwaitConsistency(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if !s.node.indexed() || search.readsPayloads() {
+	if !s.node.Indexed() || search.readsPayloads() {
 		end, err := s.counting.Take(ctx)
 		if err != nil {
 			return nil, err
@@ -81,7 +81,7 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 		defer end()
 	}
 	all := list.rest(list.first(size))
-	fixed, v := s.node.fix(ctx)
+	fixed, v := s.node.Fix(ctx)
 	all.from = min(all.from, all.to)
 	began := time.Now()
 	p := pager{search: search, count: &h, reverse: true, due: pageDue(ctx), rest: all}

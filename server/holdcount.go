@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/internal/deadline"
+	"github.com/exonode/exonode/server/internal/guarded"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
@@ -73,7 +74,7 @@ func (s *service) coverage(ctx context.Context, list ...gates.Hold) (all []*exon
 		return all
 	}
 	limit := min(holdCountTime, deadline.AnswerWithin(ctx, 2*holdCountTime)/2)
-	ctx, v := s.node.fix(ctx)
+	ctx, v := s.node.Fix(ctx)
 	c := holdCount{node: s.node, v: v, size: s.node.View().Head().Size}
 	index, _ := s.cfg.Node.(nodeapi.EventCounter)
 	scans := c.scansFor(counts, index)
@@ -156,7 +157,7 @@ func (c *holdCount) advance(ctx context.Context, s *holdScan) error {
 		s.to = rest
 		return err
 	}
-	for target, err := range c.node.holdTargets(ctx, s.filter, s.to, s.filter.Workspace == catalog.SystemWorkspace) {
+	for target, err := range c.node.HoldTargets(ctx, s.filter, s.to, s.filter.Workspace == catalog.SystemWorkspace) {
 		if i, ok := errors.AsType[*nodeapi.Interrupted](err); ok {
 			s.to = i.Next
 		}
@@ -231,12 +232,12 @@ func typoWarning(text, field, name string, known []string) string {
 
 // visit passes the events that match a filter, and that the caller may see, to more until that returns false. It looks
 // at no more than holdSample entries, newest first, and stops at an error.
-func (c *holdCount) visit(ctx context.Context, f chain.Filter, more func(*holdTarget) bool) {
+func (c *holdCount) visit(ctx context.Context, f chain.Filter, more func(*guarded.HoldTarget) bool) {
 	if ctx.Err() != nil {
 		return
 	}
 	seen := 0
-	for target, err := range c.node.holdTargets(ctx, f, c.size, false) {
+	for target, err := range c.node.HoldTargets(ctx, f, c.size, false) {
 		seen++
 		if err != nil || seen > holdSample {
 			return
@@ -252,7 +253,7 @@ func (c *holdCount) visit(ctx context.Context, f chain.Filter, more func(*holdTa
 
 // finds reports whether visit finds an event that matches a filter.
 func (c *holdCount) finds(ctx context.Context, f chain.Filter) (found bool) {
-	c.visit(ctx, f, func(*holdTarget) bool {
+	c.visit(ctx, f, func(*guarded.HoldTarget) bool {
 		found = true
 		return false
 	})
@@ -269,7 +270,7 @@ func (c *holdCount) mayExist(ctx context.Context, f chain.Filter) bool {
 func (c *holdCount) sample(ctx context.Context) {
 	workspaces := []string{}
 	sources := []string{}
-	c.visit(ctx, chain.Filter{}, func(h *holdTarget) bool {
+	c.visit(ctx, chain.Filter{}, func(h *guarded.HoldTarget) bool {
 		workspaces = append(workspaces, h.Workspace)
 		sources = append(sources, h.Source)
 		return true

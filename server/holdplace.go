@@ -68,7 +68,7 @@ func (s *service) placeStanding(ctx context.Context, req *exonodev1.PlaceHoldReq
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.node.awaitConsistency(ctx, nil); err != nil {
+	if _, err := s.node.AwaitConsistency(ctx, nil); err != nil {
 		return nil, err
 	}
 	return &exonodev1.PlaceHoldResponse{Coverage: s.coverage(ctx, holdOf(hold))[0], Notes: notes}, nil

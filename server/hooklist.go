@@ -25,7 +25,7 @@ func (s *service) hooks() map[string]Hook {
 }
 
 func (s *service) getHooks(r *http.Request) (any, error) {
-	if err := s.node.unlimited(r.Context(), "the list of hooks"); err != nil {
+	if err := s.node.Unlimited(r.Context(), "the list of hooks"); err != nil {
 		return nil, err
 	}
 	list := api.HookList{Hooks: slices.AppendSeq([]string{}, maps.Keys(s.hooks()))}

@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/server/internal/guarded"
 )
 
 // The tests in this file use unexported code: a watch without a connection, so that it can run in
@@ -62,7 +63,7 @@ func FuzzPageToken(f *testing.F) {
 	f.Add("", false, uint64(0), uint64(0), base64.RawURLEncoding.EncodeToString(bytes.Repeat([]byte{1}, bareTokenSize)))
 	f.Fuzz(func(t *testing.T, kind string, reverse bool, next, size uint64, forged string) {
 		l := listing{filter: chain.Filter{Kind: kind}, reverse: reverse}
-		want := page{next: next, position: position{size: size, epoch: size % 3, bare: size%3 == 0 && reverse}}
+		want := page{next: next, Position: guarded.Position{Size: size, Epoch: size % 3, Bare: size%3 == 0 && reverse}}
 		token := l.token(want)
 		got, err := l.parse(token)
 		if err != nil || got != want {
@@ -82,7 +83,7 @@ func FuzzPageToken(f *testing.F) {
 // TestPageTokenCoversEveryFilter checks that a listing refuses the token of one whose filter differs in any field.
 func TestPageTokenCoversEveryFilter(t *testing.T) {
 	base := listing{filter: chain.Filter{Subject: "order/7"}}
-	token := base.token(page{next: 3, position: position{size: 9}})
+	token := base.token(page{next: 3, Position: guarded.Position{Size: 9}})
 	for _, field := range api.FilterFields() {
 		other := base
 		switch v := field.Value(&other.filter).(type) {
@@ -109,7 +110,7 @@ func TestPageTokensOfRelease(t *testing.T) {
 		"AgAAAAAAAAADAAAAAAAAAAkAAAAAAAAAAWbh50wIFZcEfrVTC955eOo": {Actor: "u7"},
 	} {
 		l := listing{filter: filter, from: 1, to: 8, reverse: true}
-		if got := l.token(page{next: 3, position: position{size: 9, epoch: 1}}); got != want {
+		if got := l.token(page{next: 3, Position: guarded.Position{Size: 9, Epoch: 1}}); got != want {
 			t.Errorf("%+v: got %s, want %s", filter, got, want)
 		}
 	}

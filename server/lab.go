@@ -37,7 +37,7 @@ func (s *service) inLab(route webRoute) webRoute {
 				status: http.StatusUnsupportedMediaType,
 			}
 		}
-		if err := cmp.Or(s.node.unlimited(r.Context(), "the lab"), query.FromRequest(r).Done()); err != nil {
+		if err := cmp.Or(s.node.Unlimited(r.Context(), "the lab"), query.FromRequest(r).Done()); err != nil {
 			return err
 		}
 		w.Header().Set("Cache-Control", "no-store")

@@ -10,12 +10,13 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/guarded"
 	"github.com/exonode/exonode/server/internal/query"
 )
 
 // Get implements exonodev1connect.LedgerServiceHandler.
 func (s *service) Get(ctx context.Context, req *exonodev1.GetRequest) (*exonodev1.GetResponse, error) {
-	if _, err := s.node.awaitConsistency(ctx, req.GetConsistency()); err != nil {
+	if _, err := s.node.AwaitConsistency(ctx, req.GetConsistency()); err != nil {
 		return nil, err
 	}
 	entry, err := s.entry(ctx, req.GetSequence(), req.GetForm())
@@ -27,7 +28,7 @@ func (s *service) entry(ctx context.Context, seq uint64, form exonodev1.EntryFor
 	if err != nil {
 		return nil, err
 	}
-	return s.node.entryOf(record, form)
+	return s.node.EntryOf(record, form)
 }
 
 // Lookup implements exonodev1connect.LedgerServiceHandler.
@@ -36,7 +37,7 @@ func (s *service) Lookup(ctx context.Context, req *exonodev1.LookupRequest) (*ex
 	if err := cmp.Or(query.Required("source", key.Source, ""), query.Required("id", key.ID, "")); err != nil {
 		return nil, err
 	}
-	if _, err := s.node.awaitConsistency(ctx, req.GetConsistency()); err != nil {
+	if _, err := s.node.AwaitConsistency(ctx, req.GetConsistency()); err != nil {
 		return nil, err
 	}
 	found, err := s.node.Lookup(ctx, key)
@@ -58,11 +59,11 @@ func (s *service) Head(ctx context.Context, req *exonodev1.HeadRequest) (*exonod
 	if req.Epoch != nil && s.cfg.Rehearsal { // a writer would conclude that its cluster has lost events
 		return nil, errRehearsal
 	}
-	if _, err := s.node.awaitConsistency(ctx, req.GetConsistency()); err != nil {
+	if _, err := s.node.AwaitConsistency(ctx, req.GetConsistency()); err != nil {
 		return nil, err
 	}
 	if req.Epoch != nil {
-		if err := s.node.checkPosition(ctx, "epoch", position{size: req.GetSize(), epoch: req.GetEpoch()}); err != nil {
+		if err := s.node.CheckPosition(ctx, "epoch", guarded.Position{Size: req.GetSize(), Epoch: req.GetEpoch()}); err != nil {
 			return nil, err
 		}
 	}
@@ -126,7 +127,7 @@ func (s *service) GetTrustPolicy(ctx context.Context, _ *exonodev1.GetTrustPolic
 
 // treeSize returns the tree size for a proof: the requested one, or the newest.
 func (s *service) treeSize(ctx context.Context, field string, want uint64, c *exonodev1.Consistency) (uint64, error) {
-	size, err := s.node.awaitConsistency(ctx, c)
+	size, err := s.node.AwaitConsistency(ctx, c)
 	if err != nil {
 		return 0, err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/server/internal/guarded"
 )
 
 const (
@@ -52,7 +53,7 @@ func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 		due:     pageDue(ctx),
 		rest:    list.rest(at),
 	}
-	fixed, v := s.node.fix(ctx)
+	fixed, v := s.node.Fix(ctx)
 	began := time.Now()
 	if err := p.fill(fixed, s.node); err != nil {
 		return nil, err
@@ -60,10 +61,10 @@ func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 	if req.GetPageToken() == "" {
 		p.doubts.hint(search.hints(len(p.entries) > 0)...)
 	}
-	total := list.rest(list.first(at.size)).size()
+	total := list.rest(list.first(at.Size)).size()
 	res := &exonodev1.ListResponse{
 		Entries:       p.entries,
-		ChainSize:     at.size,
+		ChainSize:     at.Size,
 		Scanned:       total - p.rest.size(),
 		Total:         total,
 		Partial:       !v.Covers(search.filter),
@@ -83,39 +84,39 @@ func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 // least the chain of the first one, on any node.
 func (s *service) page(ctx context.Context, list listing, token string, c *exonodev1.Consistency) (page, error) {
 	if token == "" {
-		size, err := s.node.awaitConsistency(ctx, c)
+		size, err := s.node.AwaitConsistency(ctx, c)
 		if err != nil {
 			return page{}, err
 		}
 		at := list.first(size)
 		head, err := s.node.Head(ctx)
-		at.epoch = head.Epoch
-		at.bare = s.node.View().Rules() < gates.PositionRules
+		at.Epoch = head.Epoch
+		at.Bare = s.node.View().Rules() < gates.PositionRules
 		return at, err
 	}
 	at, err := list.parse(token)
-	if err != nil || at.size == 0 {
+	if err != nil || at.Size == 0 {
 		return at, err
 	}
-	if err := s.node.checkPosition(ctx, "page_token", at.position); err != nil {
+	if err := s.node.CheckPosition(ctx, "page_token", at.Position); err != nil {
 		return at, err
 	}
-	_, err = s.node.Await(ctx, Consistency{Level: Session, Sequence: at.size - 1})
+	_, err = s.node.Await(ctx, Consistency{Level: Session, Sequence: at.Size - 1})
 	return at, err
 }
 
 // first returns the first page in a chain of the given size.
 func (l listing) first(size uint64) page {
 	if l.reverse {
-		return page{next: size, position: position{size: size}}
+		return page{next: size, Position: guarded.Position{Size: size}}
 	}
-	return page{next: l.from, position: position{size: size}}
+	return page{next: l.from, Position: guarded.Position{Size: size}}
 }
 
 // rest returns the sequences from a page to the end of the listing.
 func (l listing) rest(at page) sequences {
 	from := l.from
-	to := at.size
+	to := at.Size
 	if l.to != 0 {
 		to = min(to, l.to)
 	}

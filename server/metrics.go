@@ -136,7 +136,7 @@ func (s *service) metricsHandler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, err := s.authorized(r, needs["GET /v1/status"], true)
 		if err == nil {
-			err = s.node.unlimited(ctx, "the metrics")
+			err = s.node.Unlimited(ctx, "the metrics")
 		}
 		if err != nil {
 			Refuse(w, r, err)

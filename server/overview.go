@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/internal/helpers/latency"
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/unguarded"
 )
 
 // These limit the answers that POST /v1/health evaluates. The work grows with the cube of the number of nodes.
@@ -96,7 +97,7 @@ type activity struct {
 // all nodes agree on it, also after a restart.
 func (s *service) getActivity(r *http.Request) (any, error) {
 	ctx := r.Context()
-	if err := s.node.unlimited(ctx, "the cluster's activity"); err != nil {
+	if err := s.node.Unlimited(ctx, "the cluster's activity"); err != nil {
 		return nil, err
 	}
 	if err := query.FromRequest(r).Done(); err != nil {
@@ -118,7 +119,7 @@ func (s *service) getActivity(r *http.Request) (any, error) {
 		start := (first + i) * int64(latency.Step)
 		previous := next
 		var found bool
-		next, found, err = firstMatch(ctx, node, seek.Query{Filter: chain.Filter{TimeFrom: start}, From: previous, To: size})
+		next, found, err = unguarded.FirstMatch(ctx, node, seek.Query{Filter: chain.Filter{TimeFrom: start}, From: previous, To: size})
 		if err != nil {
 			return nil, err
 		}

@@ -172,7 +172,7 @@ func (p *pager) query(ctx context.Context, entries sequences) seek.Query {
 // scan scans the next entries, unless the page is complete before their end. If limited ends, it finishes the entry
 // that it is at, so that the next page doesn't meet the same one. If ctx ends, it stops at once.
 func (p *pager) scan(ctx, limited context.Context, node *guardedNode, entries sequences) error {
-	for record, err := range node.searchVisible(limited, p.query(ctx, entries)) {
+	for record, err := range node.Search(limited, p.query(ctx, entries)) {
 		if err != nil {
 			return err
 		}
@@ -212,7 +212,7 @@ func (p *pager) take(node *guardedNode, record *chain.Record) error {
 	if p.count != nil {
 		return p.count.add(record)
 	}
-	entry, err := node.entryOf(*record, p.form)
+	entry, err := node.EntryOf(*record, p.form)
 	p.entries = append(p.entries, entry)
 	p.bytes += recordSize(*record)
 	return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/server/internal/guarded"
 )
 
 // A page token is the base64url form, without padding, of
@@ -46,16 +47,16 @@ type page struct {
 	// starts with the sequence below it.
 	next uint64
 	// position is the end of the chain when the listing began.
-	position
+	guarded.Position
 }
 
 func (l listing) token(p page) string {
 	body := binary.BigEndian.AppendUint64([]byte{bareTokenVersion}, p.next)
-	body = binary.BigEndian.AppendUint64(body, p.size)
+	body = binary.BigEndian.AppendUint64(body, p.Size)
 	var hashed []byte
-	if !p.bare {
+	if !p.Bare {
 		body[0] = tokenVersion
-		body = binary.BigEndian.AppendUint64(body, p.epoch)
+		body = binary.BigEndian.AppendUint64(body, p.Epoch)
 		hashed = append(hashed, l.chain[:]...)
 	}
 	hashed = l.appendTo(hashed)
@@ -114,9 +115,9 @@ func (l listing) parse(token string) (page, error) {
 	if err != nil || !bare && (len(b) != bareTokenSize+8 || b[0] != tokenVersion) || strings.ContainsAny(token, "\r\n") {
 		return page{}, &api.Error{Code: api.Malformed, Field: "page_token", Message: "the page token is malformed", Hint: "restart the listing without a page token"}
 	}
-	p := page{next: binary.BigEndian.Uint64(b[1:]), position: position{size: binary.BigEndian.Uint64(b[9:]), bare: bare}}
+	p := page{next: binary.BigEndian.Uint64(b[1:]), Position: guarded.Position{Size: binary.BigEndian.Uint64(b[9:]), Bare: bare}}
 	if !bare {
-		p.epoch = binary.BigEndian.Uint64(b[17:])
+		p.Epoch = binary.BigEndian.Uint64(b[17:])
 	}
 	if l.token(p) != token {
 		return page{}, &api.Error{Code: api.Malformed, Field: "page_token", Message: "the page token belongs to another listing or chain, or was changed", Hint: "use the filter, range and order of the first page, or restart the listing without a page token"}

@@ -153,7 +153,7 @@ func (s *service) postPermit(w http.ResponseWriter, r *http.Request) error {
 		if waitErr != nil {
 			return waitErr
 		}
-		if err := s.node.recheck(callerOf(ctx)); err != nil {
+		if err := s.node.Recheck(callerOf(ctx)); err != nil {
 			return err
 		}
 	}

@@ -10,8 +10,8 @@ import (
 
 // GetPolicy implements exonodev1connect.PolicyServiceHandler.
 func (s *service) GetPolicy(ctx context.Context, req *exonodev1.GetPolicyRequest) (*exonodev1.GetPolicyResponse, error) {
-	size, err := s.node.awaitConsistency(ctx, req.GetConsistency())
-	if err = cmp.Or(err, s.node.mayReadPolicy(ctx)); err != nil {
+	size, err := s.node.AwaitConsistency(ctx, req.GetConsistency())
+	if err = cmp.Or(err, s.node.MayReadPolicy(ctx)); err != nil {
 		return nil, err
 	}
 	if req.At != nil {

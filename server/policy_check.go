@@ -44,7 +44,7 @@ func (s *service) readCandidate(r *http.Request, q *query.Params) (c candidate, 
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 	defer cancel()
 	folded, err := s.view(ctx, consistency)
-	if err = cmp.Or(err, s.node.mayReadPolicy(ctx)); err != nil { // a comparison would reveal it
+	if err = cmp.Or(err, s.node.MayReadPolicy(ctx)); err != nil { // a comparison would reveal it
 		return c, err
 	}
 	c.now = folded.Gates()

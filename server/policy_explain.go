@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/gates/explain"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/unguarded"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
@@ -56,8 +57,8 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	size, err := s.node.awaitConsistency(ctx, c)
-	if err = cmp.Or(err, s.node.mayReadPolicy(ctx)); err != nil {
+	size, err := s.node.AwaitConsistency(ctx, c)
+	if err = cmp.Or(err, s.node.MayReadPolicy(ctx)); err != nil {
 		return nil, err
 	}
 	if past {
@@ -75,7 +76,7 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 		return nil, err
 	}
 	var since string // every caller may know when the policy took effect
-	if header, err := headerAt(ctx, s.node.Node, p.Sequence); err == nil {
+	if header, err := unguarded.HeaderAt(ctx, s.node.Node, p.Sequence); err == nil {
 		since = view.Time(header.Time)
 	} else if api.ReasonOf(err) != api.EntryLost {
 		return nil, err
@@ -86,7 +87,7 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 	}
 	now := s.node.View().Gates()
 	state := gates.Sketch(policy, now.Catalog(), explain.Placeholder())
-	if s.node.visibility(ctx).Governs() && !s.node.limited(ctx) { // other callers may not list who has a role
+	if s.node.Visibility(ctx).Governs() && !s.node.Limited(ctx) { // other callers may not list who has a role
 		state = now.Supposing(state)
 	}
 	return policyJSON{p.Revision, p.Sequence, since, p.Hash, string(document), p.Document, builtIn.Encode(), explain.Gates(state, api.DefaultWorkspace, s.node.Now().UnixNano()), periodsInWords(policy)}, nil
@@ -142,7 +143,7 @@ func (s *service) getVerdict(r *http.Request) (any, error) {
 		return nil, err
 	}
 	x := explain.Recorded(policy, event, entry.Header.Verdict)
-	if !s.node.mayQuotePolicy(ctx, of) {
+	if !s.node.MayQuotePolicy(ctx, of) {
 		x.Rules = nil
 		x.Protect = nil
 	}

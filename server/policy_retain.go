@@ -25,8 +25,8 @@ func (s *service) postPolicyRetain(w http.ResponseWriter, r *http.Request) error
 		return err
 	}
 	ctx := r.Context()
-	size, err := s.node.awaitConsistency(ctx, nil)
-	if err = cmp.Or(err, s.node.mayReadPolicy(ctx)); err != nil {
+	size, err := s.node.AwaitConsistency(ctx, nil)
+	if err = cmp.Or(err, s.node.MayReadPolicy(ctx)); err != nil {
 		return err
 	}
 	from, now, err := s.policyAt(ctx, size)

@@ -152,7 +152,7 @@ func (l *tryLines) stop() {
 
 // try compares the entries of a line, and advances its Next. If ctx ends, it returns what it has found so far.
 func (s *service) try(ctx context.Context, preview *fsm.Preview, line *tryLine, progress func()) (*tryResult, error) {
-	res := &tryResult{Restricted: !s.node.visibility(ctx).Covers(chain.Filter{}), Changes: []tryChange{}}
+	res := &tryResult{Restricted: !s.node.Visibility(ctx).Covers(chain.Filter{}), Changes: []tryChange{}}
 	for line.Next < line.To && ctx.Err() == nil {
 		progress()
 		end := min(line.Next+tryStep, line.To)

@@ -21,7 +21,7 @@ func (s *service) getReceipt(w http.ResponseWriter, r *http.Request) error {
 	if err := q.Done(); err != nil {
 		return err
 	}
-	if _, err := s.node.awaitConsistency(ctx, consistency); err != nil {
+	if _, err := s.node.AwaitConsistency(ctx, consistency); err != nil {
 		return err
 	}
 	record, err := s.node.Record(ctx, seq)

@@ -46,7 +46,7 @@ func (s *service) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*ex
 
 // GetPurge implements exonodev1connect.RedactionServiceHandler.
 func (s *service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) (*exonodev1.GetPurgeResponse, error) {
-	if err := s.node.unlimited(ctx, "the state of the nodes' disks"); err != nil {
+	if err := s.node.Unlimited(ctx, "the state of the nodes' disks"); err != nil {
 		return nil, err
 	}
 	members, err := s.node.Purged(ctx, req.GetSequence())
@@ -57,7 +57,7 @@ func (s *service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) 
 	for _, m := range members {
 		resp.Members = append(resp.Members, nodeapi.PurgeToProto(m))
 	}
-	if finder, ok := s.cfg.Node.(nodeapi.CopyFinder); ok && req.GetFirstErased() != 0 && s.node.visibility(ctx).Docket() {
+	if finder, ok := s.cfg.Node.(nodeapi.CopyFinder); ok && req.GetFirstErased() != 0 && s.node.Visibility(ctx).Docket() {
 		search, cancel := context.WithTimeout(ctx, deadline.AnswerWithin(ctx, time.Minute))
 		defer cancel()
 		copies := finder.FindCopies(search, req.GetFirstErased(), req.GetSequence(), members)
@@ -156,7 +156,7 @@ func (s *service) ReleaseHold(ctx context.Context, req *exonodev1.ReleaseHoldReq
 
 // ListHolds implements exonodev1connect.RedactionServiceHandler.
 func (s *service) ListHolds(ctx context.Context, req *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
-	v := s.node.visibility(ctx)
+	v := s.node.Visibility(ctx)
 	resp := &exonodev1.ListHoldsResponse{Partial: !v.Docket()}
 	var shown []gates.Hold
 	state := s.node.View().Gates()

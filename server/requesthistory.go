@@ -4,40 +4,15 @@ import (
 	"context"
 	"slices"
 
-	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/records/calls"
 	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/server/internal/unguarded"
 )
 
 // This file follows a request or a call through the chain. It reads without a guard, so callers must ask visibility
 // before they show what it finds.
-
-// allEntries is a calls.Reader.
-type allEntries struct{ Reader }
-
-// entryAt returns an entry, whether or not the caller may see it.
-func (n allEntries) entryAt(ctx context.Context, seq uint64) (*chain.Entry, error) {
-	record, err := n.Record(ctx, seq)
-	if err != nil {
-		return nil, err
-	}
-	e, err := record.Decode()
-	return &e, err
-}
-
-// EntryWith implements calls.Reader.
-func (n allEntries) EntryWith(ctx context.Context, key chain.Key) (*chain.Entry, error) {
-	found, err := n.Lookup(ctx, key)
-	if api.CodeOf(err) == api.NotFound {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return n.entryAt(ctx, found.Sequence)
-}
 
 // callHistory is the history of a call's permit.
 type callHistory struct {
@@ -48,13 +23,13 @@ type callHistory struct {
 
 // historyOfCall returns the history of a call's permit. It is empty if the call has none, or another request took its ID.
 func (g *guardedNode) historyOfCall(ctx context.Context, call *chain.Header) (callHistory, error) {
-	c, err := calls.HistoryOf(ctx, allEntries{Reader: g.Node}, calls.PermitKeyOf(call))
+	c, err := calls.HistoryOf(ctx, unguarded.Entries{Reader: g.Node}, calls.PermitKeyOf(call))
 	if err != nil || c.Last == nil {
 		return callHistory{}, err
 	}
 	first := c.Last
 	if c.Request != 0 && c.Request != first.Header.Sequence {
-		if first, err = (allEntries{Reader: g.Node}).entryAt(ctx, c.Request); err != nil {
+		if first, err = (unguarded.Entries{Reader: g.Node}).EntryAt(ctx, c.Request); err != nil {
 			return callHistory{}, err
 		}
 	}

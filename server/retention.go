@@ -24,11 +24,11 @@ func (s *service) getRetention(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return staleness.Wait(r.Context(), s.node.monitor, "", func(ctx context.Context) (api.Retention, error) {
-		c, err := s.node.forecastAt(ctx, consistency, s.forecasting)
-		if err = cmp.Or(err, s.node.mayReadPolicy(ctx)); err != nil {
+		c, err := s.node.Forecast(ctx, consistency, s.forecasting)
+		if err = cmp.Or(err, s.node.MayReadPolicy(ctx)); err != nil {
 			return api.Retention{}, err
 		}
-		ctx, v := s.node.fix(ctx)
+		ctx, v := s.node.Fix(ctx)
 		retention, err := c.Retention(ctx)
 		retention.Offers = v.ReadableOffers(retention.Offers)
 		if !v.Docket() {
@@ -50,11 +50,11 @@ func (s *service) getEntryRetention(r *http.Request) (any, error) {
 	if err = cmp.Or(err, q.Done()); err != nil {
 		return nil, err
 	}
-	c, err := s.node.forecastAt(ctx, consistency, s.forecasting)
+	c, err := s.node.Forecast(ctx, consistency, s.forecasting)
 	if err != nil {
 		return nil, err
 	}
-	ctx, v := s.node.fix(ctx)
+	ctx, v := s.node.Fix(ctx)
 	retention, err := c.Entry(ctx, seq)
 	if !v.Docket() && !retention.Expires.IsZero() {
 		retention.Summary += " " + hiddenHoldsNote

@@ -11,10 +11,11 @@ import (
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/internal/search/spelling"
 	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/server/internal/guarded"
 	"github.com/exonode/exonode/server/internal/query"
 )
 
-// search is a filter whose conditions on payloads are ready to use. searchVisible applies the other conditions, and
+// search is a filter whose conditions on payloads are ready to use. Search applies the other conditions, and
 // omits the entries that the caller may not read. So their payloads affect neither a result nor its progress.
 type search struct {
 	filter    chain.Filter
@@ -60,7 +61,7 @@ func (s *search) matches(ctx context.Context, r *chain.Record) (bool, error) {
 	return found.Answer == facts.Yes, err
 }
 
-// examine applies the conditions that searchVisible doesn't. A request for approval has two payloads: its own, and that of the
+// examine applies the conditions that Search doesn't. A request for approval has two payloads: its own, and that of the
 // event that waits. A redacted payload satisfies nothing, but its header can still name a person.
 func (s *search) examine(ctx context.Context, r *chain.Record) (facts.Finding, error) {
 	return s.examineAs(ctx, r, nil)
@@ -69,7 +70,7 @@ func (s *search) examine(ctx context.Context, r *chain.Record) (facts.Finding, e
 // examineAs is like examine, but conditions see h in place of the entry's header, unless that is nil.
 func (s *search) examineAs(ctx context.Context, r *chain.Record, h *chain.Header) (facts.Finding, error) {
 	if s.usersOnly {
-		topic, err := topicOf(r)
+		topic, err := guarded.TopicOf(r)
 		if err != nil {
 			return noMatch, StoreError(err)
 		}

@@ -49,7 +49,7 @@ func (s *service) getNames(r *http.Request) (any, error) {
 		kinds, err := index.KindNames(ctx, prefix)
 		return s.visibleNames(ctx, kinds, func(name string) chain.Filter { return chain.Filter{Kind: name} }), err
 	}
-	workspaces, err := workspacesFor(ctx, index, s.node.visibility(ctx), prefix)
+	workspaces, err := workspacesFor(ctx, index, s.node.Visibility(ctx), prefix)
 	return s.visibleNames(ctx, workspaces, func(name string) chain.Filter { return chain.Filter{Workspace: name} }), err
 }
 
@@ -64,7 +64,7 @@ func workspacesFor(ctx context.Context, index nodeapi.NameIndex, v visibility.Vi
 
 // visibleNames returns the first names whose filter selects something that the caller may see.
 func (s *service) visibleNames(ctx context.Context, names []string, filterOf func(string) chain.Filter) nameList {
-	v := s.node.visibility(ctx)
+	v := s.node.Visibility(ctx)
 	list := nameList{Names: []string{}}
 	for _, name := range names {
 		f := filterOf(name)

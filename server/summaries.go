@@ -35,7 +35,7 @@ type summaryKey struct {
 // summariser returns a function that returns the summary of a pending request. Its text is "" if the caller may not see the
 // event. It doesn't record a read: showing the request does.
 func (s *service) summariser(ctx context.Context, view *fsm.View) func(*gates.Request) requestSummary {
-	v := s.node.visibility(ctx)
+	v := s.node.Visibility(ctx)
 	known := &s.summaries
 	size := view.Head().Size
 	known.mu.Lock()
@@ -123,10 +123,10 @@ func (g *guardedNode) summaryOf(ctx context.Context, request uint64) (requestSum
 
 // erased returns the summary of a payload that is gone.
 func (g *guardedNode) erased(r *chain.Record) string {
-	if g.lostBy(r) != 0 {
+	if g.LostBy(r) != 0 {
 		return describe.Lost
 	}
-	if g.expired(r) {
+	if g.Expired(r) {
 		return describe.Expired
 	}
 	return describe.Redacted

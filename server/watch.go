@@ -13,6 +13,7 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/guarded"
 )
 
 const (
@@ -31,7 +32,7 @@ type watch struct {
 	next   uint64
 	send   func(*exonodev1.WatchResponse) error
 	// resumed is the caller's position, until this node has reached it.
-	resumed position
+	resumed guarded.Position
 	// rights are the caller's, as of the last heartbeat.
 	rights []string
 	// timer fires when a heartbeat is due. Each message resets it.
@@ -91,14 +92,14 @@ func runWatch(ctx context.Context, node *guardedNode, all *watchers, req *exonod
 		}
 	}
 	if req.Epoch != nil {
-		w.resumed = position{size: req.GetSequenceFrom(), epoch: req.GetEpoch()}
+		w.resumed = guarded.Position{Size: req.GetSequenceFrom(), Epoch: req.GetEpoch()}
 		if _, err := w.size(ctx); err != nil {
 			return err
 		}
 	}
-	if len(w.rights) > 0 && node.visibility(ctx).Shrunk(w.rights, w.search.filter) != nil {
+	if len(w.rights) > 0 && node.Visibility(ctx).Shrunk(w.rights, w.search.filter) != nil {
 		// This node may lag behind the one that reported the rights.
-		soon, cancel := context.WithTimeout(ctx, historyWait)
+		soon, cancel := context.WithTimeout(ctx, guarded.HistoryWait)
 		_, _ = node.Await(soon, Consistency{Level: Linearizable})
 		cancel()
 	}
@@ -176,12 +177,12 @@ func (w *watch) endStale(ctx context.Context, cause error) error {
 // it, so size checks the position each time.
 func (w *watch) size(ctx context.Context) (uint64, error) {
 	size, err := w.node.Await(ctx, Consistency{Level: Stale})
-	if err != nil || w.resumed.size == 0 {
+	if err != nil || w.resumed.Size == 0 {
 		return size, err
 	}
-	err = w.node.checkPosition(ctx, "epoch", w.resumed)
-	if size >= w.resumed.size {
-		w.resumed = position{}
+	err = w.node.CheckPosition(ctx, "epoch", w.resumed)
+	if size >= w.resumed.Size {
+		w.resumed = guarded.Position{}
 	}
 	return size, err
 }
@@ -220,7 +221,7 @@ func (w *watch) due() bool {
 
 // deliver sends the matching entries below to, and advances next.
 func (w *watch) deliver(ctx context.Context, to uint64) error {
-	fixed, v := w.node.fix(ctx)
+	fixed, v := w.node.Fix(ctx)
 	err := v.Shrunk(w.rights, w.search.filter)
 	// A busy watch has no heartbeats. It must report the rights that it gains, or their loss would go unnoticed.
 	if err == nil && !slices.Equal(w.rights, v.Describe(w.search.filter)) {
@@ -255,7 +256,7 @@ func (w *watch) deliver(ctx context.Context, to uint64) error {
 		if found.Answer != facts.Yes {
 			continue
 		}
-		entry, err := w.node.entryOf(record, w.form)
+		entry, err := w.node.EntryOf(record, w.form)
 		if err != nil {
 			return err
 		}
@@ -284,10 +285,10 @@ func (w *watch) heartbeat(ctx context.Context) error {
 	if _, err := w.size(ctx); err != nil {
 		return err
 	}
-	if err := w.node.recheck(callerOf(ctx)); err != nil {
+	if err := w.node.Recheck(callerOf(ctx)); err != nil {
 		return err
 	}
-	v := w.node.visibility(ctx)
+	v := w.node.Visibility(ctx)
 	if err := v.Shrunk(w.rights, w.search.filter); err != nil {
 		return err
 	}

@@ -156,7 +156,7 @@ func (s *service) getHead(r *http.Request) (any, error) {
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	if _, err := s.node.awaitConsistency(r.Context(), c); err != nil {
+	if _, err := s.node.AwaitConsistency(r.Context(), c); err != nil {
 		return nil, err
 	}
 	return s.node.Head(r.Context())

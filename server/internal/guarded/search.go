@@ -1,8 +1,7 @@
-package server
+package guarded
 
 import (
 	"context"
-	"errors"
 	"iter"
 
 	"github.com/exonode/exonode/catalog"
@@ -10,33 +9,34 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/seek"
+	"github.com/exonode/exonode/server/internal/unguarded"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
 // A caller's rights limit a search twice. The index asks an admission, so that the ledger needn't read hidden entries. But it may
-// yield them all the same, so searchVisible checks each entry that it gets. Both ask visibility.sees.
+// yield them all the same, so Search checks each entry that it gets. Both ask visibility.sees.
 
 // Scan yields the matching entries of [from, to) that the caller may read. If the caller is suspended from all
 // entries that f selects, it returns an error, because an empty list would look like an answer. It checks the
 // token again, since a watch can outlive it.
-func (g *reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
-	return g.searchVisible(ctx, seek.Query{Filter: f, From: from, To: to, Reverse: reverse})
+func (g *Reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+	return g.Search(ctx, seek.Query{Filter: f, From: from, To: to, Reverse: reverse})
 }
 
-// searchVisible is like Scan, for a query. Its Admits must not be Unsure.
-func (g *reader) searchVisible(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
-	v := g.visibility(ctx)
-	if err := g.mayScan(ctx, v, &q.Filter); err != nil {
+// Search is like Scan, for a query. Its Admits must not be Unsure.
+func (g *Reader) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
+	v := g.Visibility(ctx)
+	if err := g.MayScan(ctx, v, &q.Filter); err != nil {
 		return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, err) }
 	}
 	seesAll := v.Covers(chain.Filter{Workspace: q.Filter.Workspace})
-	records := searchAll(ctx, g.node, g.withAdmission(ctx, q, v, seesAll))
+	records := unguarded.Search(ctx, g.node, g.withAdmission(ctx, q, v, seesAll))
 	ctx = nodeapi.WithoutScanLimit(ctx) // the limit must not end the reads that a match needs
 	return func(yield func(chain.Record, error) bool) {
 		for r, err := range records {
 			seen := seesAll
 			if err == nil && !seesAll {
-				seen, err = g.seesRecord(ctx, v, &r)
+				seen, err = g.SeesRecord(ctx, v, &r)
 			}
 			if err == nil && !seen {
 				continue
@@ -48,7 +48,7 @@ func (g *reader) searchVisible(ctx context.Context, q seek.Query) iter.Seq2[chai
 			if err != nil {
 				continue
 			}
-			if err := g.tell(ctx, r.Header); err != nil {
+			if err := g.Tell(ctx, r.Header); err != nil {
 				yield(chain.Record{}, err)
 				return
 			}
@@ -56,47 +56,23 @@ func (g *reader) searchVisible(ctx context.Context, q seek.Query) iter.Seq2[chai
 	}
 }
 
-// indexed reports whether the node can pass over entries by its indexes.
-func (g *reader) indexed() bool {
+// Indexed reports whether the node can pass over entries by its indexes.
+func (g *Reader) Indexed() bool {
 	_, ok := g.node.(nodeapi.Searcher)
 	return ok
 }
 
-// mayScan returns an error if the caller's token has ended, or it is suspended from all that f selects.
-func (g *reader) mayScan(ctx context.Context, v visibility.Visibility, f *chain.Filter) error {
-	if err := g.recheck(g.Caller(ctx)); err != nil {
+// MayScan returns an error if the caller's token has ended, or it is suspended from all that f selects.
+func (g *Reader) MayScan(ctx context.Context, v visibility.Visibility, f *chain.Filter) error {
+	if err := g.Recheck(g.Caller(ctx)); err != nil {
 		return err
 	}
 	return v.Stopped(gates.Scope{Workspace: f.Workspace, Kind: f.Kind})
 }
 
-// searchAll runs a query without regard to rights, by the node's index if it has one.
-func searchAll(ctx context.Context, node Reader, q seek.Query) iter.Seq2[chain.Record, error] {
-	if index, ok := node.(nodeapi.Searcher); ok {
-		return index.Search(ctx, q)
-	}
-	return node.Scan(ctx, q.Filter, q.From, q.To, q.Reverse)
-}
-
-// firstMatch returns the sequence of the first entry that a query selects, and spares the archive if it can.
-func firstMatch(ctx context.Context, node Reader, q seek.Query) (seq uint64, found bool, _ error) {
-	q.Enough = func() bool { return true }
-	for r, err := range searchAll(ctx, node, q) {
-		stopped, ok := errors.AsType[*Interrupted](err)
-		if !ok || !errors.Is(stopped.Err, seek.ErrEnough) {
-			return r.Sequence, err == nil, err
-		}
-		if q.Reverse {
-			return stopped.Next - 1, true, nil
-		}
-		return stopped.Next, true, nil
-	}
-	return 0, false, nil
-}
-
 // admission tells a node's index which entries a caller may see.
 type admission struct {
-	node       *reader
+	node       *Reader
 	visibility visibility.Visibility
 	// seesAll is set if the caller sees all entries that the query selects.
 	seesAll bool
@@ -108,7 +84,7 @@ type admission struct {
 }
 
 // withAdmission returns a query that lets the index omit what the caller may not see.
-func (g *reader) withAdmission(ctx context.Context, q seek.Query, v visibility.Visibility, seesAll bool) seek.Query {
+func (g *Reader) withAdmission(ctx context.Context, q seek.Query, v visibility.Visibility, seesAll bool) seek.Query {
 	a := &admission{node: g, visibility: v, seesAll: seesAll, wants: q.Admits}
 	// A count, or a test of a payload, tells the caller about entries that it never gets.
 	readsWithoutYielding := q.Counter != nil || q.Payload != nil
@@ -127,7 +103,7 @@ func (g *reader) withAdmission(ctx context.Context, q seek.Query, v visibility.V
 		return q
 	}
 	// An answer may depend on another entry, such as the request that an approval names. The index must not wait for the
-	// archive, so the answer is Unsure then. searchVisible waits for that entry instead, and gets any error.
+	// archive, so the answer is Unsure then. Search waits for that entry instead, and gets any error.
 	noWaiting, cancel := context.WithCancel(ctx)
 	cancel()
 	q.Admits = func(t *seek.Topic) seek.Answer { return a.admits(noWaiting, t) }

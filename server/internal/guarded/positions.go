@@ -1,4 +1,4 @@
-package server
+package guarded
 
 import (
 	"context"
@@ -11,37 +11,38 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/unguarded"
 )
 
 // A recovery or restore can give a sequence to another entry. So each position that a node hands out names
 // its epoch, and this file checks positions that come back. It reads the node without a guard, since every
 // caller may know the chain's epochs.
 
-// historyWait limits how long a node asks the leader about a position that lies ahead of its own chain.
-const historyWait = 2 * time.Second
+// HistoryWait limits how long a node asks the leader about a position that lies ahead of its own chain.
+const HistoryWait = 2 * time.Second
 
-// position says that a caller has dealt with the first size entries, as they were in an epoch.
-type position struct {
-	size, epoch uint64
-	// bare is set if the position names no epoch, as those of earlier releases don't.
-	bare bool
+// Position says that a caller has dealt with the first size entries, as they were in an epoch.
+type Position struct {
+	Size, Epoch uint64
+	// Bare is set if the position names no epoch, as those of earlier releases don't.
+	Bare bool
 }
 
-// checkPosition returns an error, about a field of the request, unless this chain continues a position.
-func (g *reader) checkPosition(ctx context.Context, field string, p position) error {
+// CheckPosition returns an error, about a field of the request, unless this chain continues a position.
+func (g *Reader) CheckPosition(ctx context.Context, field string, p Position) error {
 	head, err := g.node.Head(ctx)
-	if err != nil || p.size == 0 {
+	if err != nil || p.Size == 0 {
 		return err
 	}
-	if p.bare && p.size > head.Size || p.epoch > head.Epoch { // either this node lags, or the entries are gone
-		soon, cancel := context.WithTimeout(ctx, historyWait)
-		_, err := g.node.Await(soon, Consistency{Level: Linearizable})
+	if p.Bare && p.Size > head.Size || p.Epoch > head.Epoch { // either this node lags, or the entries are gone
+		soon, cancel := context.WithTimeout(ctx, HistoryWait)
+		_, err := g.node.Await(soon, nodeapi.Consistency{Level: nodeapi.Linearizable})
 		cancel()
-		if err != nil && p.bare {
+		if err != nil && p.Bare {
 			return nil // reading needs no leader
 		} else if err != nil {
 			return &api.Error{
-				Code: api.BehindSession, Message: fmt.Sprintf("this node has not reached epoch %d yet", p.epoch),
+				Code: api.BehindSession, Message: fmt.Sprintf("this node has not reached epoch %d yet", p.Epoch),
 				Hint: "retry, or use another node", RetryAfterMillis: 200,
 			}
 		}
@@ -55,26 +56,26 @@ func (g *reader) checkPosition(ctx context.Context, field string, p position) er
 	}
 	var same uint64 // the number of entries that both histories are known to share
 	switch {
-	case p.bare:
-		limit, err := g.bareLimit(ctx)
-		if err != nil || p.size <= min(limit, head.Size) {
+	case p.Bare:
+		limit, err := g.BareLimit(ctx)
+		if err != nil || p.Size <= min(limit, head.Size) {
 			return err
 		}
 		return changed
-	case p.epoch == head.Epoch:
+	case p.Epoch == head.Epoch:
 		return nil // this node may lag, and a watch may start beyond the head
-	case p.epoch < head.Epoch:
-		header := func(seq uint64) (chain.Header, error) { return headerAt(ctx, g.node, seq) }
-		if same, err = nodeapi.EpochEnd(header, p.epoch, head.Size); err != nil || same == 0 {
+	case p.Epoch < head.Epoch:
+		header := func(seq uint64) (chain.Header, error) { return unguarded.HeaderAt(ctx, g.node, seq) }
+		if same, err = nodeapi.EpochEnd(header, p.Epoch, head.Size); err != nil || same == 0 {
 			break
 		}
 		var last chain.Header
 		last, err = header(same - 1)
-		if last.Epoch != p.epoch {
+		if last.Epoch != p.Epoch {
 			same = 0 // this chain never had that epoch
 		}
 	}
-	if err != nil || p.size <= same {
+	if err != nil || p.Size <= same {
 		return err
 	}
 	if same > 0 {
@@ -86,18 +87,9 @@ func (g *reader) checkPosition(ctx context.Context, field string, p position) er
 	return changed
 }
 
-// headerAt returns the header of an entry.
-func headerAt(ctx context.Context, node Reader, seq uint64) (chain.Header, error) {
-	r, err := node.Record(ctx, seq)
-	if err != nil {
-		return chain.Header{}, err
-	}
-	return chain.DecodeHeader(r.Header)
-}
-
-// bareLimit returns the size up to which positions need no epoch. Before the first recovery, a sequence has only
+// BareLimit returns the size up to which positions need no epoch. Before the first recovery, a sequence has only
 // one meaning. And until gates.PositionRules, older builds may have issued the position, or may get it back.
-func (g *reader) bareLimit(ctx context.Context) (uint64, error) {
+func (g *Reader) BareLimit(ctx context.Context) (uint64, error) {
 	head, err := g.node.Head(ctx)
 	if err != nil || g.node.View().Rules() < gates.PositionRules {
 		return math.MaxUint64, err

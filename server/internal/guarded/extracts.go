@@ -1,4 +1,4 @@
-package server
+package guarded
 
 import (
 	"bytes"
@@ -11,22 +11,22 @@ import (
 	"github.com/exonode/exonode/internal/nodeapi"
 )
 
-// prefetch loads up to nodeapi.PrefetchEntries entries into the node's cache.
-func (g *reader) prefetch(ctx context.Context, seqs []uint64) error {
+// Prefetch loads up to nodeapi.PrefetchEntries entries into the node's cache.
+func (g *Reader) Prefetch(ctx context.Context, seqs []uint64) error {
 	_, err := nodeapi.Prefetch(ctx, g.node, seqs)
 	return err
 }
 
-// tally returns the entry of a tally, and refuses any other entry. Every caller may have a tally, since it tells nothing
+// Tally returns the entry of a tally, and refuses any other entry. Every caller may have a tally, since it tells nothing
 // about other workspaces.
-func (g *reader) tally(ctx context.Context, seq uint64) (chain.Record, error) {
+func (g *Reader) Tally(ctx context.Context, seq uint64) (chain.Record, error) {
 	r, err := g.node.Record(ctx, seq)
 	if err != nil {
 		return chain.Record{}, err
 	}
 	h, err := chain.DecodeHeader(r.Header)
 	if err != nil {
-		return chain.Record{}, StoreError(err)
+		return chain.Record{}, nodeapi.StoreError(err)
 	}
 	if h.Workspace != catalog.SystemWorkspace || h.Kind != catalog.KindChainTally {
 		return chain.Record{}, &api.Error{Code: api.Internal, Message: fmt.Sprintf("entry %d is not a tally", seq)}
@@ -34,28 +34,28 @@ func (g *reader) tally(ctx context.Context, seq uint64) (chain.Record, error) {
 	return r, nil
 }
 
-// recordUnless is like Record, but returns nil if the caller may not see the entry, or if omit returns true for it. An omitted
+// RecordUnless is like Record, but returns nil if the caller may not see the entry, or if omit returns true for it. An omitted
 // entry doesn't count as read.
-func (g *reader) recordUnless(ctx context.Context, seq uint64, omit func(*chain.Record) (bool, error)) (*chain.Record, error) {
+func (g *Reader) RecordUnless(ctx context.Context, seq uint64, omit func(*chain.Record) (bool, error)) (*chain.Record, error) {
 	r, err := g.node.Record(ctx, seq)
 	if err != nil {
 		return nil, err
 	}
-	if seen, err := g.seesRecord(ctx, g.visibility(ctx), &r); err != nil || !seen {
+	if seen, err := g.SeesRecord(ctx, g.Visibility(ctx), &r); err != nil || !seen {
 		return nil, err
 	}
 	if omitted, err := omit(&r); err != nil || omitted {
 		return nil, err
 	}
-	if err := g.tell(ctx, r.Header); err != nil {
+	if err := g.Tell(ctx, r.Header); err != nil {
 		return nil, err
 	}
 	return &r, nil
 }
 
-// findSweep returns the sequence of a sweep's entry, which comes soon after the entries that the sweep covers.
-func (g *reader) findSweep(ctx context.Context, sweep *chain.Sweep) (seq uint64, found bool, _ error) {
-	size, err := g.Await(ctx, Consistency{Level: Session, Sequence: g.View().Head().Size - 1})
+// FindSweep returns the sequence of a sweep's entry, which comes soon after the entries that the sweep covers.
+func (g *Reader) FindSweep(ctx context.Context, sweep *chain.Sweep) (seq uint64, found bool, _ error) {
+	size, err := g.Await(ctx, nodeapi.Consistency{Level: nodeapi.Session, Sequence: g.View().Head().Size - 1})
 	if err != nil {
 		return 0, false, err
 	}

@@ -1,4 +1,4 @@
-package server
+package guarded
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/internal/records/holds"
 )
 
-// holdTarget is what legal holds select an entry by. If the caller may not see the entry, only Sequence is set.
-type holdTarget struct {
+// HoldTarget is what legal holds select an entry by. If the caller may not see the entry, only Sequence is set.
+type HoldTarget struct {
 	Sequence uint64
 	// Time, Workspace and Source are those of the entry's header.
 	Time              int64
@@ -21,32 +21,32 @@ type holdTarget struct {
 	Err error
 }
 
-// holdTargets yields the matching entries below to, newest first. It treats entries of workspace system as hidden, unless
+// HoldTargets yields the matching entries below to, newest first. It treats entries of workspace system as hidden, unless
 // withSystem is set. It is for counts, which show no entry, so it records no read.
-func (g *reader) holdTargets(ctx context.Context, f chain.Filter, to uint64, withSystem bool) iter.Seq2[holdTarget, error] {
-	v := g.visibility(ctx)
+func (g *Reader) HoldTargets(ctx context.Context, f chain.Filter, to uint64, withSystem bool) iter.Seq2[HoldTarget, error] {
+	v := g.Visibility(ctx)
 	rules := g.View().Rules()
-	targetOf := func(r *chain.Record) holdTarget {
+	targetOf := func(r *chain.Record) HoldTarget {
 		e, err := r.Decode()
 		if err != nil {
-			return holdTarget{Sequence: r.Sequence, Err: err}
+			return HoldTarget{Sequence: r.Sequence, Err: err}
 		}
 		h := &e.Header
 		if !withSystem && h.Workspace == catalog.SystemWorkspace {
-			return holdTarget{Sequence: r.Sequence}
+			return HoldTarget{Sequence: r.Sequence}
 		}
 		if !v.Open() {
-			if seen, err := g.seesRecord(ctx, v, r); !seen {
-				return holdTarget{Sequence: r.Sequence, Err: err}
+			if seen, err := g.SeesRecord(ctx, v, r); !seen {
+				return HoldTarget{Sequence: r.Sequence, Err: err}
 			}
 		}
 		names := holds.Names(rules, h, payloadOf(&e))
-		return holdTarget{Sequence: r.Sequence, Time: h.Time, Workspace: h.Workspace, Source: h.Source, Names: names}
+		return HoldTarget{Sequence: r.Sequence, Time: h.Time, Workspace: h.Workspace, Source: h.Source, Names: names}
 	}
-	return func(yield func(holdTarget, error) bool) {
+	return func(yield func(HoldTarget, error) bool) {
 		for r, err := range g.node.Scan(ctx, f, 0, to, true) {
 			if err != nil {
-				yield(holdTarget{}, err)
+				yield(HoldTarget{}, err)
 				return
 			}
 			if !yield(targetOf(&r), nil) {

@@ -1,4 +1,4 @@
-package server
+package guarded
 
 import (
 	"context"
@@ -17,20 +17,20 @@ import (
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
-// deletionForecast counts what expires, and what a change would delete. It passes over all entries, but returns none.
+// Forecast counts what expires, and what a change would delete. It passes over all entries, but returns none.
 // Only Retention and Entry apply the caller's rights. Ask Visibility.MayPreview before showing the other counts.
-type deletionForecast struct {
-	reader *reader
+type Forecast struct {
+	reader *Reader
 	chain  forecast.Chain
 }
 
-// forecastAt returns the forecast at a consistency, which is linearizable if nil. Each pass over the index takes a turn.
-func (g *reader) forecastAt(ctx context.Context, c *exonodev1.Consistency, turn semaphore.Turn) (*deletionForecast, error) {
+// Forecast returns the forecast at a consistency, which is linearizable if nil. Each pass over the index takes a turn.
+func (g *Reader) Forecast(ctx context.Context, c *exonodev1.Consistency, turn semaphore.Turn) (*Forecast, error) {
 	index, ok := g.node.(forecast.Index)
 	if !ok {
 		return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not count what expires"}
 	}
-	if _, err := g.awaitConsistency(ctx, c); err != nil {
+	if _, err := g.AwaitConsistency(ctx, c); err != nil {
 		return nil, err
 	}
 	view := g.View()
@@ -38,38 +38,38 @@ func (g *reader) forecastAt(ctx context.Context, c *exonodev1.Consistency, turn 
 		return nil, &api.Error{Code: api.NotReady, Message: "the chain has no policy yet"}
 	}
 	all := forecast.Chain{Index: sharedIndex{index, turn}, State: view.Gates(), Size: view.Head().Size, Now: g.Now()}
-	return &deletionForecast{reader: g, chain: all}, nil
+	return &Forecast{reader: g, chain: all}, nil
 }
 
 // State returns the governance state at the time of the forecast.
-func (f *deletionForecast) State() gates.State { return f.chain.State }
+func (f *Forecast) State() gates.State { return f.chain.State }
 
 // Size returns the chain's size at the time of the forecast.
-func (f *deletionForecast) Size() uint64 { return f.chain.Size }
+func (f *Forecast) Size() uint64 { return f.chain.Size }
 
 // Amendment counts what a new policy would delete. document is its file, or nil.
-func (f *deletionForecast) Amendment(ctx context.Context, next *gates.Policy, document []byte) (api.Deletion, error) {
+func (f *Forecast) Amendment(ctx context.Context, next *gates.Policy, document []byte) (api.Deletion, error) {
 	return f.chain.Amendment(ctx, next, document)
 }
 
 // Release counts what the release of a hold would delete.
-func (f *deletionForecast) Release(ctx context.Context, hold string) (api.Deletion, error) {
+func (f *Forecast) Release(ctx context.Context, hold string) (api.Deletion, error) {
 	return f.chain.Release(ctx, hold)
 }
 
 // Resumption counts what would be deleted if expiry resumed.
-func (f *deletionForecast) Resumption(ctx context.Context) (api.Deletion, error) {
+func (f *Forecast) Resumption(ctx context.Context) (api.Deletion, error) {
 	return f.chain.Resumption(ctx)
 }
 
 // Loss counts what the record of a loss would give up.
-func (f *deletionForecast) Loss(ctx context.Context, ranges chain.Losses) (api.Deletion, error) {
+func (f *Forecast) Loss(ctx context.Context, ranges chain.Losses) (api.Deletion, error) {
 	return f.chain.Loss(ctx, ranges)
 }
 
 // BlockedErasures returns the erasures that a hold has blocked. heldTwice reports whether another hold also covers some of the
 // entries that they have left.
-func (f *deletionForecast) BlockedErasures(ctx context.Context, hold string) (_ []nodeapi.BlockedErasure, heldTwice bool, _ error) {
+func (f *Forecast) BlockedErasures(ctx context.Context, hold string) (_ []nodeapi.BlockedErasure, heldTwice bool, _ error) {
 	history, ok := f.reader.node.(nodeapi.ErasureHistory)
 	if !ok {
 		return nil, false, &api.Error{Code: api.Unimplemented, Message: "this server does not list erasures"}
@@ -84,13 +84,13 @@ func (f *deletionForecast) BlockedErasures(ctx context.Context, hold string) (_ 
 }
 
 // Retention reports on the periods in force, with the events and holds that the caller may see.
-func (f *deletionForecast) Retention(ctx context.Context) (api.Retention, error) {
-	v := f.reader.visibility(ctx)
+func (f *Forecast) Retention(ctx context.Context) (api.Retention, error) {
+	v := f.reader.Visibility(ctx)
 	return f.seenWith(v).Retention(ctx, v.EventTest())
 }
 
 // Entry tells a reader of an entry how long that keeps its payload, under the holds that the caller may see.
-func (f *deletionForecast) Entry(ctx context.Context, seq uint64) (api.EntryRetention, error) {
+func (f *Forecast) Entry(ctx context.Context, seq uint64) (api.EntryRetention, error) {
 	record, err := f.reader.Record(ctx, seq)
 	if err != nil {
 		return api.EntryRetention{}, err
@@ -99,7 +99,7 @@ func (f *deletionForecast) Entry(ctx context.Context, seq uint64) (api.EntryRete
 	if err != nil {
 		return api.EntryRetention{}, err
 	}
-	seen := f.seenWith(f.reader.visibility(ctx))
+	seen := f.seenWith(f.reader.Visibility(ctx))
 	var ids []string
 	for _, h := range holdsOf(seen.State, &entry) {
 		ids = append(ids, h.ID)
@@ -108,7 +108,7 @@ func (f *deletionForecast) Entry(ctx context.Context, seq uint64) (api.EntryRete
 }
 
 // seenWith returns the chain without the holds that a caller may not see.
-func (f *deletionForecast) seenWith(v visibility.Visibility) *forecast.Chain {
+func (f *Forecast) seenWith(v visibility.Visibility) *forecast.Chain {
 	seen := f.chain
 	seen.State = v.DropHiddenHolds(seen.State)
 	return &seen
@@ -130,9 +130,9 @@ func (x sharedIndex) Outlines(ctx context.Context, from, to uint64, visit func(*
 	return x.Index.Outlines(ctx, from, to, visit)
 }
 
-// requestedChange returns a pending request that the caller may see, and the change that it asks for.
-func (g *reader) requestedChange(ctx context.Context, request uint64) (api.DeletionRequest, *gates.Request, error) {
-	_, r, err := g.waiting(ctx, request, nil)
+// RequestedChange returns a pending request that the caller may see, and the change that it asks for.
+func (g *Reader) RequestedChange(ctx context.Context, request uint64) (api.DeletionRequest, *gates.Request, error) {
+	_, r, err := g.Waiting(ctx, request, nil)
 	if err != nil {
 		return api.DeletionRequest{}, nil, err
 	}
