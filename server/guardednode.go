@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -41,10 +42,7 @@ func newGuardedNode(cfg *Config, monitor *staleness.Monitor) *guardedNode {
 type readerAccess struct{ Access }
 
 // Caller implements guarded.Access.
-func (readerAccess) Caller(ctx context.Context) (Caller, bool) {
-	_, identified := ctx.Value(callerKey{}).(Caller)
-	return callerOf(ctx), identified
-}
+func (readerAccess) Caller(ctx context.Context) Caller { return callerOf(ctx) }
 
 // Rights implements guarded.Access.
 func (a readerAccess) Rights() visibility.Rights {
@@ -96,4 +94,22 @@ func (g *guardedNode) Submit(ctx context.Context, caller Caller, events []chain.
 		return tracedSubmit(ctx, g.tracer, g.Node, caller, events)
 	}
 	return g.Node.Submit(ctx, caller, events)
+}
+
+// Headers implements Tiles. It hides no header, but records the reads. Readers of a public log aren't identified.
+func (g *guardedNode) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte, error] {
+	all := g.Node.Headers(ctx, from, to)
+	if _, known := ctx.Value(callerKey{}).(Caller); !known {
+		return all
+	}
+	return func(yield func([]byte, error) bool) {
+		for header, err := range all {
+			if err == nil {
+				err = g.Tell(ctx, header)
+			}
+			if !yield(header, err) {
+				return
+			}
+		}
+	}
 }

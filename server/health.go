@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/storage/lastcopy"
-	"github.com/exonode/exonode/server/internal/semaphore"
+	"github.com/exonode/exonode/server/internal/concurrency"
 )
 
 // healthChecker answers /readyz and grpc.health.v1.
@@ -86,7 +86,7 @@ func (h *healthChecker) ready(ctx context.Context) error {
 // quorum needs it, and 412 if its data is needed. Callers wait only after 409, so that 412 delays no restart.
 func (h *healthChecker) readyz() http.HandlerFunc {
 	serves := probe(h.ready)
-	asking := make(semaphore.Turn, 1) // callers need no token, so they must not multiply the calls to peers
+	asking := make(concurrency.Turn, 1) // callers need no token, so they must not multiply the calls to peers
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("to") != "stop" {
 			serves(w, r)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/server/internal/semaphore"
+	"github.com/exonode/exonode/server/internal/concurrency"
 )
 
 // slowPayloads is a node with 1,000 windows. A scan takes 1.25 seconds per window, and finds nothing in it.
@@ -44,7 +44,7 @@ func TestNotice(t *testing.T) {
 		"text=a&workspace=w&kind=a.b&subject=s&actor=u&event_time_to=2026-01-01T00:00:00Z": "up to 20 minutes, .* a shorter period\\.",
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := &service{node: newGuardedNode(&Config{Node: slowPayloads{}, Access: open{}}, nil), counting: make(semaphore.Turn, 1)}
+			s := &service{node: newGuardedNode(&Config{Node: slowPayloads{}, Access: open{}}, nil), counting: make(concurrency.Turn, 1)}
 			r := httptest.NewRequestWithContext(t.Context(), "GET", "/?"+query, nil)
 			page, err := s.getEntries(r)
 			counts, countErr := s.getHistogram(r)

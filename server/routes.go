@@ -18,7 +18,7 @@ import (
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/chain/tlogwitness"
 	"github.com/exonode/exonode/internal/helpers/logdedup"
-	"github.com/exonode/exonode/server/internal/semaphore"
+	"github.com/exonode/exonode/server/internal/concurrency"
 	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/otlp"
 )
@@ -50,11 +50,11 @@ func (s *Server) routes() http.Handler {
 	rpc := &service{Server: s, node: node, watchers: newWatchers(s.cfg.Node, &s.readers)}
 	rpc.bodies = received
 	rpc.rates = newRates(&s.cfg)
-	rpc.checking = make(semaphore.Turn, 1)
-	rpc.trying = make(semaphore.Turn, 1)
-	rpc.counting = make(semaphore.Turn, 1)
-	rpc.forecasting = make(semaphore.Turn, 2)
-	rpc.batches = make(semaphore.Turn, 2)
+	rpc.checking = make(concurrency.Turn, 1)
+	rpc.trying = make(concurrency.Turn, 1)
+	rpc.counting = make(concurrency.Turn, 1)
+	rpc.forecasting = make(concurrency.Turn, 2)
+	rpc.batches = make(concurrency.Turn, 2)
 
 	private := &muxer{ServeMux: http.NewServeMux()}
 	private.Handle(exonodev1connect.NewLedgerServiceHandler(rpc, options...))
@@ -111,11 +111,11 @@ type service struct {
 	bodies   *bodies
 	rates    *rates
 	// One caller at a time may check a policy, try one, or count a histogram. Each can keep a processor busy.
-	checking, trying, counting semaphore.Turn
+	checking, trying, counting concurrency.Turn
 	// forecasting admits the passes over the index that count what expires.
-	forecasting semaphore.Turn
+	forecasting concurrency.Turn
 	// batches admits large deliveries. If they all shared the processors, all could outlast their senders' patience.
-	batches   semaphore.Turn
+	batches   concurrency.Turn
 	hookLog   logdedup.Filter
 	summaries summaries
 	// hashedIDs has the remedies that warnOfHashedIDs has logged.

@@ -136,14 +136,14 @@ var may = map[string][]string{
 	"outbox":                    {"internal/durable"},
 
 	// The parts of the server
-	serverPart + "guarded":    {serverPart + "visibility", serverPart + "unguarded", serverPart + "staleness", serverPart + "semaphore", "internal/records/calls", "internal/records/forecast"},
-	serverPart + "unguarded":  {"internal/nodeapi"},
-	serverPart + "visibility": {"api", "gates"},
-	serverPart + "staleness":  {"internal/nodeapi"},
-	serverPart + "oldclients": {"api", "gates"},
-	serverPart + "query":      {"api"},
-	serverPart + "deadline":   nil,
-	serverPart + "semaphore":  {"api"},
+	serverPart + "guarded":     {serverPart + "visibility", serverPart + "unguarded", serverPart + "staleness", serverPart + "concurrency", "internal/records/calls", "internal/records/forecast"},
+	serverPart + "unguarded":   {"internal/nodeapi"},
+	serverPart + "visibility":  {"api", "gates"},
+	serverPart + "staleness":   {"internal/nodeapi"},
+	serverPart + "oldclients":  {"api", "gates"},
+	serverPart + "query":       {"api"},
+	serverPart + "deadline":    nil,
+	serverPart + "concurrency": {"api"},
 
 	// Formats and rules
 	"api/health":                {"internal/storage/lastcopy", "internal/helpers/hostinfo", "internal/helpers/backupage"},

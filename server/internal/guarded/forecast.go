@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/forecast"
 	"github.com/exonode/exonode/internal/seek"
-	"github.com/exonode/exonode/server/internal/semaphore"
+	"github.com/exonode/exonode/server/internal/concurrency"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
@@ -25,7 +25,7 @@ type Forecast struct {
 }
 
 // Forecast returns the forecast at a consistency, which is linearizable if nil. Each pass over the index takes a turn.
-func (g *Reader) Forecast(ctx context.Context, c *exonodev1.Consistency, turn semaphore.Turn) (*Forecast, error) {
+func (g *Reader) Forecast(ctx context.Context, c *exonodev1.Consistency, turn concurrency.Turn) (*Forecast, error) {
 	index, ok := g.node.(forecast.Index)
 	if !ok {
 		return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not count what expires"}
@@ -117,7 +117,7 @@ func (f *Forecast) seenWith(v visibility.Visibility) *forecast.Chain {
 // sharedIndex lets only a few callers at a time pass over the index.
 type sharedIndex struct {
 	forecast.Index
-	turn semaphore.Turn
+	turn concurrency.Turn
 }
 
 // Outlines implements forecast.Index.

@@ -8,7 +8,6 @@ package guarded
 import (
 	"cmp"
 	"context"
-	"iter"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -25,15 +24,14 @@ import (
 // interfaces of package nodeapi, if the node has them.
 type Node interface {
 	nodeapi.Reader
-	Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte, error]
 	Ended(ctx context.Context, request uint64) (r gates.Request, how string, err error)
 	FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (nodeapi.Checkpoint, error)
 }
 
 // Access knows the callers, and records their reads. Its methods are safe for concurrent use and never block.
 type Access interface {
-	// Caller returns the caller of a request, and whether it was identified.
-	Caller(ctx context.Context) (caller nodeapi.Caller, identified bool)
+	// Caller returns the caller of a request.
+	Caller(ctx context.Context) nodeapi.Caller
 	// Rights returns the current rights, or nil if the cluster has no principals.
 	Rights() visibility.Rights
 	// Identify returns an error if a token is no longer valid.
@@ -59,10 +57,7 @@ func NewReader(node Node, access Access, monitor *staleness.Monitor) *Reader {
 }
 
 // Caller returns the caller of a request.
-func (g *Reader) Caller(ctx context.Context) nodeapi.Caller {
-	caller, _ := g.access.Caller(ctx)
-	return caller
-}
+func (g *Reader) Caller(ctx context.Context) nodeapi.Caller { return g.access.Caller(ctx) }
 
 // View returns the folded state.
 func (g *Reader) View() *fsm.View { return g.node.View() }
@@ -166,23 +161,4 @@ func (g *Reader) Lookup(ctx context.Context, key chain.Key) (nodeapi.Lookup, err
 		Code: api.Unauthorized, Field: "workspace", Message: "no event that you may read has this id, and you are not allowed to read this workspace or source in full",
 		Hint: "`exonode principal show` lists your roles; an operator can give you the reader role on it",
 	})
-}
-
-// Headers yields the headers of [from, to), and records their reads. It hides none: only auditors may ask for them.
-// Readers of a public log aren't identified.
-func (g *Reader) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte, error] {
-	all := g.node.Headers(ctx, from, to)
-	if _, known := g.access.Caller(ctx); !known {
-		return all
-	}
-	return func(yield func([]byte, error) bool) {
-		for header, err := range all {
-			if err == nil {
-				err = g.Tell(ctx, header)
-			}
-			if !yield(header, err) {
-				return
-			}
-		}
-	}
 }

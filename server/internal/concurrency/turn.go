@@ -1,5 +1,5 @@
-// Package semaphore limits how many callers do an expensive job at once.
-package semaphore
+// Package concurrency limits how many callers do an expensive job at once.
+package concurrency
 
 import (
 	"context"
