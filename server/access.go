@@ -206,7 +206,7 @@ var needs = map[string]need{
 	"GET /v1/extract":                    reads,
 	"POST /v1/extract":                   reads,
 	watchRoute:                           reads,
-	namesRoute:                           reads,
+	"GET /v1/names":                      reads,
 	"GET /v1/lookup":                     reads,
 	"GET /v1/entries/{sequence}/receipt": reads,
 	"GET /v1/health":                     anybody,

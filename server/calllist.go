@@ -175,7 +175,7 @@ func (s *service) scanCalls(ctx context.Context, q *query.Params, list listing, 
 		return out, err
 	}
 	list.chain = head.Chain
-	at, err := s.page(ctx, list, token, c)
+	at, err := s.search.page(ctx, list, token, c)
 	if err != nil {
 		return out, err
 	}
@@ -184,7 +184,7 @@ func (s *service) scanCalls(ctx context.Context, q *query.Params, list listing, 
 		return out, err
 	}
 	p := callPager{
-		pager:   pager{reverse: list.reverse, due: time.Now().Add(pageTime), rest: list.rest(at)},
+		cursor:  cursor{reverse: list.reverse, due: time.Now().Add(pageTime), rest: list.rest(at)},
 		node:    s.node,
 		filter:  *f,
 		isFull:  full,
@@ -204,7 +204,7 @@ func (s *service) scanCalls(ctx context.Context, q *query.Params, list listing, 
 
 // callPager collects the calls of one page. Its functions are those of scanCalls.
 type callPager struct {
-	pager
+	cursor
 	node *guardedNode
 	// filter has the session in Text.
 	filter  chain.Filter
@@ -257,7 +257,7 @@ func (p *callPager) scanWindow(ctx, limited context.Context) (complete bool, _ e
 			return true, nil
 		}
 		p.moved = true
-		p.movePast(sequences{record.Sequence, record.Sequence + 1})
+		p.movePast(sequences{from: record.Sequence, to: record.Sequence + 1})
 		if err := p.node.Tell(ctx, record.Header); err != nil {
 			return false, err
 		}

@@ -30,11 +30,12 @@ type peopleSeen struct {
 	more   bool
 }
 
-func newPeopleSeen(person *spelling.Person) *peopleSeen {
-	if person == nil {
-		return nil
+// collectPeople makes a search by person note whom it reaches, for addPeopleTo. The search is then unsafe for concurrent use.
+func (s *search) collectPeople() {
+	if s.person == nil {
+		return
 	}
-	return &peopleSeen{near: person.Near(), others: map[uint64]string{}, omitted: map[uint64]bool{}, missed: map[string]map[uint64]bool{}}
+	s.people = &peopleSeen{near: s.person.Near(), others: map[uint64]string{}, omitted: map[uint64]bool{}, missed: map[string]map[uint64]bool{}}
 }
 
 // nearMisses returns the similar spellings in an entry, unless that names the person.
@@ -72,8 +73,9 @@ func (p *peopleSeen) note(h *chain.Header, person facts.Finding, near []string) 
 	}
 }
 
-// addTo adds the findings to the targets of the search.
-func (p *peopleSeen) addTo(t *nodeapi.Targets) {
+// addPeopleTo adds what collectPeople has noted to the targets of the search.
+func (s *search) addPeopleTo(t *nodeapi.Targets) {
+	p := s.people
 	if p == nil {
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -38,18 +39,18 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 	if err := q.Done(); err != nil {
 		return t, err
 	}
-	search, err := searchFrom(filter)
+	sought, err := searchFrom(filter)
 	if err != nil {
 		return t, err
 	}
-	if s.repeats(req.Reason, &search.filter) {
+	if s.repeats(req.Reason, &sought.filter) {
 		return t, &api.Error{
 			Code: api.BadField, Field: "reason", Message: "the reason contains a text that you search for, and the chain keeps the reason for ever",
 			Hint: "name a ticket instead",
 		}
 	}
 	fixed, v := s.node.Fix(ctx)
-	if !v.Covers(search.filter) || !v.Docket() {
+	if !v.Covers(sought.filter) || !v.Docket() {
 		return t, &api.Error{
 			Code: api.Unauthorized, Field: "selection", Message: "you may not read every entry that the filters could match, so the erasure could miss some",
 			Hint: "add the --workspace that you may read, or ask for the reader role on all workspaces",
@@ -63,19 +64,19 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 		to = size
 	}
 	t.Size = size
-	t.Searched = search.readsPayloads()
-	t.ByName = cmp.Or(search.filter.Actor, search.filter.Subject, search.filter.Person) != ""
-	search.people = newPeopleSeen(search.person)
-	found, err := s.selected(fixed, search, sequences{min(from, to), to}, t.Searched)
+	t.Searched = sought.readsPayloads()
+	t.ByName = cmp.Or(sought.filter.Actor, sought.filter.Subject, sought.filter.Person) != ""
+	sought.collectPeople()
+	found, err := s.selected(fixed, sought, sequences{from: min(from, to), to: to}, t.Searched)
 	if err != nil {
 		return t, err
 	}
-	found.doubts.hint(search.hints(len(found.matches) > 0)...)
+	found.doubts.hint(sought.hints(len(found.matches) > 0)...)
 	t.Sequences = found.matches
 	t.Undecided = int(found.doubts.undecided)
 	t.Hints = found.doubts.hints
 	t.Names = erasures.SearchedNames(req.Selection)
-	search.people.addTo(&t)
+	sought.addPeopleTo(&t)
 	return t, nil
 }
 
@@ -126,7 +127,7 @@ func (t *targetSet) finish() {
 
 // selected returns the entries that match a search, in order. It adds those that stand for an event that would match: a
 // rejected request has its event's payload, and a denied call has its arguments, but their headers have other names.
-func (s *service) selected(ctx context.Context, search *search, within sequences, payloads bool) (*targetSet, error) {
+func (s *service) selected(ctx context.Context, sought *search, within sequences, payloads bool) (*targetSet, error) {
 	all := new(targetSet)
 	collect := func(ctx context.Context, q seek.Query, examine func(context.Context, *chain.Record) (facts.Finding, error)) error {
 		q.From = within.from
@@ -146,22 +147,24 @@ func (s *service) selected(ctx context.Context, search *search, within sequences
 		}
 		return nil
 	}
-	f := search.filter
+	f := sought.filter
 	events := ctx
 	if !payloads {
 		events = nodeapi.WithBrief(ctx)
 	}
-	if err := collect(events, seek.Query{Filter: f}, search.examine); err != nil {
+	if err := collect(events, seek.Query{Filter: f}, sought.examine); err != nil {
 		return nil, err
 	}
+	mayMatch := seek.Only(func(t *seek.Topic) bool { return mayMatchEvent(&sought.filter, t) })
+	examine := func(ctx context.Context, r *chain.Record) (facts.Finding, error) { return examineEvent(ctx, sought, r) }
 	for _, f := range wrapperFilters(f) {
 		reading := ctx
-		q := seek.Query{Filter: f, Admits: seek.Only(search.mayMatchEvent)} // only an act's payload names its event
+		q := seek.Query{Filter: f, Admits: mayMatch} // only an act's payload names its event
 		if f.Kind == catalog.KindGovernanceCall {
 			reading = events
-			q.Call.Subject = search.filter.Subject
+			q.Call.Subject = sought.filter.Subject
 		}
-		if err := collect(reading, q, search.examineEvent); err != nil {
+		if err := collect(reading, q, examine); err != nil {
 			return nil, err
 		}
 	}
@@ -195,9 +198,8 @@ func wrapperFilters(f chain.Filter) (filters []chain.Filter) {
 }
 
 // mayMatchEvent returns false only if examineEvent would find no match.
-func (s *search) mayMatchEvent(t *seek.Topic) bool {
+func mayMatchEvent(f *chain.Filter, t *seek.Topic) bool {
 	event := cmp.Or(t.Operation, t.Event)
-	f := &s.filter
 	switch {
 	case event.Workspace == "" || event.Kind == "": // the topic doesn't say
 		return true
@@ -210,7 +212,7 @@ func (s *search) mayMatchEvent(t *seek.Topic) bool {
 }
 
 // examineEvent finds out whether a call, request, denial or permit is about a user's event that the search would match.
-func (s *search) examineEvent(ctx context.Context, r *chain.Record) (facts.Finding, error) {
+func examineEvent(ctx context.Context, s *search, r *chain.Record) (facts.Finding, error) {
 	e, err := r.Decode()
 	if err != nil {
 		return noMatch, StoreError(err)
@@ -228,6 +230,9 @@ func (s *search) examineEvent(ctx context.Context, r *chain.Record) (facts.Findi
 	return s.examineAs(ctx, r, &h)
 }
 
+// shortNumberByChance matches the numbers that any reason may contain.
+var shortNumberByChance = regexp.MustCompile(`^[0-9]{1,4}$`)
+
 // repeats reports whether a reason contains an erasable text that a filter searches for. It ignores short texts and numbers,
 // which may be there by chance.
 func (s *service) repeats(reason string, f *chain.Filter) bool {
@@ -235,7 +240,7 @@ func (s *service) repeats(reason string, f *chain.Filter) bool {
 	if s.node.View().Gates().HadErasableNames() {
 		values = append(values, f.Subject, f.Actor)
 	}
-	values = slices.DeleteFunc(values, func(value string) bool { return value == "" || len(value) <= 4 && shortNumber.MatchString(value) })
+	values = slices.DeleteFunc(values, func(value string) bool { return value == "" || shortNumberByChance.MatchString(value) })
 	if person, err := spelling.NewPerson(values); err == nil && person.In([]byte(reason)) != spelling.Absent {
 		return true
 	}

@@ -243,7 +243,7 @@ func (x *extraction) write(ctx, fixed context.Context, body *extractBody) (err e
 	if err := cmp.Or(err, sendErr); err != nil {
 		return err
 	}
-	rest := sequences{x.info.Selection.From, x.info.Selection.To}
+	rest := sequences{from: x.info.Selection.From, to: x.info.Selection.To}
 	for rest.size() > 0 {
 		if rest.from, err = x.writeMatches(ctx, fixed, rest); err != nil {
 			return err

@@ -49,7 +49,7 @@ type bucketJSON struct {
 
 // getHistogram counts the matches of a search by their time, from the newest back. It takes as long as a page of
 // entries, and ends where such a page would, so that its progress doesn't reveal hidden entries: see pager.
-func (s *service) getHistogram(r *http.Request) (any, error) {
+func (s *searchService) getHistogram(r *http.Request) (any, error) {
 	ctx := r.Context()
 	q := query.FromRequest(r)
 	filter := q.Filter()
@@ -69,11 +69,11 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 		return nil, err
 	}
 	search.usersOnly = usersOnly
-	size, err := s.node.AwaitConsistency(ctx, c)
+	size, err := s.reader.AwaitConsistency(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if !s.node.Indexed() || search.readsPayloads() {
+	if !s.reader.Indexed() || search.readsPayloads() {
 		end, err := s.counting.Take(ctx)
 		if err != nil {
 			return nil, err
@@ -81,11 +81,11 @@ func (s *service) getHistogram(r *http.Request) (any, error) {
 		defer end()
 	}
 	all := list.rest(list.first(size))
-	fixed, v := s.node.Fix(ctx)
+	fixed, v := s.reader.Fix(ctx)
 	all.from = min(all.from, all.to)
 	began := time.Now()
-	p := pager{search: search, count: &h, reverse: true, due: pageDue(ctx), rest: all}
-	if err := p.fill(fixed, s.node); err != nil {
+	p := pager{search: search, count: &h, cursor: cursor{rest: all, reverse: true, due: pageDue(ctx)}}
+	if err := p.fill(fixed, s.reader); err != nil {
 		return nil, err
 	}
 	p.doubts.hint(search.hints(len(h.counts) > 0)...)

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/server/internal/concurrency"
 )
 
 // TestBuckets compares merged buckets with a direct count, for spans from a second to decades.
@@ -84,7 +83,7 @@ func TestHistogramInSteps(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &service{node: newGuardedNode(&Config{Node: millions{header: header}, Access: open{}}, nil), counting: make(concurrency.Turn, 1)}
+		s := serviceOf(millions{header: header})
 		to := uint64(1e7)
 		for range 3 {
 			began := time.Now()
@@ -104,7 +103,7 @@ func TestHistogramInSteps(t *testing.T) {
 // TestHistogramHidesMatches is TestProgressHidesMatches for counts.
 func TestHistogramHidesMatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &service{node: newGuardedNode(&Config{Node: hiddenMatches{}, Access: open{}}, nil), counting: make(concurrency.Turn, 1)}
+		s := serviceOf(hiddenMatches{})
 		answer, err := s.getHistogram(httptest.NewRequestWithContext(t.Context(), "GET", "/", nil))
 		if h, _ := answer.(histogramJSON); err != nil || h.Complete || h.From == h.To || (h.To-h.From)%scanWindow != 0 {
 			t.Errorf("%+v, %v", h, err)

@@ -29,17 +29,17 @@ func (s *service) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest
 	if holds.Standing(req.GetSelection()) {
 		return s.placeStanding(ctx, req, filter)
 	}
-	search, err := searchFrom(filter)
+	sought, err := searchFrom(filter)
 	if err != nil {
 		return nil, err
 	}
-	if s.repeats(req.GetId(), &search.filter) {
+	if s.repeats(req.GetId(), &sought.filter) {
 		return nil, &api.Error{
 			Code: api.BadField, Field: "id", Message: "the hold's id contains a text that you search for, and the chain keeps the id for ever",
 			Hint: "name a case or a ticket instead",
 		}
 	}
-	resp, err := s.placeListed(ctx, req, sequences{from, to})
+	resp, err := s.placeListed(ctx, req, sequences{from: from, to: to})
 	if err != nil {
 		return nil, err
 	}

@@ -140,3 +140,8 @@ func (s *service) treeSize(ctx context.Context, field string, want uint64, c *ex
 func beyond(field string, n, size uint64) *api.Error {
 	return &api.Error{Code: api.NotFound, Field: field, Message: fmt.Sprintf("%s is %d, but the chain has %d entries", field, n, size)}
 }
+
+// List implements exonodev1connect.LedgerServiceHandler.
+func (s *service) List(ctx context.Context, req *exonodev1.ListRequest) (*exonodev1.ListResponse, error) {
+	return s.search.list(ctx, req, false)
+}

@@ -20,13 +20,8 @@ const (
 	pageBytes = 512 << 10
 )
 
-// List implements exonodev1connect.LedgerServiceHandler.
-func (s *service) List(ctx context.Context, req *exonodev1.ListRequest) (*exonodev1.ListResponse, error) {
-	return s.list(ctx, req, false)
-}
-
 // list returns a page. If usersOnly is set, it has only users' events.
-func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, usersOnly bool) (*exonodev1.ListResponse, error) {
+func (s *searchService) list(ctx context.Context, req *exonodev1.ListRequest, usersOnly bool) (*exonodev1.ListResponse, error) {
 	limit := int(req.GetPageSize())
 	if limit < 0 {
 		return nil, &api.Error{Code: api.BadField, Field: "page_size", Message: fmt.Sprintf("page_size is %d", limit), Hint: "use 0 for the default"}
@@ -36,7 +31,7 @@ func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 		return nil, err
 	}
 	search.usersOnly = usersOnly
-	head, err := s.node.Head(ctx)
+	head, err := s.reader.Head(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -46,16 +41,14 @@ func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 		return nil, err
 	}
 	p := pager{
-		search:  search,
-		form:    req.GetForm(),
-		limit:   min(cmp.Or(limit, defaultPage), maxPage),
-		reverse: list.reverse,
-		due:     pageDue(ctx),
-		rest:    list.rest(at),
+		search: search,
+		form:   req.GetForm(),
+		limit:  min(cmp.Or(limit, defaultPage), maxPage),
+		cursor: cursor{rest: list.rest(at), reverse: list.reverse, due: pageDue(ctx)},
 	}
-	fixed, v := s.node.Fix(ctx)
+	fixed, v := s.reader.Fix(ctx)
 	began := time.Now()
-	if err := p.fill(fixed, s.node); err != nil {
+	if err := p.fill(fixed, s.reader); err != nil {
 		return nil, err
 	}
 	if req.GetPageToken() == "" {
@@ -82,26 +75,26 @@ func (s *service) list(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 
 // page returns the start of a page: the position in its token, or an end of the current chain. Later pages see at
 // least the chain of the first one, on any node.
-func (s *service) page(ctx context.Context, list listing, token string, c *exonodev1.Consistency) (page, error) {
+func (s *searchService) page(ctx context.Context, list listing, token string, c *exonodev1.Consistency) (page, error) {
 	if token == "" {
-		size, err := s.node.AwaitConsistency(ctx, c)
+		size, err := s.reader.AwaitConsistency(ctx, c)
 		if err != nil {
 			return page{}, err
 		}
 		at := list.first(size)
-		head, err := s.node.Head(ctx)
+		head, err := s.reader.Head(ctx)
 		at.Epoch = head.Epoch
-		at.Bare = s.node.View().Rules() < gates.PositionRules
+		at.Bare = s.reader.View().Rules() < gates.PositionRules
 		return at, err
 	}
 	at, err := list.parse(token)
 	if err != nil || at.Size == 0 {
 		return at, err
 	}
-	if err := s.node.CheckPosition(ctx, "page_token", at.Position); err != nil {
+	if err := s.reader.CheckPosition(ctx, "page_token", at.Position); err != nil {
 		return at, err
 	}
-	_, err = s.node.Await(ctx, Consistency{Level: Session, Sequence: at.Size - 1})
+	_, err = s.reader.Await(ctx, Consistency{Level: Session, Sequence: at.Size - 1})
 	return at, err
 }
 
@@ -121,7 +114,7 @@ func (l listing) rest(at page) sequences {
 		to = min(to, l.to)
 	}
 	if l.reverse {
-		return sequences{from, min(to, at.next)}
+		return sequences{from: from, to: min(to, at.next)}
 	}
-	return sequences{max(from, at.next), to}
+	return sequences{from: max(from, at.next), to: to}
 }

@@ -9,8 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/server/internal/concurrency"
+	"github.com/exonode/exonode/server/internal/query"
 )
 
 // slowPayloads is a node with 1,000 windows. A scan takes 1.25 seconds per window, and finds nothing in it.
@@ -34,7 +35,7 @@ func (slowPayloads) Scan(ctx context.Context, _ chain.Filter, from, to uint64, r
 }
 
 func TestNotice(t *testing.T) {
-	for query, want := range map[string]string{
+	for params, want := range map[string]string{
 		"text=a":                   "about 20 minutes, .* a period, workspace, kind, subject or actor\\. .*`exonode export .*DuckDB",
 		"where=data.a==1&kind=a.b": "about 20 minutes, .* a period, workspace, subject or actor\\.",
 		"text=a&to=655360":         "about 11 seconds",
@@ -44,16 +45,19 @@ func TestNotice(t *testing.T) {
 		"text=a&workspace=w&kind=a.b&subject=s&actor=u&event_time_to=2026-01-01T00:00:00Z": "up to 20 minutes, .* a shorter period\\.",
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := &service{node: newGuardedNode(&Config{Node: slowPayloads{}, Access: open{}}, nil), counting: make(concurrency.Turn, 1)}
-			r := httptest.NewRequestWithContext(t.Context(), "GET", "/?"+query, nil)
-			page, err := s.getEntries(r)
+			s := serviceOf(slowPayloads{})
+			r := httptest.NewRequestWithContext(t.Context(), "GET", "/?"+params, nil)
+			q := query.FromRequest(r)
+			req := &exonodev1.ListRequest{Filter: q.Filter()}
+			req.SequenceFrom, req.SequenceTo = q.Sequences()
+			page, err := s.list(t.Context(), req, false)
 			counts, countErr := s.getHistogram(r)
 			if err != nil || countErr != nil {
-				t.Fatal(query, err, countErr)
+				t.Fatal(params, err, countErr)
 			}
-			for _, got := range []string{page.(pageJSON).Notice, counts.(histogramJSON).Notice} {
+			for _, got := range []string{page.GetNotice(), counts.(histogramJSON).Notice} {
 				if !regexp.MustCompile(want).MatchString(got) {
-					t.Errorf("%s: the notice is %q, want %s", query, got, want)
+					t.Errorf("%s: the notice is %q, want %s", params, got, want)
 				}
 			}
 		})
@@ -64,7 +68,7 @@ func TestNotice(t *testing.T) {
 func TestNoNoticeBeforeTimeIsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now().Add(-pageTime / 2)
-		p := pager{search: &search{filter: chain.Filter{Text: "a"}}, due: began.Add(pageTime), rest: sequences{100, 1e9}}
+		p := pager{search: &search{filter: chain.Filter{Text: "a"}}, cursor: cursor{due: began.Add(pageTime), rest: sequences{from: 100, to: 1e9}}}
 		full := p.notice(began, 1e9)
 		p.due = began
 		if stuck := p.notice(began, p.rest.size()); full != "" || stuck != "" || p.notice(began, 1e9) == "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server/internal/deadline"
+	"github.com/exonode/exonode/server/internal/guarded"
 )
 
 const (
@@ -29,76 +30,23 @@ func pageDue(ctx context.Context) time.Time {
 	return time.Now().Add(min(pageTime, deadline.AnswerWithin(ctx, 2*pageTime)/2))
 }
 
-// sequences is the range [from, to). It is empty unless from is less than to.
-type sequences struct{ from, to uint64 }
-
-func (s sequences) size() uint64 { return s.to - min(s.from, s.to) }
-
 // pager collects the entries of one page.
 //
 // The caller learns where the page ended, and chooses its own deadline. A scan that is interrupted stops at a match,
 // which may be an entry that the caller may not read. So a page ends only at an entry that the caller may read, or
 // at the end of a window, unless the window takes longer than windowTime.
 type pager struct {
-	search  *search
-	form    exonodev1.EntryForm
-	limit   int
-	reverse bool
-	due     time.Time
+	cursor
+	search *search
+	form   exonodev1.EntryForm
+	limit  int
 	// count, if set, gets the matches instead of entries. Only the time then limits the page.
 	count *histogram
 
-	rest    sequences // not scanned yet
 	entries []*exonodev1.Entry
 	bytes   int
-	moved   bool   // an entry has been passed
 	doubts  doubts // about the entries that have been passed
 }
-
-// position returns where the next page starts: see page.next.
-func (p *pager) position() uint64 {
-	if p.reverse {
-		return p.rest.to
-	}
-	return p.rest.from
-}
-
-func (p *pager) moveTo(position uint64) {
-	if p.reverse {
-		p.rest.to = position
-	} else {
-		p.rest.from = position
-	}
-}
-
-// moveBefore makes the next page start with an entry.
-func (p *pager) moveBefore(seq uint64) {
-	if p.reverse {
-		p.rest.to = seq + 1
-	} else {
-		p.rest.from = seq
-	}
-}
-
-// movePast makes the next page start after some entries.
-func (p *pager) movePast(entries sequences) {
-	if p.reverse {
-		p.rest.to = entries.from
-	} else {
-		p.rest.from = entries.to
-	}
-}
-
-// upcoming returns the next sequences, up to a number.
-func (p *pager) upcoming(n uint64) sequences {
-	n = min(n, p.rest.size())
-	if p.reverse {
-		return sequences{p.rest.to - n, p.rest.to}
-	}
-	return sequences{p.rest.from, p.rest.from + n}
-}
-
-func (p *pager) late() bool { return !time.Now().Before(p.due) }
 
 func (p *pager) full() bool {
 	if p.count != nil {
@@ -108,10 +56,10 @@ func (p *pager) full() bool {
 }
 
 // fill scans until the page is complete, its time is up, or nothing is left.
-func (p *pager) fill(ctx context.Context, node *guardedNode) error {
+func (p *pager) fill(ctx context.Context, reader *guarded.Reader) error {
 	start := p.position()
 	began := time.Now()
-	timeUp, err := p.scanFor(ctx, node, p.rest, time.Until(p.due))
+	timeUp, err := p.scanFor(ctx, reader, p.rest, time.Until(p.due))
 	if !timeUp {
 		return err
 	}
@@ -121,15 +69,15 @@ func (p *pager) fill(ctx context.Context, node *guardedNode) error {
 		return nil
 	}
 	restOfWindow := p.upcoming(scanWindow - scanned%scanWindow)
-	_, err = p.scanFor(ctx, node, restOfWindow, windowTime-time.Since(began))
+	_, err = p.scanFor(ctx, reader, restOfWindow, windowTime-time.Since(began))
 	return err
 }
 
 // scanFor scans the next entries, and reports whether its time was up before the page was complete.
-func (p *pager) scanFor(ctx context.Context, node *guardedNode, entries sequences, limit time.Duration) (timeUp bool, _ error) {
+func (p *pager) scanFor(ctx context.Context, reader *guarded.Reader, entries sequences, limit time.Duration) (timeUp bool, _ error) {
 	limited, cancel := nodeapi.WithScanLimit(ctx, limit)
 	defer cancel()
-	err := p.scan(ctx, limited, node, entries)
+	err := p.scan(ctx, limited, reader, entries)
 	interrupted, ok := errors.AsType[*Interrupted](err)
 	if !ok || ctx.Err() != nil {
 		return false, err
@@ -171,8 +119,8 @@ func (p *pager) query(ctx context.Context, entries sequences) seek.Query {
 
 // scan scans the next entries, unless the page is complete before their end. If limited ends, it finishes the entry
 // that it is at, so that the next page doesn't meet the same one. If ctx ends, it stops at once.
-func (p *pager) scan(ctx, limited context.Context, node *guardedNode, entries sequences) error {
-	for record, err := range node.Search(limited, p.query(ctx, entries)) {
+func (p *pager) scan(ctx, limited context.Context, reader *guarded.Reader, entries sequences) error {
+	for record, err := range reader.Search(limited, p.query(ctx, entries)) {
 		if err != nil {
 			return err
 		}
@@ -186,12 +134,12 @@ func (p *pager) scan(ctx, limited context.Context, node *guardedNode, entries se
 			return nil
 		}
 		p.moved = true
-		p.movePast(sequences{record.Sequence, record.Sequence + 1})
+		p.movePast(sequences{from: record.Sequence, to: record.Sequence + 1})
 		p.doubts.note(found)
 		if !matches {
 			continue
 		}
-		if err := p.take(node, &record); err != nil {
+		if err := p.take(reader, &record); err != nil {
 			return err
 		}
 	}
@@ -208,11 +156,11 @@ func (p *pager) endsBefore(matches bool) bool {
 }
 
 // take adds a match to the page.
-func (p *pager) take(node *guardedNode, record *chain.Record) error {
+func (p *pager) take(reader *guarded.Reader, record *chain.Record) error {
 	if p.count != nil {
 		return p.count.add(record)
 	}
-	entry, err := node.EntryOf(*record, p.form)
+	entry, err := reader.EntryOf(*record, p.form)
 	p.entries = append(p.entries, entry)
 	p.bytes += recordSize(*record)
 	return err

@@ -52,9 +52,9 @@ func (s *Server) routes() http.Handler {
 	rpc.rates = newRates(&s.cfg)
 	rpc.checking = make(concurrency.Turn, 1)
 	rpc.trying = make(concurrency.Turn, 1)
-	rpc.counting = make(concurrency.Turn, 1)
 	rpc.forecasting = make(concurrency.Turn, 2)
 	rpc.batches = make(concurrency.Turn, 2)
+	rpc.connectParts()
 
 	private := &muxer{ServeMux: http.NewServeMux()}
 	private.Handle(exonodev1connect.NewLedgerServiceHandler(rpc, options...))
@@ -105,13 +105,14 @@ func (s *Server) routes() http.Handler {
 // context errors, which the interceptor or plain converts.
 type service struct {
 	*Server
-	node *guardedNode
+	node   *guardedNode
+	search *searchService
 	// watchers wakes watches for new entries.
 	watchers *watchers
 	bodies   *bodies
 	rates    *rates
-	// One caller at a time may check a policy, try one, or count a histogram. Each can keep a processor busy.
-	checking, trying, counting concurrency.Turn
+	// One caller at a time may check a policy, or try one. Each can keep a processor busy.
+	checking, trying concurrency.Turn
 	// forecasting admits the passes over the index that count what expires.
 	forecasting concurrency.Turn
 	// batches admits large deliveries. If they all shared the processors, all could outlast their senders' patience.
@@ -145,11 +146,11 @@ func (s *service) webRoutes() map[string]webRoute {
 		"POST " + otlp.Path:                  s.postLogs,
 		"GET /v1/entries":                    asJSON(s.getEntries),
 		"GET /v1/entries/{sequence}":         asJSON(s.getEntry),
-		"GET /v1/histogram":                  asJSON(s.getHistogram),
+		"GET /v1/histogram":                  asJSON(s.search.getHistogram),
 		extractRoute:                         s.serveExtract,
 		"POST /v1/extract":                   s.serveExtract,
 		watchRoute:                           s.getWatch,
-		namesRoute:                           asJSON(s.getNames),
+		"GET /v1/names":                      asJSON(s.search.getNames),
 		"GET /v1/lookup":                     asJSON(s.getLookup),
 		"GET /v1/head":                       asJSON(s.getHead),
 		"GET /v1/status":                     asJSON(s.getStatus),

@@ -47,6 +47,7 @@ func searchFrom(p *exonodev1.Filter) (*search, error) {
 	return s, nil
 }
 
+// readsPayloads reports whether the search has conditions on payloads.
 func (s *search) readsPayloads() bool { return s.text != nil || s.where != nil || s.person != nil }
 
 // The findings that need no hint.

@@ -53,12 +53,12 @@ func (longChain) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reve
 func TestListInSteps(t *testing.T) {
 	for _, reverse := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := &service{node: newGuardedNode(&Config{Node: longChain{}, Access: open{}}, nil)}
+			l := serviceOf(longChain{})
 			req := &exonodev1.ListRequest{Reverse: reverse}
 			pages := 1
 			for ; ; pages++ {
 				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-				res, err := l.List(ctx, req)
+				res, err := l.list(ctx, req, false)
 				cancel()
 				if err != nil {
 					t.Fatal(err)
@@ -73,7 +73,7 @@ func TestListInSteps(t *testing.T) {
 			// A caller that is gone gets no token.
 			ctx, cancel := context.WithTimeout(t.Context(), 0)
 			defer cancel()
-			if res, err := l.List(ctx, &exonodev1.ListRequest{}); err == nil {
+			if res, err := l.list(ctx, &exonodev1.ListRequest{}, false); err == nil {
 				t.Errorf("a listing without time answered %v", res)
 			}
 		})
@@ -113,11 +113,11 @@ func TestProgressHidesMatches(t *testing.T) {
 	for _, reverse := range []bool{false, true} {
 		for _, timeout := range []time.Duration{150 * time.Millisecond, 10 * time.Second} {
 			synctest.Test(t, func(t *testing.T) {
-				l := &service{node: newGuardedNode(&Config{Node: hiddenMatches{}, Access: open{}}, nil)}
+				l := serviceOf(hiddenMatches{})
 				req := &exonodev1.ListRequest{SequenceFrom: 5, Reverse: reverse}
 				for scanned := uint64(0); scanned < hiddenMatchesSize-5; {
 					ctx, cancel := context.WithTimeout(t.Context(), timeout)
-					res, err := l.List(ctx, req)
+					res, err := l.list(ctx, req, false)
 					cancel()
 					if n := res.GetScanned() - scanned; err != nil || n == 0 || n%scanWindow != 0 || n > 10*scanWindow {
 						t.Fatalf("reverse %t, timeout %v: after %d entries came %v, %v", reverse, timeout, scanned, res, err)
@@ -127,4 +127,8 @@ func TestProgressHidesMatches(t *testing.T) {
 			})
 		}
 	}
+}
+
+func serviceOf(node Node) *searchService {
+	return newSearchService(newGuardedNode(&Config{Node: node, Access: open{}}, nil).Reader, nil)
 }

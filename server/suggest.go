@@ -16,20 +16,19 @@ import (
 )
 
 const (
-	// namesRoute suggests workspaces or kinds while a person types. It makes no claim to be complete.
-	namesRoute = "GET /v1/names"
 	// maxNames limits the suggestions, and namesPatience the search for entries that a limited caller may see.
 	maxNames      = 50
 	namesPatience = 2 * time.Second
 )
 
-// nameList is the answer of namesRoute.
+// nameList is the response of GET /v1/names.
 type nameList struct {
 	Names []string `json:"names"`
 }
 
-// getNames returns workspaces or kinds of which the caller may see an entry.
-func (s *service) getNames(r *http.Request) (any, error) {
+// getNames returns workspaces or kinds of which the caller may see an entry, while a person types. It makes no claim to be
+// complete.
+func (s *searchService) getNames(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
 	of := q.Text("of")
 	prefix := q.Text("prefix")
@@ -39,22 +38,21 @@ func (s *service) getNames(r *http.Request) (any, error) {
 	if of != "workspace" && of != "kind" {
 		return nil, &api.Error{Code: api.BadField, Field: "of", Message: fmt.Sprintf("query parameter of is %.40q", of), Hint: "use workspace or kind"}
 	}
-	index, ok := s.cfg.Node.(nodeapi.NameIndex)
-	if !ok {
+	if s.names == nil {
 		return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not suggest names"}
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), namesPatience)
 	defer cancel()
 	if of == "kind" {
-		kinds, err := index.KindNames(ctx, prefix)
+		kinds, err := s.names.KindNames(ctx, prefix)
 		return s.visibleNames(ctx, kinds, func(name string) chain.Filter { return chain.Filter{Kind: name} }), err
 	}
-	workspaces, err := workspacesFor(ctx, index, s.node.Visibility(ctx), prefix)
+	workspaces, err := workspacesFor(ctx, s.names, s.reader.Visibility(ctx), prefix)
 	return s.visibleNames(ctx, workspaces, func(name string) chain.Filter { return chain.Filter{Workspace: name} }), err
 }
 
 // workspacesFor returns candidates for a caller. Its own workspaces may be few among very many, so its grants name those.
-func workspacesFor(ctx context.Context, index nodeapi.NameIndex, v visibility.Visibility, prefix string) ([]string, error) {
+func workspacesFor(ctx context.Context, index nameIndex, v visibility.Visibility, prefix string) ([]string, error) {
 	granted := v.Workspaces()
 	if granted == nil {
 		return index.WorkspaceNames(ctx, prefix)
@@ -63,8 +61,8 @@ func workspacesFor(ctx context.Context, index nodeapi.NameIndex, v visibility.Vi
 }
 
 // visibleNames returns the first names whose filter selects something that the caller may see.
-func (s *service) visibleNames(ctx context.Context, names []string, filterOf func(string) chain.Filter) nameList {
-	v := s.node.Visibility(ctx)
+func (s *searchService) visibleNames(ctx context.Context, names []string, filterOf func(string) chain.Filter) nameList {
+	v := s.reader.Visibility(ctx)
 	list := nameList{Names: []string{}}
 	for _, name := range names {
 		f := filterOf(name)
@@ -80,11 +78,11 @@ func (s *service) visibleNames(ctx context.Context, names []string, filterOf fun
 
 // seesAny reports whether the caller is known to see an entry that matches a filter. The newest one is the least likely
 // to be in the archive.
-func (s *service) seesAny(ctx context.Context, f chain.Filter) bool {
+func (s *searchService) seesAny(ctx context.Context, f chain.Filter) bool {
 	if ctx.Err() != nil {
 		return false
 	}
-	for _, err := range s.node.Scan(nodeapi.WithBrief(ctx), f, 0, s.node.View().Head().Size, true) {
+	for _, err := range s.reader.Scan(nodeapi.WithBrief(ctx), f, 0, s.reader.View().Head().Size, true) {
 		return err == nil
 	}
 	return false

@@ -74,7 +74,7 @@ func (s *service) getEntries(r *http.Request) (any, error) {
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	res, err := s.list(r.Context(), req, usersOnly)
+	res, err := s.search.list(r.Context(), req, usersOnly)
 	if err != nil {
 		return nil, err
 	}
