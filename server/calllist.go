@@ -339,7 +339,7 @@ func (s *service) describeCall(ctx context.Context, call *chain.Entry, known pol
 	if err != nil || c.Last == nil {
 		return out, err
 	}
-	o, err := calls.OutcomeOf(ctx, unguarded.Entries{Reader: g.Node}, calls.PermitKeyOf(h), &c.History)
+	o, err := calls.OutcomeOf(ctx, unguarded.Entries{Node: g.Node}, calls.PermitKeyOf(h), &c.History)
 	if err != nil {
 		return out, err
 	}

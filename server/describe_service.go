@@ -106,7 +106,7 @@ func (s *service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 		Gate: r.Gate, Actor: r.Actor, Title: describe.Title(r.Workspace, r.Kind, r.Subject),
 	}}
 	key := chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID}
-	c, err := calls.HistoryOf(ctx, unguarded.Entries{Reader: s.node.Node}, key)
+	c, err := calls.HistoryOf(ctx, unguarded.Entries{Node: s.node.Node}, key)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (s *service) describeEnded(ctx context.Context, request uint64) (*exonodev1
 			Sequence: d.Sequence, Principal: d.Principal, Approved: d.Approved, Reason: d.Reason, TimeUnixNano: d.Time,
 		})
 	}
-	o, err := calls.OutcomeOf(ctx, unguarded.Entries{Reader: s.node.Node}, key, &c)
+	o, err := calls.OutcomeOf(ctx, unguarded.Entries{Node: s.node.Node}, key, &c)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (s *service) describeRejection(ctx context.Context, out *exonodev1.Describe
 	}
 	permit, _ := describe.Payload[catalog.GovernancePermit](catalog.KindGovernancePermit, out.GetEvent().GetData())
 	ttl := time.Duration(permit.ExpiresAt - out.GetRequest().GetOpenedUnixNano()).Round(time.Second)
-	r, err := calls.RejectionOf(ctx, unguarded.Entries{Reader: s.node.Node}.EntryWith, last, ttl, s.node.View().Gates().Rules())
+	r, err := calls.RejectionOf(ctx, unguarded.Entries{Node: s.node.Node}.EntryWith, last, ttl, s.node.View().Gates().Rules())
 	if r == nil {
 		return err
 	}

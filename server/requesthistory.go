@@ -23,13 +23,13 @@ type callHistory struct {
 
 // historyOfCall returns the history of a call's permit. It is empty if the call has none, or another request took its ID.
 func (g *guardedNode) historyOfCall(ctx context.Context, call *chain.Header) (callHistory, error) {
-	c, err := calls.HistoryOf(ctx, unguarded.Entries{Reader: g.Node}, calls.PermitKeyOf(call))
+	c, err := calls.HistoryOf(ctx, unguarded.Entries{Node: g.Node}, calls.PermitKeyOf(call))
 	if err != nil || c.Last == nil {
 		return callHistory{}, err
 	}
 	first := c.Last
 	if c.Request != 0 && c.Request != first.Header.Sequence {
-		if first, err = (unguarded.Entries{Reader: g.Node}).EntryAt(ctx, c.Request); err != nil {
+		if first, err = (unguarded.Entries{Node: g.Node}).EntryAt(ctx, c.Request); err != nil {
 			return callHistory{}, err
 		}
 	}

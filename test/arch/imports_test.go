@@ -23,7 +23,7 @@ const serverPart = "server/internal/"
 // named internal needs its own. docs/ARCHITECTURE.md says what each package is for.
 var may = map[string][]string{
 	// Programs and tests
-	"test":     {"cmd", "cmd/exoguard", "scripts", "client/clienttest", "internal/network/outbound/outboundtest", "internal/testkit/leaderlog", "internal/testkit/property", "internal/testkit/strictproxy"},
+	"test":     {"cmd", "cmd/exoguard", "scripts", "client/clienttest", "internal/network/outbound/outboundtest", "internal/testkit/leaderlog", "internal/testkit/property", "internal/testkit/strictproxy", serverPart + "guardedtest"},
 	"cmd":      {exonode + "cli/nodes", exonode + "cli/events", exonode + "cli/govern", exonode + "cli/audit", exonode + "cli/cluster", "internal/helpers/provenance"},
 	"scripts":  {"chaos"},
 	"examples": {"client"},
@@ -136,6 +136,7 @@ var may = map[string][]string{
 	"outbox":                    {"internal/durable"},
 
 	// The parts of the server
+	serverPart + "guardedtest": {serverPart + "guarded", "ledger"},
 	serverPart + "guarded":     {serverPart + "visibility", serverPart + "unguarded", serverPart + "staleness", serverPart + "concurrency", "internal/records/calls", "internal/records/forecast"},
 	serverPart + "unguarded":   {"internal/nodeapi"},
 	serverPart + "visibility":  {"api", "gates"},
@@ -218,7 +219,7 @@ var foreign = map[string][]string{
 	"cel.dev/cel-go":                      {"gates"},
 	"connectrpc.com":                      {"api", "server/...", "client", "bench"},
 	"github.com/anishathalye/porcupine":   {"chaos"},
-	"github.com/cockroachdb/pebble":       {"ledger/...", "internal/search/index", "internal/testkit/corrupt"},
+	"github.com/cockroachdb/pebble":       {"ledger/...", "internal/search/index", "internal/testkit/corrupt", serverPart + "guardedtest"},
 	"github.com/coreos/go-oidc":           {"internal/network/idtoken"},
 	"github.com/google/pprof":             {"bench"},
 	"github.com/hashicorp/memberlist":     {"membership"},
@@ -239,7 +240,7 @@ var foreign = map[string][]string{
 
 var usesRaft = []string{
 	"fsm", "node/...", "transport", "membership", "bench", "internal/storage/datadir", "internal/helpers/raftlog", "internal/testkit/leaderlog",
-	"internal/cluster/copies", "internal/cluster/members", "internal/cluster/rafthost", "internal/cluster/runs",
+	"internal/cluster/copies", "internal/cluster/members", "internal/cluster/rafthost", "internal/cluster/runs", serverPart + "guardedtest",
 }
 
 // pure packages are functions of their arguments: no clock, no randomness and no I/O. They compile

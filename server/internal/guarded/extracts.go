@@ -13,7 +13,11 @@ import (
 
 // Prefetch loads up to nodeapi.PrefetchEntries entries into the node's cache.
 func (g *Reader) Prefetch(ctx context.Context, seqs []uint64) error {
-	_, err := nodeapi.Prefetch(ctx, g.node, seqs)
+	node, ok := g.node.(nodeapi.Prefetcher)
+	if !ok {
+		return nil
+	}
+	_, err := node.Prefetch(ctx, seqs)
 	return err
 }
 

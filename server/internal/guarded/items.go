@@ -117,7 +117,7 @@ func (g *Reader) sees(ctx context.Context, v visibility.Visibility, it visibilit
 	if seen := v.Sees(it); seen || !v.NeedsDeciders(&it) {
 		return seen, nil
 	}
-	c, err := calls.HistoryOf(ctx, unguarded.Entries{Reader: g.node}, it.Ended)
+	c, err := calls.HistoryOf(ctx, unguarded.Entries{Node: g.node}, it.Ended)
 	it.Deciders = c.Deciders()
 	return err == nil && v.Sees(it), err
 }

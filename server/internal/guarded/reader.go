@@ -8,6 +8,7 @@ package guarded
 import (
 	"cmp"
 	"context"
+	"iter"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -20,10 +21,16 @@ import (
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
-// Node is the node behind a reader. Its methods are safe for concurrent use. The reader also uses the optional
-// interfaces of package nodeapi, if the node has them.
+// Node is the node behind a reader. Package nodeapi describes its methods. The reader also uses the optional
+// interfaces of that package, if the node has them.
 type Node interface {
-	nodeapi.Reader
+	Await(ctx context.Context, c nodeapi.Consistency) (size uint64, err error)
+	View() *fsm.View
+	Now() time.Time
+	Head(ctx context.Context) (nodeapi.Head, error)
+	Record(ctx context.Context, seq uint64) (chain.Record, error)
+	Lookup(ctx context.Context, key chain.Key) (nodeapi.Lookup, error)
+	Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
 	Ended(ctx context.Context, request uint64) (r gates.Request, how string, err error)
 	FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (nodeapi.Checkpoint, error)
 }

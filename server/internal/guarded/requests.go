@@ -72,7 +72,7 @@ func (g *Reader) Ended(ctx context.Context, request uint64) (gates.Request, stri
 	it := visibility.RequestItem(&r)
 	it.Request = nil
 	if !g.Visibility(ctx).Sees(it) {
-		c, err := calls.HistoryOf(ctx, unguarded.Entries{Reader: g.node}, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})
+		c, err := calls.HistoryOf(ctx, unguarded.Entries{Node: g.node}, chain.Key{Workspace: r.Workspace, Source: r.Source, ID: r.ID})
 		if err != nil {
 			return gates.Request{}, "", err
 		}

@@ -6,15 +6,26 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/seek"
 )
 
+// Node is the part of nodeapi.Reader that this package uses.
+type Node interface {
+	View() *fsm.View
+	Now() time.Time
+	Record(ctx context.Context, seq uint64) (chain.Record, error)
+	Lookup(ctx context.Context, key chain.Key) (nodeapi.Lookup, error)
+	Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
+}
+
 // Search runs a query without regard to rights, by the node's index if it has one.
-func Search(ctx context.Context, node nodeapi.Reader, q seek.Query) iter.Seq2[chain.Record, error] {
+func Search(ctx context.Context, node Node, q seek.Query) iter.Seq2[chain.Record, error] {
 	if index, ok := node.(nodeapi.Searcher); ok {
 		return index.Search(ctx, q)
 	}
@@ -22,7 +33,7 @@ func Search(ctx context.Context, node nodeapi.Reader, q seek.Query) iter.Seq2[ch
 }
 
 // FirstMatch returns the sequence of the first entry that a query selects, and spares the archive if it can.
-func FirstMatch(ctx context.Context, node nodeapi.Reader, q seek.Query) (seq uint64, found bool, _ error) {
+func FirstMatch(ctx context.Context, node Node, q seek.Query) (seq uint64, found bool, _ error) {
 	q.Enough = func() bool { return true }
 	for r, err := range Search(ctx, node, q) {
 		stopped, ok := errors.AsType[*nodeapi.Interrupted](err)
@@ -38,7 +49,7 @@ func FirstMatch(ctx context.Context, node nodeapi.Reader, q seek.Query) (seq uin
 }
 
 // HeaderAt returns the header of an entry.
-func HeaderAt(ctx context.Context, node nodeapi.Reader, seq uint64) (chain.Header, error) {
+func HeaderAt(ctx context.Context, node Node, seq uint64) (chain.Header, error) {
 	r, err := node.Record(ctx, seq)
 	if err != nil {
 		return chain.Header{}, err
@@ -47,7 +58,7 @@ func HeaderAt(ctx context.Context, node nodeapi.Reader, seq uint64) (chain.Heade
 }
 
 // Entries is a calls.Reader.
-type Entries struct{ nodeapi.Reader }
+type Entries struct{ Node }
 
 // EntryAt returns an entry, whether or not the caller may see it.
 func (n Entries) EntryAt(ctx context.Context, seq uint64) (*chain.Entry, error) {
