@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server/describe"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/search"
 	"github.com/exonode/exonode/server/internal/unguarded"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
@@ -101,8 +102,8 @@ type sessionsJSON struct {
 func (s *service) getCalls(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
 	// Only the page token uses Text: scans ignore it.
-	list := listing{filter: chain.Filter{Text: q.Text("session")}, from: q.Uint("from", math.MaxUint64), to: q.Uint("to", math.MaxUint64), reverse: q.Bool("reverse")}
-	limit := int(cmp.Or(q.Uint("limit", maxPage), defaultPage))
+	list := search.Listing{Filter: chain.Filter{Text: q.Text("session")}, From: q.Uint("from", math.MaxUint64), To: q.Uint("to", math.MaxUint64), Reverse: q.Bool("reverse")}
+	limit := int(cmp.Or(q.Uint("limit", search.MaxPage), search.DefaultPage))
 	calls := []callJSON{}
 	policies := make(policies)
 	full := func() bool { return len(calls) == limit }
@@ -120,12 +121,12 @@ func (s *service) getCalls(r *http.Request) (any, error) {
 // getSessions lists the sessions of recent calls, the most recently active first.
 func (s *service) getSessions(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
-	limit := int(cmp.Or(q.Uint("limit", maxPage), defaultPage))
+	limit := int(cmp.Or(q.Uint("limit", search.MaxPage), search.DefaultPage))
 	sessions := []sessionJSON{}
 	calls := 0
 	index := make(map[[2]string]int) // any caller can claim a session's name, so it counts together with the principal
 	var waiting map[string]bool
-	page, err := s.scanCalls(r.Context(), q, listing{reverse: true}, nil, func(ctx context.Context, call *chain.Entry) (bool, error) {
+	page, err := s.scanCalls(r.Context(), q, search.Listing{Reverse: true}, nil, func(ctx context.Context, call *chain.Entry) (bool, error) {
 		h := &call.Header
 		key := [2]string{h.Principal, describe.Session(h)}
 		i, known := index[key]
@@ -160,8 +161,8 @@ func (s *service) getSessions(r *http.Request) (any, error) {
 // scanCalls reads the remaining parameters of q, and passes the calls of one page to take, if the caller may see them.
 // take returns false if the page is full without the call. full is as seek.Query.Enough.
 // Pages end where those of entries do: see pager.
-func (s *service) scanCalls(ctx context.Context, q *query.Params, list listing, full func() bool, take func(context.Context, *chain.Entry) (bool, error)) (out callPage, _ error) {
-	f := &list.filter
+func (s *service) scanCalls(ctx context.Context, q *query.Params, list search.Listing, full func() bool, take func(context.Context, *chain.Entry) (bool, error)) (out callPage, _ error) {
+	f := &list.Filter
 	f.Kind = catalog.KindGovernanceCall
 	f.Workspace = q.Text("workspace")
 	f.Principal = q.Text("principal")
@@ -174,8 +175,8 @@ func (s *service) scanCalls(ctx context.Context, q *query.Params, list listing, 
 	if err != nil {
 		return out, err
 	}
-	list.chain = head.Chain
-	at, err := s.search.page(ctx, list, token, c)
+	list.Chain = head.Chain
+	at, err := s.search.StartOfPage(ctx, list, token, c)
 	if err != nil {
 		return out, err
 	}
@@ -184,7 +185,7 @@ func (s *service) scanCalls(ctx context.Context, q *query.Params, list listing, 
 		return out, err
 	}
 	p := callPager{
-		cursor:  cursor{reverse: list.reverse, due: time.Now().Add(pageTime), rest: list.rest(at)},
+		Cursor:  search.Cursor{Reverse: list.Reverse, Due: time.Now().Add(search.PageTime), Rest: list.Rest(at)},
 		node:    s.node,
 		filter:  *f,
 		isFull:  full,
@@ -195,16 +196,16 @@ func (s *service) scanCalls(ctx context.Context, q *query.Params, list listing, 
 	}
 	seesAll := v.Covers(chain.Filter{Workspace: f.Workspace, Kind: f.Kind}) && v.Docket()
 	out = callPage{ChainSize: at.Size, Partial: !seesAll}
-	if p.rest.size() > 0 {
-		at.next = p.position()
-		out.NextPageToken = list.token(at)
+	if p.Rest.Size() > 0 {
+		at.Next = p.Position()
+		out.NextPageToken = list.Token(at)
 	}
 	return out, nil
 }
 
 // callPager collects the calls of one page. Its functions are those of scanCalls.
 type callPager struct {
-	cursor
+	search.Cursor
 	node *guardedNode
 	// filter has the session in Text.
 	filter  chain.Filter
@@ -214,11 +215,11 @@ type callPager struct {
 
 // fillWithCalls scans one window after another, until the page is complete or its time is up.
 func (p *callPager) fillWithCalls(ctx context.Context) error {
-	limited, cancel := nodeapi.WithScanLimit(ctx, windowTime)
+	limited, cancel := nodeapi.WithScanLimit(ctx, search.WindowTime)
 	defer cancel()
-	for p.rest.size() > 0 {
+	for p.Rest.Size() > 0 {
 		complete, err := p.scanWindow(ctx, limited)
-		if err != nil || complete || p.late() {
+		if err != nil || complete || p.Late() {
 			return err
 		}
 	}
@@ -227,14 +228,14 @@ func (p *callPager) fillWithCalls(ctx context.Context) error {
 
 // scanWindow scans the next window, and reports whether the page is complete before its end.
 func (p *callPager) scanWindow(ctx, limited context.Context) (complete bool, _ error) {
-	window := p.upcoming(scanWindow)
+	window := p.Upcoming(search.ScanWindow)
 	session := p.filter.Text
-	q := seek.Query{Filter: p.filter, From: window.from, To: window.to, Reverse: p.reverse, Call: seek.Call{Session: session}, Enough: p.isFull}
-	p.moved = false
+	q := seek.Query{Filter: p.filter, From: window.From, To: window.To, Reverse: p.Reverse, Call: seek.Call{Session: session}, Enough: p.isFull}
+	p.Moved = false
 	for record, err := range unguarded.Search(limited, p.node.Node, q) {
 		if interrupted, ok := errors.AsType[*Interrupted](err); ok && ctx.Err() == nil {
 			if !errors.Is(interrupted.Err, seek.ErrEnough) { // otherwise it is at a call, which may be hidden
-				p.moveTo(interrupted.Next)
+				p.MoveTo(interrupted.Next)
 			}
 			return true, nil
 		}
@@ -253,22 +254,22 @@ func (p *callPager) scanWindow(ctx, limited context.Context) (complete bool, _ e
 			return false, err
 		}
 		if !taken {
-			p.moveBefore(record.Sequence)
+			p.MoveBefore(record.Sequence)
 			return true, nil
 		}
-		p.moved = true
-		p.movePast(sequences{from: record.Sequence, to: record.Sequence + 1})
+		p.Moved = true
+		p.MovePast(search.Range{From: record.Sequence, To: record.Sequence + 1})
 		if err := p.node.Tell(ctx, record.Header); err != nil {
 			return false, err
 		}
 	}
-	p.movePast(window)
+	p.MovePast(window)
 	return false, nil
 }
 
 // offer adds a call to the page, unless that is full or its time is up.
 func (p *callPager) offer(ctx context.Context, call *chain.Entry) (taken bool, _ error) {
-	if p.moved && p.late() { // every page must make progress
+	if p.Moved && p.Late() { // every page must make progress
 		return false, nil
 	}
 	return p.addCall(ctx, call)

@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/internal/search/spelling"
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/search"
 )
 
 // targets returns the entries that a request names or selects.
@@ -39,18 +40,18 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 	if err := q.Done(); err != nil {
 		return t, err
 	}
-	sought, err := searchFrom(filter)
+	sought, err := search.New(filter)
 	if err != nil {
 		return t, err
 	}
-	if s.repeats(req.Reason, &sought.filter) {
+	if s.repeats(req.Reason, &sought.Filter) {
 		return t, &api.Error{
 			Code: api.BadField, Field: "reason", Message: "the reason contains a text that you search for, and the chain keeps the reason for ever",
 			Hint: "name a ticket instead",
 		}
 	}
 	fixed, v := s.node.Fix(ctx)
-	if !v.Covers(sought.filter) || !v.Docket() {
+	if !v.Covers(sought.Filter) || !v.Docket() {
 		return t, &api.Error{
 			Code: api.Unauthorized, Field: "selection", Message: "you may not read every entry that the filters could match, so the erasure could miss some",
 			Hint: "add the --workspace that you may read, or ask for the reader role on all workspaces",
@@ -64,32 +65,32 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 		to = size
 	}
 	t.Size = size
-	t.Searched = sought.readsPayloads()
-	t.ByName = cmp.Or(sought.filter.Actor, sought.filter.Subject, sought.filter.Person) != ""
-	sought.collectPeople()
-	found, err := s.selected(fixed, sought, sequences{from: min(from, to), to: to}, t.Searched)
+	t.Searched = sought.ReadsPayloads()
+	t.ByName = cmp.Or(sought.Filter.Actor, sought.Filter.Subject, sought.Filter.Person) != ""
+	sought.CollectPeople()
+	found, err := s.selected(fixed, sought, search.Range{From: min(from, to), To: to}, t.Searched)
 	if err != nil {
 		return t, err
 	}
-	found.doubts.hint(sought.hints(len(found.matches) > 0)...)
+	found.doubts.AddHints(sought.Hints(len(found.matches) > 0)...)
 	t.Sequences = found.matches
-	t.Undecided = int(found.doubts.undecided)
-	t.Hints = found.doubts.hints
+	t.Undecided = int(found.doubts.Undecided)
+	t.Hints = found.doubts.Hints
 	t.Names = erasures.SearchedNames(req.Selection)
-	sought.addPeopleTo(&t)
+	sought.AddPeopleTo(&t)
 	return t, nil
 }
 
 // targetSet collects the findings for a selection.
 type targetSet struct {
 	matches []uint64
-	doubts  doubts
+	doubts  search.Doubts
 	// wrappers has the undecided acts and calls. They are examined twice, so only finish can count them.
 	wrappers []uint64
 }
 
 func (t *targetSet) add(r *chain.Record, found facts.Finding) error {
-	t.doubts.hint(found.Hint)
+	t.doubts.AddHints(found.Hint)
 	switch found.Answer {
 	case facts.Yes:
 		t.matches = append(t.matches, r.Sequence)
@@ -101,7 +102,7 @@ func (t *targetSet) add(r *chain.Record, found facts.Finding) error {
 		if h.Workspace == catalog.SystemWorkspace || h.Kind == catalog.KindGovernanceCall {
 			t.wrappers = append(t.wrappers, r.Sequence)
 		} else {
-			t.doubts.undecided++
+			t.doubts.Undecided++
 		}
 	}
 	if len(t.matches) > seqlist.MaxLen {
@@ -120,18 +121,18 @@ func (t *targetSet) finish() {
 	slices.Sort(t.wrappers)
 	for _, seq := range slices.Compact(t.wrappers) {
 		if _, matched := slices.BinarySearch(t.matches, seq); !matched {
-			t.doubts.undecided++
+			t.doubts.Undecided++
 		}
 	}
 }
 
 // selected returns the entries that match a search, in order. It adds those that stand for an event that would match: a
 // rejected request has its event's payload, and a denied call has its arguments, but their headers have other names.
-func (s *service) selected(ctx context.Context, sought *search, within sequences, payloads bool) (*targetSet, error) {
+func (s *service) selected(ctx context.Context, sought *search.Search, within search.Range, payloads bool) (*targetSet, error) {
 	all := new(targetSet)
 	collect := func(ctx context.Context, q seek.Query, examine func(context.Context, *chain.Record) (facts.Finding, error)) error {
-		q.From = within.from
-		q.To = within.to
+		q.From = within.From
+		q.To = within.To
 		q.Want = seek.All
 		for r, err := range s.node.Search(ctx, q) {
 			if err != nil {
@@ -147,22 +148,22 @@ func (s *service) selected(ctx context.Context, sought *search, within sequences
 		}
 		return nil
 	}
-	f := sought.filter
+	f := sought.Filter
 	events := ctx
 	if !payloads {
 		events = nodeapi.WithBrief(ctx)
 	}
-	if err := collect(events, seek.Query{Filter: f}, sought.examine); err != nil {
+	if err := collect(events, seek.Query{Filter: f}, sought.Examine); err != nil {
 		return nil, err
 	}
-	mayMatch := seek.Only(func(t *seek.Topic) bool { return mayMatchEvent(&sought.filter, t) })
+	mayMatch := seek.Only(func(t *seek.Topic) bool { return mayMatchEvent(&sought.Filter, t) })
 	examine := func(ctx context.Context, r *chain.Record) (facts.Finding, error) { return examineEvent(ctx, sought, r) }
 	for _, f := range wrapperFilters(f) {
 		reading := ctx
 		q := seek.Query{Filter: f, Admits: mayMatch} // only an act's payload names its event
 		if f.Kind == catalog.KindGovernanceCall {
 			reading = events
-			q.Call.Subject = sought.filter.Subject
+			q.Call.Subject = sought.Filter.Subject
 		}
 		if err := collect(reading, q, examine); err != nil {
 			return nil, err
@@ -212,22 +213,22 @@ func mayMatchEvent(f *chain.Filter, t *seek.Topic) bool {
 }
 
 // examineEvent finds out whether a call, request, denial or permit is about a user's event that the search would match.
-func examineEvent(ctx context.Context, s *search, r *chain.Record) (facts.Finding, error) {
+func examineEvent(ctx context.Context, s *search.Search, r *chain.Record) (facts.Finding, error) {
 	e, err := r.Decode()
 	if err != nil {
-		return noMatch, StoreError(err)
+		return search.NoMatch, StoreError(err)
 	}
 	h, err := about.AsOperation(&e)
 	switch {
 	case err != nil && e.Envelope == nil:
-		return noMatch, nil
+		return search.NoMatch, nil
 	case err != nil:
-		return noMatch, StoreError(err)
+		return search.NoMatch, StoreError(err)
 	}
-	if h.Workspace == catalog.SystemWorkspace || !s.filter.Match(&h) {
-		return noMatch, nil
+	if h.Workspace == catalog.SystemWorkspace || !s.Filter.Match(&h) {
+		return search.NoMatch, nil
 	}
-	return s.examineAs(ctx, r, &h)
+	return s.ExamineAs(ctx, r, &h)
 }
 
 // shortNumberByChance matches the numbers that any reason may contain.

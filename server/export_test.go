@@ -1,6 +1,10 @@
 package server
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/exonode/exonode/server/internal/search"
+)
 
 // Patterns returns the patterns of all routes: those that authorization guards, and
 // the others.
@@ -20,7 +24,7 @@ func Public(pattern string) bool {
 
 // Bodies has a value of each unexported type that is the body of a request or response, by its schema in openapi.yaml.
 var Bodies = map[string]any{
-	"Names":            nameList{},
+	"Names":            search.NameList{},
 	"Activity":         activity{},
 	"Batch":            batchJSON{},
 	"CallPage":         callsJSON{},
@@ -28,7 +32,7 @@ var Bodies = map[string]any{
 	"Explanation":      verdictJSON{},
 	"PermitList":       permitsJSON{},
 	"Health":           healthReport{},
-	"Histogram":        histogramJSON{},
+	"Histogram":        search.HistogramJSON{},
 	"HookVerification": hookVerification{},
 	"LabResult":        labResult{},
 	"Lookup":           lookupJSON{},

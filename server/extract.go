@@ -23,6 +23,7 @@ import (
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server/internal/oldclients"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/search"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
@@ -38,7 +39,7 @@ const (
 // extraction is one request for an extract.
 type extraction struct {
 	*service
-	search   *search
+	search   *search.Search
 	rights   []string // the caller's, at the start
 	info     extract.Info
 	previous uint64 // the size of the previous extract's checkpoint, or 0
@@ -58,7 +59,7 @@ type extraction struct {
 	out          *extract.Writer
 	explanations explanations
 	matched      bool // an entry has matched
-	doubts       doubts
+	doubts       search.Doubts
 }
 
 // serveExtract streams an extract. Once it has begun, an error becomes the last line, and breaks the connection, so
@@ -91,8 +92,8 @@ func (s *service) serveExtract(w http.ResponseWriter, r *http.Request) error {
 	if err != nil || sendErr != nil {
 		panic(http.ErrAbortHandler)
 	}
-	x.doubts.hint(x.search.hints(x.matched)...)
-	x.doubts.writeTrailers(w, x.search.readsPayloads())
+	x.doubts.AddHints(x.search.Hints(x.matched)...)
+	x.doubts.WriteTrailers(w, x.search.ReadsPayloads())
 	return nil
 }
 
@@ -117,7 +118,7 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 			return q.Done()
 		}
 	}
-	if x.search, err = searchFrom(filter); err != nil {
+	if x.search, err = search.New(filter); err != nil {
 		return err
 	}
 	if r.Method == http.MethodPost {
@@ -146,10 +147,10 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 	}
 	selection.To = cmp.Or(to, size)
 	selection.From = min(from, selection.To)
-	selection.Partial = !v.Covers(x.search.filter)
-	x.rights = v.Describe(x.search.filter)
-	selection.Filter = extract.Claim(api.Selection(x.search.filter, 0, 0))
-	x.search.usersOnly = usersOnly
+	selection.Partial = !v.Covers(x.search.Filter)
+	x.rights = v.Describe(x.search.Filter)
+	selection.Filter = extract.Claim(api.Selection(x.search.Filter, 0, 0))
+	x.search.UsersOnly = usersOnly
 	if usersOnly {
 		selection.Filter["user_events"] = "true"
 	}
@@ -185,15 +186,15 @@ func readKeep(in io.Reader) ([]uint64, error) {
 
 // authorize refuses a caller who may not run the search, or may read nothing in the workspace that it names.
 func (x *extraction) authorize(ctx context.Context, v visibility.Visibility) error {
-	if err := x.node.MayScan(ctx, v, &x.search.filter); err != nil {
+	if err := x.node.MayScan(ctx, v, &x.search.Filter); err != nil {
 		return err
 	}
-	workspace := x.search.filter.Workspace
+	workspace := x.search.Filter.Workspace
 	// In the workspace system, a caller without a grant still sees the requests and denials that concern it.
 	if workspace == "" || workspace == catalog.SystemWorkspace {
 		return nil
 	}
-	if v.Covers(x.search.filter) || len(v.Grants(workspace)) > 0 {
+	if v.Covers(x.search.Filter) || len(v.Grants(workspace)) > 0 {
 		return nil
 	}
 	return &api.Error{
@@ -243,9 +244,9 @@ func (x *extraction) write(ctx, fixed context.Context, body *extractBody) (err e
 	if err := cmp.Or(err, sendErr); err != nil {
 		return err
 	}
-	rest := sequences{from: x.info.Selection.From, to: x.info.Selection.To}
-	for rest.size() > 0 {
-		if rest.from, err = x.writeMatches(ctx, fixed, rest); err != nil {
+	rest := search.Range{From: x.info.Selection.From, To: x.info.Selection.To}
+	for rest.Size() > 0 {
+		if rest.From, err = x.writeMatches(ctx, fixed, rest); err != nil {
 			return err
 		}
 		if err := x.checkRights(ctx); err != nil {
@@ -256,10 +257,10 @@ func (x *extraction) write(ctx, fixed context.Context, body *extractBody) (err e
 }
 
 // writeMatches searches some entries for about extractTick, and returns where to continue.
-func (x *extraction) writeMatches(ctx, fixed context.Context, entries sequences) (next uint64, _ error) {
+func (x *extraction) writeMatches(ctx, fixed context.Context, entries search.Range) (next uint64, _ error) {
 	limited, cancel := nodeapi.WithScanLimit(fixed, extractTick)
 	defer cancel()
-	q := seek.Query{Filter: x.search.filter, From: entries.from, To: entries.to, Want: seek.All}
+	q := seek.Query{Filter: x.search.Filter, From: entries.From, To: entries.To, Want: seek.All}
 	for r, err := range x.node.Search(limited, q) {
 		if timeUp, ok := errors.AsType[*Interrupted](err); ok && ctx.Err() == nil {
 			return timeUp.Next, nil
@@ -275,7 +276,7 @@ func (x *extraction) writeMatches(ctx, fixed context.Context, entries sequences)
 			return 0, err
 		}
 	}
-	return entries.to, x.takeNameless(fixed, entries.to)
+	return entries.To, x.takeNameless(fixed, entries.To)
 }
 
 // checkRights fails if the caller has lost rights since the start. It looks only once per extractTick.
@@ -285,17 +286,17 @@ func (x *extraction) checkRights(ctx context.Context) error {
 	}
 	x.checked = time.Now()
 	callerErr := x.node.Recheck(callerOf(ctx))
-	rightsErr := x.node.Visibility(ctx).Shrunk(x.rights, x.search.filter)
+	rightsErr := x.node.Visibility(ctx).Shrunk(x.rights, x.search.Filter)
 	return cmp.Or(callerErr, rightsErr)
 }
 
 // take writes a result of the scan if it matches, after the explanations that precede it.
 func (x *extraction) take(ctx context.Context, r *chain.Record) error {
-	finding, err := x.search.examine(ctx, r)
+	finding, err := x.search.Examine(ctx, r)
 	if err != nil {
 		return err
 	}
-	x.doubts.note(finding)
+	x.doubts.Note(finding)
 	found := finding.Answer == facts.Yes
 	x.matched = x.matched || found
 	_, keep := slices.BinarySearch(x.keep, r.Sequence)

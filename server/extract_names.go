@@ -17,7 +17,7 @@ func (x *extraction) prepareNames(r *http.Request) {
 		return
 	}
 	x.info.ErasableNames = !x.oldCaller // such a caller can still get the entries that have none
-	if f := &x.search.filter; f.Subject != "" || f.Actor != "" {
+	if f := &x.search.Filter; f.Subject != "" || f.Actor != "" {
 		first, _ := slices.BinarySearch(x.keep, x.info.Selection.From)
 		x.nameless = slices.Compact(slices.Clone(x.keep[first:]))
 	}
@@ -42,7 +42,7 @@ func (x *extraction) takeNameless(ctx context.Context, next uint64) error {
 
 // takeIfNameless writes an entry that has neither a payload nor names, if it matches the other filters.
 func (x *extraction) takeIfNameless(ctx context.Context, seq uint64) error {
-	q := seek.Query{Filter: x.search.filter, From: seq, To: seq + 1, Want: 1}
+	q := seek.Query{Filter: x.search.Filter, From: seq, To: seq + 1, Want: 1}
 	q.Filter.Subject = ""
 	q.Filter.Actor = ""
 	for r, err := range x.node.Search(ctx, q) {

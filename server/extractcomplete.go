@@ -26,7 +26,7 @@ const (
 // prepareComplete refuses a selection that tallies can't prove complete. The extract must have the workspace's entries
 // below size, unless its period ends earlier.
 func (x *extraction) prepareComplete(v visibility.Visibility, ranged bool, size uint64) error {
-	f := &x.search.filter
+	f := &x.search.Filter
 	refuse := func(code api.Code, what, hint string) error {
 		// Clients take an error about the field complete for that of an older node.
 		return &api.Error{Code: code, Message: what + " can't be proven complete", Hint: hint + ", or ask for an ordinary extract"}
@@ -68,7 +68,7 @@ func (x *extraction) awaitTallies(ctx context.Context, limit time.Duration) erro
 	}
 	workspace := x.awaited.Workspace
 	x.awaited = nil
-	x.search.filter = chain.Filter{Workspace: workspace}
+	x.search.Filter = chain.Filter{Workspace: workspace}
 	x.info.Selection = extract.Selection{To: bounds.End.Size, Filter: map[string]string{"workspace": workspace}}
 	x.complete = &extract.Complete{End: countOf(bounds.End)}
 	x.tallies = []uint64{bounds.End.Sequence, bounds.Current}
@@ -97,7 +97,7 @@ func (x *extraction) hidesSweep(r *chain.Record) (bool, error) {
 	if sweep == nil {
 		return false, err
 	}
-	return namesOthers(sweep, x.search.filter.Workspace), nil
+	return namesOthers(sweep, x.search.Filter.Workspace), nil
 }
 
 // namesOthers reports whether a sweep has another workspace's rule, or a hold that isn't limited to this workspace.

@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/internal/records/erasures"
 	"github.com/exonode/exonode/internal/records/holds"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/search"
 )
 
 // PlaceHold implements exonodev1connect.RedactionServiceHandler.
@@ -29,17 +30,17 @@ func (s *service) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest
 	if holds.Standing(req.GetSelection()) {
 		return s.placeStanding(ctx, req, filter)
 	}
-	sought, err := searchFrom(filter)
+	sought, err := search.New(filter)
 	if err != nil {
 		return nil, err
 	}
-	if s.repeats(req.GetId(), &sought.filter) {
+	if s.repeats(req.GetId(), &sought.Filter) {
 		return nil, &api.Error{
 			Code: api.BadField, Field: "id", Message: "the hold's id contains a text that you search for, and the chain keeps the id for ever",
 			Hint: "name a case or a ticket instead",
 		}
 	}
-	resp, err := s.placeListed(ctx, req, sequences{from: from, to: to})
+	resp, err := s.placeListed(ctx, req, search.Range{From: from, To: to})
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +76,7 @@ func (s *service) placeStanding(ctx context.Context, req *exonodev1.PlaceHoldReq
 }
 
 // placeListed places, extends or previews a hold that lists its entries. within has the selection's from and to.
-func (s *service) placeListed(ctx context.Context, req *exonodev1.PlaceHoldRequest, within sequences) (*exonodev1.PlaceHoldResponse, error) {
+func (s *service) placeListed(ctx context.Context, req *exonodev1.PlaceHoldRequest, within search.Range) (*exonodev1.PlaceHoldResponse, error) {
 	l, err := s.holdSelected(ctx, req, req.GetSelection())
 	switch {
 	case api.CodeOf(err) == api.Escalated && l.Added > 0:
@@ -92,8 +93,8 @@ func (s *service) placeListed(ctx context.Context, req *exonodev1.PlaceHoldReque
 	}
 
 	// A search takes time. The hold must also cover what was committed between its start and the hold's entry.
-	from := max(within.from, l.targets.Size)
-	to := min(cmp.Or(within.to, l.Sequence), l.Sequence)
+	from := max(within.From, l.targets.Size)
+	to := min(cmp.Or(within.To, l.Sequence), l.Sequence)
 	if from >= to {
 		return l.response(), nil
 	}

@@ -52,8 +52,6 @@ func (s *service) Lookup(ctx context.Context, req *exonodev1.LookupRequest) (*ex
 // lookupPrefix precedes a Lookup.State in the names of exonodev1.LookupState.
 const lookupPrefix = "LOOKUP_STATE_"
 
-func recordSize(r chain.Record) int { return len(r.Header) + len(r.Envelope) + len(r.Beside) }
-
 // Head implements exonodev1connect.LedgerServiceHandler.
 func (s *service) Head(ctx context.Context, req *exonodev1.HeadRequest) (*exonodev1.HeadResponse, error) {
 	if req.Epoch != nil && s.cfg.Rehearsal { // a writer would conclude that its cluster has lost events
@@ -143,5 +141,5 @@ func beyond(field string, n, size uint64) *api.Error {
 
 // List implements exonodev1connect.LedgerServiceHandler.
 func (s *service) List(ctx context.Context, req *exonodev1.ListRequest) (*exonodev1.ListResponse, error) {
-	return s.search.list(ctx, req, false)
+	return s.search.List(ctx, req, false)
 }

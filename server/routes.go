@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/chain/tlogwitness"
 	"github.com/exonode/exonode/internal/helpers/logdedup"
 	"github.com/exonode/exonode/server/internal/concurrency"
+	"github.com/exonode/exonode/server/internal/search"
 	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/otlp"
 )
@@ -106,7 +107,7 @@ func (s *Server) routes() http.Handler {
 type service struct {
 	*Server
 	node   *guardedNode
-	search *searchService
+	search *search.Service
 	// watchers wakes watches for new entries.
 	watchers *watchers
 	bodies   *bodies
@@ -146,11 +147,11 @@ func (s *service) webRoutes() map[string]webRoute {
 		"POST " + otlp.Path:                  s.postLogs,
 		"GET /v1/entries":                    asJSON(s.getEntries),
 		"GET /v1/entries/{sequence}":         asJSON(s.getEntry),
-		"GET /v1/histogram":                  asJSON(s.search.getHistogram),
+		"GET /v1/histogram":                  asJSON(s.search.Histogram),
 		extractRoute:                         s.serveExtract,
 		"POST /v1/extract":                   s.serveExtract,
 		watchRoute:                           s.getWatch,
-		"GET /v1/names":                      asJSON(s.search.getNames),
+		"GET /v1/names":                      asJSON(s.search.Names),
 		"GET /v1/lookup":                     asJSON(s.getLookup),
 		"GET /v1/head":                       asJSON(s.getHead),
 		"GET /v1/status":                     asJSON(s.getStatus),

@@ -6,11 +6,12 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/search"
 )
 
 // Selection is a filter of /v1/entries, for readers inside the node. It checks no rights, and is safe for
 // concurrent use.
-type Selection struct{ search *search }
+type Selection struct{ search *search.Search }
 
 // Select returns the selection that query parameters describe. The error is an *api.Error.
 func Select(parameters url.Values) (Selection, error) {
@@ -19,14 +20,14 @@ func Select(parameters url.Values) (Selection, error) {
 	if err := q.Done(); err != nil {
 		return Selection{}, err
 	}
-	s, err := searchFrom(filter)
+	s, err := search.New(filter)
 	return Selection{s}, err
 }
 
 // Filter returns the conditions for Reader.Scan.
-func (s Selection) Filter() chain.Filter { return s.search.filter }
+func (s Selection) Filter() chain.Filter { return s.search.Filter }
 
 // Matches reports whether a result of the scan also satisfies the conditions on payloads.
 func (s Selection) Matches(r *chain.Record) (bool, error) {
-	return s.search.matches(context.Background(), r)
+	return s.search.Matches(context.Background(), r)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/internal/guarded"
+	"github.com/exonode/exonode/server/internal/search"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 type watch struct {
 	node   *guardedNode
 	news   *watcher
-	search *search
+	search *search.Search
 	form   exonodev1.EntryForm
 	next   uint64
 	send   func(*exonodev1.WatchResponse) error
@@ -40,7 +41,7 @@ type watch struct {
 	every time.Duration
 	poll  *poll
 	// doubts are for the next message.
-	doubts doubts
+	doubts search.Doubts
 }
 
 // Watch implements exonodev1connect.LedgerServiceHandler.
@@ -72,11 +73,11 @@ func runWatch(ctx context.Context, node *guardedNode, all *watchers, req *exonod
 		w.every = d.AsDuration()
 	}
 	var err error
-	if w.search, err = searchFrom(req.GetFilter()); err != nil {
+	if w.search, err = search.New(req.GetFilter()); err != nil {
 		return err
 	}
-	w.search.usersOnly = own
-	w.doubts.hint(w.search.hints(false)...)
+	w.search.UsersOnly = own
+	w.doubts.AddHints(w.search.Hints(false)...)
 	if req.GetNewOnly() {
 		if w.next != 0 {
 			return &api.Error{Code: api.BadField, Field: "new_only", Message: "both new_only and sequence_from are set", Hint: "set one of them"}
@@ -97,13 +98,13 @@ func runWatch(ctx context.Context, node *guardedNode, all *watchers, req *exonod
 			return err
 		}
 	}
-	if len(w.rights) > 0 && node.Visibility(ctx).Shrunk(w.rights, w.search.filter) != nil {
+	if len(w.rights) > 0 && node.Visibility(ctx).Shrunk(w.rights, w.search.Filter) != nil {
 		// This node may lag behind the one that reported the rights.
 		soon, cancel := context.WithTimeout(ctx, guarded.HistoryWait)
 		_, _ = node.Await(soon, Consistency{Level: Linearizable})
 		cancel()
 	}
-	if w.news, err = all.add(ctx, w.search.filter); err != nil {
+	if w.news, err = all.add(ctx, w.search.Filter); err != nil {
 		return err
 	}
 	defer w.news.remove()
@@ -197,7 +198,7 @@ func (w *watch) catchUp(ctx context.Context) error {
 		if w.poll.over(w.next) {
 			return errPollOver
 		}
-		if err := w.deliver(ctx, min(size, w.next+scanWindow)); err != nil {
+		if err := w.deliver(ctx, min(size, w.next+search.ScanWindow)); err != nil {
 			return err
 		}
 		if w.due() {
@@ -222,9 +223,9 @@ func (w *watch) due() bool {
 // deliver sends the matching entries below to, and advances next.
 func (w *watch) deliver(ctx context.Context, to uint64) error {
 	fixed, v := w.node.Fix(ctx)
-	err := v.Shrunk(w.rights, w.search.filter)
+	err := v.Shrunk(w.rights, w.search.Filter)
 	// A busy watch has no heartbeats. It must report the rights that it gains, or their loss would go unnoticed.
-	if err == nil && !slices.Equal(w.rights, v.Describe(w.search.filter)) {
+	if err == nil && !slices.Equal(w.rights, v.Describe(w.search.Filter)) {
 		err = w.heartbeat(ctx)
 	}
 	if err != nil {
@@ -232,13 +233,13 @@ func (w *watch) deliver(ctx context.Context, to uint64) error {
 	}
 	var batch []*exonodev1.Entry
 	bytes := 0
-	for record, err := range w.node.Scan(fixed, w.search.filter, w.next, to, false) {
+	for record, err := range w.node.Scan(fixed, w.search.Filter, w.next, to, false) {
 		if err != nil {
 			return err
 		}
 		// A full batch waits for the next record, since Scan has recorded its reads only then. A search through large
 		// payloads must not be silent for longer than the heartbeat.
-		if len(batch) == watchBatch || bytes > pageBytes || w.due() {
+		if len(batch) == watchBatch || bytes > search.PageBytes || w.due() {
 			if err := w.message(&exonodev1.WatchResponse{Entries: batch, NextSequence: record.Sequence}); err != nil {
 				return err
 			}
@@ -248,11 +249,11 @@ func (w *watch) deliver(ctx context.Context, to uint64) error {
 			batch = nil
 			bytes = 0
 		}
-		found, err := w.search.examine(ctx, &record)
+		found, err := w.search.Examine(ctx, &record)
 		if err != nil {
 			return err
 		}
-		w.doubts.note(found)
+		w.doubts.Note(found)
 		if found.Answer != facts.Yes {
 			continue
 		}
@@ -261,7 +262,7 @@ func (w *watch) deliver(ctx context.Context, to uint64) error {
 			return err
 		}
 		batch = append(batch, entry)
-		bytes += recordSize(record)
+		bytes += search.RecordSize(record)
 	}
 	if ctx.Err() != nil {
 		// The scan may have ended early.
@@ -289,20 +290,20 @@ func (w *watch) heartbeat(ctx context.Context) error {
 		return err
 	}
 	v := w.node.Visibility(ctx)
-	if err := v.Shrunk(w.rights, w.search.filter); err != nil {
+	if err := v.Shrunk(w.rights, w.search.Filter); err != nil {
 		return err
 	}
-	w.rights = v.Describe(w.search.filter)
+	w.rights = v.Describe(w.search.Filter)
 	return w.message(&exonodev1.WatchResponse{
-		NextSequence: w.next, Head: nodeapi.HeadToProto(head), Searches: true, Partial: !v.Covers(w.search.filter), Rights: w.rights,
+		NextSequence: w.next, Head: nodeapi.HeadToProto(head), Searches: true, Partial: !v.Covers(w.search.Filter), Rights: w.rights,
 		SearchVersion: api.SearchVersionOthers,
 	})
 }
 
 func (w *watch) message(m *exonodev1.WatchResponse) error {
-	m.Undecided = w.doubts.undecided
-	m.Hints = w.doubts.hints
-	w.doubts = doubts{}
+	m.Undecided = w.doubts.Undecided
+	m.Hints = w.doubts.Hints
+	w.doubts = search.Doubts{}
 	if err := w.send(m); err != nil {
 		return err
 	}

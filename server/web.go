@@ -10,6 +10,7 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/server/internal/query"
+	"github.com/exonode/exonode/server/internal/search"
 )
 
 // webRoute is a plain HTTP route, which accepts CloudEvents or returns JSON.
@@ -64,7 +65,7 @@ func (s *service) getEntries(r *http.Request) (any, error) {
 	req := &exonodev1.ListRequest{
 		Filter:      q.Filter(),
 		Reverse:     q.Bool("reverse"),
-		PageSize:    int32(q.Uint("limit", maxPage)),
+		PageSize:    int32(q.Uint("limit", search.MaxPage)),
 		PageToken:   q.Text("page_token"),
 		Consistency: q.Consistency(),
 		Form:        exonodev1.EntryForm_ENTRY_FORM_RAW,
@@ -74,7 +75,7 @@ func (s *service) getEntries(r *http.Request) (any, error) {
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	res, err := s.search.list(r.Context(), req, usersOnly)
+	res, err := s.search.List(r.Context(), req, usersOnly)
 	if err != nil {
 		return nil, err
 	}

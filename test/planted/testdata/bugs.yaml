@@ -170,7 +170,7 @@ watch_gap: # A watch skips some entries.
   checkers: [watches]
   edits:
   - in: server
-    find: "found, err := w.search.examine(ctx, &record)"
+    find: "found, err := w.search.Examine(ctx, &record)"
     before: |
       if planted("watch_gap") && record.Sequence%512 == 511 { continue }
 

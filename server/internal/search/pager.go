@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"context"
@@ -15,29 +15,29 @@ import (
 )
 
 const (
-	// pageTime is the time limit for finding a page's entries. The page then contains the matches
+	// PageTime is the time limit for finding a page's entries. The page then contains the matches
 	// so far, and its token continues from there. This limits each request of a listing with few
 	// matches in a long chain.
-	pageTime = time.Second
-	// scanWindow is the number of sequences that a listing or watch scans at a time.
-	scanWindow = 1 << 16
-	// windowTime is the time after which a page ends even within a window.
-	windowTime = 2 * pageTime
+	PageTime = time.Second
+	// ScanWindow is the number of sequences that a listing or watch scans at a time.
+	ScanWindow = 1 << 16
+	// WindowTime is the time after which a page ends even within a window.
+	WindowTime = 2 * PageTime
 )
 
 // pageDue returns when a page that starts now must end.
 func pageDue(ctx context.Context) time.Time {
-	return time.Now().Add(min(pageTime, deadline.AnswerWithin(ctx, 2*pageTime)/2))
+	return time.Now().Add(min(PageTime, deadline.AnswerWithin(ctx, 2*PageTime)/2))
 }
 
 // pager collects the entries of one page.
 //
 // The caller learns where the page ended, and chooses its own deadline. A scan that is interrupted stops at a match,
 // which may be an entry that the caller may not read. So a page ends only at an entry that the caller may read, or
-// at the end of a window, unless the window takes longer than windowTime.
+// at the end of a window, unless the window takes longer than WindowTime.
 type pager struct {
-	cursor
-	search *search
+	Cursor
+	search *Search
 	form   exonodev1.EntryForm
 	limit  int
 	// count, if set, gets the matches instead of entries. Only the time then limits the page.
@@ -45,69 +45,69 @@ type pager struct {
 
 	entries []*exonodev1.Entry
 	bytes   int
-	doubts  doubts // about the entries that have been passed
+	doubts  Doubts // about the entries that have been passed
 }
 
 func (p *pager) full() bool {
 	if p.count != nil {
 		return false
 	}
-	return len(p.entries) == p.limit || p.bytes > pageBytes
+	return len(p.entries) == p.limit || p.bytes > PageBytes
 }
 
 // fill scans until the page is complete, its time is up, or nothing is left.
 func (p *pager) fill(ctx context.Context, reader *guarded.Reader) error {
-	start := p.position()
+	start := p.Position()
 	began := time.Now()
-	timeUp, err := p.scanFor(ctx, reader, p.rest, time.Until(p.due))
+	timeUp, err := p.scanFor(ctx, reader, p.Rest, time.Until(p.Due))
 	if !timeUp {
 		return err
 	}
 	// The position may be that of a hidden entry, so go on to the end of the window.
-	scanned := max(start, p.position()) - min(start, p.position())
-	if scanned > 0 && scanned%scanWindow == 0 {
+	scanned := max(start, p.Position()) - min(start, p.Position())
+	if scanned > 0 && scanned%ScanWindow == 0 {
 		return nil
 	}
-	restOfWindow := p.upcoming(scanWindow - scanned%scanWindow)
-	_, err = p.scanFor(ctx, reader, restOfWindow, windowTime-time.Since(began))
+	restOfWindow := p.Upcoming(ScanWindow - scanned%ScanWindow)
+	_, err = p.scanFor(ctx, reader, restOfWindow, WindowTime-time.Since(began))
 	return err
 }
 
 // scanFor scans the next entries, and reports whether its time was up before the page was complete.
-func (p *pager) scanFor(ctx context.Context, reader *guarded.Reader, entries sequences, limit time.Duration) (timeUp bool, _ error) {
+func (p *pager) scanFor(ctx context.Context, reader *guarded.Reader, entries Range, limit time.Duration) (timeUp bool, _ error) {
 	limited, cancel := nodeapi.WithScanLimit(ctx, limit)
 	defer cancel()
 	err := p.scan(ctx, limited, reader, entries)
-	interrupted, ok := errors.AsType[*Interrupted](err)
+	interrupted, ok := errors.AsType[*nodeapi.Interrupted](err)
 	if !ok || ctx.Err() != nil {
 		return false, err
 	}
 	if p.full() { // it ends after its last entry
 		return false, nil
 	}
-	p.moveTo(interrupted.Next)
+	p.MoveTo(interrupted.Next)
 	return true, nil
 }
 
 // query returns the ledger's part of the page's search.
-func (p *pager) query(ctx context.Context, entries sequences) seek.Query {
+func (p *pager) query(ctx context.Context, entries Range) seek.Query {
 	q := seek.Query{
-		Filter:  p.search.filter,
-		From:    entries.from,
-		To:      entries.to,
-		Reverse: p.reverse,
+		Filter:  p.search.Filter,
+		From:    entries.From,
+		To:      entries.To,
+		Reverse: p.Reverse,
 		Enough:  p.full,
-		Payload: p.search.payloadTest(ctx, p.late),
+		Payload: p.search.payloadTest(ctx, p.Late),
 		Want:    p.limit - len(p.entries),
 	}
-	if p.count != nil || p.search.readsPayloads() {
+	if p.count != nil || p.search.ReadsPayloads() {
 		q.Want = seek.All
 	}
-	if p.search.usersOnly {
+	if p.search.UsersOnly {
 		q.Admits = seek.Only(isUserEvent)
 		q.AdmitsEvents = true
 	}
-	if p.count != nil && !p.search.readsPayloads() {
+	if p.count != nil && !p.search.ReadsPayloads() {
 		q.Counter = p.count
 		q.EventClock = p.count.events
 		if p.count.top != nil {
@@ -119,23 +119,23 @@ func (p *pager) query(ctx context.Context, entries sequences) seek.Query {
 
 // scan scans the next entries, unless the page is complete before their end. If limited ends, it finishes the entry
 // that it is at, so that the next page doesn't meet the same one. If ctx ends, it stops at once.
-func (p *pager) scan(ctx, limited context.Context, reader *guarded.Reader, entries sequences) error {
+func (p *pager) scan(ctx, limited context.Context, reader *guarded.Reader, entries Range) error {
 	for record, err := range reader.Search(limited, p.query(ctx, entries)) {
 		if err != nil {
 			return err
 		}
-		found, err := p.search.examine(ctx, &record)
+		found, err := p.search.Examine(ctx, &record)
 		if err != nil {
 			return err
 		}
 		matches := found.Answer == facts.Yes
 		if p.endsBefore(matches) {
-			p.moveBefore(record.Sequence)
+			p.MoveBefore(record.Sequence)
 			return nil
 		}
-		p.moved = true
-		p.movePast(sequences{from: record.Sequence, to: record.Sequence + 1})
-		p.doubts.note(found)
+		p.Moved = true
+		p.MovePast(Range{From: record.Sequence, To: record.Sequence + 1})
+		p.doubts.Note(found)
 		if !matches {
 			continue
 		}
@@ -143,7 +143,7 @@ func (p *pager) scan(ctx, limited context.Context, reader *guarded.Reader, entri
 			return err
 		}
 	}
-	p.movePast(entries)
+	p.MovePast(entries)
 	return nil
 }
 
@@ -152,7 +152,7 @@ func (p *pager) endsBefore(matches bool) bool {
 	if matches && p.count == nil {
 		return p.full()
 	}
-	return p.moved && p.late() // every page must make progress
+	return p.Moved && p.Late() // every page must make progress
 }
 
 // take adds a match to the page.
@@ -162,6 +162,8 @@ func (p *pager) take(reader *guarded.Reader, record *chain.Record) error {
 	}
 	entry, err := reader.EntryOf(*record, p.form)
 	p.entries = append(p.entries, entry)
-	p.bytes += recordSize(*record)
+	p.bytes += RecordSize(*record)
 	return err
 }
+
+func RecordSize(r chain.Record) int { return len(r.Header) + len(r.Envelope) + len(r.Beside) }

@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // TestBuckets compares merged buckets with a direct count, for spans from a second to decades.
@@ -50,7 +51,7 @@ func TestBuckets(t *testing.T) {
 }
 
 func TestConsoleHasTheSameIntervals(t *testing.T) {
-	source, err := os.ReadFile("console/ui/views/events-histogram.js")
+	source, err := os.ReadFile("../../console/ui/views/events-histogram.js")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +67,7 @@ type millions struct {
 	header []byte
 }
 
-func (millions) Await(context.Context, Consistency) (uint64, error) { return 1e7, nil }
+func (millions) Await(context.Context, nodeapi.Consistency) (uint64, error) { return 1e7, nil }
 
 func (m millions) Scan(_ context.Context, _ chain.Filter, from, to uint64, _ bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
@@ -87,12 +88,12 @@ func TestHistogramInSteps(t *testing.T) {
 		to := uint64(1e7)
 		for range 3 {
 			began := time.Now()
-			answer, err := s.getHistogram(httptest.NewRequestWithContext(t.Context(), "GET", "/?to="+strconv.FormatUint(to, 10), nil))
+			answer, err := s.Histogram(httptest.NewRequestWithContext(t.Context(), "GET", "/?to="+strconv.FormatUint(to, 10), nil))
 			if err != nil {
 				t.Fatal(err)
 			}
-			h := answer.(histogramJSON)
-			if time.Since(began) > pageTime || h.Complete || h.To != to || h.From >= to || h.Buckets[0].Count != h.To-h.From {
+			h := answer.(HistogramJSON)
+			if time.Since(began) > PageTime || h.Complete || h.To != to || h.From >= to || h.Buckets[0].Count != h.To-h.From {
 				t.Fatalf("after %v: %+v", time.Since(began), h)
 			}
 			to = h.From
@@ -104,8 +105,8 @@ func TestHistogramInSteps(t *testing.T) {
 func TestHistogramHidesMatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := serviceOf(hiddenMatches{})
-		answer, err := s.getHistogram(httptest.NewRequestWithContext(t.Context(), "GET", "/", nil))
-		if h, _ := answer.(histogramJSON); err != nil || h.Complete || h.From == h.To || (h.To-h.From)%scanWindow != 0 {
+		answer, err := s.Histogram(httptest.NewRequestWithContext(t.Context(), "GET", "/", nil))
+		if h, _ := answer.(HistogramJSON); err != nil || h.Complete || h.From == h.To || (h.To-h.From)%ScanWindow != 0 {
 			t.Errorf("%+v, %v", h, err)
 		}
 	})
@@ -131,7 +132,7 @@ func TestTopIsBounded(t *testing.T) {
 func TestTopEndsInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newTopCounter()
-		time.Sleep(pageTime)
+		time.Sleep(PageTime)
 		if !c.Wanted() {
 			t.Error("it skips the first matches")
 		}

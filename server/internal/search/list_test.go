@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"context"
@@ -11,13 +11,16 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/guarded"
+	"github.com/exonode/exonode/server/internal/guardedtest"
 )
 
 // stateless is a node with a long chain, and without a folded state.
-type stateless struct{ Node }
+type stateless struct{ guarded.Node }
 
-func (stateless) Head(context.Context) (Head, error) {
-	return Head{Head: chain.Head{Size: math.MaxInt64}}, nil
+func (stateless) Head(context.Context) (nodeapi.Head, error) {
+	return nodeapi.Head{Head: chain.Head{Size: math.MaxInt64}}, nil
 }
 func (stateless) View() *fsm.View { return new(fsm.View) }
 
@@ -26,7 +29,9 @@ type longChain struct{ stateless }
 
 const longChainSize = 1000
 
-func (longChain) Await(context.Context, Consistency) (uint64, error) { return longChainSize, nil }
+func (longChain) Await(context.Context, nodeapi.Consistency) (uint64, error) {
+	return longChainSize, nil
+}
 
 func (longChain) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
@@ -41,7 +46,7 @@ func (longChain) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reve
 				if reverse {
 					next = to
 				}
-				yield(chain.Record{}, &Interrupted{Next: next, Err: ctx.Err()})
+				yield(chain.Record{}, &nodeapi.Interrupted{Next: next, Err: ctx.Err()})
 				return
 			}
 		}
@@ -58,7 +63,7 @@ func TestListInSteps(t *testing.T) {
 			pages := 1
 			for ; ; pages++ {
 				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-				res, err := l.list(ctx, req, false)
+				res, err := l.List(ctx, req, false)
 				cancel()
 				if err != nil {
 					t.Fatal(err)
@@ -73,7 +78,7 @@ func TestListInSteps(t *testing.T) {
 			// A caller that is gone gets no token.
 			ctx, cancel := context.WithTimeout(t.Context(), 0)
 			defer cancel()
-			if res, err := l.list(ctx, &exonodev1.ListRequest{}, false); err == nil {
+			if res, err := l.List(ctx, &exonodev1.ListRequest{}, false); err == nil {
 				t.Errorf("a listing without time answered %v", res)
 			}
 		})
@@ -84,16 +89,16 @@ func TestListInSteps(t *testing.T) {
 // of their context at a match, here one in each quarter of a window. The caller may read none of them.
 type hiddenMatches struct{ stateless }
 
-const hiddenMatchesSize = 30*scanWindow + 5
+const hiddenMatchesSize = 30*ScanWindow + 5
 
-func (hiddenMatches) Await(context.Context, Consistency) (uint64, error) {
+func (hiddenMatches) Await(context.Context, nodeapi.Consistency) (uint64, error) {
 	return hiddenMatchesSize, nil
 }
 
 func (hiddenMatches) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
 		for from < to {
-			n, next := min(to-from, scanWindow/4), &from
+			n, next := min(to-from, ScanWindow/4), &from
 			time.Sleep(25 * time.Millisecond)
 			if reverse {
 				to, next = to-n, &to
@@ -101,7 +106,7 @@ func (hiddenMatches) Scan(ctx context.Context, _ chain.Filter, from, to uint64, 
 				from += n
 			}
 			if deadline, _ := ctx.Deadline(); from < to && !time.Now().Before(deadline) {
-				yield(chain.Record{}, &Interrupted{Next: *next, Err: context.DeadlineExceeded})
+				yield(chain.Record{}, &nodeapi.Interrupted{Next: *next, Err: context.DeadlineExceeded})
 				return
 			}
 		}
@@ -117,9 +122,9 @@ func TestProgressHidesMatches(t *testing.T) {
 				req := &exonodev1.ListRequest{SequenceFrom: 5, Reverse: reverse}
 				for scanned := uint64(0); scanned < hiddenMatchesSize-5; {
 					ctx, cancel := context.WithTimeout(t.Context(), timeout)
-					res, err := l.list(ctx, req, false)
+					res, err := l.List(ctx, req, false)
 					cancel()
-					if n := res.GetScanned() - scanned; err != nil || n == 0 || n%scanWindow != 0 || n > 10*scanWindow {
+					if n := res.GetScanned() - scanned; err != nil || n == 0 || n%ScanWindow != 0 || n > 10*ScanWindow {
 						t.Fatalf("reverse %t, timeout %v: after %d entries came %v, %v", reverse, timeout, scanned, res, err)
 					}
 					scanned, req.PageToken = res.GetScanned(), res.GetNextPageToken()
@@ -129,6 +134,6 @@ func TestProgressHidesMatches(t *testing.T) {
 	}
 }
 
-func serviceOf(node Node) *searchService {
-	return newSearchService(newGuardedNode(&Config{Node: node, Access: open{}}, nil).Reader, nil)
+func serviceOf(node guarded.Node) *Service {
+	return NewService(new(guardedtest.Access).Reader(node), nil)
 }

@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"cmp"
@@ -9,30 +9,31 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/facts"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/search/spelling"
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server/internal/guarded"
 	"github.com/exonode/exonode/server/internal/query"
 )
 
-// search is a filter whose conditions on payloads are ready to use. Search applies the other conditions, and
+// Search is a filter whose conditions on payloads are ready to use. The guarded reader applies the other conditions, and
 // omits the entries that the caller may not read. So their payloads affect neither a result nor its progress.
-type search struct {
-	filter    chain.Filter
+type Search struct {
+	Filter    chain.Filter
 	text      *spelling.Text   // may be nil
 	person    *spelling.Person // may be nil
 	where     *facts.Condition // may be nil
 	people    *peopleSeen      // is set only in the search for an erasure or a hold
-	usersOnly bool             // only users' events match
+	UsersOnly bool             // only users' events match
 }
 
-// searchFrom is like Filter, but also checks the conditions on payloads.
-func searchFrom(p *exonodev1.Filter) (*search, error) {
+// New is like query.Filter, but also checks the conditions on payloads.
+func New(p *exonodev1.Filter) (*Search, error) {
 	f, err := query.Filter(p)
 	if err != nil {
 		return nil, err
 	}
-	s := &search{filter: f}
+	s := &Search{Filter: f}
 	if f.Text != "" {
 		s.text = spelling.NewText(f.Text)
 	}
@@ -47,45 +48,45 @@ func searchFrom(p *exonodev1.Filter) (*search, error) {
 	return s, nil
 }
 
-// readsPayloads reports whether the search has conditions on payloads.
-func (s *search) readsPayloads() bool { return s.text != nil || s.where != nil || s.person != nil }
+// ReadsPayloads reports whether the search has conditions on payloads.
+func (s *Search) ReadsPayloads() bool { return s.text != nil || s.where != nil || s.person != nil }
 
 // The findings that need no hint.
 var (
 	isMatch = facts.Finding{Answer: facts.Yes}
-	noMatch = facts.Finding{Answer: facts.No}
+	NoMatch = facts.Finding{Answer: facts.No}
 )
 
-// matches reports whether an entry is known to satisfy the search.
-func (s *search) matches(ctx context.Context, r *chain.Record) (bool, error) {
-	found, err := s.examine(ctx, r)
+// Matches reports whether an entry is known to satisfy the search.
+func (s *Search) Matches(ctx context.Context, r *chain.Record) (bool, error) {
+	found, err := s.Examine(ctx, r)
 	return found.Answer == facts.Yes, err
 }
 
-// examine applies the conditions that Search doesn't. A request for approval has two payloads: its own, and that of the
+// Examine applies the conditions that the guarded reader doesn't. A request for approval has two payloads: its own, and that of the
 // event that waits. A redacted payload satisfies nothing, but its header can still name a person.
-func (s *search) examine(ctx context.Context, r *chain.Record) (facts.Finding, error) {
-	return s.examineAs(ctx, r, nil)
+func (s *Search) Examine(ctx context.Context, r *chain.Record) (facts.Finding, error) {
+	return s.ExamineAs(ctx, r, nil)
 }
 
-// examineAs is like examine, but conditions see h in place of the entry's header, unless that is nil.
-func (s *search) examineAs(ctx context.Context, r *chain.Record, h *chain.Header) (facts.Finding, error) {
-	if s.usersOnly {
+// ExamineAs is like examine, but conditions see h in place of the entry's header, unless that is nil.
+func (s *Search) ExamineAs(ctx context.Context, r *chain.Record, h *chain.Header) (facts.Finding, error) {
+	if s.UsersOnly {
 		topic, err := guarded.TopicOf(r)
 		if err != nil {
-			return noMatch, StoreError(err)
+			return NoMatch, nodeapi.StoreError(err)
 		}
 		if !isUserEvent(&topic) {
-			return noMatch, nil
+			return NoMatch, nil
 		}
 	}
-	if !s.readsPayloads() {
+	if !s.ReadsPayloads() {
 		return isMatch, nil
 	}
 	if h == nil && s.readsHeader() {
 		own, err := r.NamedHeader()
 		if err != nil {
-			return noMatch, StoreError(err)
+			return NoMatch, nodeapi.StoreError(err)
 		}
 		h = &own
 	}
@@ -96,14 +97,14 @@ func (s *search) examineAs(ctx context.Context, r *chain.Record, h *chain.Header
 		}
 		e, err := chain.DecodeEnvelope(encoded)
 		if err != nil {
-			return noMatch, StoreError(err)
+			return NoMatch, nodeapi.StoreError(err)
 		}
 		payloads = append(payloads, e.Payload)
 	}
 	person := s.findPerson(h, payloads)
 	near := s.people.nearMisses(person, h, payloads)
-	if person == noMatch && len(near) == 0 {
-		return noMatch, nil
+	if person == NoMatch && len(near) == 0 {
+		return NoMatch, nil
 	}
 	content, err := s.findContent(ctx, h, payloads)
 	if content.Answer == facts.Yes {
@@ -117,16 +118,16 @@ func (s *search) examineAs(ctx context.Context, r *chain.Record, h *chain.Header
 }
 
 // readsHeader reports whether findPerson or findContent needs the header.
-func (s *search) readsHeader() bool {
+func (s *Search) readsHeader() bool {
 	return s.person != nil || s.where != nil && s.where.ReadsHeader()
 }
 
 // findContent applies the filters text and where. One payload must satisfy both.
-func (s *search) findContent(ctx context.Context, h *chain.Header, payloads [][]byte) (facts.Finding, error) {
+func (s *Search) findContent(ctx context.Context, h *chain.Header, payloads [][]byte) (facts.Finding, error) {
 	if s.text == nil && s.where == nil {
 		return isMatch, nil
 	}
-	best := noMatch
+	best := NoMatch
 	for _, payload := range payloads {
 		if s.text != nil && !s.text.In(payload) {
 			continue
@@ -142,7 +143,7 @@ func (s *search) findContent(ctx context.Context, h *chain.Header, payloads [][]
 		if err != nil || found.Answer == facts.Yes {
 			return found, err
 		}
-		if best == noMatch || found.Answer > best.Answer {
+		if best == NoMatch || found.Answer > best.Answer {
 			best = found
 		}
 	}
@@ -152,20 +153,20 @@ func (s *search) findContent(ctx context.Context, h *chain.Header, payloads [][]
 // payloadTest returns seek.Query.Payload, or nil if the search has no conditions that payloads decide alone. The test
 // passes all entries once stop returns true, so that its caller can end at the next one. It also passes those that
 // are undecided or have a hint, and those whose header it needs but lacks.
-func (s *search) payloadTest(ctx context.Context, stop func() bool) func(*chain.Record) bool {
-	payloads := search{text: s.text, where: s.where, person: s.person}
+func (s *Search) payloadTest(ctx context.Context, stop func() bool) func(*chain.Record) bool {
+	payloads := Search{text: s.text, where: s.where, person: s.person}
 	if s.where != nil && s.where.ReadsHeader() {
 		payloads.where = nil
 	}
-	if !payloads.readsPayloads() {
+	if !payloads.ReadsPayloads() {
 		return nil
 	}
 	return func(r *chain.Record) bool {
 		if stop() || s.person != nil && len(r.Header) == 0 {
 			return true
 		}
-		found, err := payloads.examine(ctx, r)
-		return found != noMatch || err != nil
+		found, err := payloads.Examine(ctx, r)
+		return found != NoMatch || err != nil
 	}
 }
 

@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"fmt"
@@ -19,7 +19,7 @@ const (
 
 // personFindings says what each way to name a person means for a search.
 var personFindings = [...]facts.Finding{
-	spelling.Absent: noMatch,
+	spelling.Absent: NoMatch,
 	spelling.Part:   {Answer: facts.No, Hint: "person leaves out entries that have the value only within a longer ID or name: to see those too, search by text"},
 	spelling.Unsure: {Answer: facts.Unknown, Hint: "undecided entries have the person's name, but don't show where words begin or end: search them by text"},
 	spelling.Whole:  isMatch,
@@ -53,7 +53,7 @@ func personIn(f *chain.Filter) (*spelling.Person, error) {
 }
 
 // findPerson applies the filters person and others.
-func (s *search) findPerson(h *chain.Header, payloads [][]byte) facts.Finding {
+func (s *Search) findPerson(h *chain.Header, payloads [][]byte) facts.Finding {
 	if s.person == nil {
 		return isMatch
 	}
@@ -65,7 +65,7 @@ func (s *search) findPerson(h *chain.Header, payloads [][]byte) facts.Finding {
 		return personFindings[best]
 	}
 	switch other := erasures.AboutOther(s.person, h); {
-	case other && s.filter.Others == omitOthers, !other && s.filter.Others == onlyOthers:
+	case other && s.Filter.Others == omitOthers, !other && s.Filter.Others == onlyOthers:
 		return omitted
 	case other:
 		return aboutOther

@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"fmt"
@@ -30,13 +30,13 @@ var literalFilters = map[string]string{
 	"person":    "give each whole ID or name, or search by text",
 }
 
-// hints returns what the filter itself suggests that its user didn't mean. If entries have matched, an odd value was
+// Hints returns what the filter itself suggests that its user didn't mean. If entries have matched, an odd value was
 // probably meant, unless it can match too much.
-func (s *search) hints(matched bool) (hints []string) {
+func (s *Search) Hints(matched bool) (hints []string) {
 	if s.where != nil {
 		hints = conditionHints(s.where, matched)
 	}
-	for value := range strings.SplitSeq(s.filter.Person, "\n") {
+	for value := range strings.SplitSeq(s.Filter.Person, "\n") {
 		if shortNumber.MatchString(value) {
 			hints = append(hints, fmt.Sprintf("person %s also matches amounts and other IDs with that number: add the ID's prefix, or use where", value))
 		}
@@ -45,7 +45,7 @@ func (s *search) hints(matched bool) (hints []string) {
 		if literalFilters[field.Name] == "" {
 			continue
 		}
-		values := []string{*field.Value(&s.filter).(*string)}
+		values := []string{*field.Value(&s.Filter).(*string)}
 		if field.Repeats {
 			values = strings.Split(values[0], "\n")
 		}

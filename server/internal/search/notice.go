@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"fmt"
@@ -21,10 +21,10 @@ const (
 // It uses only the filter, the time and the page's progress. The caller knows these, so it learns nothing about
 // hidden entries.
 func (p *pager) notice(began time.Time, left uint64) string {
-	f := &p.search.filter
+	f := &p.search.Filter
 	now := time.Now()
-	rest := p.rest.size()
-	if !f.ReadsPayloads() || now.Before(p.due) || rest >= left {
+	rest := p.Rest.Size()
+	if !f.ReadsPayloads() || now.Before(p.Due) || rest >= left {
 		return ""
 	}
 	estimate := time.Duration(min(float64(now.Sub(began))*float64(rest)/float64(left-rest), float64(longestEstimate)))

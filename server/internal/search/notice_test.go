@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"context"
@@ -11,25 +11,26 @@ import (
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/internal/query"
 )
 
 // slowPayloads is a node with 1,000 windows. A scan takes 1.25 seconds per window, and finds nothing in it.
 type slowPayloads struct{ stateless }
 
-func (slowPayloads) Await(context.Context, Consistency) (uint64, error) {
-	return 1000 * scanWindow, nil
+func (slowPayloads) Await(context.Context, nodeapi.Consistency) (uint64, error) {
+	return 1000 * ScanWindow, nil
 }
 
 func (slowPayloads) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
-		next := from + scanWindow
+		next := from + ScanWindow
 		time.Sleep(1250 * time.Millisecond)
 		if reverse {
-			next = to - scanWindow
+			next = to - ScanWindow
 		}
-		if to-from > scanWindow {
-			yield(chain.Record{}, &Interrupted{Next: next, Err: ctx.Err()})
+		if to-from > ScanWindow {
+			yield(chain.Record{}, &nodeapi.Interrupted{Next: next, Err: ctx.Err()})
 		}
 	}
 }
@@ -50,12 +51,12 @@ func TestNotice(t *testing.T) {
 			q := query.FromRequest(r)
 			req := &exonodev1.ListRequest{Filter: q.Filter()}
 			req.SequenceFrom, req.SequenceTo = q.Sequences()
-			page, err := s.list(t.Context(), req, false)
-			counts, countErr := s.getHistogram(r)
+			page, err := s.List(t.Context(), req, false)
+			counts, countErr := s.Histogram(r)
 			if err != nil || countErr != nil {
 				t.Fatal(params, err, countErr)
 			}
-			for _, got := range []string{page.GetNotice(), counts.(histogramJSON).Notice} {
+			for _, got := range []string{page.GetNotice(), counts.(HistogramJSON).Notice} {
 				if !regexp.MustCompile(want).MatchString(got) {
 					t.Errorf("%s: the notice is %q, want %s", params, got, want)
 				}
@@ -67,11 +68,11 @@ func TestNotice(t *testing.T) {
 // TestNoNoticeBeforeTimeIsUp checks pages that fill up in time, or that show no pace.
 func TestNoNoticeBeforeTimeIsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began := time.Now().Add(-pageTime / 2)
-		p := pager{search: &search{filter: chain.Filter{Text: "a"}}, cursor: cursor{due: began.Add(pageTime), rest: sequences{from: 100, to: 1e9}}}
+		began := time.Now().Add(-PageTime / 2)
+		p := pager{search: &Search{Filter: chain.Filter{Text: "a"}}, Cursor: Cursor{Due: began.Add(PageTime), Rest: Range{From: 100, To: 1e9}}}
 		full := p.notice(began, 1e9)
-		p.due = began
-		if stuck := p.notice(began, p.rest.size()); full != "" || stuck != "" || p.notice(began, 1e9) == "" {
+		p.Due = began
+		if stuck := p.notice(began, p.Rest.Size()); full != "" || stuck != "" || p.notice(began, 1e9) == "" {
 			t.Errorf("a full page has the notice %q, and one without progress %q", full, stuck)
 		}
 	})

@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"cmp"
@@ -11,7 +11,7 @@ const (
 	maxTop = 50
 	// The count by name ends after topTime of reading the index, or at about maxTopNames names. The histogram then goes on
 	// at its full speed.
-	topTime     = pageTime / 5
+	topTime     = PageTime / 5
 	maxTopNames = 50_000
 )
 

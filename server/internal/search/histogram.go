@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"maps"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/internal/query"
 )
 
@@ -25,8 +26,8 @@ const (
 // scan. The console merges pages with the same list.
 var intervals = []int64{1, 5, 10, 30, 60, 300, 600, 1800, 3600, 3 * 3600, 6 * 3600, 12 * 3600, day, 7 * day, 28 * day, 364 * day}
 
-// histogramJSON is the response of GET /v1/histogram.
-type histogramJSON struct {
+// HistogramJSON is the response of GET /v1/histogram.
+type HistogramJSON struct {
 	IntervalSeconds int64        `json:"interval_seconds"`
 	Buckets         []bucketJSON `json:"buckets"`
 	Top             *topJSON     `json:"top,omitempty"`
@@ -47,16 +48,16 @@ type bucketJSON struct {
 	Count uint64 `json:"count"`
 }
 
-// getHistogram counts the matches of a search by their time, from the newest back. It takes as long as a page of
+// Histogram counts the matches of a search by their time, from the newest back. It takes as long as a page of
 // entries, and ends where such a page would, so that its progress doesn't reveal hidden entries: see pager.
-func (s *searchService) getHistogram(r *http.Request) (any, error) {
+func (s *Service) Histogram(r *http.Request) (any, error) {
 	ctx := r.Context()
 	q := query.FromRequest(r)
 	filter := q.Filter()
 	usersOnly := q.Bool("user_events")
 	c := q.Consistency()
-	list := listing{reverse: true}
-	list.from, list.to = q.Sequences()
+	list := Listing{Reverse: true}
+	list.From, list.To = q.Sequences()
 	h := histogram{origin: firstMonday - offset(q, "utc_offset"), events: eventClock(q, "clock"), counts: make(map[int64]uint64)}
 	if q.Bool("top") {
 		h.top = newTopCounter()
@@ -64,35 +65,35 @@ func (s *searchService) getHistogram(r *http.Request) (any, error) {
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	search, err := searchFrom(filter)
+	search, err := New(filter)
 	if err != nil {
 		return nil, err
 	}
-	search.usersOnly = usersOnly
+	search.UsersOnly = usersOnly
 	size, err := s.reader.AwaitConsistency(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if !s.reader.Indexed() || search.readsPayloads() {
+	if !s.reader.Indexed() || search.ReadsPayloads() {
 		end, err := s.counting.Take(ctx)
 		if err != nil {
 			return nil, err
 		}
 		defer end()
 	}
-	all := list.rest(list.first(size))
+	all := list.Rest(list.first(size))
 	fixed, v := s.reader.Fix(ctx)
-	all.from = min(all.from, all.to)
+	all.From = min(all.From, all.To)
 	began := time.Now()
-	p := pager{search: search, count: &h, cursor: cursor{rest: all, reverse: true, due: pageDue(ctx)}}
+	p := pager{search: search, count: &h, Cursor: Cursor{Rest: all, Reverse: true, Due: pageDue(ctx)}}
 	if err := p.fill(fixed, s.reader); err != nil {
 		return nil, err
 	}
-	p.doubts.hint(search.hints(len(h.counts) > 0)...)
-	return histogramJSON{
-		IntervalSeconds: intervals[h.level], Buckets: h.buckets(), Top: h.top.result(), From: p.rest.to, To: all.to, ChainSize: size,
-		Complete: p.rest.size() == 0, Partial: !v.Covers(search.filter), Notice: p.notice(began, all.size()),
-		Others: p.doubts.others, Undecided: p.doubts.undecided, Hints: p.doubts.hints,
+	p.doubts.AddHints(search.Hints(len(h.counts) > 0)...)
+	return HistogramJSON{
+		IntervalSeconds: intervals[h.level], Buckets: h.buckets(), Top: h.top.result(), From: p.Rest.To, To: all.To, ChainSize: size,
+		Complete: p.Rest.Size() == 0, Partial: !v.Covers(search.Filter), Notice: p.notice(began, all.Size()),
+		Others: p.doubts.others, Undecided: p.doubts.Undecided, Hints: p.doubts.Hints,
 	}, nil
 }
 
@@ -119,7 +120,7 @@ func (h *histogram) start(t int64) int64 {
 func (h *histogram) add(r *chain.Record) error {
 	header, err := chain.DecodeHeader(r.Header)
 	if err != nil {
-		return StoreError(err)
+		return nodeapi.StoreError(err)
 	}
 	if h.events {
 		header.Time = header.EventTime()

@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"cmp"
@@ -30,8 +30,8 @@ type peopleSeen struct {
 	more   bool
 }
 
-// collectPeople makes a search by person note whom it reaches, for addPeopleTo. The search is then unsafe for concurrent use.
-func (s *search) collectPeople() {
+// CollectPeople makes a search by person note whom it reaches, for AddPeopleTo. The search is then unsafe for concurrent use.
+func (s *Search) CollectPeople() {
 	if s.person == nil {
 		return
 	}
@@ -73,8 +73,8 @@ func (p *peopleSeen) note(h *chain.Header, person facts.Finding, near []string) 
 	}
 }
 
-// addPeopleTo adds what collectPeople has noted to the targets of the search.
-func (s *search) addPeopleTo(t *nodeapi.Targets) {
+// AddPeopleTo adds what CollectPeople has noted to the targets of the search.
+func (s *Search) AddPeopleTo(t *nodeapi.Targets) {
 	p := s.people
 	if p == nil {
 		return

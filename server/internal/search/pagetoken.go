@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"crypto/sha256"
@@ -33,31 +33,31 @@ const (
 	bareTokenSize    = 1 + 8 + 8 + tokenTag
 )
 
-// listing contains the parameters that all pages of a listing share.
-type listing struct {
-	chain    chain.ID
-	filter   chain.Filter
-	from, to uint64 // as requested; to is 0 for the head
-	reverse  bool
+// Listing contains the parameters that all pages of a listing share.
+type Listing struct {
+	Chain    chain.ID
+	Filter   chain.Filter
+	From, To uint64 // as requested; to is 0 for the head
+	Reverse  bool
 }
 
 // page is the start of a page.
 type page struct {
-	// next is where the page starts. Forward, it is the first sequence of the page; in reverse, the page
+	// Next is where the page starts. Forward, it is the first sequence of the page; in reverse, the page
 	// starts with the sequence below it.
-	next uint64
+	Next uint64
 	// position is the end of the chain when the listing began.
 	guarded.Position
 }
 
-func (l listing) token(p page) string {
-	body := binary.BigEndian.AppendUint64([]byte{bareTokenVersion}, p.next)
+func (l Listing) Token(p page) string {
+	body := binary.BigEndian.AppendUint64([]byte{bareTokenVersion}, p.Next)
 	body = binary.BigEndian.AppendUint64(body, p.Size)
 	var hashed []byte
 	if !p.Bare {
 		body[0] = tokenVersion
 		body = binary.BigEndian.AppendUint64(body, p.Epoch)
-		hashed = append(hashed, l.chain[:]...)
+		hashed = append(hashed, l.Chain[:]...)
 	}
 	hashed = l.appendTo(hashed)
 	tag := sha256.Sum256(append(hashed, body...))
@@ -72,14 +72,14 @@ var placedFilters = []string{
 
 // appendTo appends the parameters that a token's tag covers. A field that older nodes lack is appended only if it is set, so
 // that other listings can continue at any node during an upgrade.
-func (l listing) appendTo(hashed []byte) []byte {
-	f := &l.filter
+func (l Listing) appendTo(hashed []byte) []byte {
+	f := &l.Filter
 	hashed = appendTexts(hashed, "exonode page token", f.Workspace, f.Kind, f.Source, f.Principal)
 	var order uint64
-	if l.reverse {
+	if l.Reverse {
 		order = 1
 	}
-	for _, n := range []uint64{uint64(f.TimeFrom), uint64(f.TimeTo), l.from, l.to, order} {
+	for _, n := range []uint64{uint64(f.TimeFrom), uint64(f.TimeTo), l.From, l.To, order} {
 		hashed = binary.BigEndian.AppendUint64(hashed, n)
 	}
 	if !api.Searches(f) {
@@ -109,17 +109,17 @@ func appendTexts(b []byte, texts ...string) []byte {
 }
 
 // parse is the inverse of token. It refuses tokens of other listings.
-func (l listing) parse(token string) (page, error) {
+func (l Listing) parse(token string) (page, error) {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(token)
 	bare := len(b) == bareTokenSize && b[0] == bareTokenVersion
 	if err != nil || !bare && (len(b) != bareTokenSize+8 || b[0] != tokenVersion) || strings.ContainsAny(token, "\r\n") {
 		return page{}, &api.Error{Code: api.Malformed, Field: "page_token", Message: "the page token is malformed", Hint: "restart the listing without a page token"}
 	}
-	p := page{next: binary.BigEndian.Uint64(b[1:]), Position: guarded.Position{Size: binary.BigEndian.Uint64(b[9:]), Bare: bare}}
+	p := page{Next: binary.BigEndian.Uint64(b[1:]), Position: guarded.Position{Size: binary.BigEndian.Uint64(b[9:]), Bare: bare}}
 	if !bare {
 		p.Epoch = binary.BigEndian.Uint64(b[17:])
 	}
-	if l.token(p) != token {
+	if l.Token(p) != token {
 		return page{}, &api.Error{Code: api.Malformed, Field: "page_token", Message: "the page token belongs to another listing or chain, or was changed", Hint: "use the filter, range and order of the first page, or restart the listing without a page token"}
 	}
 	return p, nil

@@ -1,4 +1,4 @@
-package server
+package search
 
 import (
 	"context"
@@ -21,14 +21,14 @@ const (
 	namesPatience = 2 * time.Second
 )
 
-// nameList is the response of GET /v1/names.
-type nameList struct {
+// NameList is the response of GET /v1/names.
+type NameList struct {
 	Names []string `json:"names"`
 }
 
-// getNames returns workspaces or kinds of which the caller may see an entry, while a person types. It makes no claim to be
+// Names returns workspaces or kinds of which the caller may see an entry, while a person types. It makes no claim to be
 // complete.
-func (s *searchService) getNames(r *http.Request) (any, error) {
+func (s *Service) Names(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
 	of := q.Text("of")
 	prefix := q.Text("prefix")
@@ -52,7 +52,7 @@ func (s *searchService) getNames(r *http.Request) (any, error) {
 }
 
 // workspacesFor returns candidates for a caller. Its own workspaces may be few among very many, so its grants name those.
-func workspacesFor(ctx context.Context, index nameIndex, v visibility.Visibility, prefix string) ([]string, error) {
+func workspacesFor(ctx context.Context, index NameIndex, v visibility.Visibility, prefix string) ([]string, error) {
 	granted := v.Workspaces()
 	if granted == nil {
 		return index.WorkspaceNames(ctx, prefix)
@@ -61,9 +61,9 @@ func workspacesFor(ctx context.Context, index nameIndex, v visibility.Visibility
 }
 
 // visibleNames returns the first names whose filter selects something that the caller may see.
-func (s *searchService) visibleNames(ctx context.Context, names []string, filterOf func(string) chain.Filter) nameList {
+func (s *Service) visibleNames(ctx context.Context, names []string, filterOf func(string) chain.Filter) NameList {
 	v := s.reader.Visibility(ctx)
-	list := nameList{Names: []string{}}
+	list := NameList{Names: []string{}}
 	for _, name := range names {
 		f := filterOf(name)
 		if v.Covers(f) || s.seesAny(ctx, f) {
@@ -78,7 +78,7 @@ func (s *searchService) visibleNames(ctx context.Context, names []string, filter
 
 // seesAny reports whether the caller is known to see an entry that matches a filter. The newest one is the least likely
 // to be in the archive.
-func (s *searchService) seesAny(ctx context.Context, f chain.Filter) bool {
+func (s *Service) seesAny(ctx context.Context, f chain.Filter) bool {
 	if ctx.Err() != nil {
 		return false
 	}
