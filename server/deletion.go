@@ -3,52 +3,39 @@ package server
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/server/internal/guarded"
 	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
-// deletionRoute has no time limit, since it passes over the whole index.
-const deletionRoute = "POST " + api.DeletionPreviewPath
-
-// postDeletionPreview says what a change would delete.
-func (s *service) postDeletionPreview(w http.ResponseWriter, r *http.Request) error {
-	var req api.DeletionRequest
-	if err := s.readJSON(w, r, &req); err != nil {
-		return err
-	}
+// PreviewChange says what a change would delete.
+func (s *deletionService) PreviewChange(ctx context.Context, req api.DeletionRequest) (api.Deletion, error) {
 	given := []bool{req.Policy != "", req.Release != "", len(req.Loss) > 0, req.Resume, req.Request != 0}
 	if first := slices.Index(given, true); first < 0 || slices.Contains(given[first+1:], true) {
-		return &api.Error{Code: api.BadField, Message: "name exactly one change", Hint: "set one of policy, release, loss, resume and request"}
+		return api.Deletion{}, &api.Error{Code: api.BadField, Message: "name exactly one change", Hint: "set one of policy, release, loss, resume and request"}
 	}
-	d, err := staleness.Wait(r.Context(), s.node.monitor, "", func(ctx context.Context) (api.Deletion, error) {
+	return staleness.Wait(ctx, s.Monitor, "", func(ctx context.Context) (api.Deletion, error) {
 		return s.previewDeletion(ctx, req)
 	})
-	if err == nil {
-		writeJSON(w, http.StatusOK, d)
-	}
-	return err
 }
 
 // previewDeletion returns the same counts to every caller who may have them.
-func (s *service) previewDeletion(ctx context.Context, change api.DeletionRequest) (d api.Deletion, err error) {
-	c, err := s.node.Forecast(ctx, nil, s.forecasting)
+func (s *deletionService) previewDeletion(ctx context.Context, change api.DeletionRequest) (d api.Deletion, err error) {
+	c, err := s.Reader.Forecast(ctx, nil, s.Forecasting)
 	if err != nil {
 		return d, err
 	}
-	v := s.node.Visibility(ctx)
+	v := s.Reader.Visibility(ctx)
 	decides := false
 	if change.Request != 0 {
 		var request *gates.Request
-		if change, request, err = s.node.RequestedChange(ctx, change.Request); err != nil {
+		if change, request, err = s.Reader.RequestedChange(ctx, change.Request); err != nil {
 			return d, err
 		}
 		decides = v.Decides(request) || slices.Contains(visibility.RequestItem(request).Deciders, v.Principal())
@@ -84,11 +71,11 @@ func mayNotPreview() error {
 }
 
 // previewAmendment previews a policy. Any reader of the policy may learn that no period changes, even if it isn't allowed counts.
-func (s *service) previewAmendment(ctx context.Context, c *guarded.Forecast, text []byte, allowed bool) (api.Deletion, error) {
-	if err := s.node.MayReadPolicy(ctx); err != nil && !allowed {
+func (s *deletionService) previewAmendment(ctx context.Context, c *guarded.Forecast, text []byte, allowed bool) (api.Deletion, error) {
+	if err := s.Reader.MayReadPolicy(ctx); err != nil && !allowed {
 		return api.Deletion{}, err
 	}
-	next, document, err := s.parsePolicy(ctx, text)
+	next, document, err := s.ParsePolicy(ctx, text)
 	if err != nil {
 		return api.Deletion{}, err
 	}
@@ -96,25 +83,6 @@ func (s *service) previewAmendment(ctx context.Context, c *guarded.Forecast, tex
 		return api.Deletion{}, mayNotPreview()
 	}
 	return c.Amendment(ctx, &next, document)
-}
-
-// parsePolicy reads a policy in either form. document is text if that is a policy file.
-func (s *service) parsePolicy(ctx context.Context, text []byte) (p gates.Policy, document []byte, err error) {
-	if len(text) > policyfile.MaxSize {
-		return p, nil, &api.Error{Code: api.TooLarge, Field: "policy", Message: fmt.Sprintf("the policy is larger than %d bytes", policyfile.MaxSize)}
-	}
-	end, err := s.checking.Take(ctx)
-	if err != nil {
-		return p, nil, err
-	}
-	defer end()
-	if p, err = gates.DecodePolicy(text); err == nil {
-		return p, nil, nil
-	}
-	if p, _, err = policyfile.Check(text, nil); err != nil {
-		return p, nil, &api.Error{Code: api.BadField, Field: "policy", Message: err.Error()}
-	}
-	return p, text, nil
 }
 
 func previewResumption(ctx context.Context, c *guarded.Forecast) (api.Deletion, error) {
@@ -132,12 +100,12 @@ func previewLoss(ctx context.Context, c *guarded.Forecast, ranges chain.Losses) 
 }
 
 // previewRelease also offers the rest of the erasures that the hold has blocked.
-func (s *service) previewRelease(ctx context.Context, c *guarded.Forecast, id string) (api.Deletion, error) {
+func (s *deletionService) previewRelease(ctx context.Context, c *guarded.Forecast, id string) (api.Deletion, error) {
 	if _, active := c.State().LegalHold(id); !active {
 		return api.Deletion{}, &api.Error{Code: api.NotFound, Field: "release", Message: fmt.Sprintf("there is no active hold %.80q", id), Hint: "run `exonode hold list`"}
 	}
-	if _, err := s.erasureHistory(); err != nil {
-		return api.Deletion{}, err
+	if s.History == nil {
+		return api.Deletion{}, errNoHistory()
 	}
 	d, err := c.Release(ctx, id)
 	if err != nil {

@@ -13,115 +13,93 @@ import (
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
-// The plain routes of erasures. They have no time limit, since they read every entry concerned.
-const (
-	eraseRoute        = "POST " + api.ErasuresPath
-	previewRoute      = "POST " + api.ErasurePreviewPath
-	erasureRoute      = "GET " + api.ErasuresPath + "/{sequence}"
-	confirmationRoute = erasureRoute + "/confirmation"
-)
+// erasuresPerPage is the length of a list of erasures.
+const erasuresPerPage = 25
 
-// erasuresRoute lists erasuresPerPage erasures at a time.
-const (
-	erasuresRoute   = "GET " + api.ErasuresPath
-	erasuresPerPage = 25
-)
-
-// erasures returns the node, if that erases selections.
-func (s *service) erasures() (nodeapi.Erasures, error) {
-	if node, ok := s.cfg.Node.(nodeapi.Erasures); ok {
-		return node, nil
-	}
-	return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not erase selections"}
+func errNoEraser() error {
+	return &api.Error{Code: api.Unimplemented, Message: "this server does not erase selections"}
 }
 
-// erasureHistory returns the node, if that lists erasures.
-func (s *service) erasureHistory() (nodeapi.ErasureHistory, error) {
-	if node, ok := s.cfg.Node.(nodeapi.ErasureHistory); ok {
-		return node, nil
-	}
-	return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not list erasures"}
+func errNoHistory() error {
+	return &api.Error{Code: api.Unimplemented, Message: "this server does not list erasures"}
 }
 
-// postErasure erases a selection or a list of entries, or says what that would do.
-func (s *service) postErasure(w http.ResponseWriter, r *http.Request) error {
-	var body struct {
-		api.ErasureRequest
-		Selection query.Selection `json:"selection"`
+// Erase erases a selection or a list of entries.
+func (s *deletionService) Erase(ctx context.Context, req api.ErasureRequest) (api.Erasure, error) {
+	if err := query.RequiredReason(req.Reason); err != nil {
+		return api.Erasure{}, err
 	}
-	if err := s.readJSON(w, r, &body); err != nil {
-		return err
+	return s.erase(ctx, req, eraser.Erase)
+}
+
+// PreviewErasure says what Erase would do. This package selects the entries, and the Eraser counts what would become of them.
+func (s *deletionService) PreviewErasure(ctx context.Context, req api.ErasureRequest) (api.Erasure, error) {
+	return s.erase(ctx, req, eraser.PreviewErasure)
+}
+
+// eraserMethod is Eraser.Erase or Eraser.PreviewErasure.
+type eraserMethod func(eraser, context.Context, Caller, nodeapi.Targets, string) (api.Erasure, error)
+
+// erase passes a request's targets to the eraser, and completes its report.
+func (s *deletionService) erase(ctx context.Context, req api.ErasureRequest, method eraserMethod) (api.Erasure, error) {
+	if s.Eraser == nil {
+		return api.Erasure{}, errNoEraser()
 	}
-	req := body.ErasureRequest
-	req.Selection = body.Selection
-	if err := query.RequiredReason(req.Reason); err != nil && r.Pattern == eraseRoute {
-		return err
-	}
-	node, err := s.erasures()
-	if err != nil {
-		return err
-	}
-	e, err := staleness.ViaLeader(r.Context(), s.node.monitor, func(ctx context.Context) (api.Erasure, error) {
+	e, err := staleness.ViaLeader(ctx, s.Monitor, func(ctx context.Context) (api.Erasure, error) {
 		targets, err := s.targetsOrRest(ctx, &req)
 		if err != nil {
 			return api.Erasure{}, err
 		}
 		targets.AtMost = req.AtMost
-		if r.Pattern == previewRoute {
-			return node.PreviewErasure(ctx, callerOf(ctx), targets, req.Reason)
-		}
-		return node.Erase(ctx, callerOf(ctx), targets, req.Reason)
+		return method(s.Eraser, ctx, s.Reader.Caller(ctx), targets, req.Reason)
 	})
 	if err != nil {
-		return err
+		return api.Erasure{}, err
 	}
 	if len(req.Selection) == 0 { // the caller may read all entries of a selection
-		s.node.Visibility(r.Context()).HideKinds(&e)
+		s.Reader.Visibility(ctx).HideKinds(&e)
 	}
 	e.NameWarning = erasures.NameWarning(req.Selection, "", req.Reason)
 	if e.Sequence == 0 {
-		s.judge(r.Context(), &e)
+		s.judge(ctx, &e)
 	} else { // the members have only just begun, so don't wait for them
 		erasures.Judge(&e, erasures.Copies{})
 	}
-	writeJSON(w, http.StatusOK, e)
-	return nil
+	return e, nil
 }
 
 // targetsOrRest returns the entries that a request names or selects, or that an earlier erasure has left.
-func (s *service) targetsOrRest(ctx context.Context, req *api.ErasureRequest) (nodeapi.Targets, error) {
+func (s *deletionService) targetsOrRest(ctx context.Context, req *api.ErasureRequest) (nodeapi.Targets, error) {
 	if req.RestOf == 0 {
 		return s.targets(ctx, req)
 	}
 	if len(req.Selection) > 0 || len(req.Sequences) > 0 {
 		return nodeapi.Targets{}, &api.Error{Code: api.BadField, Field: "rest_of", Message: "rest_of takes no selection and no sequences", Hint: "omit them"}
 	}
-	if err := s.node.Visibility(ctx).MayListErasures(); err != nil {
+	if err := s.Reader.Visibility(ctx).MayListErasures(); err != nil {
 		return nodeapi.Targets{}, err
 	}
-	node, err := s.erasureHistory()
-	if err != nil {
-		return nodeapi.Targets{}, err
+	if s.History == nil {
+		return nodeapi.Targets{}, errNoHistory()
 	}
-	return node.RestOf(ctx, req.RestOf)
+	return s.History.RestOf(ctx, req.RestOf)
 }
 
 // getErasures lists erasures.
-func (s *service) getErasures(r *http.Request) (any, error) {
+func (s *deletionService) getErasures(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
 	to := q.Uint("to", math.MaxUint64)
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	if err := s.node.Visibility(r.Context()).MayListErasures(); err != nil {
+	if err := s.Reader.Visibility(r.Context()).MayListErasures(); err != nil {
 		return nil, err
 	}
-	node, err := s.erasureHistory()
-	if err != nil {
-		return nil, err
+	if s.History == nil {
+		return nil, errNoHistory()
 	}
-	return staleness.Wait(r.Context(), s.node.monitor, "", func(ctx context.Context) (api.ErasureList, error) {
-		list, err := node.Erasures(ctx, to, erasuresPerPage)
+	return staleness.Wait(r.Context(), s.Monitor, "", func(ctx context.Context) (api.ErasureList, error) {
+		list, err := s.History.Erasures(ctx, to, erasuresPerPage)
 		if to == 0 {
 			s.judgeAll(ctx, list.Erasures)
 		}
@@ -129,10 +107,11 @@ func (s *service) getErasures(r *http.Request) (any, error) {
 	})
 }
 
-func (s *service) getErasure(r *http.Request) (any, error) { return s.reportErasure(r) }
+// getErasure reports on an erasure.
+func (s *deletionService) getErasure(r *http.Request) (any, error) { return s.reportErasure(r) }
 
 // reportErasure reports on an erasure, for callers who may read its entry or see its request.
-func (s *service) reportErasure(r *http.Request) (api.Erasure, error) {
+func (s *deletionService) reportErasure(r *http.Request) (api.Erasure, error) {
 	seq, err := query.PathSequence(r)
 	if err != nil {
 		return api.Erasure{}, err
@@ -140,26 +119,25 @@ func (s *service) reportErasure(r *http.Request) (api.Erasure, error) {
 	if err := query.FromRequest(r).Done(); err != nil {
 		return api.Erasure{}, err
 	}
-	node, err := s.erasures()
-	if err != nil {
-		return api.Erasure{}, err
+	if s.Eraser == nil {
+		return api.Erasure{}, errNoEraser()
 	}
-	return staleness.Wait(r.Context(), s.node.monitor, "", func(ctx context.Context) (api.Erasure, error) {
-		if _, err := s.node.AwaitConsistency(ctx, nil); err != nil {
+	return staleness.Wait(r.Context(), s.Monitor, "", func(ctx context.Context) (api.Erasure, error) {
+		if _, err := s.Reader.AwaitConsistency(ctx, nil); err != nil {
 			return api.Erasure{}, err
 		}
-		v := s.node.Visibility(ctx)
+		v := s.Reader.Visibility(ctx)
 		of := visibility.Item{}
-		request, pending := s.node.View().Gates().Request(seq)
+		request, pending := s.Reader.View().Gates().Request(seq)
 		if pending {
 			of = visibility.RequestItem(&request)
-		} else if _, _, err := s.node.Ended(ctx, seq); err == nil { // as for those who decided it
+		} else if _, _, err := s.Reader.Ended(ctx, seq); err == nil { // as for those who decided it
 			of.Deciders = []string{v.Principal()}
 		}
-		if err := s.node.MayRead(ctx, seq, of); err != nil {
+		if err := s.Reader.MayRead(ctx, seq, of); err != nil {
 			return api.Erasure{}, err
 		}
-		e, err := node.Erasure(ctx, seq)
+		e, err := s.Eraser.Erasure(ctx, seq)
 		if err != nil {
 			return e, err
 		}

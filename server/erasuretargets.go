@@ -23,7 +23,7 @@ import (
 )
 
 // targets returns the entries that a request names or selects.
-func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodeapi.Targets, _ error) {
+func (s *deletionService) targets(ctx context.Context, req *api.ErasureRequest) (t nodeapi.Targets, _ error) {
 	if (len(req.Selection) == 0) == (len(req.Sequences) == 0) {
 		return t, &api.Error{Code: api.BadField, Field: "selection", Message: "set either selection or sequences", Hint: `for example, {"selection": {"subject": "customer/7"}}`}
 	}
@@ -50,14 +50,14 @@ func (s *service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 			Hint: "name a ticket instead",
 		}
 	}
-	fixed, v := s.node.Fix(ctx)
+	fixed, v := s.Reader.Fix(ctx)
 	if !v.Covers(sought.Filter) || !v.Docket() {
 		return t, &api.Error{
 			Code: api.Unauthorized, Field: "selection", Message: "you may not read every entry that the filters could match, so the erasure could miss some",
 			Hint: "add the --workspace that you may read, or ask for the reader role on all workspaces",
 		}
 	}
-	size, err := s.node.AwaitConsistency(ctx, nil)
+	size, err := s.Reader.AwaitConsistency(ctx, nil)
 	if err != nil {
 		return t, err
 	}
@@ -128,13 +128,13 @@ func (t *targetSet) finish() {
 
 // selected returns the entries that match a search, in order. It adds those that stand for an event that would match: a
 // rejected request has its event's payload, and a denied call has its arguments, but their headers have other names.
-func (s *service) selected(ctx context.Context, sought *search.Search, within search.Range, payloads bool) (*targetSet, error) {
+func (s *deletionService) selected(ctx context.Context, sought *search.Search, within search.Range, payloads bool) (*targetSet, error) {
 	all := new(targetSet)
 	collect := func(ctx context.Context, q seek.Query, examine func(context.Context, *chain.Record) (facts.Finding, error)) error {
 		q.From = within.From
 		q.To = within.To
 		q.Want = seek.All
-		for r, err := range s.node.Search(ctx, q) {
+		for r, err := range s.Reader.Search(ctx, q) {
 			if err != nil {
 				return err
 			}
@@ -236,9 +236,9 @@ var shortNumberByChance = regexp.MustCompile(`^[0-9]{1,4}$`)
 
 // repeats reports whether a reason contains an erasable text that a filter searches for. It ignores short texts and numbers,
 // which may be there by chance.
-func (s *service) repeats(reason string, f *chain.Filter) bool {
+func (s *deletionService) repeats(reason string, f *chain.Filter) bool {
 	values := strings.Split(f.Person, "\n")
-	if s.node.View().Gates().HadErasableNames() {
+	if s.Reader.View().Gates().HadErasableNames() {
 		values = append(values, f.Subject, f.Actor)
 	}
 	values = slices.DeleteFunc(values, func(value string) bool { return value == "" || shortNumberByChance.MatchString(value) })

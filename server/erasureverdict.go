@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/erasures"
 	"github.com/exonode/exonode/server/internal/deadline"
 )
@@ -21,7 +20,7 @@ const (
 )
 
 // judge asks the members about an erasure, and sets its verdict.
-func (s *service) judge(ctx context.Context, e *api.Erasure) {
+func (s *deletionService) judge(ctx context.Context, e *api.Erasure) {
 	var copies erasures.Copies
 	if erasures.Redacted(e) {
 		copies = s.copiesOf(ctx, e)
@@ -29,20 +28,19 @@ func (s *service) judge(ctx context.Context, e *api.Erasure) {
 	erasures.Judge(e, copies)
 }
 
-func (s *service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasures.Copies) {
-	members, err := s.node.Purged(ctx, e.LastRedaction)
+func (s *deletionService) copiesOf(ctx context.Context, e *api.Erasure) (copies erasures.Copies) {
+	members, err := s.Acts.Purged(ctx, e.LastRedaction)
 	if err != nil { // without confirmations, the erasure is pending
 		return copies
 	}
 	for _, m := range members {
 		copies.Gone = append(copies.Gone, m.Gone)
 	}
-	finder, ok := s.cfg.Node.(nodeapi.CopyFinder)
-	if !ok {
+	if s.Copies == nil {
 		copies.Outside = []erasures.Remainder{erasures.Unchecked}
 		return copies
 	}
-	found := finder.FindCopies(ctx, e.FirstErased, e.LastRedaction, members)
+	found := s.Copies.FindCopies(ctx, e.FirstErased, e.LastRedaction, members)
 	for _, code := range found.Outside {
 		copies.Outside = append(copies.Outside, erasures.Remainder(code))
 	}
@@ -51,9 +49,8 @@ func (s *service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasures
 }
 
 // judgeAll adds verdicts to a page of erasures.
-func (s *service) judgeAll(ctx context.Context, list []api.ErasureSummary) {
-	node, err := s.erasures()
-	if err != nil {
+func (s *deletionService) judgeAll(ctx context.Context, list []api.ErasureSummary) {
+	if s.Eraser == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, deadline.AnswerWithin(ctx, judgeListWithin))
@@ -64,7 +61,7 @@ func (s *service) judgeAll(ctx context.Context, list []api.ErasureSummary) {
 			continue
 		}
 		wg.Go(func() {
-			e, err := node.Erasure(ctx, cmp.Or(summary.Sequence, summary.Request))
+			e, err := s.Eraser.Erasure(ctx, cmp.Or(summary.Sequence, summary.Request))
 			if err != nil { // the report gives the cause
 				return
 			}
@@ -78,7 +75,7 @@ func (s *service) judgeAll(ctx context.Context, list []api.ErasureSummary) {
 }
 
 // getConfirmation returns the page for the person who asked for an erasure.
-func (s *service) getConfirmation(r *http.Request) (any, error) {
+func (s *deletionService) getConfirmation(r *http.Request) (any, error) {
 	e, err := s.reportErasure(r)
 	if err != nil {
 		return nil, err

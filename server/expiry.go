@@ -10,19 +10,20 @@ import (
 )
 
 // ResumeExpiry implements exonodev1connect.RedactionServiceHandler.
-func (s *service) ResumeExpiry(ctx context.Context, req *exonodev1.ResumeExpiryRequest) (*exonodev1.ResumeExpiryResponse, error) {
+func (s *deletionService) ResumeExpiry(ctx context.Context, req *exonodev1.ResumeExpiryRequest) (*exonodev1.ResumeExpiryResponse, error) {
 	if err := query.RequiredReason(req.GetReason()); err != nil {
 		return nil, err
 	}
-	if _, err := s.node.Await(ctx, Consistency{Level: Linearizable}); err != nil {
+	if _, err := s.Reader.Await(ctx, Consistency{Level: Linearizable}); err != nil {
 		return nil, err
 	}
-	jump, paused := s.node.View().Gates().Jump()
+	jump, paused := s.Reader.View().Gates().Jump()
 	if !paused {
 		return nil, notPaused()
 	}
-	seq, err := s.seal(ctx, catalog.ChainExpireResume{JumpSeq: int64(jump.Sequence), Reason: req.GetReason()})
-	return &exonodev1.ResumeExpiryResponse{Sequence: seq}, err
+	resume := catalog.ChainExpireResume{JumpSeq: int64(jump.Sequence), Reason: req.GetReason()}
+	ack, err := s.Acts.Seal(ctx, s.Reader.Caller(ctx), Act{Payload: resume})
+	return &exonodev1.ResumeExpiryResponse{Sequence: ack.Sequence}, err
 }
 
 func notPaused() error {

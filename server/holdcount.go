@@ -28,9 +28,9 @@ const (
 
 // holdCount counts the entries that holds cover, and that a caller may read. It shows no entry, so it logs no read.
 type holdCount struct {
-	node *guardedNode
-	v    visibility.Visibility
-	size uint64
+	reader *guarded.Reader
+	v      visibility.Visibility
+	size   uint64
 	// workspaces and sources are those of the sample, once it has been read.
 	workspaces, sources []string
 }
@@ -53,7 +53,7 @@ type holdScan struct {
 	to     uint64
 	holds  []countedHold
 	// index is set if the hold covers all events that match the filter, and the caller may read them.
-	index nodeapi.EventCounter
+	index eventCounter
 }
 
 func filterOf(h *gates.Hold) chain.Filter {
@@ -61,7 +61,7 @@ func filterOf(h *gates.Hold) chain.Filter {
 }
 
 // coverage returns what each hold covers. It never fails: a count that is cut short says so.
-func (s *service) coverage(ctx context.Context, list ...gates.Hold) (all []*exonodev1.HoldCoverage) {
+func (s *deletionService) coverage(ctx context.Context, list ...gates.Hold) (all []*exonodev1.HoldCoverage) {
 	var counts []countedHold
 	for i, h := range list {
 		// A list needs no count: callers who see the hold may read the list in its entry.
@@ -74,10 +74,9 @@ func (s *service) coverage(ctx context.Context, list ...gates.Hold) (all []*exon
 		return all
 	}
 	limit := min(holdCountTime, deadline.AnswerWithin(ctx, 2*holdCountTime)/2)
-	ctx, v := s.node.Fix(ctx)
-	c := holdCount{node: s.node, v: v, size: s.node.View().Head().Size}
-	index, _ := s.cfg.Node.(nodeapi.EventCounter)
-	scans := c.scansFor(counts, index)
+	ctx, v := s.Reader.Fix(ctx)
+	c := holdCount{reader: s.Reader, v: v, size: s.Reader.View().Head().Size}
+	scans := c.scansFor(counts, s.Counter)
 	c.run(ctx, scans, time.Now().Add(limit))
 
 	ctx, cancel := context.WithTimeout(ctx, limit/2)
@@ -95,7 +94,7 @@ func (s *service) coverage(ctx context.Context, list ...gates.Hold) (all []*exon
 }
 
 // scansFor returns the scans that find what holds cover: requests, events, and the arguments of calls. index may be nil.
-func (c *holdCount) scansFor(counts []countedHold, index nodeapi.EventCounter) []*holdScan {
+func (c *holdCount) scansFor(counts []countedHold, index eventCounter) []*holdScan {
 	// One scan of the requests serves all holds, since no index has their events.
 	requests := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernanceEscalate}
 	scans := []*holdScan{{filter: requests, to: c.size, holds: counts}}
@@ -157,7 +156,7 @@ func (c *holdCount) advance(ctx context.Context, s *holdScan) error {
 		s.to = rest
 		return err
 	}
-	for target, err := range c.node.HoldTargets(ctx, s.filter, s.to, s.filter.Workspace == catalog.SystemWorkspace) {
+	for target, err := range c.reader.HoldTargets(ctx, s.filter, s.to, s.filter.Workspace == catalog.SystemWorkspace) {
 		if i, ok := errors.AsType[*nodeapi.Interrupted](err); ok {
 			s.to = i.Next
 		}
@@ -237,7 +236,7 @@ func (c *holdCount) visit(ctx context.Context, f chain.Filter, more func(*guarde
 		return
 	}
 	seen := 0
-	for target, err := range c.node.HoldTargets(ctx, f, c.size, false) {
+	for target, err := range c.reader.HoldTargets(ctx, f, c.size, false) {
 		seen++
 		if err != nil || seen > holdSample {
 			return

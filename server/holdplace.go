@@ -17,7 +17,7 @@ import (
 )
 
 // PlaceHold implements exonodev1connect.RedactionServiceHandler.
-func (s *service) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest) (*exonodev1.PlaceHoldResponse, error) {
+func (s *deletionService) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest) (*exonodev1.PlaceHoldResponse, error) {
 	if err := cmp.Or(query.Required("id", req.GetId(), ""), query.RequiredReason(req.GetReason())); err != nil && !req.GetPreview() {
 		return nil, err
 	}
@@ -49,12 +49,12 @@ func (s *service) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest
 }
 
 // placeStanding places or previews a hold that records its filter.
-func (s *service) placeStanding(ctx context.Context, req *exonodev1.PlaceHoldRequest, f *exonodev1.Filter) (*exonodev1.PlaceHoldResponse, error) {
+func (s *deletionService) placeStanding(ctx context.Context, req *exonodev1.PlaceHoldRequest, f *exonodev1.Filter) (*exonodev1.PlaceHoldResponse, error) {
 	h := &exonodev1.Hold{
 		Id: req.GetId(), Reason: req.GetReason(),
 		Workspace: f.GetWorkspace(), Source: f.GetSource(), Kind: f.GetKind(), From: f.GetTimeFrom(), To: f.GetTimeTo(),
 	}
-	if active, _ := s.node.View().Gates().LegalHold(h.Id); active.Listed > 0 {
+	if active, _ := s.Reader.View().Gates().LegalHold(h.Id); active.Listed > 0 {
 		return nil, &api.Error{
 			Code: api.Conflict, Field: "id", Message: fmt.Sprintf("hold %q lists its entries, but a hold with these filters covers later entries too", h.Id),
 			Hint: "place it as a new hold",
@@ -69,14 +69,14 @@ func (s *service) placeStanding(ctx context.Context, req *exonodev1.PlaceHoldReq
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.node.AwaitConsistency(ctx, nil); err != nil {
+	if _, err := s.Reader.AwaitConsistency(ctx, nil); err != nil {
 		return nil, err
 	}
 	return &exonodev1.PlaceHoldResponse{Coverage: s.coverage(ctx, holdOf(hold))[0], Notes: notes}, nil
 }
 
 // placeListed places, extends or previews a hold that lists its entries. within has the selection's from and to.
-func (s *service) placeListed(ctx context.Context, req *exonodev1.PlaceHoldRequest, within search.Range) (*exonodev1.PlaceHoldResponse, error) {
+func (s *deletionService) placeListed(ctx context.Context, req *exonodev1.PlaceHoldRequest, within search.Range) (*exonodev1.PlaceHoldResponse, error) {
 	l, err := s.holdSelected(ctx, req, req.GetSelection())
 	switch {
 	case api.CodeOf(err) == api.Escalated && l.Added > 0:
@@ -118,17 +118,16 @@ type heldSelection struct {
 }
 
 // holdSelected finds the entries of a selection as an erasure would, and passes them to the request's hold.
-func (s *service) holdSelected(ctx context.Context, req *exonodev1.PlaceHoldRequest, selection map[string]string) (l heldSelection, err error) {
-	node, ok := s.cfg.Node.(nodeapi.ListedHolds)
-	if !ok {
+func (s *deletionService) holdSelected(ctx context.Context, req *exonodev1.PlaceHoldRequest, selection map[string]string) (l heldSelection, err error) {
+	if s.Lister == nil {
 		return l, &api.Error{Code: api.Unimplemented, Message: "this server's holds do not list entries"}
 	}
-	caller := callerOf(ctx)
+	caller := s.Reader.Caller(ctx)
 	l.targets, err = s.targets(ctx, &api.ErasureRequest{Selection: selection, Reason: req.GetReason()})
 	if e := api.AsError(err); e != nil && e.Field == "selection" { // these errors speak of an erasure
 		switch e.Code {
 		case api.TooLarge:
-			err = nodeapi.NoRoomToList(s.node.View().Gates().RoomToList(caller.Principal))
+			err = nodeapi.NoRoomToList(s.Reader.View().Gates().RoomToList(caller.Principal))
 		case api.Unauthorized:
 			err = &api.Error{Code: e.Code, Field: e.Field, Message: "you may not read every entry that the filters could match, so the hold could miss some", Hint: e.Hint}
 		}
@@ -137,7 +136,7 @@ func (s *service) holdSelected(ctx context.Context, req *exonodev1.PlaceHoldRequ
 		return l, err
 	}
 	hold := nodeapi.ListedHold{ID: req.GetId(), Reason: req.GetReason(), Sequences: l.targets.Sequences, Preview: req.GetPreview()}
-	l.HeldEntries, err = node.HoldEntries(ctx, caller, hold)
+	l.HeldEntries, err = s.Lister.HoldEntries(ctx, caller, hold)
 	return l, err
 }
 

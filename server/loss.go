@@ -6,12 +6,11 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/internal/query"
 )
 
 // RecordLoss implements exonodev1connect.RedactionServiceHandler.
-func (s *service) RecordLoss(ctx context.Context, req *exonodev1.RecordLossRequest) (*exonodev1.RecordLossResponse, error) {
+func (s *deletionService) RecordLoss(ctx context.Context, req *exonodev1.RecordLossRequest) (*exonodev1.RecordLossResponse, error) {
 	if err := query.RequiredReason(req.GetReason()); err != nil {
 		return nil, err
 	}
@@ -19,10 +18,9 @@ func (s *service) RecordLoss(ctx context.Context, req *exonodev1.RecordLossReque
 	for _, r := range req.GetRanges() {
 		ranges = append(ranges, chain.Loss{First: r.GetFirst(), Last: r.GetLast(), Headers: r.GetHeaders()})
 	}
-	node, ok := s.cfg.Node.(nodeapi.Losses)
-	if !ok {
+	if s.Losses == nil {
 		return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not record losses"}
 	}
-	seq, err := node.RecordLoss(ctx, callerOf(ctx), ranges, req.GetReason())
+	seq, err := s.Losses.RecordLoss(ctx, s.Reader.Caller(ctx), ranges, req.GetReason())
 	return &exonodev1.RecordLossResponse{Sequence: seq}, err
 }

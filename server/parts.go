@@ -1,11 +1,27 @@
 package server
 
-import "github.com/exonode/exonode/server/internal/search"
+import (
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/search"
+)
 
 // connectParts creates the parts of the server that have packages of their own. None gets the node as a whole: each gets the
 // guarded reader, and those of the node's other methods that it declares.
 func (s *service) connectParts() {
-	s.search = search.NewService(s.node.Reader, optional[search.NameIndex](s.cfg.Node))
+	s.search = search.NewService(s.node.Reader, optional[nodeapi.NameIndex](s.cfg.Node))
+	s.deletion = &deletionService{
+		Reader:      s.node.Reader,
+		Monitor:     s.node.monitor,
+		Acts:        s.cfg.Node,
+		ParsePolicy: s.parsePolicy,
+		Forecasting: s.forecasting,
+		Eraser:      optional[nodeapi.Erasures](s.cfg.Node),
+		History:     optional[nodeapi.ErasureHistory](s.cfg.Node),
+		Copies:      optional[nodeapi.CopyFinder](s.cfg.Node),
+		Lister:      optional[nodeapi.ListedHolds](s.cfg.Node),
+		Counter:     optional[nodeapi.EventCounter](s.cfg.Node),
+		Losses:      optional[nodeapi.Losses](s.cfg.Node),
+	}
 }
 
 // optional returns a node as an interface that it need not implement, or nil if it doesn't.

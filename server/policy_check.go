@@ -134,3 +134,22 @@ func (s *service) postPolicyCheck(r *http.Request) (any, error) {
 	}
 	return res, nil
 }
+
+// parsePolicy reads a policy in either form. document is text if that is a policy file.
+func (s *service) parsePolicy(ctx context.Context, text []byte) (p gates.Policy, document []byte, err error) {
+	if len(text) > policyfile.MaxSize {
+		return p, nil, &api.Error{Code: api.TooLarge, Field: "policy", Message: fmt.Sprintf("the policy is larger than %d bytes", policyfile.MaxSize)}
+	}
+	end, err := s.checking.Take(ctx)
+	if err != nil {
+		return p, nil, err
+	}
+	defer end()
+	if p, err = gates.DecodePolicy(text); err == nil {
+		return p, nil, nil
+	}
+	if p, _, err = policyfile.Check(text, nil); err != nil {
+		return p, nil, &api.Error{Code: api.BadField, Field: "policy", Message: err.Error()}
+	}
+	return p, text, nil
+}

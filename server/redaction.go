@@ -24,7 +24,7 @@ import (
 const maxRedactions = 1000
 
 // Redact implements exonodev1connect.RedactionServiceHandler.
-func (s *service) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*exonodev1.RedactResponse, error) {
+func (s *deletionService) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*exonodev1.RedactResponse, error) {
 	switch n := len(req.GetSequences()); {
 	case n == 0:
 		return nil, &api.Error{Code: api.BadField, Field: "sequences", Message: "sequences is empty", Hint: "set the entries to redact"}
@@ -33,7 +33,7 @@ func (s *service) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*ex
 	case req.GetReason() == "":
 		return nil, query.RequiredReason("")
 	}
-	done, err := s.node.Redact(ctx, callerOf(ctx), req.GetSequences(), req.GetReason())
+	done, err := s.Acts.Redact(ctx, s.Reader.Caller(ctx), req.GetSequences(), req.GetReason())
 	if err != nil {
 		return nil, err
 	}
@@ -45,11 +45,11 @@ func (s *service) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*ex
 }
 
 // GetPurge implements exonodev1connect.RedactionServiceHandler.
-func (s *service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) (*exonodev1.GetPurgeResponse, error) {
-	if err := s.node.Unlimited(ctx, "the state of the nodes' disks"); err != nil {
+func (s *deletionService) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) (*exonodev1.GetPurgeResponse, error) {
+	if err := s.Reader.Unlimited(ctx, "the state of the nodes' disks"); err != nil {
 		return nil, err
 	}
-	members, err := s.node.Purged(ctx, req.GetSequence())
+	members, err := s.Acts.Purged(ctx, req.GetSequence())
 	if err != nil {
 		return nil, err
 	}
@@ -57,10 +57,10 @@ func (s *service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) 
 	for _, m := range members {
 		resp.Members = append(resp.Members, nodeapi.PurgeToProto(m))
 	}
-	if finder, ok := s.cfg.Node.(nodeapi.CopyFinder); ok && req.GetFirstErased() != 0 && s.node.Visibility(ctx).Docket() {
-		search, cancel := context.WithTimeout(ctx, deadline.AnswerWithin(ctx, time.Minute))
+	if s.Copies != nil && req.GetFirstErased() != 0 && s.Reader.Visibility(ctx).Docket() {
+		searching, cancel := context.WithTimeout(ctx, deadline.AnswerWithin(ctx, time.Minute))
 		defer cancel()
-		copies := finder.FindCopies(search, req.GetFirstErased(), req.GetSequence(), members)
+		copies := s.Copies.FindCopies(searching, req.GetFirstErased(), req.GetSequence(), members)
 		resp.Searched = true
 		resp.OutOfReach = copies.OutOfReach
 		for _, a := range copies.Archives {
@@ -73,7 +73,7 @@ func (s *service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) 
 const periodHint = "a hold's period means the time at which entries were committed, not the events' own time"
 
 // AddHold implements exonodev1connect.RedactionServiceHandler.
-func (s *service) AddHold(ctx context.Context, req *exonodev1.AddHoldRequest) (*exonodev1.AddHoldResponse, error) {
+func (s *deletionService) AddHold(ctx context.Context, req *exonodev1.AddHoldRequest) (*exonodev1.AddHoldResponse, error) {
 	h := req.GetHold()
 	if err := cmp.Or(query.Required("hold.id", h.GetId(), ""), query.RequiredReason(h.GetReason())); err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (s *service) AddHold(ctx context.Context, req *exonodev1.AddHoldRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	seq, err := s.node.AddHold(ctx, callerOf(ctx), hold)
+	seq, err := s.Acts.AddHold(ctx, s.Reader.Caller(ctx), hold)
 	resp := &exonodev1.AddHoldResponse{Sequence: seq}
 	switch {
 	case req.GetSkipCoverage():
@@ -133,7 +133,7 @@ func holdOf(h catalog.ChainHold) gates.Hold {
 }
 
 // coverageText says what a hold that waits for approval would cover.
-func (s *service) coverageText(ctx context.Context, hold catalog.ChainHold) string {
+func (s *deletionService) coverageText(ctx context.Context, hold catalog.ChainHold) string {
 	c := s.coverage(ctx, holdOf(hold))[0]
 	text := wording.HoldCount(c.Entries, c.Exact)
 	if c.Limit != "" {
@@ -146,20 +146,20 @@ func (s *service) coverageText(ctx context.Context, hold catalog.ChainHold) stri
 }
 
 // ReleaseHold implements exonodev1connect.RedactionServiceHandler.
-func (s *service) ReleaseHold(ctx context.Context, req *exonodev1.ReleaseHoldRequest) (*exonodev1.ReleaseHoldResponse, error) {
+func (s *deletionService) ReleaseHold(ctx context.Context, req *exonodev1.ReleaseHoldRequest) (*exonodev1.ReleaseHoldResponse, error) {
 	if err := cmp.Or(query.Required("id", req.GetId(), ""), query.RequiredReason(req.GetReason())); err != nil {
 		return nil, err
 	}
-	seq, err := s.node.ReleaseHold(ctx, callerOf(ctx), req.GetId(), req.GetReason())
+	seq, err := s.Acts.ReleaseHold(ctx, s.Reader.Caller(ctx), req.GetId(), req.GetReason())
 	return &exonodev1.ReleaseHoldResponse{Sequence: seq}, err
 }
 
 // ListHolds implements exonodev1connect.RedactionServiceHandler.
-func (s *service) ListHolds(ctx context.Context, req *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
-	v := s.node.Visibility(ctx)
+func (s *deletionService) ListHolds(ctx context.Context, req *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
+	v := s.Reader.Visibility(ctx)
 	resp := &exonodev1.ListHoldsResponse{Partial: !v.Docket()}
 	var shown []gates.Hold
-	state := s.node.View().Gates()
+	state := s.Reader.View().Gates()
 	for _, h := range state.LegalHolds() {
 		if !v.Sees(visibility.HoldItem(&h)) {
 			continue

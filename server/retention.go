@@ -10,25 +10,19 @@ import (
 	"github.com/exonode/exonode/server/internal/staleness"
 )
 
-const (
-	// retentionRoute has no time limit, since it passes over the whole index.
-	retentionRoute      = "GET " + api.RetentionPath
-	entryRetentionRoute = "GET /v1/entries/{sequence}/retention"
-)
-
 // getRetention reports on the periods in force, with the events that the caller may read.
-func (s *service) getRetention(r *http.Request) (any, error) {
+func (s *deletionService) getRetention(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
 	consistency := q.Consistency()
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	return staleness.Wait(r.Context(), s.node.monitor, "", func(ctx context.Context) (api.Retention, error) {
-		c, err := s.node.Forecast(ctx, consistency, s.forecasting)
-		if err = cmp.Or(err, s.node.MayReadPolicy(ctx)); err != nil {
+	return staleness.Wait(r.Context(), s.Monitor, "", func(ctx context.Context) (api.Retention, error) {
+		c, err := s.Reader.Forecast(ctx, consistency, s.Forecasting)
+		if err = cmp.Or(err, s.Reader.MayReadPolicy(ctx)); err != nil {
 			return api.Retention{}, err
 		}
-		ctx, v := s.node.Fix(ctx)
+		ctx, v := s.Reader.Fix(ctx)
 		retention, err := c.Retention(ctx)
 		retention.Offers = v.ReadableOffers(retention.Offers)
 		if !v.Docket() {
@@ -42,7 +36,7 @@ func (s *service) getRetention(r *http.Request) (any, error) {
 const hiddenHoldsNote = "This leaves out any legal holds that you may not see."
 
 // getEntryRetention tells a reader of an entry how long that keeps its payload.
-func (s *service) getEntryRetention(r *http.Request) (any, error) {
+func (s *deletionService) getEntryRetention(r *http.Request) (any, error) {
 	ctx := r.Context()
 	q := query.FromRequest(r)
 	consistency := q.Consistency()
@@ -50,11 +44,11 @@ func (s *service) getEntryRetention(r *http.Request) (any, error) {
 	if err = cmp.Or(err, q.Done()); err != nil {
 		return nil, err
 	}
-	c, err := s.node.Forecast(ctx, consistency, s.forecasting)
+	c, err := s.Reader.Forecast(ctx, consistency, s.Forecasting)
 	if err != nil {
 		return nil, err
 	}
-	ctx, v := s.node.Fix(ctx)
+	ctx, v := s.Reader.Fix(ctx)
 	retention, err := c.Entry(ctx, seq)
 	if !v.Docket() && !retention.Expires.IsZero() {
 		retention.Summary += " " + hiddenHoldsNote

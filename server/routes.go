@@ -63,7 +63,7 @@ func (s *Server) routes() http.Handler {
 	private.Handle(exonodev1connect.NewArchiveServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewCatalogServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewGovernanceServiceHandler(rpc, options...))
-	private.Handle(exonodev1connect.NewRedactionServiceHandler(rpc, options...))
+	private.Handle(exonodev1connect.NewRedactionServiceHandler(rpc.deletion, options...))
 	private.Handle(exonodev1connect.NewPolicyServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewAccessServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewSignInServiceHandler(rpc, options...))
@@ -106,8 +106,9 @@ func (s *Server) routes() http.Handler {
 // context errors, which the interceptor or plain converts.
 type service struct {
 	*Server
-	node   *guardedNode
-	search *search.Service
+	node     *guardedNode
+	search   *search.Service
+	deletion *deletionService
 	// watchers wakes watches for new entries.
 	watchers *watchers
 	bodies   *bodies
@@ -168,9 +169,9 @@ func (s *service) webRoutes() map[string]webRoute {
 
 		eraseRoute:        s.postErasure,
 		previewRoute:      s.postErasure,
-		erasureRoute:      asJSON(s.getErasure),
-		confirmationRoute: asJSON(s.getConfirmation),
-		erasuresRoute:     asJSON(s.getErasures),
+		erasureRoute:      asJSON(s.deletion.getErasure),
+		confirmationRoute: asJSON(s.deletion.getConfirmation),
+		erasuresRoute:     asJSON(s.deletion.getErasures),
 
 		"GET /v1/policy":                     asJSON(s.getPolicy),
 		"POST /v1/policy/check":              asJSON(s.postPolicyCheck),
@@ -178,8 +179,8 @@ func (s *service) webRoutes() map[string]webRoute {
 		"GET /v1/entries/{sequence}/verdict": asJSON(s.getVerdict),
 
 		deletionRoute:       s.postDeletionPreview,
-		retentionRoute:      asJSON(s.getRetention),
-		entryRetentionRoute: asJSON(s.getEntryRetention),
+		retentionRoute:      asJSON(s.deletion.getRetention),
+		entryRetentionRoute: asJSON(s.deletion.getEntryRetention),
 		retainRoute:         s.postPolicyRetain,
 
 		"GET /v1/calls":    asJSON(s.getCalls),
