@@ -289,7 +289,7 @@ func (s *service) target(ctx context.Context, state gates.State, kind string, pa
 		return unseen
 	}
 	if p, ok := describe.Payload[catalog.ChainHold](kind, payload); ok {
-		return lines("covers", s.deletion.coverageText(ctx, p))
+		return lines("covers", s.deletion.CoverageText(ctx, p))
 	}
 	if p, ok := describe.Payload[catalog.ChainRelease](kind, payload); ok {
 		h, active := state.LegalHold(p.HoldID)

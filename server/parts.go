@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/deletion"
 	"github.com/exonode/exonode/server/internal/search"
 )
 
@@ -9,7 +10,7 @@ import (
 // guarded reader, and those of the node's other methods that it declares.
 func (s *service) connectParts() {
 	s.search = search.NewService(s.node.Reader, optional[nodeapi.NameIndex](s.cfg.Node))
-	s.deletion = &deletionService{
+	s.deletion = &deletion.Service{
 		Reader:      s.node.Reader,
 		Monitor:     s.node.monitor,
 		Acts:        s.cfg.Node,

@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/chain/tlogwitness"
 	"github.com/exonode/exonode/internal/helpers/logdedup"
 	"github.com/exonode/exonode/server/internal/concurrency"
+	"github.com/exonode/exonode/server/internal/deletion"
 	"github.com/exonode/exonode/server/internal/search"
 	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/otlp"
@@ -108,7 +109,7 @@ type service struct {
 	*Server
 	node     *guardedNode
 	search   *search.Service
-	deletion *deletionService
+	deletion *deletion.Service
 	// watchers wakes watches for new entries.
 	watchers *watchers
 	bodies   *bodies
@@ -169,9 +170,9 @@ func (s *service) webRoutes() map[string]webRoute {
 
 		eraseRoute:        s.postErasure,
 		previewRoute:      s.postErasure,
-		erasureRoute:      asJSON(s.deletion.getErasure),
-		confirmationRoute: asJSON(s.deletion.getConfirmation),
-		erasuresRoute:     asJSON(s.deletion.getErasures),
+		erasureRoute:      asJSON(s.deletion.GetErasure),
+		confirmationRoute: asJSON(s.deletion.GetConfirmation),
+		erasuresRoute:     asJSON(s.deletion.GetErasures),
 
 		"GET /v1/policy":                     asJSON(s.getPolicy),
 		"POST /v1/policy/check":              asJSON(s.postPolicyCheck),
@@ -179,8 +180,8 @@ func (s *service) webRoutes() map[string]webRoute {
 		"GET /v1/entries/{sequence}/verdict": asJSON(s.getVerdict),
 
 		deletionRoute:       s.postDeletionPreview,
-		retentionRoute:      asJSON(s.deletion.getRetention),
-		entryRetentionRoute: asJSON(s.deletion.getEntryRetention),
+		retentionRoute:      asJSON(s.deletion.GetRetention),
+		entryRetentionRoute: asJSON(s.deletion.GetEntryRetention),
 		retainRoute:         s.postPolicyRetain,
 
 		"GET /v1/calls":    asJSON(s.getCalls),

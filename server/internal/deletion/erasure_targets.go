@@ -1,4 +1,4 @@
-package server
+package deletion
 
 import (
 	"cmp"
@@ -23,7 +23,7 @@ import (
 )
 
 // targets returns the entries that a request names or selects.
-func (s *deletionService) targets(ctx context.Context, req *api.ErasureRequest) (t nodeapi.Targets, _ error) {
+func (s *Service) targets(ctx context.Context, req *api.ErasureRequest) (t nodeapi.Targets, _ error) {
 	if (len(req.Selection) == 0) == (len(req.Sequences) == 0) {
 		return t, &api.Error{Code: api.BadField, Field: "selection", Message: "set either selection or sequences", Hint: `for example, {"selection": {"subject": "customer/7"}}`}
 	}
@@ -97,7 +97,7 @@ func (t *targetSet) add(r *chain.Record, found facts.Finding) error {
 	case facts.Unknown:
 		h, err := chain.DecodeHeader(r.Header)
 		if err != nil {
-			return StoreError(err)
+			return nodeapi.StoreError(err)
 		}
 		if h.Workspace == catalog.SystemWorkspace || h.Kind == catalog.KindGovernanceCall {
 			t.wrappers = append(t.wrappers, r.Sequence)
@@ -128,7 +128,7 @@ func (t *targetSet) finish() {
 
 // selected returns the entries that match a search, in order. It adds those that stand for an event that would match: a
 // rejected request has its event's payload, and a denied call has its arguments, but their headers have other names.
-func (s *deletionService) selected(ctx context.Context, sought *search.Search, within search.Range, payloads bool) (*targetSet, error) {
+func (s *Service) selected(ctx context.Context, sought *search.Search, within search.Range, payloads bool) (*targetSet, error) {
 	all := new(targetSet)
 	collect := func(ctx context.Context, q seek.Query, examine func(context.Context, *chain.Record) (facts.Finding, error)) error {
 		q.From = within.From
@@ -216,14 +216,14 @@ func mayMatchEvent(f *chain.Filter, t *seek.Topic) bool {
 func examineEvent(ctx context.Context, s *search.Search, r *chain.Record) (facts.Finding, error) {
 	e, err := r.Decode()
 	if err != nil {
-		return search.NoMatch, StoreError(err)
+		return search.NoMatch, nodeapi.StoreError(err)
 	}
 	h, err := about.AsOperation(&e)
 	switch {
 	case err != nil && e.Envelope == nil:
 		return search.NoMatch, nil
 	case err != nil:
-		return search.NoMatch, StoreError(err)
+		return search.NoMatch, nodeapi.StoreError(err)
 	}
 	if h.Workspace == catalog.SystemWorkspace || !s.Filter.Match(&h) {
 		return search.NoMatch, nil
@@ -236,7 +236,7 @@ var shortNumberByChance = regexp.MustCompile(`^[0-9]{1,4}$`)
 
 // repeats reports whether a reason contains an erasable text that a filter searches for. It ignores short texts and numbers,
 // which may be there by chance.
-func (s *deletionService) repeats(reason string, f *chain.Filter) bool {
+func (s *Service) repeats(reason string, f *chain.Filter) bool {
 	values := strings.Split(f.Person, "\n")
 	if s.Reader.View().Gates().HadErasableNames() {
 		values = append(values, f.Subject, f.Actor)

@@ -1,4 +1,4 @@
-package server
+package deletion
 
 import (
 	"cmp"
@@ -12,68 +12,16 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/seqlist"
 	"github.com/exonode/exonode/internal/wording"
-	"github.com/exonode/exonode/server/internal/deadline"
 	"github.com/exonode/exonode/server/internal/query"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
 
-// maxRedactions bounds one request, because its entries commit together.
-const maxRedactions = 1000
-
-// Redact implements exonodev1connect.RedactionServiceHandler.
-func (s *deletionService) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*exonodev1.RedactResponse, error) {
-	switch n := len(req.GetSequences()); {
-	case n == 0:
-		return nil, &api.Error{Code: api.BadField, Field: "sequences", Message: "sequences is empty", Hint: "set the entries to redact"}
-	case n > maxRedactions:
-		return nil, &api.Error{Code: api.TooLarge, Field: "sequences", Message: "more than 1000 entries at once", Hint: "send several requests"}
-	case req.GetReason() == "":
-		return nil, query.RequiredReason("")
-	}
-	done, err := s.Acts.Redact(ctx, s.Reader.Caller(ctx), req.GetSequences(), req.GetReason())
-	if err != nil {
-		return nil, err
-	}
-	resp := new(exonodev1.RedactResponse)
-	for _, d := range done {
-		resp.Redactions = append(resp.Redactions, &exonodev1.Redaction{Target: d.Target, Sequence: d.Sequence, Kept: d.Kept, Stays: d.Stays})
-	}
-	return resp, nil
-}
-
-// GetPurge implements exonodev1connect.RedactionServiceHandler.
-func (s *deletionService) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) (*exonodev1.GetPurgeResponse, error) {
-	if err := s.Reader.Unlimited(ctx, "the state of the nodes' disks"); err != nil {
-		return nil, err
-	}
-	members, err := s.Acts.Purged(ctx, req.GetSequence())
-	if err != nil {
-		return nil, err
-	}
-	resp := new(exonodev1.GetPurgeResponse)
-	for _, m := range members {
-		resp.Members = append(resp.Members, nodeapi.PurgeToProto(m))
-	}
-	if s.Copies != nil && req.GetFirstErased() != 0 && s.Reader.Visibility(ctx).Docket() {
-		searching, cancel := context.WithTimeout(ctx, deadline.AnswerWithin(ctx, time.Minute))
-		defer cancel()
-		copies := s.Copies.FindCopies(searching, req.GetFirstErased(), req.GetSequence(), members)
-		resp.Searched = true
-		resp.OutOfReach = copies.OutOfReach
-		for _, a := range copies.Archives {
-			resp.Archives = append(resp.Archives, &exonodev1.ArchivePurge{Location: a.Location, Done: a.Done, Problem: a.Problem})
-		}
-	}
-	return resp, nil
-}
-
 const periodHint = "a hold's period means the time at which entries were committed, not the events' own time"
 
 // AddHold implements exonodev1connect.RedactionServiceHandler.
-func (s *deletionService) AddHold(ctx context.Context, req *exonodev1.AddHoldRequest) (*exonodev1.AddHoldResponse, error) {
+func (s *Service) AddHold(ctx context.Context, req *exonodev1.AddHoldRequest) (*exonodev1.AddHoldResponse, error) {
 	h := req.GetHold()
 	if err := cmp.Or(query.Required("hold.id", h.GetId(), ""), query.RequiredReason(h.GetReason())); err != nil {
 		return nil, err
@@ -90,7 +38,7 @@ func (s *deletionService) AddHold(ctx context.Context, req *exonodev1.AddHoldReq
 		resp.Coverage = s.coverage(ctx, holdOf(hold))[0]
 	case api.CodeOf(err) == api.Escalated:
 		waits := *api.AsError(err)
-		waits.Hint += "; until it is approved, the hold protects nothing; it would cover " + s.coverageText(ctx, hold)
+		waits.Hint += "; until it is approved, the hold protects nothing; it would cover " + s.CoverageText(ctx, hold)
 		err = &waits
 	}
 	return resp, err
@@ -132,8 +80,8 @@ func holdOf(h catalog.ChainHold) gates.Hold {
 	return gates.Hold{Workspace: h.Workspace, Source: h.Source, Kind: h.Kind, From: h.From, To: h.To, Listed: list.Len()}
 }
 
-// coverageText says what a hold that waits for approval would cover.
-func (s *deletionService) coverageText(ctx context.Context, hold catalog.ChainHold) string {
+// CoverageText says what a hold that waits for approval would cover.
+func (s *Service) CoverageText(ctx context.Context, hold catalog.ChainHold) string {
 	c := s.coverage(ctx, holdOf(hold))[0]
 	text := wording.HoldCount(c.Entries, c.Exact)
 	if c.Limit != "" {
@@ -146,7 +94,7 @@ func (s *deletionService) coverageText(ctx context.Context, hold catalog.ChainHo
 }
 
 // ReleaseHold implements exonodev1connect.RedactionServiceHandler.
-func (s *deletionService) ReleaseHold(ctx context.Context, req *exonodev1.ReleaseHoldRequest) (*exonodev1.ReleaseHoldResponse, error) {
+func (s *Service) ReleaseHold(ctx context.Context, req *exonodev1.ReleaseHoldRequest) (*exonodev1.ReleaseHoldResponse, error) {
 	if err := cmp.Or(query.Required("id", req.GetId(), ""), query.RequiredReason(req.GetReason())); err != nil {
 		return nil, err
 	}
@@ -155,7 +103,7 @@ func (s *deletionService) ReleaseHold(ctx context.Context, req *exonodev1.Releas
 }
 
 // ListHolds implements exonodev1connect.RedactionServiceHandler.
-func (s *deletionService) ListHolds(ctx context.Context, req *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
+func (s *Service) ListHolds(ctx context.Context, req *exonodev1.ListHoldsRequest) (*exonodev1.ListHoldsResponse, error) {
 	v := s.Reader.Visibility(ctx)
 	resp := &exonodev1.ListHoldsResponse{Partial: !v.Docket()}
 	var shown []gates.Hold

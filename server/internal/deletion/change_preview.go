@@ -1,4 +1,4 @@
-package server
+package deletion
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 )
 
 // PreviewChange says what a change would delete.
-func (s *deletionService) PreviewChange(ctx context.Context, req api.DeletionRequest) (api.Deletion, error) {
+func (s *Service) PreviewChange(ctx context.Context, req api.DeletionRequest) (api.Deletion, error) {
 	given := []bool{req.Policy != "", req.Release != "", len(req.Loss) > 0, req.Resume, req.Request != 0}
 	if first := slices.Index(given, true); first < 0 || slices.Contains(given[first+1:], true) {
 		return api.Deletion{}, &api.Error{Code: api.BadField, Message: "name exactly one change", Hint: "set one of policy, release, loss, resume and request"}
@@ -26,7 +26,7 @@ func (s *deletionService) PreviewChange(ctx context.Context, req api.DeletionReq
 }
 
 // previewDeletion returns the same counts to every caller who may have them.
-func (s *deletionService) previewDeletion(ctx context.Context, change api.DeletionRequest) (d api.Deletion, err error) {
+func (s *Service) previewDeletion(ctx context.Context, change api.DeletionRequest) (d api.Deletion, err error) {
 	c, err := s.Reader.Forecast(ctx, nil, s.Forecasting)
 	if err != nil {
 		return d, err
@@ -71,7 +71,7 @@ func mayNotPreview() error {
 }
 
 // previewAmendment previews a policy. Any reader of the policy may learn that no period changes, even if it isn't allowed counts.
-func (s *deletionService) previewAmendment(ctx context.Context, c *guarded.Forecast, text []byte, allowed bool) (api.Deletion, error) {
+func (s *Service) previewAmendment(ctx context.Context, c *guarded.Forecast, text []byte, allowed bool) (api.Deletion, error) {
 	if err := s.Reader.MayReadPolicy(ctx); err != nil && !allowed {
 		return api.Deletion{}, err
 	}
@@ -100,7 +100,7 @@ func previewLoss(ctx context.Context, c *guarded.Forecast, ranges chain.Losses) 
 }
 
 // previewRelease also offers the rest of the erasures that the hold has blocked.
-func (s *deletionService) previewRelease(ctx context.Context, c *guarded.Forecast, id string) (api.Deletion, error) {
+func (s *Service) previewRelease(ctx context.Context, c *guarded.Forecast, id string) (api.Deletion, error) {
 	if _, active := c.State().LegalHold(id); !active {
 		return api.Deletion{}, &api.Error{Code: api.NotFound, Field: "release", Message: fmt.Sprintf("there is no active hold %.80q", id), Hint: "run `exonode hold list`"}
 	}

@@ -1,4 +1,4 @@
-package server
+package deletion
 
 import (
 	"cmp"
@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/server/internal/staleness"
 )
 
-// getRetention reports on the periods in force, with the events that the caller may read.
-func (s *deletionService) getRetention(r *http.Request) (any, error) {
+// GetRetention reports on the periods in force, with the events that the caller may read.
+func (s *Service) GetRetention(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
 	consistency := q.Consistency()
 	if err := q.Done(); err != nil {
@@ -35,8 +35,8 @@ func (s *deletionService) getRetention(r *http.Request) (any, error) {
 // hiddenHoldsNote is for all callers who may not see every hold, so it doesn't tell whether there is one.
 const hiddenHoldsNote = "This leaves out any legal holds that you may not see."
 
-// getEntryRetention tells a reader of an entry how long that keeps its payload.
-func (s *deletionService) getEntryRetention(r *http.Request) (any, error) {
+// GetEntryRetention tells a reader of an entry how long that keeps its payload.
+func (s *Service) GetEntryRetention(r *http.Request) (any, error) {
 	ctx := r.Context()
 	q := query.FromRequest(r)
 	consistency := q.Consistency()

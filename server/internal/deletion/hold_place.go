@@ -1,4 +1,4 @@
-package server
+package deletion
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ import (
 )
 
 // PlaceHold implements exonodev1connect.RedactionServiceHandler.
-func (s *deletionService) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest) (*exonodev1.PlaceHoldResponse, error) {
+func (s *Service) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest) (*exonodev1.PlaceHoldResponse, error) {
 	if err := cmp.Or(query.Required("id", req.GetId(), ""), query.RequiredReason(req.GetReason())); err != nil && !req.GetPreview() {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func (s *deletionService) PlaceHold(ctx context.Context, req *exonodev1.PlaceHol
 }
 
 // placeStanding places or previews a hold that records its filter.
-func (s *deletionService) placeStanding(ctx context.Context, req *exonodev1.PlaceHoldRequest, f *exonodev1.Filter) (*exonodev1.PlaceHoldResponse, error) {
+func (s *Service) placeStanding(ctx context.Context, req *exonodev1.PlaceHoldRequest, f *exonodev1.Filter) (*exonodev1.PlaceHoldResponse, error) {
 	h := &exonodev1.Hold{
 		Id: req.GetId(), Reason: req.GetReason(),
 		Workspace: f.GetWorkspace(), Source: f.GetSource(), Kind: f.GetKind(), From: f.GetTimeFrom(), To: f.GetTimeTo(),
@@ -76,7 +76,7 @@ func (s *deletionService) placeStanding(ctx context.Context, req *exonodev1.Plac
 }
 
 // placeListed places, extends or previews a hold that lists its entries. within has the selection's from and to.
-func (s *deletionService) placeListed(ctx context.Context, req *exonodev1.PlaceHoldRequest, within search.Range) (*exonodev1.PlaceHoldResponse, error) {
+func (s *Service) placeListed(ctx context.Context, req *exonodev1.PlaceHoldRequest, within search.Range) (*exonodev1.PlaceHoldResponse, error) {
 	l, err := s.holdSelected(ctx, req, req.GetSelection())
 	switch {
 	case api.CodeOf(err) == api.Escalated && l.Added > 0:
@@ -118,7 +118,7 @@ type heldSelection struct {
 }
 
 // holdSelected finds the entries of a selection as an erasure would, and passes them to the request's hold.
-func (s *deletionService) holdSelected(ctx context.Context, req *exonodev1.PlaceHoldRequest, selection map[string]string) (l heldSelection, err error) {
+func (s *Service) holdSelected(ctx context.Context, req *exonodev1.PlaceHoldRequest, selection map[string]string) (l heldSelection, err error) {
 	if s.Lister == nil {
 		return l, &api.Error{Code: api.Unimplemented, Message: "this server's holds do not list entries"}
 	}

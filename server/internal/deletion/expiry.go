@@ -1,4 +1,4 @@
-package server
+package deletion
 
 import (
 	"context"
@@ -6,15 +6,16 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/internal/query"
 )
 
 // ResumeExpiry implements exonodev1connect.RedactionServiceHandler.
-func (s *deletionService) ResumeExpiry(ctx context.Context, req *exonodev1.ResumeExpiryRequest) (*exonodev1.ResumeExpiryResponse, error) {
+func (s *Service) ResumeExpiry(ctx context.Context, req *exonodev1.ResumeExpiryRequest) (*exonodev1.ResumeExpiryResponse, error) {
 	if err := query.RequiredReason(req.GetReason()); err != nil {
 		return nil, err
 	}
-	if _, err := s.Reader.Await(ctx, Consistency{Level: Linearizable}); err != nil {
+	if _, err := s.Reader.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable}); err != nil {
 		return nil, err
 	}
 	jump, paused := s.Reader.View().Gates().Jump()
@@ -22,7 +23,7 @@ func (s *deletionService) ResumeExpiry(ctx context.Context, req *exonodev1.Resum
 		return nil, notPaused()
 	}
 	resume := catalog.ChainExpireResume{JumpSeq: int64(jump.Sequence), Reason: req.GetReason()}
-	ack, err := s.Acts.Seal(ctx, s.Reader.Caller(ctx), Act{Payload: resume})
+	ack, err := s.Acts.Seal(ctx, s.Reader.Caller(ctx), nodeapi.Act{Payload: resume})
 	return &exonodev1.ResumeExpiryResponse{Sequence: ack.Sequence}, err
 }
 

@@ -1,4 +1,4 @@
-package server
+package deletion
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 )
 
 // RecordLoss implements exonodev1connect.RedactionServiceHandler.
-func (s *deletionService) RecordLoss(ctx context.Context, req *exonodev1.RecordLossRequest) (*exonodev1.RecordLossResponse, error) {
+func (s *Service) RecordLoss(ctx context.Context, req *exonodev1.RecordLossRequest) (*exonodev1.RecordLossResponse, error) {
 	if err := query.RequiredReason(req.GetReason()); err != nil {
 		return nil, err
 	}

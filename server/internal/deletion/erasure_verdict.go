@@ -1,4 +1,4 @@
-package server
+package deletion
 
 import (
 	"cmp"
@@ -20,7 +20,7 @@ const (
 )
 
 // judge asks the members about an erasure, and sets its verdict.
-func (s *deletionService) judge(ctx context.Context, e *api.Erasure) {
+func (s *Service) judge(ctx context.Context, e *api.Erasure) {
 	var copies erasures.Copies
 	if erasures.Redacted(e) {
 		copies = s.copiesOf(ctx, e)
@@ -28,7 +28,7 @@ func (s *deletionService) judge(ctx context.Context, e *api.Erasure) {
 	erasures.Judge(e, copies)
 }
 
-func (s *deletionService) copiesOf(ctx context.Context, e *api.Erasure) (copies erasures.Copies) {
+func (s *Service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasures.Copies) {
 	members, err := s.Acts.Purged(ctx, e.LastRedaction)
 	if err != nil { // without confirmations, the erasure is pending
 		return copies
@@ -49,7 +49,7 @@ func (s *deletionService) copiesOf(ctx context.Context, e *api.Erasure) (copies 
 }
 
 // judgeAll adds verdicts to a page of erasures.
-func (s *deletionService) judgeAll(ctx context.Context, list []api.ErasureSummary) {
+func (s *Service) judgeAll(ctx context.Context, list []api.ErasureSummary) {
 	if s.Eraser == nil {
 		return
 	}
@@ -74,8 +74,8 @@ func (s *deletionService) judgeAll(ctx context.Context, list []api.ErasureSummar
 	wg.Wait()
 }
 
-// getConfirmation returns the page for the person who asked for an erasure.
-func (s *deletionService) getConfirmation(r *http.Request) (any, error) {
+// GetConfirmation returns the page for the person who asked for an erasure.
+func (s *Service) GetConfirmation(r *http.Request) (any, error) {
 	e, err := s.reportErasure(r)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package server
+package deletion
 
 import (
 	"cmp"
@@ -53,7 +53,7 @@ type holdScan struct {
 	to     uint64
 	holds  []countedHold
 	// index is set if the hold covers all events that match the filter, and the caller may read them.
-	index eventCounter
+	index EventCounter
 }
 
 func filterOf(h *gates.Hold) chain.Filter {
@@ -61,7 +61,7 @@ func filterOf(h *gates.Hold) chain.Filter {
 }
 
 // coverage returns what each hold covers. It never fails: a count that is cut short says so.
-func (s *deletionService) coverage(ctx context.Context, list ...gates.Hold) (all []*exonodev1.HoldCoverage) {
+func (s *Service) coverage(ctx context.Context, list ...gates.Hold) (all []*exonodev1.HoldCoverage) {
 	var counts []countedHold
 	for i, h := range list {
 		// A list needs no count: callers who see the hold may read the list in its entry.
@@ -94,7 +94,7 @@ func (s *deletionService) coverage(ctx context.Context, list ...gates.Hold) (all
 }
 
 // scansFor returns the scans that find what holds cover: requests, events, and the arguments of calls. index may be nil.
-func (c *holdCount) scansFor(counts []countedHold, index eventCounter) []*holdScan {
+func (c *holdCount) scansFor(counts []countedHold, index EventCounter) []*holdScan {
 	// One scan of the requests serves all holds, since no index has their events.
 	requests := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernanceEscalate}
 	scans := []*holdScan{{filter: requests, to: c.size, holds: counts}}

@@ -1,4 +1,4 @@
-package server
+package deletion
 
 import (
 	"context"
@@ -25,23 +25,23 @@ func errNoHistory() error {
 }
 
 // Erase erases a selection or a list of entries.
-func (s *deletionService) Erase(ctx context.Context, req api.ErasureRequest) (api.Erasure, error) {
+func (s *Service) Erase(ctx context.Context, req api.ErasureRequest) (api.Erasure, error) {
 	if err := query.RequiredReason(req.Reason); err != nil {
 		return api.Erasure{}, err
 	}
-	return s.erase(ctx, req, eraser.Erase)
+	return s.erase(ctx, req, Eraser.Erase)
 }
 
 // PreviewErasure says what Erase would do. This package selects the entries, and the Eraser counts what would become of them.
-func (s *deletionService) PreviewErasure(ctx context.Context, req api.ErasureRequest) (api.Erasure, error) {
-	return s.erase(ctx, req, eraser.PreviewErasure)
+func (s *Service) PreviewErasure(ctx context.Context, req api.ErasureRequest) (api.Erasure, error) {
+	return s.erase(ctx, req, Eraser.PreviewErasure)
 }
 
 // eraserMethod is Eraser.Erase or Eraser.PreviewErasure.
-type eraserMethod func(eraser, context.Context, Caller, nodeapi.Targets, string) (api.Erasure, error)
+type eraserMethod func(Eraser, context.Context, nodeapi.Caller, nodeapi.Targets, string) (api.Erasure, error)
 
 // erase passes a request's targets to the eraser, and completes its report.
-func (s *deletionService) erase(ctx context.Context, req api.ErasureRequest, method eraserMethod) (api.Erasure, error) {
+func (s *Service) erase(ctx context.Context, req api.ErasureRequest, method eraserMethod) (api.Erasure, error) {
 	if s.Eraser == nil {
 		return api.Erasure{}, errNoEraser()
 	}
@@ -69,7 +69,7 @@ func (s *deletionService) erase(ctx context.Context, req api.ErasureRequest, met
 }
 
 // targetsOrRest returns the entries that a request names or selects, or that an earlier erasure has left.
-func (s *deletionService) targetsOrRest(ctx context.Context, req *api.ErasureRequest) (nodeapi.Targets, error) {
+func (s *Service) targetsOrRest(ctx context.Context, req *api.ErasureRequest) (nodeapi.Targets, error) {
 	if req.RestOf == 0 {
 		return s.targets(ctx, req)
 	}
@@ -85,8 +85,8 @@ func (s *deletionService) targetsOrRest(ctx context.Context, req *api.ErasureReq
 	return s.History.RestOf(ctx, req.RestOf)
 }
 
-// getErasures lists erasures.
-func (s *deletionService) getErasures(r *http.Request) (any, error) {
+// GetErasures lists erasures.
+func (s *Service) GetErasures(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
 	to := q.Uint("to", math.MaxUint64)
 	if err := q.Done(); err != nil {
@@ -107,11 +107,11 @@ func (s *deletionService) getErasures(r *http.Request) (any, error) {
 	})
 }
 
-// getErasure reports on an erasure.
-func (s *deletionService) getErasure(r *http.Request) (any, error) { return s.reportErasure(r) }
+// GetErasure reports on an erasure.
+func (s *Service) GetErasure(r *http.Request) (any, error) { return s.reportErasure(r) }
 
 // reportErasure reports on an erasure, for callers who may read its entry or see its request.
-func (s *deletionService) reportErasure(r *http.Request) (api.Erasure, error) {
+func (s *Service) reportErasure(r *http.Request) (api.Erasure, error) {
 	seq, err := query.PathSequence(r)
 	if err != nil {
 		return api.Erasure{}, err

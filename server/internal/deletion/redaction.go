@@ -1,0 +1,62 @@
+package deletion
+
+import (
+	"context"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/deadline"
+	"github.com/exonode/exonode/server/internal/query"
+)
+
+// maxRedactions bounds one request, because its entries commit together.
+const maxRedactions = 1000
+
+// Redact implements exonodev1connect.RedactionServiceHandler.
+func (s *Service) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*exonodev1.RedactResponse, error) {
+	switch n := len(req.GetSequences()); {
+	case n == 0:
+		return nil, &api.Error{Code: api.BadField, Field: "sequences", Message: "sequences is empty", Hint: "set the entries to redact"}
+	case n > maxRedactions:
+		return nil, &api.Error{Code: api.TooLarge, Field: "sequences", Message: "more than 1000 entries at once", Hint: "send several requests"}
+	case req.GetReason() == "":
+		return nil, query.RequiredReason("")
+	}
+	done, err := s.Acts.Redact(ctx, s.Reader.Caller(ctx), req.GetSequences(), req.GetReason())
+	if err != nil {
+		return nil, err
+	}
+	resp := new(exonodev1.RedactResponse)
+	for _, d := range done {
+		resp.Redactions = append(resp.Redactions, &exonodev1.Redaction{Target: d.Target, Sequence: d.Sequence, Kept: d.Kept, Stays: d.Stays})
+	}
+	return resp, nil
+}
+
+// GetPurge implements exonodev1connect.RedactionServiceHandler.
+func (s *Service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) (*exonodev1.GetPurgeResponse, error) {
+	if err := s.Reader.Unlimited(ctx, "the state of the nodes' disks"); err != nil {
+		return nil, err
+	}
+	members, err := s.Acts.Purged(ctx, req.GetSequence())
+	if err != nil {
+		return nil, err
+	}
+	resp := new(exonodev1.GetPurgeResponse)
+	for _, m := range members {
+		resp.Members = append(resp.Members, nodeapi.PurgeToProto(m))
+	}
+	if s.Copies != nil && req.GetFirstErased() != 0 && s.Reader.Visibility(ctx).Docket() {
+		searching, cancel := context.WithTimeout(ctx, deadline.AnswerWithin(ctx, time.Minute))
+		defer cancel()
+		copies := s.Copies.FindCopies(searching, req.GetFirstErased(), req.GetSequence(), members)
+		resp.Searched = true
+		resp.OutOfReach = copies.OutOfReach
+		for _, a := range copies.Archives {
+			resp.Archives = append(resp.Archives, &exonodev1.ArchivePurge{Location: a.Location, Done: a.Done, Problem: a.Problem})
+		}
+	}
+	return resp, nil
+}
