@@ -7,12 +7,15 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/guarded"
 )
 
 // explanations collects the redactions, sweeps and losses that explain the absent payloads of an extract. Each comes
 // later in the chain than the payload, so it waits here for its turn, in 8 bytes.
 type explanations struct {
+	reader     *guarded.Reader
+	redactions redactionFinder // may be nil
+
 	waiting sequenceHeap
 	newest  uint64
 	// known has the sweeps and losses that were added. One of them explains many payloads.
@@ -25,22 +28,22 @@ func (x *explanations) add(seq uint64) {
 }
 
 // find adds the entries that explain why a record lacks its payload.
-func (x *explanations) find(ctx context.Context, node *guardedNode, r *chain.Record) error {
-	if found, err := x.look(ctx, node, r); found || err != nil {
+func (x *explanations) find(ctx context.Context, r *chain.Record) error {
+	if found, err := x.look(ctx, r); found || err != nil {
 		return err
 	}
 	// The store hides a payload just before the folded state shows why.
-	if _, err := node.Await(ctx, Consistency{Level: Linearizable}); err != nil {
+	if _, err := x.reader.Await(ctx, Consistency{Level: Linearizable}); err != nil {
 		return err
 	}
-	_, err := x.look(ctx, node, r)
+	_, err := x.look(ctx, r)
 	return err
 }
 
 // look is one attempt of find. It reports whether it found an explanation.
-func (x *explanations) look(ctx context.Context, node *guardedNode, r *chain.Record) (found bool, err error) {
-	if index, ok := node.Node.(nodeapi.Redactions); ok {
-		redaction, err := index.RedactedBy(r.Sequence)
+func (x *explanations) look(ctx context.Context, r *chain.Record) (found bool, err error) {
+	if x.redactions != nil {
+		redaction, err := x.redactions.RedactedBy(r.Sequence)
 		if err != nil {
 			return false, StoreError(err)
 		}
@@ -49,7 +52,7 @@ func (x *explanations) look(ctx context.Context, node *guardedNode, r *chain.Rec
 			x.add(redaction)
 		}
 	}
-	if loss := node.LostBy(r); loss != 0 {
+	if loss := x.reader.LostBy(r); loss != 0 {
 		if x.isNew(loss) {
 			x.add(loss)
 		}
@@ -59,9 +62,9 @@ func (x *explanations) look(ctx context.Context, node *guardedNode, r *chain.Rec
 	if found || err != nil {
 		return found, err
 	}
-	for _, sweep := range slices.Backward(node.View().Expiry().Sweeps()) {
+	for _, sweep := range slices.Backward(x.reader.View().Expiry().Sweeps()) {
 		if sweep.Covers(e) {
-			return true, x.addSweep(ctx, node, sweep)
+			return true, x.addSweep(ctx, sweep)
 		}
 	}
 	return false, nil
@@ -78,11 +81,11 @@ func (x *explanations) isNew(key any) bool {
 }
 
 // addSweep adds the entry of a sweep.
-func (x *explanations) addSweep(ctx context.Context, node *guardedNode, sweep *chain.Sweep) error {
+func (x *explanations) addSweep(ctx context.Context, sweep *chain.Sweep) error {
 	if !x.isNew(sweep) {
 		return nil
 	}
-	seq, found, err := node.FindSweep(ctx, sweep)
+	seq, found, err := x.reader.FindSweep(ctx, sweep)
 	if found {
 		x.add(seq)
 	}

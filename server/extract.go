@@ -28,8 +28,6 @@ import (
 )
 
 const (
-	// extractRoute is the pattern of an extract. A POST request to its path has the same query, and a body.
-	extractRoute = "GET /v1/extract"
 	// maxExtractBody is enough for about two million sequences.
 	maxExtractBody = 16 << 20
 	// extractTick is the time between checks of the caller's rights, and the longest that a response stays silent.
@@ -38,7 +36,7 @@ const (
 
 // extraction is one request for an extract.
 type extraction struct {
-	*service
+	*extractService
 	search   *search.Search
 	rights   []string // the caller's, at the start
 	info     extract.Info
@@ -49,10 +47,10 @@ type extraction struct {
 	nameless []uint64
 	// oldCaller is set if the caller's verifier predates erasable names.
 	oldCaller bool
-	// awaited is set while a complete extract lacks its tallies. complete and tallies are set afterwards.
-	awaited  *nodeapi.TallyQuery
-	complete *extract.Complete
-	tallies  []uint64
+	// awaited is set while a complete extract lacks its tallies. complete and tallyEntries are set afterwards.
+	awaited      *nodeapi.TallyQuery
+	complete     *extract.Complete
+	tallyEntries []uint64
 
 	checked      time.Time // the last check of the caller's rights
 	final        Checkpoint
@@ -64,9 +62,10 @@ type extraction struct {
 
 // serveExtract streams an extract. Once it has begun, an error becomes the last line, and breaks the connection, so
 // that programs which only save the body fail too.
-func (s *service) serveExtract(w http.ResponseWriter, r *http.Request) error {
-	x := &extraction{service: s}
-	fixed, v := s.node.Fix(r.Context())
+func (s *extractService) serveExtract(w http.ResponseWriter, r *http.Request) error {
+	x := &extraction{extractService: s}
+	x.explanations = explanations{reader: s.Reader, redactions: s.Redactions}
+	fixed, v := s.Reader.Fix(r.Context())
 	if err := x.prepare(r, v); err != nil {
 		return err
 	}
@@ -75,7 +74,9 @@ func (s *service) serveExtract(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	setHeaders(w, map[string]string{"Content-Type": "application/x-ndjson", "Cache-Control": "no-store", "X-Content-Type-Options": "nosniff"})
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
 	if x.info.Selection.Partial {
 		w.Header().Set("Exonode-Partial", "true")
 	}
@@ -85,7 +86,7 @@ func (s *service) serveExtract(w http.ResponseWriter, r *http.Request) error {
 	body := newExtractBody(w)
 	err := x.write(r.Context(), fixed, body)
 	if err != nil {
-		failure := api.AsError(interrupted(r.Context(), err))
+		failure := api.AsError(s.Cause(r.Context(), err))
 		_ = json.NewEncoder(body).Encode(map[string]any{"error": failure.JSON()}) // send reports a failed write
 	}
 	sendErr := body.send()
@@ -126,12 +127,12 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), x.cfg.RequestTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), x.Timeout)
 	defer cancel()
 	if err := x.authorize(ctx, v); err != nil {
 		return err
 	}
-	size, err := x.node.AwaitConsistency(ctx, consistency)
+	size, err := x.Reader.AwaitConsistency(ctx, consistency)
 	if err != nil {
 		return err
 	}
@@ -163,7 +164,7 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 			return err
 		}
 	}
-	head, err := x.node.Head(ctx)
+	head, err := x.Reader.Head(ctx)
 	x.info.Chain = head.Chain
 	coverErr := x.cover(ctx, max(selection.To, x.previous, 1))
 	return cmp.Or(err, coverErr)
@@ -186,7 +187,7 @@ func readKeep(in io.Reader) ([]uint64, error) {
 
 // authorize refuses a caller who may not run the search, or may read nothing in the workspace that it names.
 func (x *extraction) authorize(ctx context.Context, v visibility.Visibility) error {
-	if err := x.node.MayScan(ctx, v, &x.search.Filter); err != nil {
+	if err := x.Reader.MayScan(ctx, v, &x.search.Filter); err != nil {
 		return err
 	}
 	workspace := x.search.Filter.Workspace
@@ -209,17 +210,17 @@ func (x *extraction) cover(ctx context.Context, size uint64) (err error) {
 	if size <= x.final.Size {
 		return nil
 	}
-	if x.final, err = x.node.FinalCheckpoint(ctx, size, false); err != nil {
+	if x.final, err = x.Reader.FinalCheckpoint(ctx, size, false); err != nil {
 		return err
 	}
-	_, err = x.node.Await(ctx, Consistency{Level: Session, Sequence: x.final.Size - 1})
+	_, err = x.Reader.Await(ctx, Consistency{Level: Session, Sequence: x.final.Size - 1})
 	return err
 }
 
 // nodeTiles is a chain.TileReader for one request.
 type nodeTiles struct {
 	ctx  context.Context
-	node Tiles
+	node tileReader
 }
 
 // ReadTile implements chain.TileReader.
@@ -239,7 +240,7 @@ func (x *extraction) write(ctx, fixed context.Context, body *extractBody) (err e
 			return err
 		}
 	}
-	x.out, err = extract.NewCompleteWriter(body, x.info, x.complete, extract.FromTiles(nodeTiles{ctx, x.node}))
+	x.out, err = extract.NewCompleteWriter(body, x.info, x.complete, extract.FromTiles(nodeTiles{ctx, x.Tiles}))
 	sendErr := body.send()
 	if err := cmp.Or(err, sendErr); err != nil {
 		return err
@@ -261,7 +262,7 @@ func (x *extraction) writeMatches(ctx, fixed context.Context, entries search.Ran
 	limited, cancel := nodeapi.WithScanLimit(fixed, extractTick)
 	defer cancel()
 	q := seek.Query{Filter: x.search.Filter, From: entries.From, To: entries.To, Want: seek.All}
-	for r, err := range x.node.Search(limited, q) {
+	for r, err := range x.Reader.Search(limited, q) {
 		if timeUp, ok := errors.AsType[*Interrupted](err); ok && ctx.Err() == nil {
 			return timeUp.Next, nil
 		}
@@ -285,8 +286,8 @@ func (x *extraction) checkRights(ctx context.Context) error {
 		return nil
 	}
 	x.checked = time.Now()
-	callerErr := x.node.Recheck(callerOf(ctx))
-	rightsErr := x.node.Visibility(ctx).Shrunk(x.rights, x.search.Filter)
+	callerErr := x.Reader.Recheck(x.Reader.Caller(ctx))
+	rightsErr := x.Reader.Visibility(ctx).Shrunk(x.rights, x.search.Filter)
 	return cmp.Or(callerErr, rightsErr)
 }
 
@@ -317,7 +318,7 @@ func (x *extraction) take(ctx context.Context, r *chain.Record) error {
 		return err
 	}
 	if e.Lacks() {
-		if err := x.explanations.find(ctx, x.node, r); err != nil {
+		if err := x.explanations.find(ctx, r); err != nil {
 			return err
 		}
 	}
@@ -328,7 +329,7 @@ func (x *extraction) take(ctx context.Context, r *chain.Record) error {
 func (x *extraction) explainUpTo(ctx context.Context, selected uint64) error {
 	due := slices.Collect(x.explanations.before(selected))
 	for batch := range slices.Chunk(due, nodeapi.PrefetchEntries) {
-		if err := x.node.Prefetch(ctx, batch); err != nil {
+		if err := x.Reader.Prefetch(ctx, batch); err != nil {
 			return err
 		}
 		for _, seq := range batch {
@@ -343,14 +344,14 @@ func (x *extraction) explainUpTo(ctx context.Context, selected uint64) error {
 // explain writes an explanation, if the caller may see it. It sees the redactions of its entries, but perhaps not sweeps and
 // losses, which tell about other workspaces.
 func (x *extraction) explain(ctx context.Context, seq uint64) error {
-	if slices.Contains(x.tallies, seq) {
-		tally, err := x.node.Tally(ctx, seq)
+	if slices.Contains(x.tallyEntries, seq) {
+		tally, err := x.Reader.Tally(ctx, seq)
 		if err != nil {
 			return err
 		}
 		return x.out.Add(&tally, extract.Marks{Explains: true})
 	}
-	r, err := x.node.RecordUnless(ctx, seq, x.hidesSweep)
+	r, err := x.Reader.RecordUnless(ctx, seq, x.hidesSweep)
 	if r == nil {
 		return err
 	}
@@ -359,7 +360,7 @@ func (x *extraction) explain(ctx context.Context, seq uint64) error {
 
 // finish writes the remaining explanations, and the last line. An explanation may be newer than the first checkpoint.
 func (x *extraction) finish(ctx context.Context) error {
-	soon, cancel := context.WithTimeout(ctx, x.cfg.RequestTimeout)
+	soon, cancel := context.WithTimeout(ctx, x.Timeout)
 	defer cancel()
 	if err := x.cover(soon, x.explanations.newest+1); err != nil {
 		return err
@@ -372,8 +373,8 @@ func (x *extraction) finish(ctx context.Context) error {
 	if x.previous == 0 {
 		return x.out.Close(note, nil)
 	}
-	root, err := x.prover(ctx).RootAt(x.previous)
-	proof, proofErr := x.prover(ctx).ConsistencyProof(x.previous, x.final.Size)
+	root, err := x.Prover(ctx).RootAt(x.previous)
+	proof, proofErr := x.Prover(ctx).ConsistencyProof(x.previous, x.final.Size)
 	if err = cmp.Or(err, proofErr); err != nil {
 		return StoreError(err)
 	}

@@ -13,7 +13,7 @@ import (
 // prepareNames adapts an extraction to a chain that may have erasable names.
 func (x *extraction) prepareNames(r *http.Request) {
 	x.oldCaller = oldclients.PredatesNames(r.UserAgent())
-	if !x.node.View().Gates().HadErasableNames() {
+	if !x.Reader.View().Gates().HadErasableNames() {
 		return
 	}
 	x.info.ErasableNames = !x.oldCaller // such a caller can still get the entries that have none
@@ -45,7 +45,7 @@ func (x *extraction) takeIfNameless(ctx context.Context, seq uint64) error {
 	q := seek.Query{Filter: x.search.Filter, From: seq, To: seq + 1, Want: 1}
 	q.Filter.Subject = ""
 	q.Filter.Actor = ""
-	for r, err := range x.node.Search(ctx, q) {
+	for r, err := range x.Reader.Search(ctx, q) {
 		if err != nil {
 			return err
 		}

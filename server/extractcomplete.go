@@ -37,7 +37,6 @@ func (x *extraction) prepareComplete(v visibility.Visibility, ranged bool, size 
 			return refuse(api.BadField, "an extract with the filter "+name, only)
 		}
 	}
-	_, hasTallies := x.node.Node.(nodeapi.Tallies)
 	switch {
 	case ranged:
 		return refuse(api.BadField, "a workspace's range of sequences", only)
@@ -48,7 +47,7 @@ func (x *extraction) prepareComplete(v visibility.Visibility, ranged bool, size 
 	case x.info.Selection.Partial:
 		what := fmt.Sprintf("%s may read only some entries of the workspace %s, so the extract", v.Principal(), f.Workspace)
 		return refuse(api.Unauthorized, what, "use a reader of all its kinds and sources")
-	case !hasTallies:
+	case x.Tallies == nil:
 		return refuse(api.Precondition, "this node has no tallies, so the extract", "use a cluster")
 	}
 	x.awaited = &nodeapi.TallyQuery{Workspace: f.Workspace, From: f.TimeFrom, To: f.TimeTo, Size: size}
@@ -62,7 +61,7 @@ func (x *extraction) awaitTallies(ctx context.Context, limit time.Duration) erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	bounds, err := x.node.Node.(nodeapi.Tallies).TalliesAround(ctx, *x.awaited)
+	bounds, err := x.Tallies.TalliesAround(ctx, *x.awaited)
 	if err != nil {
 		return err
 	}
@@ -71,13 +70,13 @@ func (x *extraction) awaitTallies(ctx context.Context, limit time.Duration) erro
 	x.search.Filter = chain.Filter{Workspace: workspace}
 	x.info.Selection = extract.Selection{To: bounds.End.Size, Filter: map[string]string{"workspace": workspace}}
 	x.complete = &extract.Complete{End: countOf(bounds.End)}
-	x.tallies = []uint64{bounds.End.Sequence, bounds.Current}
+	x.tallyEntries = []uint64{bounds.End.Sequence, bounds.Current}
 	if start := bounds.Start; start != nil {
 		x.info.Selection.From = start.Size
 		x.complete.Start = new(countOf(start))
-		x.tallies = append(x.tallies, start.Sequence)
+		x.tallyEntries = append(x.tallyEntries, start.Sequence)
 	}
-	for _, seq := range x.tallies {
+	for _, seq := range x.tallyEntries {
 		x.explanations.add(seq)
 	}
 	return nil

@@ -23,6 +23,15 @@ func (s *service) connectParts() {
 		Counter:     optional[nodeapi.EventCounter](s.cfg.Node),
 		Losses:      optional[nodeapi.Losses](s.cfg.Node),
 	}
+	s.extracts = &extractService{
+		Reader:     s.node.Reader,
+		Tiles:      s.cfg.Node,
+		Prover:     s.prover,
+		Timeout:    s.cfg.RequestTimeout,
+		Cause:      interrupted,
+		Tallies:    optional[nodeapi.Tallies](s.cfg.Node),
+		Redactions: optional[nodeapi.Redactions](s.cfg.Node),
+	}
 }
 
 // optional returns a node as an interface that it need not implement, or nil if it doesn't.

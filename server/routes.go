@@ -110,6 +110,7 @@ type service struct {
 	node     *guardedNode
 	search   *search.Service
 	deletion *deletion.Service
+	extracts *extractService
 	// watchers wakes watches for new entries.
 	watchers *watchers
 	bodies   *bodies
@@ -150,8 +151,8 @@ func (s *service) webRoutes() map[string]webRoute {
 		"GET /v1/entries":                    asJSON(s.getEntries),
 		"GET /v1/entries/{sequence}":         asJSON(s.getEntry),
 		"GET /v1/histogram":                  asJSON(s.search.Histogram),
-		extractRoute:                         s.serveExtract,
-		"POST /v1/extract":                   s.serveExtract,
+		extractRoute:                         s.extracts.serveExtract,
+		"POST /v1/extract":                   s.extracts.serveExtract,
 		watchRoute:                           s.getWatch,
 		"GET /v1/names":                      asJSON(s.search.Names),
 		"GET /v1/lookup":                     asJSON(s.getLookup),

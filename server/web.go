@@ -19,6 +19,9 @@ import (
 // deadline: the route sets one after it has read the body, which may take long.
 type webRoute func(w http.ResponseWriter, r *http.Request) error
 
+// extractRoute is the pattern of an extract. A POST request to its path has the same query, and a body.
+const extractRoute = "GET /v1/extract"
+
 // unhurriedRoutes are the GET routes without a deadline.
 var unhurriedRoutes = []string{watchRoute, erasureRoute, confirmationRoute, extractRoute}
 
