@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/internal/deletion"
+	"github.com/exonode/exonode/server/internal/extracts"
 	"github.com/exonode/exonode/server/internal/search"
 )
 
@@ -23,7 +24,7 @@ func (s *service) connectParts() {
 		Counter:     optional[nodeapi.EventCounter](s.cfg.Node),
 		Losses:      optional[nodeapi.Losses](s.cfg.Node),
 	}
-	s.extracts = &extractService{
+	s.extracts = &extracts.Service{
 		Reader:     s.node.Reader,
 		Tiles:      s.cfg.Node,
 		Prover:     s.prover,

@@ -20,6 +20,7 @@ import (
 	"github.com/exonode/exonode/internal/helpers/logdedup"
 	"github.com/exonode/exonode/server/internal/concurrency"
 	"github.com/exonode/exonode/server/internal/deletion"
+	"github.com/exonode/exonode/server/internal/extracts"
 	"github.com/exonode/exonode/server/internal/search"
 	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/otlp"
@@ -110,7 +111,7 @@ type service struct {
 	node     *guardedNode
 	search   *search.Service
 	deletion *deletion.Service
-	extracts *extractService
+	extracts *extracts.Service
 	// watchers wakes watches for new entries.
 	watchers *watchers
 	bodies   *bodies
@@ -151,8 +152,8 @@ func (s *service) webRoutes() map[string]webRoute {
 		"GET /v1/entries":                    asJSON(s.getEntries),
 		"GET /v1/entries/{sequence}":         asJSON(s.getEntry),
 		"GET /v1/histogram":                  asJSON(s.search.Histogram),
-		extractRoute:                         s.extracts.serveExtract,
-		"POST /v1/extract":                   s.extracts.serveExtract,
+		extractRoute:                         s.extracts.Serve,
+		"POST /v1/extract":                   s.extracts.Serve,
 		watchRoute:                           s.getWatch,
 		"GET /v1/names":                      asJSON(s.search.Names),
 		"GET /v1/lookup":                     asJSON(s.getLookup),

@@ -112,7 +112,7 @@ var may = map[string][]string{
 	"node/internal/expired":     {"node/shared", "gates"},
 	"node/tokenuse":             {"node/shared", "internal/nodeapi"},
 	"node/webhook":              {"catalog", "node/shared", "chain", "internal/helpers/backoff", "internal/network/httpanswer", "internal/network/outbound", "internal/reread", "internal/wording"},
-	"server":                    {serverPart + "deletion", serverPart + "oldclients", "api/health", "internal/records/erasures", "internal/records/calls", "internal/proofs/extract", "internal/records/forecast", "internal/intake", "internal/storage/losses", "internal/nodeapi", "internal/network/conns", "internal/network/framed", "internal/network/httpgzip", "internal/helpers/latency", "internal/helpers/logdedup", "internal/search/spelling", "internal/wording"},
+	"server":                    {serverPart + "deletion", serverPart + "extracts", "api/health", "internal/records/erasures", "internal/intake", "internal/storage/losses", "internal/nodeapi", "internal/network/conns", "internal/network/framed", "internal/network/httpgzip", "internal/helpers/latency", "internal/helpers/logdedup", "internal/search/spelling", "internal/wording"},
 	"internal/records/forecast": {"internal/storage/losses", "internal/seek"},
 	"internal/storage/losses":   {"internal/storage/lastcopy"},
 	"internal/records/erasures": {"api", "internal/records/about", "internal/search/spelling"},
@@ -137,6 +137,7 @@ var may = map[string][]string{
 
 	// The parts of the server
 	serverPart + "deletion":    {serverPart + "search"},
+	serverPart + "extracts":    {serverPart + "search", serverPart + "oldclients", "internal/proofs/extract"},
 	serverPart + "guardedtest": {serverPart + "guarded", "ledger"},
 	serverPart + "search":      {serverPart + "guarded", serverPart + "query", serverPart + "deadline"},
 	serverPart + "guarded":     {serverPart + "visibility", serverPart + "unguarded", serverPart + "staleness", serverPart + "concurrency", "internal/records/calls", "internal/records/forecast"},

@@ -1,4 +1,4 @@
-package server
+package extracts
 
 import (
 	"cmp"
@@ -36,7 +36,7 @@ const (
 
 // extraction is one request for an extract.
 type extraction struct {
-	*extractService
+	*Service
 	search   *search.Search
 	rights   []string // the caller's, at the start
 	info     extract.Info
@@ -53,17 +53,17 @@ type extraction struct {
 	tallyEntries []uint64
 
 	checked      time.Time // the last check of the caller's rights
-	final        Checkpoint
+	final        nodeapi.Checkpoint
 	out          *extract.Writer
 	explanations explanations
 	matched      bool // an entry has matched
 	doubts       search.Doubts
 }
 
-// serveExtract streams an extract. Once it has begun, an error becomes the last line, and breaks the connection, so
+// Serve streams an extract. Once it has begun, an error becomes the last line, and breaks the connection, so
 // that programs which only save the body fail too.
-func (s *extractService) serveExtract(w http.ResponseWriter, r *http.Request) error {
-	x := &extraction{extractService: s}
+func (s *Service) Serve(w http.ResponseWriter, r *http.Request) error {
+	x := &extraction{Service: s}
 	x.explanations = explanations{reader: s.Reader, redactions: s.Redactions}
 	fixed, v := s.Reader.Fix(r.Context())
 	if err := x.prepare(r, v); err != nil {
@@ -213,14 +213,14 @@ func (x *extraction) cover(ctx context.Context, size uint64) (err error) {
 	if x.final, err = x.Reader.FinalCheckpoint(ctx, size, false); err != nil {
 		return err
 	}
-	_, err = x.Reader.Await(ctx, Consistency{Level: Session, Sequence: x.final.Size - 1})
+	_, err = x.Reader.Await(ctx, nodeapi.Consistency{Level: nodeapi.Session, Sequence: x.final.Size - 1})
 	return err
 }
 
 // nodeTiles is a chain.TileReader for one request.
 type nodeTiles struct {
 	ctx  context.Context
-	node tileReader
+	node TileReader
 }
 
 // ReadTile implements chain.TileReader.
@@ -263,7 +263,7 @@ func (x *extraction) writeMatches(ctx, fixed context.Context, entries search.Ran
 	defer cancel()
 	q := seek.Query{Filter: x.search.Filter, From: entries.From, To: entries.To, Want: seek.All}
 	for r, err := range x.Reader.Search(limited, q) {
-		if timeUp, ok := errors.AsType[*Interrupted](err); ok && ctx.Err() == nil {
+		if timeUp, ok := errors.AsType[*nodeapi.Interrupted](err); ok && ctx.Err() == nil {
 			return timeUp.Next, nil
 		}
 		rightsErr := x.checkRights(ctx)
@@ -306,7 +306,7 @@ func (x *extraction) take(ctx context.Context, r *chain.Record) error {
 	}
 	e, err := r.Decode()
 	if err != nil {
-		return StoreError(err)
+		return nodeapi.StoreError(err)
 	}
 	if !found && !e.Lacks() { // keep applies only if the payload is gone
 		return nil
@@ -376,7 +376,7 @@ func (x *extraction) finish(ctx context.Context) error {
 	root, err := x.Prover(ctx).RootAt(x.previous)
 	proof, proofErr := x.Prover(ctx).ConsistencyProof(x.previous, x.final.Size)
 	if err = cmp.Or(err, proofErr); err != nil {
-		return StoreError(err)
+		return nodeapi.StoreError(err)
 	}
 	return x.out.Close(note, &extract.Consistency{Size: x.previous, Root: root, Proof: proof})
 }

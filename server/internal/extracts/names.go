@@ -1,4 +1,4 @@
-package server
+package extracts
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server/internal/oldclients"
 )
@@ -51,7 +52,7 @@ func (x *extraction) takeIfNameless(ctx context.Context, seq uint64) error {
 		}
 		e, err := r.Decode()
 		if err != nil {
-			return StoreError(err)
+			return nodeapi.StoreError(err)
 		}
 		if !e.Lacks() || e.Header.HasNames() {
 			continue

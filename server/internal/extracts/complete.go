@@ -1,4 +1,4 @@
-package server
+package extracts
 
 import (
 	"context"
@@ -90,7 +90,7 @@ func (x *extraction) hidesSweep(r *chain.Record) (bool, error) {
 	}
 	e, err := r.Decode()
 	if err != nil {
-		return false, StoreError(err)
+		return false, nodeapi.StoreError(err)
 	}
 	sweep, err := e.Sweep()
 	if sweep == nil {

@@ -1,4 +1,4 @@
-package server
+package extracts
 
 import (
 	"container/heap"
@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/internal/guarded"
 )
 
@@ -14,7 +15,7 @@ import (
 // later in the chain than the payload, so it waits here for its turn, in 8 bytes.
 type explanations struct {
 	reader     *guarded.Reader
-	redactions redactionFinder // may be nil
+	redactions RedactionFinder // may be nil
 
 	waiting sequenceHeap
 	newest  uint64
@@ -33,7 +34,7 @@ func (x *explanations) find(ctx context.Context, r *chain.Record) error {
 		return err
 	}
 	// The store hides a payload just before the folded state shows why.
-	if _, err := x.reader.Await(ctx, Consistency{Level: Linearizable}); err != nil {
+	if _, err := x.reader.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable}); err != nil {
 		return err
 	}
 	_, err := x.look(ctx, r)
@@ -45,7 +46,7 @@ func (x *explanations) look(ctx context.Context, r *chain.Record) (found bool, e
 	if x.redactions != nil {
 		redaction, err := x.redactions.RedactedBy(r.Sequence)
 		if err != nil {
-			return false, StoreError(err)
+			return false, nodeapi.StoreError(err)
 		}
 		if redaction != 0 {
 			found = true

@@ -1,4 +1,6 @@
-package server
+// Package extracts streams the entries of a selection with their proofs. It chooses the entries, which come from the
+// guarded reader. Package internal/proofs/extract has the format.
+package extracts
 
 import (
 	"context"
@@ -8,35 +10,35 @@ import (
 	"github.com/exonode/exonode/server/internal/guarded"
 )
 
-// extractService streams extracts. It is safe for concurrent use, and its fields' methods must be too.
-type extractService struct {
+// Service streams extracts. It is safe for concurrent use, and its fields' methods must be too.
+type Service struct {
 	Reader *guarded.Reader
-	Tiles  tileReader
+	Tiles  TileReader
 	// Prover returns the proofs for one request.
-	Prover func(context.Context) Prover
+	Prover func(context.Context) nodeapi.Prover
 	// Timeout limits each wait for a checkpoint. The stream itself has no limit.
 	Timeout time.Duration
 	// Cause returns the error to report for one that has ended a stream. The server knows why it interrupted a request.
 	Cause func(ctx context.Context, err error) error
 
 	// These are nil if the node lacks them.
-	Tallies    tallyFinder
-	Redactions redactionFinder
+	Tallies    TallyFinder
+	Redactions RedactionFinder
 }
 
-// tileReader reads the hashes of the chain's tree. The caller must not change them.
-type tileReader interface {
+// TileReader reads the hashes of the chain's tree. The caller must not change them.
+type TileReader interface {
 	ReadTile(ctx context.Context, level int, index uint64, width int) ([]byte, error)
 }
 
-// tallyFinder proves how many entries a workspace has.
-type tallyFinder interface {
+// TallyFinder proves how many entries a workspace has.
+type TallyFinder interface {
 	// TalliesAround returns the tallies around a period. If ctx ends first, the error is api.NotFinal.
 	TalliesAround(ctx context.Context, q nodeapi.TallyQuery) (nodeapi.Bounds, error)
 }
 
-// redactionFinder finds the redaction of an entry.
-type redactionFinder interface {
+// RedactionFinder finds the redaction of an entry.
+type RedactionFinder interface {
 	// RedactedBy returns the entry that redacts another, or 0. The reader may not have reached that entry yet.
 	RedactedBy(target uint64) (uint64, error)
 }
