@@ -153,7 +153,7 @@ func (s *service) Append(ctx context.Context, req *exonodev1.AppendRequest) (*ex
 		return nil, err
 	}
 	if acks[0].Err != nil {
-		return nil, ackError(&acks[0])
+		return nil, nodeapi.AckError(&acks[0])
 	}
 	ack := new(exonodev1.Ack)
 	fillAck(ack, &acks[0])

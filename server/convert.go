@@ -4,6 +4,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 // fillAck writes a into the message p. It shares a's hash and verdict.
@@ -12,24 +13,12 @@ func fillAck(p *exonodev1.Ack, a *Ack) {
 	p.Duplicate = a.Duplicate
 	p.TimeUnixNano = a.Time
 	if a.Err != nil {
-		p.Error = api.ErrorToProto(ackError(a))
+		p.Error = api.ErrorToProto(nodeapi.AckError(a))
 	}
 	if !a.Hash.IsZero() {
 		p.Hash = a.Hash[:]
 	}
 	p.Verdict = api.VerdictToProto(a.Verdict)
-}
-
-// ackError returns a.Err with the sequence of the governance entry that recorded the decision.
-func ackError(a *Ack) *api.Error {
-	e := api.AsError(a.Err)
-	if !e.HasSequence && (e.Code == api.GateDenied || e.Code == api.Escalated) {
-		with := *e
-		with.Sequence = a.Sequence
-		with.HasSequence = true
-		return &with
-	}
-	return e
 }
 
 func hashesToProto(list []chain.Hash) [][]byte {

@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/api/cloudevents"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
-	"github.com/exonode/exonode/internal/intake"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/internal/query"
 )
 
@@ -35,7 +35,7 @@ type ackJSON struct {
 
 func newAckJSON(a *Ack) ackJSON {
 	if a.Err != nil {
-		e := ackError(a).JSON()
+		e := nodeapi.AckError(a).JSON()
 		return ackJSON{Error: &e, Verdict: view.NewVerdict(a.Verdict)}
 	}
 	return ackJSON{
@@ -53,7 +53,7 @@ func newAckJSON(a *Ack) ackJSON {
 func ackStatus(a *Ack, async bool) int {
 	switch {
 	case a.Err != nil:
-		if code := ackError(a).Code; code != api.Escalated || !async {
+		if code := nodeapi.AckError(a).Code; code != api.Escalated || !async {
 			return code.HTTPStatus()
 		}
 		return http.StatusAccepted
@@ -85,25 +85,7 @@ func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 	defer cancel()
-	from, err := s.source(r.Header)
-	if err != nil {
-		return err
-	}
-	var items []*intake.Item
-	room := maxEvents
-	for _, result := range results {
-		var invalid error
-		if result.Err != nil {
-			invalid = result.Err
-		}
-		more, err := from.Message(result.Event, invalid, &room)
-		if err != nil {
-			return err
-		}
-		items = append(items, more...)
-	}
-	s.warnOfMapping(ctx, from)
-	outcomes, err := s.record(ctx, from, items, false, s.rates)
+	items, outcomes, err := s.ingest.cloudEvents(ctx, r.Header, results, maxEvents)
 	if err != nil {
 		return err
 	}
@@ -119,7 +101,7 @@ func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
 	}
 	ack := &acks[0]
 	if ack.Err != nil {
-		e := ackError(ack)
+		e := nodeapi.AckError(ack)
 		if e.Code == api.Escalated {
 			return awaitsApproval(e, &items[0].Event, async)
 		}
@@ -191,7 +173,7 @@ func writeBatch(w http.ResponseWriter, acks []Ack, async bool) {
 	for i := range acks {
 		results[i] = newAckJSON(&acks[i])
 		if acks[i].Err != nil {
-			code := ackError(&acks[i]).Code
+			code := nodeapi.AckError(&acks[i]).Code
 			failed++
 			waiting = waiting || code == api.Escalated
 			if refusal == "" || code.Retryable() {

@@ -16,6 +16,7 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/internal/network/framed"
+	"github.com/exonode/exonode/internal/nodeapi"
 )
 
 const (
@@ -142,7 +143,7 @@ func (f *framedStream) send(acks []Ack) error {
 		a := &acks[i]
 		list[i] = framed.Ack{Sequence: a.Sequence, Time: a.Time, Hash: a.Hash, Duplicate: a.Duplicate, Verdict: a.Verdict}
 		if a.Err != nil {
-			list[i].Err = ackError(a)
+			list[i].Err = nodeapi.AckError(a)
 		}
 	}
 	payload, err := framed.AppendAcks(make([]byte, 0, 256+64*len(acks)), list)

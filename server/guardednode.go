@@ -30,7 +30,7 @@ type rawNode struct{ Node }
 
 func newGuardedNode(cfg *Config, monitor *staleness.Monitor) *guardedNode {
 	return &guardedNode{
-		Reader:  guarded.NewReader(cfg.Node, readerAccess{cfg.Access}, monitor),
+		Reader:  guarded.NewReader(cfg.Node, partAccess{cfg.Access}, monitor),
 		rawNode: rawNode{cfg.Node},
 		access:  cfg.Access,
 		tracer:  cfg.Tracer,
@@ -38,14 +38,14 @@ func newGuardedNode(cfg *Config, monitor *staleness.Monitor) *guardedNode {
 	}
 }
 
-// readerAccess adapts an Access to the guarded reader. Only this package can put a caller into a context.
-type readerAccess struct{ Access }
+// partAccess adapts an Access to the guarded reader and to package ingest. Only this package can put a caller into a context.
+type partAccess struct{ Access }
 
 // Caller implements guarded.Access.
-func (readerAccess) Caller(ctx context.Context) Caller { return callerOf(ctx) }
+func (partAccess) Caller(ctx context.Context) Caller { return callerOf(ctx) }
 
 // Rights implements guarded.Access.
-func (a readerAccess) Rights() visibility.Rights {
+func (a partAccess) Rights() visibility.Rights {
 	if a.Open() {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (a readerAccess) Rights() visibility.Rights {
 }
 
 // SearchLog implements guarded.Access.
-func (a readerAccess) SearchLog() func(principal, workspace string) {
+func (a partAccess) SearchLog() func(principal, workspace string) {
 	if log, ok := a.Access.(searchLog); ok {
 		return log.Searched
 	}

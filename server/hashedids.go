@@ -12,18 +12,18 @@ func mapsIDs(from *intake.Source) bool {
 }
 
 // warnOfMapping warns if the mapping that a request names derives IDs from content.
-func (s *service) warnOfMapping(ctx context.Context, from *intake.Source) {
+func (s *recorder) warnOfMapping(ctx context.Context, from *intake.Source) {
 	if mapsIDs(from) && from.Mapping.HashesIDs() {
 		s.warnOfHashedIDs(ctx, "name a hook in "+mappingHeader+", and "+intake.HashedIDsRemedy)
 	}
 }
 
 // warnOfHashedIDs logs one warning per remedy and process, if the policy has erasable names.
-func (s *service) warnOfHashedIDs(ctx context.Context, remedy string) {
-	if policy := s.node.View().Gates().Policy(); policy == nil || !policy.ErasableNames {
+func (s *recorder) warnOfHashedIDs(ctx context.Context, remedy string) {
+	if policy := s.Node.View().Gates().Policy(); policy == nil || !policy.ErasableNames {
 		return
 	}
 	if _, warned := s.hashedIDs.LoadOrStore(remedy, true); !warned {
-		s.cfg.Log.Warn(intake.HashedIDs, "principal", callerOf(ctx).Principal, "remedy", remedy)
+		s.Log.Warn(intake.HashedIDs, "principal", s.Callers.Caller(ctx).Principal, "remedy", remedy)
 	}
 }

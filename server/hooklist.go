@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/mapping"
 )
 
 // HookFile supplies hooks that can change while the server runs. It must be safe for concurrent use.
@@ -38,4 +39,16 @@ func (s *service) getHooks(r *http.Request) (any, error) {
 		}
 	}
 	return list, nil
+}
+
+// hook returns the hook with a name.
+func (s *service) hook(name string) (Hook, bool) {
+	h, ok := s.hooks()[name]
+	return h, ok
+}
+
+// hookMapping returns the mapping of the hook with a name.
+func (s *service) hookMapping(name string) (*mapping.Mapping, bool) {
+	h, ok := s.hook(name)
+	return h.Mapping, ok
 }

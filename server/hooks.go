@@ -1,20 +1,16 @@
 package server
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/mapping"
-	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/intake"
 )
 
 // These routes are public in needs, since they identify their callers themselves.
@@ -118,7 +114,8 @@ func (s *service) postHook(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithValue(r.Context(), callerKey{}, caller), s.cfg.RequestTimeout)
 	defer cancel()
-	outcomes, err := s.deliver(ctx, &hook, r.Header, body)
+	settings := hookSettings{Mapping: hook.Mapping, Workspace: hook.Workspace, Source: hook.Source}
+	outcomes, err := s.ingest.deliver(ctx, settings, r.Header, body)
 	if err != nil {
 		s.hookFailed(name, err)
 		return err
@@ -183,27 +180,6 @@ func (s *service) postHook(w http.ResponseWriter, r *http.Request) error {
 // maxFailures is how many failed records the answer to a large delivery lists.
 const maxFailures = 100
 
-// deliver records the body of a delivery.
-func (s *service) deliver(ctx context.Context, hook *Hook, h http.Header, body []byte) ([]outcome, error) {
-	from := &intake.Source{Mapping: hook.Mapping, Origin: mapping.Origin{Header: h.Get, Written: s.cfg.Node.Now()}, TextRoom: s.maxDelivery()}
-	text, err := from.Text(unwrapped(body))
-	if err != nil {
-		return nil, err
-	} else if len(bytes.TrimSpace(text)) == 0 {
-		return nil, &api.Error{Code: api.Malformed, Message: "the body is empty", Hint: "send JSON objects in UTF-8"}
-	}
-	end, err := s.inTurn(ctx, len(text))
-	if err != nil {
-		return nil, err
-	}
-	defer end()
-	items, err := from.Delivery(chain.Event{Workspace: hook.Workspace, Source: hook.Source}, intake.NameFor(h.Get("Content-Type")), text, new(maxRecords))
-	if err != nil {
-		return nil, err
-	}
-	return s.record(ctx, from, items, true, nil) // without the rate, since some senders never retry
-}
-
 // sender returns the principal of a request to a hook without a signature.
 func (s *service) sender(r *http.Request) (caller Caller, err error) {
 	// Falco can't set headers, but sends the password of its URL.
@@ -255,16 +231,6 @@ func (s *service) delivery(w http.ResponseWriter, r *http.Request, hook *Hook) (
 		s.hookFailed(r.PathValue("name"), err)
 	}
 	return caller, body, s.admit(r, caller, err, submits, true)
-}
-
-// unwrapped returns the JSON of a body. By default, GitHub sends it as a field of a form.
-func unwrapped(body []byte) []byte {
-	if field, ok := bytes.CutPrefix(body, []byte("payload=")); ok {
-		if text, err := url.QueryUnescape(string(field)); err == nil {
-			return []byte(text)
-		}
-	}
-	return body
 }
 
 // hookFailed logs a failure, since some senders ignore the response. It omits the message, which can quote

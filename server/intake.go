@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -22,6 +21,8 @@ const (
 	mappingHeader = "X-Exonode-Mapping"
 	// maxRecords is the maximum number of records in a delivery. A chunk of Fluent Bit has up to 80,000.
 	maxRecords = 1 << 17
+	// largeDelivery is the size in bytes from which a request waits for its turn.
+	largeDelivery = 256 << 10
 	// intakeRules is the rules version from which nodes map records otherwise than the previous release. Until
 	// then, a redelivery can reach one of its nodes.
 	intakeRules = 5
@@ -41,29 +42,25 @@ func mapsAsBefore(from *intake.Source, rules uint64) bool {
 	return builtIn.Formerly.TimeFrom != "" // Slack's, which changed with intakeRules, has none
 }
 
-// maxDelivery returns the maximum size of a request to a hook or of OTLP. Their senders choose the size of a
-// batch, and most drop one that is refused.
-func (s *Server) maxDelivery() int { return 4 * s.cfg.MaxRequest }
-
 // inTurn waits until a request with a number of bytes may be mapped and submitted. Small ones never wait. The caller
 // must then call end.
-func (s *service) inTurn(ctx context.Context, size int) (end func(), err error) {
-	if size < 4*smallBody {
+func (s *recorder) inTurn(ctx context.Context, size int) (end func(), err error) {
+	if size < largeDelivery {
 		return func() {}, nil
 	}
-	return s.batches.Take(ctx)
+	return s.Batches.Take(ctx)
 }
 
 // source returns the sender of a request, with the mapping that its header names.
-func (s *service) source(h http.Header) (*intake.Source, error) {
-	from := &intake.Source{Origin: mapping.Origin{Header: h.Get}, TextRoom: s.maxDelivery()}
+func (s *recorder) source(h http.Header) (*intake.Source, error) {
+	from := &intake.Source{Origin: mapping.Origin{Header: h.Get}, TextRoom: s.MaxDelivery}
 	name := h.Get(mappingHeader)
 	if name == "" {
 		return from, nil
 	}
-	from.Origin.Written = s.cfg.Node.Now()
-	if hook, ok := s.hook(name); ok {
-		from.Mapping = hook.Mapping
+	from.Origin.Written = s.Node.Now()
+	if ofHook, ok := s.HookMapping(name); ok {
+		from.Mapping = ofHook
 		return from, nil
 	}
 	var err error
@@ -80,10 +77,11 @@ type outcome struct {
 	unreadable *api.Error
 }
 
-// record submits a request's records in order. If keep is set, those that can't be read are recorded too. limit may be nil.
-func (s *service) record(ctx context.Context, from *intake.Source, items []*intake.Item, keep bool, limit *rates) ([]outcome, error) {
+// record submits a request's records in order. If keep is set, those that can't be read are recorded too.
+// If rated is set, they count towards their workspaces' rate.
+func (s *recorder) record(ctx context.Context, from *intake.Source, items []*intake.Item, keep, rated bool) ([]outcome, error) {
 	outcomes := make([]outcome, len(items))
-	older := sync.OnceValue(func() bool { return mapsAsBefore(from, s.node.View().Rules()) })
+	older := sync.OnceValue(func() bool { return mapsAsBefore(from, s.Node.View().Rules()) })
 	r := round{events: make([]chain.Event, 0, len(items)), items: make([]int, 0, len(items))}
 	taken := make(map[chain.Key]bool) // by this request's unreadable events
 	spoilt := func(i int, reason error) {
@@ -119,11 +117,11 @@ func (s *service) record(ctx context.Context, from *intake.Source, items []*inta
 	// Each round submits what the answers of the previous one call for. An item takes at most five.
 	for first := true; len(r.events) > 0; first = false {
 		sent := r
-		acks, err := s.submitAtRate(ctx, sent.events, limit)
+		acks, err := s.Submitter.Submit(ctx, sent.events, rated)
 		if err != nil {
 			return nil, err
 		}
-		limit = nil // a sender repeats its whole request, so the rate must not stop it halfway
+		rated = false // a sender repeats its whole request, so the rate must not stop it halfway
 		r = round{}
 		for n, ack := range acks {
 			i := sent.items[n]
@@ -145,7 +143,7 @@ func (s *service) record(ctx context.Context, from *intake.Source, items []*inta
 				spoilt(i, ack.Err)
 			case conflict:
 				o.Ack = ack
-				r.add(i, from.Repeats(items[i], func() []byte { return s.payload(ctx, api.AsError(ack.Err).Sequence) })...)
+				r.add(i, s.Submitter.Repeats(ctx, from, items[i], api.AsError(ack.Err).Sequence)...)
 				if err := ctx.Err(); err != nil { // the comparison may have been cut short
 					return nil, err
 				}
@@ -154,28 +152,22 @@ func (s *service) record(ctx context.Context, from *intake.Source, items []*inta
 			}
 		}
 	}
-	var about subjects
-	for i, it := range items {
-		about.add(i, &it.Event)
-	}
-	acks := acksOf(outcomes)
-	s.metrics.acks(acks)
-	consignmentOf(ctx).answered(acks, about)
+	s.Submitter.Answered(ctx, items, acksOf(outcomes))
 	return outcomes, nil
 }
 
 // bypassed returns the decision about a record that its unreadable event would avoid, or "". The leader checks an
 // event's form first, so its refusal doesn't say whether a smaller or a corrected record would have got in.
-func (s *service) bypassed(ctx context.Context, record, unreadable *chain.Event) string {
-	state := s.node.View().Gates()
-	caller := callerOf(ctx)
+func (s *recorder) bypassed(ctx context.Context, record, unreadable *chain.Event) string {
+	state := s.Node.View().Gates()
+	caller := s.Callers.Caller(ctx)
 	if record.Kind == "" || state.Policy() == nil {
 		return ""
 	}
 	predict := func(ev *chain.Event) gates.Outlook {
 		e := gates.Event{
 			Workspace: ev.Workspace, Source: ev.Source, ID: ev.ID, Kind: ev.Kind, Subject: ev.Subject,
-			Principal: caller.Principal, Credential: caller.Credential, Time: s.cfg.Node.Now().UnixNano(),
+			Principal: caller.Principal, Credential: caller.Credential, Time: s.Node.Now().UnixNano(),
 		}
 		e.Facts = state.FactsOf(&e, ev.Payload)
 		return state.Foresee(e)
@@ -193,6 +185,7 @@ func (s *service) bypassed(ctx context.Context, record, unreadable *chain.Event)
 	return ""
 }
 
+// acksOf returns the Ack of each outcome.
 func acksOf(outcomes []outcome) []Ack {
 	acks := make([]Ack, len(outcomes))
 	for i := range outcomes {
@@ -214,72 +207,12 @@ func (r *round) add(item int, events ...chain.Event) {
 	}
 }
 
-// payload returns the payload of an entry, or of the event that its request holds. It is for a comparison, and
-// not for the caller. It returns nil if there is none.
-func (s *service) payload(ctx context.Context, sequence uint64) []byte {
-	if _, err := s.node.Await(ctx, Consistency{Level: Session, Sequence: sequence}); err != nil {
-		return nil
-	}
-	record, err := s.cfg.Node.Record(ctx, sequence)
-	if err != nil {
-		return nil
-	}
-	encoded := record.Envelope
-	if record.Beside != nil {
-		encoded = record.Beside
-	}
-	envelope, _ := chain.DecodeEnvelope(encoded) // a redacted entry has none
-	return bytes.Clone(envelope.Payload)
-}
-
-// submitAtRate is submitAll for events that count towards their workspaces' rate.
-func (s *service) submitAtRate(ctx context.Context, events []chain.Event, limit *rates) ([]Ack, error) {
-	sub := submission{count: len(events), events: events}
-	if err := sub.admit(ctx, limit); err != nil {
-		return nil, err
-	}
-	acks, err := s.submitAll(ctx, sub.events)
-	if err != nil {
-		return nil, err
-	}
-	return sub.merge(acks)
-}
-
-// submitAll submits events in order, in parts that fit the node's queue. A sender retries a request unchanged, so
-// one that exceeds the whole queue would otherwise never succeed.
-func (s *service) submitAll(ctx context.Context, events []chain.Event) (acks []Ack, err error) {
-	line := lineAfter(nodeapi.Line{}, events)
-	for size := maxEvents; len(events) > 0; {
-		part := events[:min(size, len(events))]
-		sub := submission{count: len(part), events: part}
-		err := sub.submit(ctx, s.node, line)
-		if api.CodeOf(err) == api.QueueFull && len(part) > 1 {
-			size = len(part) / 2
-			continue
-		}
-		noteFullQueue(ctx, err, events)
-		if api.CodeOf(err) == api.QueueFull && len(acks) > 0 {
-			return nil, &api.Error{Code: api.QueueFull, Message: "the node's queue is full", Hint: "retry after the given delay, which adds only the missing records", RetryAfterMillis: api.AsError(err).RetryAfterMillis}
-		} else if err != nil {
-			return nil, err
-		}
-		more, err := sub.wait(ctx)
-		if err != nil {
-			return nil, err
-		}
-		acks = append(acks, more...)
-		events = events[len(part):]
-		size = min(2*size, maxEvents)
-	}
-	return acks, nil
-}
-
 // refusal returns the error for the sender of a record, or nil if the record is in the chain.
 func (o *outcome) refusal() *api.Error {
 	if o.Err == nil {
 		return nil
 	}
-	e := *ackError(&o.Ack)
+	e := *nodeapi.AckError(&o.Ack)
 	if o.unreadable != nil {
 		result := "was not kept"
 		if e.Code == api.Escalated {

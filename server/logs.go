@@ -6,20 +6,13 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/api/mapping"
-	"github.com/exonode/exonode/internal/intake"
 	"github.com/exonode/exonode/server/internal/query"
 	"github.com/exonode/exonode/server/otlp"
 )
-
-// kindHeader has the kind of OTLP records without an event name.
-const kindHeader = "X-Exonode-Kind"
 
 // postLogs accepts OpenTelemetry logs over OTLP/HTTP.
 func (s *service) postLogs(w http.ResponseWriter, r *http.Request) error {
@@ -44,7 +37,7 @@ func (s *service) postLogs(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 	defer cancel()
-	res, err := s.exportLogs(ctx, req, workspace, r.Header)
+	res, err := s.ingest.exportLogs(ctx, req, workspace, r.Header)
 	if err == nil {
 		otlp.Write(w, r, http.StatusOK, res)
 	}
@@ -80,76 +73,7 @@ func (s *service) logsHandler(options []connect.HandlerOption) http.Handler {
 		}
 	})
 	return connect.NewUnaryHandler(otlp.Procedure, func(ctx context.Context, req *connect.Request[otlp.Request]) (*connect.Response[otlp.Response], error) {
-		res, err := s.exportLogs(ctx, req.Msg, req.Header().Get(workspaceHeader), req.Header())
+		res, err := s.ingest.exportLogs(ctx, req.Msg, req.Header().Get(workspaceHeader), req.Header())
 		return connect.NewResponse(res), err
 	}, append([]connect.HandlerOption{connect.WithInterceptors(retries)}, options...)...)
-}
-
-// exportLogs submits the records of a request. If any of them may succeed later, the whole request
-// fails, since exporters never retry after a partial success. The retry finds the others as duplicates.
-func (s *service) exportLogs(ctx context.Context, req *otlp.Request, workspace string, h http.Header) (*otlp.Response, error) {
-	from, err := s.source(h)
-	if err != nil {
-		return nil, err
-	}
-	end, err := s.inTurn(ctx, proto.Size(req))
-	if err != nil {
-		return nil, err
-	}
-	defer end()
-	unnamed := cmp.Or(h.Get(kindHeader), otlp.Unnamed)
-	from.Family = mapping.FamilyOf(unnamed)
-	from.Origin.Inner = otlp.Body
-	from.Unwrap = otlp.Unwrap
-	records, err := otlp.Convert(req, workspace, unnamed)
-	if err != nil {
-		return nil, err
-	}
-	items := make([]*intake.Item, 0, len(records))
-	room := maxRecords
-	for _, r := range records {
-		more, err := from.Message(r.Event, r.Err, &room)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return nil, err
-		}
-		items = append(items, more...)
-	}
-	outcomes, err := s.record(ctx, from, items, true, s.rates)
-	if err != nil {
-		return nil, err
-	}
-	if slices.ContainsFunc(records, func(r otlp.Result) bool { return r.HashedID }) && !mapsIDs(from) {
-		s.warnOfHashedIDs(ctx, "give each OTLP record a random log.record.uid")
-	}
-	s.warnOfMapping(ctx, from)
-	var first *api.Error
-	var warning string
-	rejected := 0
-	byCode := make(map[api.Code]int)
-	for i, o := range outcomes {
-		switch e := o.refusal(); {
-		case e == nil && o.unreadable != nil:
-			warning = cmp.Or(warning, fmt.Sprintf("record %d was recorded as unreadable: %s", i+1, otlp.Text(o.unreadable)))
-		case e == nil:
-		case otlp.Temporary(e):
-			return nil, e
-		case e.Code == api.Escalated: // the cluster keeps the event until it is decided
-			warning = cmp.Or(warning, fmt.Sprintf("record %d: %s", i+1, otlp.Text(e)))
-		default:
-			e.Message = fmt.Sprintf("record %d: %s", i+1, e.Message)
-			first = cmp.Or(first, e)
-			rejected++
-			byCode[e.Code]++
-		}
-	}
-	for code, count := range byCode {
-		s.cfg.Access.Rejected(callerOf(ctx), "otlp", code, count)
-	}
-	switch rejected {
-	case 0:
-		return otlp.Partial(0, warning), nil
-	case len(outcomes): // many exporters ignore a partial success
-		return nil, first
-	}
-	return otlp.Partial(rejected, otlp.Text(first)), nil
 }

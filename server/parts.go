@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/concurrency"
 	"github.com/exonode/exonode/server/internal/deletion"
 	"github.com/exonode/exonode/server/internal/extracts"
 	"github.com/exonode/exonode/server/internal/search"
@@ -16,7 +17,7 @@ func (s *service) connectParts() {
 		Monitor:     s.node.monitor,
 		Acts:        s.cfg.Node,
 		ParsePolicy: s.parsePolicy,
-		Forecasting: s.forecasting,
+		Forecasting: make(concurrency.Turn, 2),
 		Eraser:      optional[nodeapi.Erasures](s.cfg.Node),
 		History:     optional[nodeapi.ErasureHistory](s.cfg.Node),
 		Copies:      optional[nodeapi.CopyFinder](s.cfg.Node),
@@ -32,6 +33,15 @@ func (s *service) connectParts() {
 		Cause:      interrupted,
 		Tallies:    optional[nodeapi.Tallies](s.cfg.Node),
 		Redactions: optional[nodeapi.Redactions](s.cfg.Node),
+	}
+	s.ingest = &recorder{
+		Node:        s.node.Reader,
+		Submitter:   recordSubmitter{s},
+		Callers:     partAccess{s.cfg.Access},
+		HookMapping: s.hookMapping,
+		MaxDelivery: s.maxDelivery(),
+		Batches:     make(concurrency.Turn, 2),
+		Log:         s.cfg.Log,
 	}
 }
 

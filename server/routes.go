@@ -8,7 +8,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
 
 	"connectrpc.com/connect"
 	"connectrpc.com/grpchealth"
@@ -55,8 +54,6 @@ func (s *Server) routes() http.Handler {
 	rpc.rates = newRates(&s.cfg)
 	rpc.checking = make(concurrency.Turn, 1)
 	rpc.trying = make(concurrency.Turn, 1)
-	rpc.forecasting = make(concurrency.Turn, 2)
-	rpc.batches = make(concurrency.Turn, 2)
 	rpc.connectParts()
 
 	private := &muxer{ServeMux: http.NewServeMux()}
@@ -112,20 +109,15 @@ type service struct {
 	search   *search.Service
 	deletion *deletion.Service
 	extracts *extracts.Service
+	ingest   *recorder
 	// watchers wakes watches for new entries.
 	watchers *watchers
 	bodies   *bodies
 	rates    *rates
 	// One caller at a time may check a policy, or try one. Each can keep a processor busy.
 	checking, trying concurrency.Turn
-	// forecasting admits the passes over the index that count what expires.
-	forecasting concurrency.Turn
-	// batches admits large deliveries. If they all shared the processors, all could outlast their senders' patience.
-	batches   concurrency.Turn
-	hookLog   logdedup.Filter
-	summaries summaries
-	// hashedIDs has the remedies that warnOfHashedIDs has logged.
-	hashedIDs sync.Map
+	hookLog          logdedup.Filter
+	summaries        summaries
 }
 
 // muxer is a ServeMux that lists its patterns.

@@ -286,9 +286,3 @@ func (t *tracker) wait() {
 	t.mu.Unlock()
 	t.wg.Wait()
 }
-
-// hook returns the hook with a name.
-func (s *service) hook(name string) (Hook, bool) {
-	h, ok := s.hooks()[name]
-	return h, ok
-}

@@ -3,6 +3,7 @@ package nodeapi
 import (
 	"context"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 )
 
@@ -42,4 +43,16 @@ type Ack struct {
 	Verdict *chain.Verdict
 	// Err is an *api.Error if the event isn't in the chain as it was sent.
 	Err error
+}
+
+// AckError returns a.Err with the sequence of the governance entry that recorded the decision.
+func AckError(a *Ack) *api.Error {
+	e := api.AsError(a.Err)
+	if !e.HasSequence && (e.Code == api.GateDenied || e.Code == api.Escalated) {
+		with := *e
+		with.Sequence = a.Sequence
+		with.HasSequence = true
+		return &with
+	}
+	return e
 }
