@@ -21,7 +21,7 @@ func (s *service) Status(ctx context.Context, req *exonodev1.StatusRequest) (*ex
 			out.ForgottenTokens = append(out.ForgottenTokens, &exonodev1.ForgottenToken{Id: t.ID, Principal: t.Principal})
 		}
 		if !s.node.Limited(ctx) {
-			out.UnreadableSources = s.node.senders.unreadable(time.Now())
+			out.UnreadableSources = s.node.senders.Unreadable(time.Now())
 		}
 	}
 	return out, err

@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/server/internal/ingest"
 	"github.com/exonode/exonode/server/internal/query"
 )
 
@@ -85,11 +86,11 @@ func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 	defer cancel()
-	items, outcomes, err := s.ingest.cloudEvents(ctx, r.Header, results, maxEvents)
+	items, outcomes, err := s.ingest.CloudEvents(ctx, r.Header, results, maxEvents)
 	if err != nil {
 		return err
 	}
-	acks := acksOf(outcomes)
+	acks := ingest.AcksOf(outcomes)
 	async := prefers(r, "respond-async")
 	if mode == cloudevents.Batched && prefers(r, "return=minimal") {
 		w.Header().Add("Preference-Applied", "return=minimal")

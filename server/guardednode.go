@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/server/internal/guarded"
+	"github.com/exonode/exonode/server/internal/ingest"
 	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/internal/visibility"
 )
@@ -23,7 +24,7 @@ type guardedNode struct {
 	tracer trace.Tracer // may be nil
 	// monitor ends waits if the node is stale. It may be nil.
 	monitor *staleness.Monitor
-	senders senders
+	senders ingest.Senders
 }
 
 type rawNode struct{ Node }
@@ -89,7 +90,7 @@ func (g *guardedNode) Submit(ctx context.Context, caller Caller, events []chain.
 	if err := g.Recheck(caller); err != nil {
 		return nil, err
 	}
-	g.senders.count(caller.Principal, events, time.Now())
+	g.senders.Count(caller.Principal, events, time.Now())
 	if g.tracer != nil {
 		return tracedSubmit(ctx, g.tracer, g.Node, caller, events)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/mapping"
+	"github.com/exonode/exonode/server/internal/ingest"
 )
 
 // These routes are public in needs, since they identify their callers themselves.
@@ -114,8 +115,8 @@ func (s *service) postHook(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithValue(r.Context(), callerKey{}, caller), s.cfg.RequestTimeout)
 	defer cancel()
-	settings := hookSettings{Mapping: hook.Mapping, Workspace: hook.Workspace, Source: hook.Source}
-	outcomes, err := s.ingest.deliver(ctx, settings, r.Header, body)
+	settings := ingest.Hook{Mapping: hook.Mapping, Workspace: hook.Workspace, Source: hook.Source}
+	outcomes, err := s.ingest.Deliver(ctx, settings, r.Header, body)
 	if err != nil {
 		s.hookFailed(name, err)
 		return err
@@ -134,7 +135,7 @@ func (s *service) postHook(w http.ResponseWriter, r *http.Request) error {
 	}
 	var failure *api.Error
 	for i, o := range outcomes {
-		e := o.refusal()
+		e := o.Refusal()
 		result := recordJSON{}
 		switch {
 		case e == nil:
@@ -147,13 +148,13 @@ func (s *service) postHook(w http.ResponseWriter, r *http.Request) error {
 				failure = e
 			}
 		}
-		if o.unreadable != nil {
-			result.Unreadable = o.unreadable.Message
-			s.logHook(name, "a hook received a record that it can't read", o.unreadable)
+		if o.Unreadable != nil {
+			result.Unreadable = o.Unreadable.Message
+			s.logHook(name, "a hook received a record that it can't read", o.Unreadable)
 		}
 		if answer.Records > 0 {
 			result.Record = i + 1
-			worthListing := e != nil || (o.unreadable != nil && !terse)
+			worthListing := e != nil || (o.Unreadable != nil && !terse)
 			if !worthListing || len(answer.Results) == listed {
 				continue
 			}

@@ -37,7 +37,7 @@ func (s *service) postLogs(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 	defer cancel()
-	res, err := s.ingest.exportLogs(ctx, req, workspace, r.Header)
+	res, err := s.ingest.ExportLogs(ctx, req, workspace, r.Header)
 	if err == nil {
 		otlp.Write(w, r, http.StatusOK, res)
 	}
@@ -73,7 +73,7 @@ func (s *service) logsHandler(options []connect.HandlerOption) http.Handler {
 		}
 	})
 	return connect.NewUnaryHandler(otlp.Procedure, func(ctx context.Context, req *connect.Request[otlp.Request]) (*connect.Response[otlp.Response], error) {
-		res, err := s.ingest.exportLogs(ctx, req.Msg, req.Header().Get(workspaceHeader), req.Header())
+		res, err := s.ingest.ExportLogs(ctx, req.Msg, req.Header().Get(workspaceHeader), req.Header())
 		return connect.NewResponse(res), err
 	}, append([]connect.HandlerOption{connect.WithInterceptors(retries)}, options...)...)
 }

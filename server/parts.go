@@ -5,6 +5,7 @@ import (
 	"github.com/exonode/exonode/server/internal/concurrency"
 	"github.com/exonode/exonode/server/internal/deletion"
 	"github.com/exonode/exonode/server/internal/extracts"
+	"github.com/exonode/exonode/server/internal/ingest"
 	"github.com/exonode/exonode/server/internal/search"
 )
 
@@ -34,7 +35,7 @@ func (s *service) connectParts() {
 		Tallies:    optional[nodeapi.Tallies](s.cfg.Node),
 		Redactions: optional[nodeapi.Redactions](s.cfg.Node),
 	}
-	s.ingest = &recorder{
+	s.ingest = &ingest.Recorder{
 		Node:        s.node.Reader,
 		Submitter:   recordSubmitter{s},
 		Callers:     partAccess{s.cfg.Access},

@@ -20,6 +20,7 @@ import (
 	"github.com/exonode/exonode/server/internal/concurrency"
 	"github.com/exonode/exonode/server/internal/deletion"
 	"github.com/exonode/exonode/server/internal/extracts"
+	"github.com/exonode/exonode/server/internal/ingest"
 	"github.com/exonode/exonode/server/internal/search"
 	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/otlp"
@@ -109,7 +110,7 @@ type service struct {
 	search   *search.Service
 	deletion *deletion.Service
 	extracts *extracts.Service
-	ingest   *recorder
+	ingest   *ingest.Recorder
 	// watchers wakes watches for new entries.
 	watchers *watchers
 	bodies   *bodies

@@ -1,4 +1,4 @@
-package server
+package ingest
 
 import (
 	"context"
@@ -8,9 +8,9 @@ import (
 	"github.com/exonode/exonode/internal/intake"
 )
 
-// cloudEvents submits the CloudEvents of a request. A mapping can split an event, so it returns the items that it has
+// CloudEvents submits the CloudEvents of a request. A mapping can split an event, so it returns the items that it has
 // made, with the outcome of each. It refuses a request with more than room items.
-func (s *recorder) cloudEvents(ctx context.Context, h http.Header, results []cloudevents.Result, room int) ([]*intake.Item, []outcome, error) {
+func (s *Recorder) CloudEvents(ctx context.Context, h http.Header, results []cloudevents.Result, room int) ([]*intake.Item, []outcome, error) {
 	from, err := s.source(h)
 	if err != nil {
 		return nil, nil, err

@@ -1,4 +1,4 @@
-package server
+package ingest
 
 import (
 	"cmp"
@@ -44,7 +44,7 @@ func mapsAsBefore(from *intake.Source, rules uint64) bool {
 
 // inTurn waits until a request with a number of bytes may be mapped and submitted. Small ones never wait. The caller
 // must then call end.
-func (s *recorder) inTurn(ctx context.Context, size int) (end func(), err error) {
+func (s *Recorder) inTurn(ctx context.Context, size int) (end func(), err error) {
 	if size < largeDelivery {
 		return func() {}, nil
 	}
@@ -52,7 +52,7 @@ func (s *recorder) inTurn(ctx context.Context, size int) (end func(), err error)
 }
 
 // source returns the sender of a request, with the mapping that its header names.
-func (s *recorder) source(h http.Header) (*intake.Source, error) {
+func (s *Recorder) source(h http.Header) (*intake.Source, error) {
 	from := &intake.Source{Origin: mapping.Origin{Header: h.Get}, TextRoom: s.MaxDelivery}
 	name := h.Get(mappingHeader)
 	if name == "" {
@@ -72,20 +72,20 @@ func (s *recorder) source(h http.Header) (*intake.Source, error) {
 
 // outcome is what became of a record.
 type outcome struct {
-	Ack
-	// unreadable is the reason why Ack is that of a FAMILY.unreadable event, or nil.
-	unreadable *api.Error
+	nodeapi.Ack
+	// Unreadable is the reason why Ack is that of a FAMILY.unreadable event, or nil.
+	Unreadable *api.Error
 }
 
 // record submits a request's records in order. If keep is set, those that can't be read are recorded too.
 // If rated is set, they count towards their workspaces' rate.
-func (s *recorder) record(ctx context.Context, from *intake.Source, items []*intake.Item, keep, rated bool) ([]outcome, error) {
+func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*intake.Item, keep, rated bool) ([]outcome, error) {
 	outcomes := make([]outcome, len(items))
 	older := sync.OnceValue(func() bool { return mapsAsBefore(from, s.Node.View().Rules()) })
 	r := round{events: make([]chain.Event, 0, len(items)), items: make([]int, 0, len(items))}
 	taken := make(map[chain.Key]bool) // by this request's unreadable events
 	spoilt := func(i int, reason error) {
-		outcomes[i] = outcome{unreadable: api.AsError(reason)}
+		outcomes[i] = outcome{Unreadable: api.AsError(reason)}
 		parts := from.Unreadable(items[i], reason)
 		if why := s.bypassed(ctx, &items[i].Event, &parts[0]); why != "" {
 			outcomes[i].Err = &api.Error{Code: api.CodeOf(reason), Message: why, Hint: api.AsError(reason).Hint}
@@ -127,9 +127,9 @@ func (s *recorder) record(ctx context.Context, from *intake.Source, items []*int
 			i := sent.items[n]
 			conflict := api.CodeOf(ack.Err) == api.Conflict
 			switch o := &outcomes[i]; {
-			case o.unreadable != nil && conflict && !intake.Recurs(&sent.events[n]):
+			case o.Unreadable != nil && conflict && !intake.Recurs(&sent.events[n]):
 				r.add(i, intake.Recurrence(sent.events[n]))
-			case o.unreadable != nil: // it may have several parts, and the first refusal counts
+			case o.Unreadable != nil: // it may have several parts, and the first refusal counts
 				if pieces := intake.Pieces(sent.events[n], ack.Err); pieces != nil {
 					r.add(i, pieces...)
 				} else if o.Err == nil {
@@ -152,13 +152,13 @@ func (s *recorder) record(ctx context.Context, from *intake.Source, items []*int
 			}
 		}
 	}
-	s.Submitter.Answered(ctx, items, acksOf(outcomes))
+	s.Submitter.Answered(ctx, items, AcksOf(outcomes))
 	return outcomes, nil
 }
 
 // bypassed returns the decision about a record that its unreadable event would avoid, or "". The leader checks an
 // event's form first, so its refusal doesn't say whether a smaller or a corrected record would have got in.
-func (s *recorder) bypassed(ctx context.Context, record, unreadable *chain.Event) string {
+func (s *Recorder) bypassed(ctx context.Context, record, unreadable *chain.Event) string {
 	state := s.Node.View().Gates()
 	caller := s.Callers.Caller(ctx)
 	if record.Kind == "" || state.Policy() == nil {
@@ -185,9 +185,9 @@ func (s *recorder) bypassed(ctx context.Context, record, unreadable *chain.Event
 	return ""
 }
 
-// acksOf returns the Ack of each outcome.
-func acksOf(outcomes []outcome) []Ack {
-	acks := make([]Ack, len(outcomes))
+// AcksOf returns the Ack of each outcome.
+func AcksOf(outcomes []outcome) []nodeapi.Ack {
+	acks := make([]nodeapi.Ack, len(outcomes))
 	for i := range outcomes {
 		acks[i] = outcomes[i].Ack
 	}
@@ -207,19 +207,19 @@ func (r *round) add(item int, events ...chain.Event) {
 	}
 }
 
-// refusal returns the error for the sender of a record, or nil if the record is in the chain.
-func (o *outcome) refusal() *api.Error {
+// Refusal returns the error for the sender of a record, or nil if the record is in the chain.
+func (o *outcome) Refusal() *api.Error {
 	if o.Err == nil {
 		return nil
 	}
 	e := *nodeapi.AckError(&o.Ack)
-	if o.unreadable != nil {
+	if o.Unreadable != nil {
 		result := "was not kept"
 		if e.Code == api.Escalated {
 			result = "waits"
 		}
-		e.Message = fmt.Sprintf("%s, and the record %s as unreadable: %s", o.unreadable.Message, result, e.Message)
-		e.Field = cmp.Or(o.unreadable.Field, e.Field)
+		e.Message = fmt.Sprintf("%s, and the record %s as unreadable: %s", o.Unreadable.Message, result, e.Message)
+		e.Field = cmp.Or(o.Unreadable.Field, e.Field)
 	}
 	return &e
 }

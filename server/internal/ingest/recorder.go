@@ -1,4 +1,7 @@
-package server
+// Package ingest records the intake of CloudEvents, OTLP logs and hooks' deliveries. It maps their records with package
+// internal/intake, submits the events, and keeps the records that it can't read. It reads no entry. The server has
+// identified the sender, and writes the response.
+package ingest
 
 import (
 	"context"
@@ -11,15 +14,16 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/intake"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/server/internal/concurrency"
 )
 
-// recorder turns the records of a request into events, and submits them. Its methods return *api.Error and context errors.
+// Recorder turns the records of a request into events, and submits them. Its methods return *api.Error and context errors.
 // It is safe for concurrent use, and its fields' methods must be too.
-type recorder struct {
-	Node      recorderNode
-	Submitter submitter
-	Callers   callers
+type Recorder struct {
+	Node      Node
+	Submitter Submitter
+	Callers   Callers
 	// HookMapping returns the mapping of a hook, and whether there is a hook with that name.
 	HookMapping func(name string) (*mapping.Mapping, bool)
 	// MaxDelivery is the maximum size of a request's text, in bytes.
@@ -32,27 +36,27 @@ type recorder struct {
 	hashedIDs sync.Map
 }
 
-// recorderNode has the folded state and the chain's time. Its methods never block.
-type recorderNode interface {
+// Node has the folded state and the chain's time. Its methods never block.
+type Node interface {
 	View() *fsm.View
 	Now() time.Time
 }
 
-// submitter commits events in the name of the caller.
-type submitter interface {
+// Submitter commits events in the name of the caller.
+type Submitter interface {
 	// Submit returns one Ack per event, in order. If rated is set, the events count towards their workspaces' rate. After an
 	// error, some of them may be in the chain.
-	Submit(ctx context.Context, events []chain.Event, rated bool) ([]Ack, error)
+	Submit(ctx context.Context, events []chain.Event, rated bool) ([]nodeapi.Ack, error)
 	// Repeats calls from.Repeats with the payload of the entry that has taken an item's ID. The caller may not be allowed to read
 	// that payload, so the results are only for Submit.
 	Repeats(ctx context.Context, from *intake.Source, it *intake.Item, taken uint64) []chain.Event
 	// Answered counts the final results of a request's records.
-	Answered(ctx context.Context, items []*intake.Item, acks []Ack)
+	Answered(ctx context.Context, items []*intake.Item, acks []nodeapi.Ack)
 }
 
-// callers knows who sent a request. Its methods never block.
-type callers interface {
-	Caller(ctx context.Context) Caller
+// Callers knows who sent a request. Its methods never block.
+type Callers interface {
+	Caller(ctx context.Context) nodeapi.Caller
 	// Rejected counts records that a sender won't send again, by protocol and error code.
-	Rejected(caller Caller, protocol string, code api.Code, count int)
+	Rejected(caller nodeapi.Caller, protocol string, code api.Code, count int)
 }

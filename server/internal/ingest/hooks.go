@@ -1,4 +1,4 @@
-package server
+package ingest
 
 import (
 	"bytes"
@@ -12,14 +12,14 @@ import (
 	"github.com/exonode/exonode/internal/intake"
 )
 
-// hookSettings says how the records of a hook become events.
-type hookSettings struct {
+// Hook says how the records of a hook become events.
+type Hook struct {
 	Mapping           *mapping.Mapping
 	Workspace, Source string
 }
 
-// deliver records the body of a delivery.
-func (s *recorder) deliver(ctx context.Context, hook hookSettings, h http.Header, body []byte) ([]outcome, error) {
+// Deliver records the body of a delivery.
+func (s *Recorder) Deliver(ctx context.Context, hook Hook, h http.Header, body []byte) ([]outcome, error) {
 	from := &intake.Source{Mapping: hook.Mapping, Origin: mapping.Origin{Header: h.Get, Written: s.Node.Now()}, TextRoom: s.MaxDelivery}
 	text, err := from.Text(unwrapped(body))
 	if err != nil {

@@ -1,4 +1,4 @@
-package server
+package ingest
 
 import (
 	"cmp"
@@ -23,9 +23,9 @@ const (
 	unreadableFor = 24 * time.Hour
 )
 
-// senders counts the unreadable records among the latest that each source submitted to this node. It is safe for
+// Senders counts the unreadable records among the latest that each source submitted to this node. It is safe for
 // concurrent use.
-type senders struct {
+type Senders struct {
 	mu  sync.Mutex
 	all map[senderKey]*sender
 }
@@ -43,8 +43,8 @@ type sender struct {
 	lead         int
 }
 
-// count notes a caller's events.
-func (s *senders) count(principal string, events []chain.Event, now time.Time) {
+// Count notes a caller's events.
+func (s *Senders) Count(principal string, events []chain.Event, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range events {
@@ -57,7 +57,7 @@ func (s *senders) count(principal string, events []chain.Event, now time.Time) {
 
 // senderOf returns the counts for a key, and adds them if it is new. It returns nil if the key's names are so long that the
 // leader will refuse the event. The caller must hold s.mu.
-func (s *senders) senderOf(key senderKey) *sender {
+func (s *Senders) senderOf(key senderKey) *sender {
 	if from := s.all[key]; from != nil {
 		return from
 	}
@@ -112,8 +112,8 @@ func reasonOf(payload []byte) (reason string) {
 	return cloudevents.Fit(quotation.ReplaceAllString(reason, ""), 300)
 }
 
-// unreadable returns the sources whose latest records were mostly unreadable.
-func (s *senders) unreadable(now time.Time) (out []*exonodev1.UnreadableSource) {
+// Unreadable returns the sources whose latest records were mostly unreadable.
+func (s *Senders) Unreadable(now time.Time) (out []*exonodev1.UnreadableSource) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, from := range s.all {

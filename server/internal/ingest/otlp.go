@@ -1,4 +1,4 @@
-package server
+package ingest
 
 import (
 	"cmp"
@@ -18,9 +18,9 @@ import (
 // kindHeader has the kind of OTLP records without an event name.
 const kindHeader = "X-Exonode-Kind"
 
-// exportLogs submits the records of a request. If any of them may succeed later, the whole request
+// ExportLogs submits the records of a request. If any of them may succeed later, the whole request
 // fails, since exporters never retry after a partial success. The retry finds the others as duplicates.
-func (s *recorder) exportLogs(ctx context.Context, req *otlp.Request, workspace string, h http.Header) (*otlp.Response, error) {
+func (s *Recorder) ExportLogs(ctx context.Context, req *otlp.Request, workspace string, h http.Header) (*otlp.Response, error) {
 	from, err := s.source(h)
 	if err != nil {
 		return nil, err
@@ -60,9 +60,9 @@ func (s *recorder) exportLogs(ctx context.Context, req *otlp.Request, workspace 
 	rejected := 0
 	byCode := make(map[api.Code]int)
 	for i, o := range outcomes {
-		switch e := o.refusal(); {
-		case e == nil && o.unreadable != nil:
-			warning = cmp.Or(warning, fmt.Sprintf("record %d was recorded as unreadable: %s", i+1, otlp.Text(o.unreadable)))
+		switch e := o.Refusal(); {
+		case e == nil && o.Unreadable != nil:
+			warning = cmp.Or(warning, fmt.Sprintf("record %d was recorded as unreadable: %s", i+1, otlp.Text(o.Unreadable)))
 		case e == nil:
 		case otlp.Temporary(e):
 			return nil, e

@@ -1,4 +1,4 @@
-package server
+package ingest
 
 import (
 	"context"
@@ -12,14 +12,14 @@ func mapsIDs(from *intake.Source) bool {
 }
 
 // warnOfMapping warns if the mapping that a request names derives IDs from content.
-func (s *recorder) warnOfMapping(ctx context.Context, from *intake.Source) {
+func (s *Recorder) warnOfMapping(ctx context.Context, from *intake.Source) {
 	if mapsIDs(from) && from.Mapping.HashesIDs() {
 		s.warnOfHashedIDs(ctx, "name a hook in "+mappingHeader+", and "+intake.HashedIDsRemedy)
 	}
 }
 
 // warnOfHashedIDs logs one warning per remedy and process, if the policy has erasable names.
-func (s *recorder) warnOfHashedIDs(ctx context.Context, remedy string) {
+func (s *Recorder) warnOfHashedIDs(ctx context.Context, remedy string) {
 	if policy := s.Node.View().Gates().Policy(); policy == nil || !policy.ErasableNames {
 		return
 	}
