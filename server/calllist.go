@@ -160,7 +160,7 @@ func (s *service) getSessions(r *http.Request) (any, error) {
 
 // scanCalls reads the remaining parameters of q, and passes the calls of one page to take, if the caller may see them.
 // take returns false if the page is full without the call. full is as seek.Query.Enough.
-// Pages end where those of entries do: see pager.
+// Pages end where those of entries do: see pager in package search.
 func (s *service) scanCalls(ctx context.Context, q *query.Params, list search.Listing, full func() bool, take func(context.Context, *chain.Entry) (bool, error)) (out callPage, _ error) {
 	f := &list.Filter
 	f.Kind = catalog.KindGovernanceCall

@@ -1,6 +1,7 @@
 // Package server serves the API of a node on one port: RPCs over gRPC, gRPC-Web, Connect and HTTP/JSON, CloudEvents
 // over HTTP, plain JSON reads, health and metrics. It converts requests and responses. All decisions about events
-// belong to the node, which it calls through the interface Node.
+// belong to the node, which it calls through the interface Node. Searches, erasures, holds, extracts and intake have
+// packages below internal, which parts.go connects.
 //
 // This package is not meant for use in other programs.
 // To call the API, use [github.com/exonode/exonode/client].

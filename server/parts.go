@@ -9,8 +9,8 @@ import (
 	"github.com/exonode/exonode/server/internal/search"
 )
 
-// connectParts creates the parts of the server that have packages of their own. None gets the node as a whole: each gets the
-// guarded reader, and those of the node's other methods that it declares.
+// connectParts creates the parts of the server that have packages of their own. They read entries only through the
+// guarded reader. Their other interfaces have no method that returns one.
 func (s *service) connectParts() {
 	s.search = search.NewService(s.node.Reader, optional[nodeapi.NameIndex](s.cfg.Node))
 	s.deletion = &deletion.Service{
@@ -36,7 +36,7 @@ func (s *service) connectParts() {
 		Redactions: optional[nodeapi.Redactions](s.cfg.Node),
 	}
 	s.ingest = &ingest.Recorder{
-		Node:        s.node.Reader,
+		Node:        s.cfg.Node,
 		Submitter:   recordSubmitter{s},
 		Callers:     partAccess{s.cfg.Access},
 		HookMapping: s.hookMapping,

@@ -29,19 +29,16 @@ func (s *Service) Erase(ctx context.Context, req api.ErasureRequest) (api.Erasur
 	if err := query.RequiredReason(req.Reason); err != nil {
 		return api.Erasure{}, err
 	}
-	return s.erase(ctx, req, Eraser.Erase)
+	return s.erase(ctx, req, false)
 }
 
 // PreviewErasure says what Erase would do. This package selects the entries, and the Eraser counts what would become of them.
 func (s *Service) PreviewErasure(ctx context.Context, req api.ErasureRequest) (api.Erasure, error) {
-	return s.erase(ctx, req, Eraser.PreviewErasure)
+	return s.erase(ctx, req, true)
 }
 
-// eraserMethod is Eraser.Erase or Eraser.PreviewErasure.
-type eraserMethod func(Eraser, context.Context, nodeapi.Caller, nodeapi.Targets, string) (api.Erasure, error)
-
 // erase passes a request's targets to the eraser, and completes its report.
-func (s *Service) erase(ctx context.Context, req api.ErasureRequest, method eraserMethod) (api.Erasure, error) {
+func (s *Service) erase(ctx context.Context, req api.ErasureRequest, preview bool) (api.Erasure, error) {
 	if s.Eraser == nil {
 		return api.Erasure{}, errNoEraser()
 	}
@@ -51,7 +48,10 @@ func (s *Service) erase(ctx context.Context, req api.ErasureRequest, method eras
 			return api.Erasure{}, err
 		}
 		targets.AtMost = req.AtMost
-		return method(s.Eraser, ctx, s.Reader.Caller(ctx), targets, req.Reason)
+		if preview {
+			return s.Eraser.PreviewErasure(ctx, s.Reader.Caller(ctx), targets, req.Reason)
+		}
+		return s.Eraser.Erase(ctx, s.Reader.Caller(ctx), targets, req.Reason)
 	})
 	if err != nil {
 		return api.Erasure{}, err

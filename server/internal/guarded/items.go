@@ -33,6 +33,7 @@ func (g *Reader) ItemOf(ctx context.Context, r *chain.Record) (visibility.Item, 
 	return it, err
 }
 
+// TopicOf returns the topic of a record, as the index would have it.
 func TopicOf(r *chain.Record) (seek.Topic, error) {
 	h, err := chain.DecodeHeader(r.Header)
 	if err != nil {
@@ -112,7 +113,7 @@ func (g *Reader) hasEnded(request uint64) bool {
 	return !pending && request < view.Head().Size
 }
 
-// sees is like visibility.sees, for the item of an entry. Only the chain says who decided a request that has ended.
+// sees is like Visibility.Sees, for the item of an entry. Only the chain says who decided a request that has ended.
 func (g *Reader) sees(ctx context.Context, v visibility.Visibility, it visibility.Item) (bool, error) {
 	if seen := v.Sees(it); seen || !v.NeedsDeciders(&it) {
 		return seen, nil

@@ -14,7 +14,7 @@ import (
 )
 
 // A caller's rights limit a search twice. The index asks an admission, so that the ledger needn't read hidden entries. But it may
-// yield them all the same, so Search checks each entry that it gets. Both ask visibility.sees.
+// yield them all the same, so Search checks each entry that it gets. Both ask Visibility.Sees.
 
 // Scan yields the matching entries of [from, to) that the caller may read. If the caller is suspended from all
 // entries that f selects, it returns an error, because an empty list would look like an answer. It checks the
@@ -23,7 +23,8 @@ func (g *Reader) Scan(ctx context.Context, f chain.Filter, from, to uint64, reve
 	return g.Search(ctx, seek.Query{Filter: f, From: from, To: to, Reverse: reverse})
 }
 
-// Search is like Scan, for a query. Its Admits must not be Unsure.
+// Search is like Scan, for a query. Its Admits must not be Unsure. Admits is also asked about the topics of hidden entries,
+// so it must keep nothing. The other callbacks get only entries that the caller may read.
 func (g *Reader) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
 	v := g.Visibility(ctx)
 	if err := g.MayScan(ctx, v, &q.Filter); err != nil {

@@ -29,6 +29,7 @@ func PredatesNames(agent string) bool {
 	return err == nil && rules < gates.NamesRules
 }
 
+// ErrNamesUnknown returns the error for such a client that asks for an entry with erasable names.
 func ErrNamesUnknown(seq uint64) error {
 	return &api.Error{
 		Code:    api.Precondition,

@@ -166,4 +166,5 @@ func (p *pager) take(reader *guarded.Reader, record *chain.Record) error {
 	return err
 }
 
+// RecordSize returns what a record counts towards PageBytes.
 func RecordSize(r chain.Record) int { return len(r.Header) + len(r.Envelope) + len(r.Beside) }

@@ -50,6 +50,7 @@ type page struct {
 	guarded.Position
 }
 
+// Token returns the token of a page.
 func (l Listing) Token(p page) string {
 	body := binary.BigEndian.AppendUint64([]byte{bareTokenVersion}, p.Next)
 	body = binary.BigEndian.AppendUint64(body, p.Size)

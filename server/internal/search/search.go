@@ -16,8 +16,9 @@ import (
 	"github.com/exonode/exonode/server/internal/query"
 )
 
-// Search is a filter whose conditions on payloads are ready to use. The guarded reader applies the other conditions, and
-// omits the entries that the caller may not read. So their payloads affect neither a result nor its progress.
+// Search is a filter whose conditions on payloads are ready to use. The guarded reader applies the other
+// conditions, and omits the entries that the caller may not read. So their payloads affect neither a result nor
+// its progress.
 type Search struct {
 	Filter    chain.Filter
 	text      *spelling.Text   // may be nil
@@ -63,8 +64,8 @@ func (s *Search) Matches(ctx context.Context, r *chain.Record) (bool, error) {
 	return found.Answer == facts.Yes, err
 }
 
-// Examine applies the conditions that the guarded reader doesn't. A request for approval has two payloads: its own, and that of the
-// event that waits. A redacted payload satisfies nothing, but its header can still name a person.
+// Examine applies the conditions that the guarded reader doesn't. A request for approval has two payloads: its own, and
+// that of the event that waits. A redacted payload satisfies nothing, but its header can still name a person.
 func (s *Search) Examine(ctx context.Context, r *chain.Record) (facts.Finding, error) {
 	return s.ExamineAs(ctx, r, nil)
 }

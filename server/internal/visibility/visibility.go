@@ -16,8 +16,8 @@ import (
 
 // Visibility is what a caller may see, by the rights of one moment. Its method Sees decides about every entry,
 // request, permit, review and hold, on every route. A request's entry stands for its whole history: a caller who sees
-// it also sees the arguments of its call, the decisions about it, and the outcome. limited.go
-// applies the same rights to what concerns the whole cluster.
+// it also sees the arguments of its call, the decisions about it, and the outcome. The file limited.go applies the same
+// rights to what concerns the whole cluster.
 type Visibility struct {
 	who    string
 	rights Rights // nil if the cluster is open
