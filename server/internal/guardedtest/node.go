@@ -36,7 +36,7 @@ type Node struct {
 }
 
 // Protected is the kind whose events become requests.
-const Protected = "order.refund"
+const Protected = "agent.kill"
 
 // now is the time of all entries but the first.
 var now = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -100,7 +100,11 @@ func (n *Node) Append(workspace, kind, payload string) uint64 {
 	if n.View().Head().Size == before.Head().Size {
 		n.t.Fatalf("the state machine refused %s %s", kind, payload)
 	}
-	return before.Head().Size
+	seq := before.Head().Size
+	if _, pending := n.View().Gates().Request(seq); kind == Protected && !pending {
+		n.t.Fatalf("entry %d is not a request", seq)
+	}
+	return seq
 }
 
 // Act commits an entry of workspace system, with a payload of package catalog.
