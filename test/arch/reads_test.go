@@ -3,13 +3,10 @@ package arch
 import (
 	"go/ast"
 	"go/importer"
-	"go/parser"
-	"go/token"
 	"go/types"
 	"io"
 	"maps"
 	"os"
-	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -84,25 +81,8 @@ func TestNodeReadsWithContext(t *testing.T) {
 
 // findUnboundedReads type-checks a package, with one more file unless planted is "".
 func findUnboundedReads(t *testing.T, pkg, planted string, forbidden []string, exports importer.Lookup) (found []string) {
-	fset, sources := token.NewFileSet(), map[string]string{}
-	for _, name := range goList(t, nil, "-f", `{{join .GoFiles " "}}`, module+pkg) {
-		sources[path.Join(pkg, name)] = read(t, path.Join("../..", pkg, name))
-	}
-	if planted != "" {
-		sources["planted.go"] = planted
-	}
-	var files []*ast.File
-	for _, name := range slices.Sorted(maps.Keys(sources)) {
-		file, err := parser.ParseFile(fset, name, sources[name], parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
-		files = append(files, file)
-	}
-	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}}
-	if _, err := (&types.Config{Importer: importer.ForCompiler(fset, "gc", exports)}).Check(module+pkg, fset, files, info); err != nil {
-		t.Fatal(err)
-	}
+	p := typeCheck(t, pkg, planted, exports)
+	fset, files, info := p.fset, p.files, p.info
 	isUnbounded := func(o types.Object) bool {
 		f, ok := o.(*types.Func)
 		return ok && slices.Contains(forbidden, f.Name()) &&
