@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 )
 
 // checkedTail is the number of entries at the end of the chain whose index rows Open checks.
@@ -134,8 +134,8 @@ func (s *Store) loadView(version int) (*view, error) {
 }
 
 // loadRedacted returns the envelopes in table r, which must be below size.
-func (s *Store) loadRedacted(sp space, size uint64) (erasure.Set, error) {
-	redacted := erasure.Set{}
+func (s *Store) loadRedacted(sp space, size uint64) (erasuretracker.Set, error) {
+	redacted := erasuretracker.Set{}
 	return redacted, s.each(sp, tableRedacted, func(key, _ []byte) error {
 		p, ok := splitRedactedKey(key, sp)
 		if !ok || p.Sequence >= size {

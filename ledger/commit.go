@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 )
 
 // Commit applies one Update atomically. If the Update has entries, it first discards the staged
@@ -53,7 +53,7 @@ func (s *Store) commit(v *view, u *chain.Update) error {
 	w.postings(u.Entries)
 	s.index.MarkNames(w.set, u.Entries)
 	s.scratch = w.buf
-	var redacted erasure.Set
+	var redacted erasuretracker.Set
 	for _, r := range u.Redact {
 		redacted = redacted.With(r)
 	}
@@ -65,7 +65,7 @@ func (s *Store) commit(v *view, u *chain.Update) error {
 
 // publish completes a batch with the folded state, the redactions and the view's meta. It applies
 // the batch, erases the envelopes, and lets readers see the view.
-func (s *Store) publish(w *writer, state []byte, redacted erasure.Set, opts *pebble.WriteOptions, next *view) error {
+func (s *Store) publish(w *writer, state []byte, redacted erasuretracker.Set, opts *pebble.WriteOptions, next *view) error {
 	if state != nil {
 		w.set([]byte{byte(tableState)}, state)
 	}

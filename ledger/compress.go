@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/helpers/backoff"
 	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -175,7 +175,7 @@ func (k *compressor) redact(ctx context.Context) (failure error) {
 }
 
 // closeIfDue closes the newest segment if it is old, or has expired envelopes.
-func (k *compressor) closeIfDue(check erasure.Check) error {
+func (k *compressor) closeIfDue(check erasuretracker.Check) error {
 	s := k.store
 	open := span{s.files.Closed(), s.Meta().Head.Size}
 	if open.from >= open.to {

@@ -75,7 +75,7 @@
 // # Compression and the archive
 //
 // Compress and Archive move closed segments through the tiers, and remove the envelopes that are gone
-// (erase.go). Package internal/archive does the work of Archive, and internal/storage/erasure decides when an erasure is done.
+// (erase.go). Package internal/archive does the work of Archive, and internal/storage/erasuretracker decides when an erasure is done.
 // The file ARCHIVE has the archive's location. docs/decisions/0018-tiers.md has the reasons.
 //
 // # Commit points

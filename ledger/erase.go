@@ -9,12 +9,12 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
 // Whatever writes a compressed segment, a stub or an object of the archive leaves out the envelopes that are gone
-// (see package erasure).
+// (see package erasuretracker).
 //
 // A redaction overwrites its envelope in a plain segment at once. If other copies remain, it keeps its row in
 // table r, which hides the envelope until they are rewritten. A sweep needs no rows: each compressed segment
@@ -26,7 +26,7 @@ import (
 //
 // If an entry's record is damaged, its envelope can't be found. It then keeps its row, and stays
 // hidden until the record is repaired. So does one in a compressed segment. Callers hold mu.
-func (s *Store) erase(redacted erasure.Set) error {
+func (s *Store) erase(redacted erasuretracker.Set) error {
 	var missed, kept []segments.Place
 	err := s.files.Erase(slices.Collect(maps.Keys(redacted)))
 	if e, ok := errors.AsType[*segments.EraseError](err); ok {
@@ -37,7 +37,7 @@ func (s *Store) erase(redacted erasure.Set) error {
 	}
 	unerased := maps.Clone(s.erasures.Redacted())
 	if unerased == nil {
-		unerased = erasure.Set{}
+		unerased = erasuretracker.Set{}
 	}
 	for p := range redacted {
 		delete(unerased, p)
@@ -75,7 +75,7 @@ func (s *Store) eraseAgain() error {
 }
 
 // redacting tells the background work about new redactions.
-func (s *Store) redacting(redacted erasure.Set) {
+func (s *Store) redacting(redacted erasuretracker.Set) {
 	closed := s.files.Closed()
 	listing := s.archiver.Load().Status().Listing
 	for p := range redacted {

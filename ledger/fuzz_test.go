@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 )
 
 // FuzzRows passes bytes to each decoder of rows. A decoded row must encode to the same bytes.
@@ -21,7 +21,7 @@ func FuzzRows(f *testing.F) {
 		{1, 0x80, 1, 127}, {1, 0x80, 0},
 		appendPostingKey(nil, mainSpace, tableKind, "a\x00b\xff", 300),
 		appendPostingKey(nil, stagingSpace, tableSource, "", 1<<63),
-		appendRedactedKey(nil, stagingSpace, erasure.PlaceOf(chain.Redaction{Sequence: 300, Beside: true})),
+		appendRedactedKey(nil, stagingSpace, erasuretracker.PlaceOf(chain.Redaction{Sequence: 300, Beside: true})),
 	} {
 		f.Add(seed)
 	}

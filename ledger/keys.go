@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -88,7 +88,7 @@ func splitRedactedKey(key []byte, sp space) (p segments.Place, ok bool) {
 	if len(key) != n+1+8 {
 		return p, false
 	}
-	p = erasure.PlaceOf(chain.Redaction{Sequence: seqOf(key), Beside: table(key[n]) == tableBeside})
+	p = erasuretracker.PlaceOf(chain.Redaction{Sequence: seqOf(key), Beside: table(key[n]) == tableBeside})
 	return p, table(key[n]) == partTables[p.Part]
 }
 

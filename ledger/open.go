@@ -20,7 +20,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 )
 
 // FormatVersion is the version of the directory layout that this package writes, and the newest
@@ -244,7 +244,7 @@ func openDB(root, name string, o Options, readOnly bool, check func() error) (_ 
 		dir:      root,
 		archive:  archive,
 	}
-	s.erasures = erasure.NewTracker(archive != nil)
+	s.erasures = erasuretracker.NewTracker(archive != nil)
 	s.files = archive.files(fs, root, s.erasures.Gone)
 	s.files.Watch(s.erasures.Losses, func(seq uint64) { s.archiver.Load().Suspect(seq) })
 	close(s.moved)

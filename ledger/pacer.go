@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -24,7 +24,7 @@ const (
 type pacer struct {
 	store *Store
 	// copies is the place on which the work is done.
-	copies *erasure.Copies
+	copies *erasuretracker.Copies
 	// behind is the number of segments that wait for the work.
 	behind int
 	// size is the chain's size at the time sampled, and busy the result of that sample.

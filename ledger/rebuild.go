@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/internal/damage"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/search/index"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -150,7 +150,7 @@ func (s *Store) derive(o Options, f Folder, progress func(uint64)) error {
 		addUnread(unread, files, u.Entries)
 		for _, r := range u.Redact {
 			// Open erases an envelope that is still there, or half erased.
-			if p := erasure.PlaceOf(r); !files.Erased(p) {
+			if p := erasuretracker.PlaceOf(r); !files.Erased(p) {
 				w.set(appendRedactedKey(nil, mainSpace, p), nil)
 			}
 		}
@@ -181,7 +181,7 @@ func addUnread(sections map[uint64]bool, files *segments.Files, entries []chain.
 		e := &entries[i]
 		isRequest := e.Key.Workspace == systemWorkspace && e.Kind == escalateKind
 		lacks := e.Envelope == nil || isRequest && e.Beside == nil
-		if lacks && !files.Erased(erasure.PlaceOf(chain.Redaction{Sequence: e.Sequence, Beside: isRequest})) {
+		if lacks && !files.Erased(erasuretracker.PlaceOf(chain.Redaction{Sequence: e.Sequence, Beside: isRequest})) {
 			sections[e.Sequence/index.SectionSize] = true
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 )
 
 // staging describes the entries beyond the head. They are in the same segments as the chain's, but
@@ -18,7 +18,7 @@ type staging struct {
 	head chain.Head
 	tree *chain.Tree
 	// redacted has the envelopes that Promote erases.
-	redacted erasure.Set
+	redacted erasuretracker.Set
 }
 
 // Staged returns the head of the last staged entry, or Meta().Head if nothing is staged.
@@ -162,7 +162,7 @@ func (s *Store) stage(u *chain.Update) error {
 	s.index.MarkNames(w.set, u.Entries)
 	s.scratch = w.buf
 	for _, r := range u.Redact {
-		w.set(appendRedactedKey(nil, stagingSpace, erasure.PlaceOf(r)), nil)
+		w.set(appendRedactedKey(nil, stagingSpace, erasuretracker.PlaceOf(r)), nil)
 		st.redacted = st.redacted.With(r)
 	}
 	if u.State != nil {

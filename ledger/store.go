@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/search/index"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -64,7 +64,7 @@ type Store struct {
 	// unwritten has the slots that have no row yet.
 	unwritten unwritten
 	// erasures knows which envelopes are gone. Changes of its redacted envelopes need mu.
-	erasures *erasure.Tracker
+	erasures *erasuretracker.Tracker
 	// damage has the damaged entries, and the state of their repairs.
 	damage damageState
 	// archive is nil if there is none. archiver is nil until Archive runs, and compressing is set while Compress does.
@@ -116,7 +116,7 @@ type view struct {
 	moving   bool
 	promoted span
 	// hidden contains envelopes that are redacted but not erased. Only a crash leaves some.
-	hidden erasure.Set
+	hidden erasuretracker.Set
 	// inRows is set while the ledger has format 1 (see migrate.go).
 	inRows bool
 }

@@ -16,7 +16,7 @@ test)
 	skip+='|client/(anchor|clienttest|monitor|tiledir)|gates/(explain|facts|policyfile|rules)'
 	skip+='|internal/(intake|intake/logtime|plaintext|proofs/verifier)|node/(clocks|raftstore|rotation|signing|single|tokenuse|webhook)'
 	skip+='|internal/(cluster/(copies|handover|members|rafthost|rejoin|runs)|records/(about|calls|erasures|forecast)|search/(index|spelling))'
-	skip+='|internal/storage/(erasure|lastcopy|losses)|node/internal/(access|backedup|journal|purge|reads)'
+	skip+='|internal/storage/(erasuretracker|lastcopy|losses)|node/internal/(access|backedup|journal|purge|reads)'
 	# Helpers without a feature of their own run in the tests of their callers.
 	skip+='|internal/([a-z]+/)?(backoff|codec|conns|durable|eddsa|framed|lanes|latency|logtail|outfile|pagecache|plural|raftlog)'
 	skip+='|internal/([a-z]+/)?(reread|smallfile|wait|wording|yamldoc)|chaos/(history|lab)|gates/fields|ledger/segments|node/shared'

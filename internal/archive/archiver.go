@@ -9,7 +9,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/helpers/backoff"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -57,7 +57,7 @@ type Config struct {
 	Bucket   Bucket
 	Store    Store
 	Files    *segments.Files
-	Erasures *erasure.Tracker
+	Erasures *erasuretracker.Tracker
 	Log      *slog.Logger
 
 	Window     Window

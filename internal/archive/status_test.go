@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 )
 
 type namedBucket struct{ bucket.Bucket }
@@ -23,7 +23,7 @@ func TestReportLogsTheError(t *testing.T) {
 		}
 		return a
 	}}))
-	a := &Archiver{Config: Config{Bucket: Bucket{Bucket: namedBucket{}}, Erasures: erasure.NewTracker(true), Log: log}}
+	a := &Archiver{Config: Config{Bucket: Bucket{Bucket: namedBucket{}}, Erasures: erasuretracker.NewTracker(true), Log: log}}
 	a.report(&Status{Problems: []Problem{{Unavailable, fs.ErrPermission}}})
 	if logged != fs.ErrPermission {
 		t.Errorf("logged %#v", logged)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 	"github.com/exonode/exonode/ledger/segments"
 )
 
@@ -38,7 +38,7 @@ type uploadChecks struct {
 	// open has the objects, and the folder, that may have unfinished uploads.
 	open map[string]retryState
 	// erasures and marked stand for the erasures that the last search covers. wrote is set if it could abort uploads.
-	erasures erasure.Check
+	erasures erasuretracker.Check
 	marked   uint64
 	wrote    bool
 }
@@ -88,7 +88,7 @@ func (c *uploadChecks) due(now time.Time) []string {
 }
 
 // beginUploadChecks begins a search after a start, after an erasure, and when this node becomes the writer.
-func (r *round) beginUploadChecks(erasures erasure.Check, marked uint64) {
+func (r *round) beginUploadChecks(erasures erasuretracker.Check, marked uint64) {
 	if r.owner != r.epoch || len(r.listing.Packs) == 0 {
 		return
 	}

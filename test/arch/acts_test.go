@@ -14,7 +14,7 @@ import (
 func TestCarriersNameFewActs(t *testing.T) {
 	carriers := []string{
 		"node/pipeline", "node/raftstore", "transport", "outbox",
-		"internal/storage/datadir", "ledger", "internal/search/index", "internal/archive", "internal/storage/erasure",
+		"internal/storage/datadir", "ledger", "internal/search/index", "internal/archive", "internal/storage/erasuretracker",
 	}
 	want := map[string][]string{
 		"ledger/archive.go":                       {"chain.expire", "chain.hold", "chain.redact"}, // these change what the archive may erase

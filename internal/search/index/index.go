@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 )
 
 // Config has what the index shares with its store. All fields are required.
@@ -19,7 +19,7 @@ type Config struct {
 	FS  vfs.FS
 	Dir string
 	// Erasures knows what has expired or is lost. The index reports the progress of its purge there.
-	Erasures *erasure.Tracker
+	Erasures *erasuretracker.Tracker
 	// Failed is closed when the store fails for good.
 	Failed <-chan struct{}
 	Log    *slog.Logger
@@ -31,7 +31,7 @@ type Index struct {
 	db       *pebble.DB
 	fs       vfs.FS
 	dir      string
-	erasures *erasure.Tracker
+	erasures *erasuretracker.Tracker
 	failed   <-chan struct{}
 	log      *slog.Logger
 

@@ -19,7 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 	"github.com/exonode/exonode/ledger/ledgertest"
 	"github.com/exonode/exonode/ledger/segments"
 )
@@ -55,7 +55,7 @@ func newMemoryStore(t *testing.T) *memoryStore {
 	ok(t, err)
 	m := &memoryStore{
 		t:       t,
-		config:  Config{DB: db, FS: disk, Dir: "db", Erasures: erasure.NewTracker(false), Failed: make(chan struct{}), Log: slog.New(slog.DiscardHandler)},
+		config:  Config{DB: db, FS: disk, Dir: "db", Erasures: erasuretracker.NewTracker(false), Failed: make(chan struct{}), Log: slog.New(slog.DiscardHandler)},
 		builder: ledgertest.NewBuilder(1),
 		rng:     rand.New(rand.NewPCG(8, 8)),
 	}
@@ -120,7 +120,7 @@ func (m *memoryStore) commit(n int) {
 }
 
 func (m *memoryStore) redact(seq uint64) {
-	redacted := erasure.Set{}.With(chain.Redaction{Sequence: seq})
+	redacted := erasuretracker.Set{}.With(chain.Redaction{Sequence: seq})
 	m.index.ApplyRedactions(m.index.MarkRedactions(m.set, redacted))
 	m.mu.Lock()
 	defer m.mu.Unlock()

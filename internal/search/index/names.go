@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/storage/erasure"
+	"github.com/exonode/exonode/internal/storage/erasuretracker"
 )
 
 // The name index has the hashes of the subjects and actors that are in envelopes. A hash confirms a guess, so it must be erased
@@ -158,7 +158,7 @@ type Redactions map[uint64]sectionSet
 
 // MarkRedactions adds a row to a batch for each redaction that concerns the name index, and returns their sections by
 // volume. The rows stay for good. So hashes that were read before a redaction can't bring its names back.
-func (x *Index) MarkRedactions(set SetRow, redacted erasure.Set) (volumes Redactions) {
+func (x *Index) MarkRedactions(set SetRow, redacted erasuretracker.Set) (volumes Redactions) {
 	for p := range redacted {
 		section := p.Sequence / SectionSize
 		if !x.names.named(section) {

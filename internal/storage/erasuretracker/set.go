@@ -1,4 +1,4 @@
-package erasure
+package erasuretracker
 
 import (
 	"github.com/exonode/exonode/chain"

@@ -1,10 +1,10 @@
-// Package erasure knows which envelopes are gone, and whether copies of them remain. An envelope is *gone* once it is
+// Package erasuretracker knows which envelopes are gone, and whether copies of them remain. An envelope is *gone* once it is
 // redacted or has expired. It is *erased* once no file and no object has it.
 //
 // Silence means "not yet erased". A redacted envelope stays on record until the segments have shown that they lack
 // it. After a sweep, each place that keeps copies must report a complete check that began later. So a forgotten case
 // delays an erasure, but can't confirm one.
-package erasure
+package erasuretracker
 
 import (
 	"errors"
