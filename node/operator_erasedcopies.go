@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/gates/fields"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/backupreports"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/membership"
 )
 
@@ -87,7 +87,7 @@ func (o *operator) FindCopies(ctx context.Context, first, last uint64, members [
 	s.addFormerArchives(archives)
 	s.addBackups(ctx, lastBackup, members)
 	if s.incomplete {
-		s.leave(erasures.Unchecked, "other former nodes, destinations and archives: the chain's records of them can't all be read now, so ask again later")
+		s.leave(erasurereport.Unchecked, "other former nodes, destinations and archives: the chain's records of them can't all be read now, so ask again later")
 	}
 	return s.Copies
 }
@@ -114,7 +114,7 @@ func (s *copySearch) add(format string, args ...any) {
 }
 
 // leave is like add, for a place that counts as something left.
-func (s *copySearch) leave(r erasures.Remainder, format string, args ...any) {
+func (s *copySearch) leave(r erasurereport.Remainder, format string, args ...any) {
 	s.add(format, args...)
 	if !slices.Contains(s.Outside, string(r)) {
 		s.Outside = append(s.Outside, string(r))
@@ -125,16 +125,16 @@ func (s *copySearch) leave(r erasures.Remainder, format string, args ...any) {
 func (s *copySearch) addMember(m nodeapi.MemberPurge, kept keptCopies, failure error) {
 	name := cmp.Or(m.Name, m.NodeID)
 	if failure != nil {
-		s.leave(erasures.Unchecked, "any state that %s has set aside, and any archive that only it uses: it doesn't answer, or runs an older build", name)
+		s.leave(erasurereport.Unchecked, "any state that %s has set aside, and any archive that only it uses: it doesn't answer, or runs an older build", name)
 	}
 	if strings.HasPrefix(kept.Archive, "s3://") && !kept.AbortsUploads {
 		kept.Unfinished = name + " runs an older build, which doesn't abort them"
 	}
 	if kept.Unfinished != "" {
-		s.leave(erasures.Uploads, "unfinished uploads in the archive at %s: %s", kept.Archive, kept.Unfinished)
+		s.leave(erasurereport.Uploads, "unfinished uploads in the archive at %s: %s", kept.Archive, kept.Unfinished)
 	}
 	if kept.Aside != "" {
-		s.leave(erasures.Disks, "the previous state that %s has set aside in %s", name, kept.Aside)
+		s.leave(erasurereport.Disks, "the previous state that %s has set aside in %s", name, kept.Aside)
 	}
 	if kept.Archive != "" {
 		s.archive(kept.Archive, name, m)
@@ -146,7 +146,7 @@ func (s *copySearch) addFormerArchives(recorded []string) {
 	for _, location := range recorded {
 		inUse := slices.ContainsFunc(s.Archives, func(a nodeapi.ArchivePurge) bool { return a.Location == location })
 		if !inUse {
-			s.leave(erasures.Disks, "the archive at %s, which no node that answers uses any more", location)
+			s.leave(erasurereport.Disks, "the archive at %s, which no node that answers uses any more", location)
 		}
 	}
 	if len(recorded) > 0 || len(s.Archives) > 0 {
@@ -167,11 +167,11 @@ func (s *copySearch) addBackups(ctx context.Context, lastBackup time.Time, membe
 	for _, m := range members {
 		gone = append(gone, m.Gone)
 	}
-	deleted, confirmed := erasures.Deleted(gone)
+	deleted, confirmed := erasurereport.Deleted(gone)
 	switch {
 	case err != nil || s.incomplete || !confirmed:
 	case s.restored: // the cluster has forgotten its earlier backups
-		s.BackupsObstacle = string(erasures.BackupsByHand)
+		s.BackupsObstacle = string(erasurereport.BackupsByHand)
 	default:
 		s.backups.Sync(ctx) // this node may have been away
 		outlook := s.backups.Promise(backupreports.Erasure{
@@ -243,20 +243,20 @@ func (s *copySearch) formerNodes(ctx context.Context) {
 	name := func(id, recorded string) string { return s.nodeTitle(ctx, id, recorded, size) }
 	for _, m := range s.acts(ctx, catalog.KindClusterPeerRemove, from, size) {
 		s.nodes[m.Text("node_id")] = true
-		s.leave(erasures.Disks, "the disk of %s, which was removed from the cluster", name(m.Text("node_id"), m.Text("name")))
+		s.leave(erasurereport.Disks, "the disk of %s, which was removed from the cluster", name(m.Text("node_id"), m.Text("name")))
 	}
 	for _, m := range s.acts(ctx, catalog.KindClusterPeerState, from, size) {
 		if m.Text("to") == string(membership.PeerReplaced) {
-			s.leave(erasures.Disks, "the previous disk of %s, which came back with an empty one", name(m.Text("node_id"), ""))
+			s.leave(erasurereport.Disks, "the previous disk of %s, which came back with an empty one", name(m.Text("node_id"), ""))
 		}
 	}
 	for _, m := range s.acts(ctx, catalog.KindClusterCopy, s.first, size) {
-		s.leave(erasures.Disks, "a copy of the disk of %s, which was started at %s", name(m.Text("node_id"), ""), m.Text("copy_addr"))
+		s.leave(erasurereport.Disks, "a copy of the disk of %s, which was started at %s", name(m.Text("node_id"), ""), m.Text("copy_addr"))
 	}
 	for seq, m := range s.acts(ctx, catalog.KindChainRecover, s.first, size) {
 		for _, id := range fields.Texts[string](m, "lost_peers") {
 			s.nodes[id] = true
-			s.leave(erasures.Disks, "the disk of %s, which the recovery at entry %d gave up", name(id, ""), seq)
+			s.leave(erasurereport.Disks, "the disk of %s, which the recovery at entry %d gave up", name(id, ""), seq)
 		}
 		if m.Has("founder") {
 			s.restored = true
@@ -265,7 +265,7 @@ func (s *copySearch) formerNodes(ctx context.Context) {
 	}
 	for _, m := range s.memberList("") {
 		if m.Suffrage == "none" && !s.nodes[m.NodeID] && !s.store.view().Removed(m.NodeID) {
-			s.leave(erasures.Disks, "the disk of %s, which isn't a member, but may have fetched entries in order to join", name(m.NodeID, m.Name))
+			s.leave(erasurereport.Disks, "the disk of %s, which isn't a member, but may have fetched entries in order to join", name(m.NodeID, m.Name))
 		}
 	}
 }
@@ -288,9 +288,9 @@ func (s *copySearch) configurations(ctx context.Context) (archives []string) {
 		may, confirmed := s.forwarder.ReceivedErased(ctx, name, settings, s.first, s.last, s.store.view().Gates().HadErasableNames())
 		switch {
 		case may && confirmed:
-			s.leave(erasures.Forwarded, "the destination %s at %s, to which the entries were forwarded", name, target)
+			s.leave(erasurereport.Forwarded, "the destination %s at %s, to which the entries were forwarded", name, target)
 		case may || s.restored:
-			s.leave(erasures.Forwarded, "the destination %s at %s, if it got entries that it has not confirmed", name, target)
+			s.leave(erasurereport.Forwarded, "the destination %s at %s, if it got entries that it has not confirmed", name, target)
 		}
 	}
 	return archives

@@ -15,7 +15,7 @@ test)
 	skip='cmd/exonode/internal/(cli|cli/(audit|cluster|events|nodes|submit)|credential|founders|livechain|period|preflight)|audit/evidence|server/describe'
 	skip+='|client/(anchor|clienttest|monitor|tiledir)|gates/(explain|facts|policyfile|rules)'
 	skip+='|internal/(intake|intake/logtime|plaintext|proofs/verifier)|node/(clocks|raftstore|rotation|signing|single|tokenuse|webhook)'
-	skip+='|internal/(cluster/(copies|handover|members|rafthost|rejoin|runs)|records/(about|calls|erasures|forecast)|search/(index|spelling))'
+	skip+='|internal/(cluster/(copies|handover|members|rafthost|rejoin|runs)|records/(about|calls|erasurereport|forecast)|search/(index|spelling))'
 	skip+='|internal/storage/(erasuretracker|lastcopy|losses)|node/internal/(access|backedup|journal|purge|reads)'
 	# Helpers without a feature of their own run in the tests of their callers.
 	skip+='|internal/([a-z]+/)?(backoff|codec|conns|durable|eddsa|framed|lanes|latency|logtail|outfile|pagecache|plural|raftlog)'

@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/about"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/internal/search/spelling"
 )
 
@@ -24,7 +24,7 @@ type remainders struct {
 	// parts are those of the searched names.
 	parts spelling.Parts
 
-	counts   map[erasures.Remainder]int
+	counts   map[erasurereport.Remainder]int
 	others   int
 	subjects map[string]int
 	// derives says which sources have digests as IDs.
@@ -34,7 +34,7 @@ type remainders struct {
 func (a *Acts) newRemainders(of nodeapi.Targets) *remainders {
 	return &remainders{
 		acts: a, of: of, parts: spelling.NewParts(of.Names),
-		counts: map[erasures.Remainder]int{}, subjects: map[string]int{}, derives: map[[2]string]bool{},
+		counts: map[erasurereport.Remainder]int{}, subjects: map[string]int{}, derives: map[[2]string]bool{},
 	}
 }
 
@@ -50,13 +50,13 @@ func (r *remainders) add(ctx context.Context, t *target, covered bool) {
 		event, _ = about.AsOperation(t.entry)
 	}
 	permanent := h.Permanent()
-	r.count(erasures.Names, erasures.Subject(&permanent) != "" || permanent.Actor() != "" || keepsNames(h))
-	r.count(erasures.Facts, keepsFacts(h) || slices.ContainsFunc(t.decisions, keepsFacts))
-	r.count(erasures.InHeaders, len(r.of.Names) > 0 && erasures.InHeader(r.parts, &event))
-	r.count(erasures.DerivedID, r.hasDerivedID(ctx, &event))
+	r.count(erasurereport.Names, erasurereport.Subject(&permanent) != "" || permanent.Actor() != "" || keepsNames(h))
+	r.count(erasurereport.Facts, keepsFacts(h) || slices.ContainsFunc(t.decisions, keepsFacts))
+	r.count(erasurereport.InHeaders, len(r.of.Names) > 0 && erasurereport.InHeader(r.parts, &event))
+	r.count(erasurereport.DerivedID, r.hasDerivedID(ctx, &event))
 }
 
-func (r *remainders) count(which erasures.Remainder, applies bool) {
+func (r *remainders) count(which erasurereport.Remainder, applies bool) {
 	if applies {
 		r.counts[which]++
 	}
@@ -77,8 +77,8 @@ func keepsFacts(h *chain.Header) bool {
 
 // hasDerivedID reports whether an event's ID may be a digest of its content.
 func (r *remainders) hasDerivedID(ctx context.Context, h *chain.Header) bool {
-	if form := erasures.FormOf(h.Source, h.ID); form != erasures.Ambiguous {
-		return form == erasures.Derived
+	if form := erasurereport.FormOf(h.Source, h.ID); form != erasurereport.Ambiguous {
+		return form == erasurereport.Derived
 	}
 	key := [2]string{h.Workspace, h.Source}
 	if _, known := r.derives[key]; !known {
@@ -94,7 +94,7 @@ func (r *remainders) digestsAmong(ctx context.Context, h *chain.Header, from, to
 	seen := 0
 	for record, err := range r.acts.chain.Scan(nodeapi.WithBrief(ctx), source, from, to, backwards) {
 		other, decodeErr := chain.DecodeHeader(record.Header)
-		if err != nil || decodeErr != nil || erasures.FormOf(other.Source, other.ID) == erasures.Derived {
+		if err != nil || decodeErr != nil || erasurereport.FormOf(other.Source, other.ID) == erasurereport.Derived {
 			return true
 		}
 		seen++
@@ -109,7 +109,7 @@ func (r *remainders) digestsAmong(ctx context.Context, h *chain.Header, from, to
 func (r *remainders) addTo(e *api.Erasure) {
 	e.Search = api.ErasureSearch{
 		Others: r.others, OtherSubjects: len(r.subjects), Omitted: r.of.Omitted, Undecided: r.of.Undecided,
-		NearMisses: len(r.of.NearMisses), InHeaders: r.counts[erasures.InHeaders],
+		NearMisses: len(r.of.NearMisses), InHeaders: r.counts[erasurereport.InHeaders],
 	}
 	common := slices.SortedFunc(maps.Keys(r.subjects), func(a, b string) int {
 		return cmp.Or(r.subjects[b]-r.subjects[a], cmp.Compare(a, b))
@@ -118,11 +118,11 @@ func (r *remainders) addTo(e *api.Erasure) {
 	if r.of.Recorded != nil {
 		e.Search = *r.of.Recorded
 	}
-	r.counts[erasures.Omitted] = e.Search.Omitted
-	r.counts[erasures.Undecided] = e.Search.Undecided
-	r.counts[erasures.InHeaders] = e.Search.InHeaders
+	r.counts[erasurereport.Omitted] = e.Search.Omitted
+	r.counts[erasurereport.Undecided] = e.Search.Undecided
+	r.counts[erasurereport.InHeaders] = e.Search.InHeaders
 	for _, note := range e.Left {
-		r.counts[erasures.Payloads] += note.Count
+		r.counts[erasurereport.Payloads] += note.Count
 	}
-	e.Remainders = erasures.InChain(r.counts)
+	e.Remainders = erasurereport.InChain(r.counts)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/internal/records/seqlist"
 )
 
@@ -212,8 +212,8 @@ func (s *survey) add(t *target, covered bool) {
 		s.kinds[key] = k
 	}
 	k.Count++
-	erasures.Widen(&k.First, &k.Last, time.Unix(0, h.Time).UTC())
-	erasures.Widen(&k.FirstHappened, &k.LastHappened, time.Unix(0, h.EventTime()).UTC())
+	erasurereport.Widen(&k.First, &k.Last, time.Unix(0, h.Time).UTC())
+	erasurereport.Widen(&k.FirstHappened, &k.LastHappened, time.Unix(0, h.EventTime()).UTC())
 	if text := stays(h, t.decisions); text != "" {
 		s.stays.add(text, seq)
 	}

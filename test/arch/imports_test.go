@@ -98,7 +98,7 @@ var may = map[string][]string{
 	"internal/cluster/rejoin":         {"internal/cluster/runs", "internal/storage/datadir"},
 	"internal/storage/datadir":        {"node/checkpoints", "node/raftstore", "ledger", "outbox", "internal/files/secretdir"}, // see also TestDataDirIsOffline
 	"internal/cluster/runs":           {"gates", "transport", "internal/helpers/wait"},
-	"node/acts":                       {"node/pipeline", "internal/records/erasures", "internal/records/calls", "internal/storage/losses", "transport", "internal/network/idtoken", "internal/helpers/wait"},
+	"node/acts":                       {"node/pipeline", "internal/records/erasurereport", "internal/records/calls", "internal/storage/losses", "transport", "internal/network/idtoken", "internal/helpers/wait"},
 	"node/checkpoints":                {"node/signing", "internal/nodeapi", "internal/network/outbound", "internal/proofs/verifier", "transport", "faults", "internal/helpers/wait"},
 	"node/clocks":                     {"internal/helpers/wait"},
 	"node/forward":                    {"node/webhook", "server", "internal/bucket", "internal/files/mistaken", "internal/network/certfile"}, // it selects entries as a search does
@@ -112,10 +112,10 @@ var may = map[string][]string{
 	"node/internal/expired":           {"node/shared", "gates"},
 	"node/tokenuse":                   {"node/shared", "internal/nodeapi"},
 	"node/webhook":                    {"catalog", "node/shared", "chain", "internal/helpers/backoff", "internal/network/httpanswer", "internal/network/outbound", "internal/reread", "internal/wording"},
-	"server":                          {serverPart + "ingest", serverPart + "deletion", serverPart + "extracts", "api/health", "internal/records/erasures", "internal/intake", "internal/storage/losses", "internal/nodeapi", "internal/network/conns", "internal/network/framed", "internal/network/httpgzip", "internal/helpers/latency", "internal/helpers/logdedup", "internal/search/spelling", "internal/wording"},
+	"server":                          {serverPart + "ingest", serverPart + "deletion", serverPart + "extracts", "api/health", "internal/records/erasurereport", "internal/intake", "internal/storage/losses", "internal/nodeapi", "internal/network/conns", "internal/network/framed", "internal/network/httpgzip", "internal/helpers/latency", "internal/helpers/logdedup", "internal/search/spelling", "internal/wording"},
 	"internal/records/forecast":       {"internal/storage/losses", "internal/seek"},
 	"internal/storage/losses":         {"internal/storage/lastcopy"},
-	"internal/records/erasures":       {"api", "internal/records/about", "internal/search/spelling"},
+	"internal/records/erasurereport":  {"api", "internal/records/about", "internal/search/spelling"},
 	"internal/records/calls":          {"api", "fsm"},
 	"internal/nodeapi":                {"api", "fsm", "internal/seek", "internal/runout", "internal/undelivered"},
 	"internal/runout":                 {"gates", "internal/wording", "internal/storage/diskspace"},
@@ -169,7 +169,7 @@ var may = map[string][]string{
 	"catalog/internal/gen": nil,
 
 	// The reports of backups
-	"internal/records/backupreports": {"internal/nodeapi", "internal/records/erasures", "internal/helpers/backupage"},
+	"internal/records/backupreports": {"internal/nodeapi", "internal/records/erasurereport", "internal/helpers/backupage"},
 	"internal/helpers/backupage":     nil,
 
 	// Helpers

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 )
 
 // This file says when the backups will have lost an erasure's payloads.
@@ -33,7 +33,7 @@ func (e Erasure) mayBeIn(s api.BackupSeries) bool {
 
 // Promise returns the date for an erasure, if every backup has one. Someone may be told that date, so merge the news
 // into the record, which then remembers it.
-func (known Record) Promise(e Erasure, now time.Time) (all erasures.Backups, news Record) {
+func (known Record) Promise(e Erasure, now time.Time) (all erasurereport.Backups, news Record) {
 	reports := slices.SortedFunc(maps.Values(known), compare)
 	for _, r := range reports {
 		one := r.outlook(e, now)
@@ -57,18 +57,18 @@ func (known Record) Promise(e Erasure, now time.Time) (all erasures.Backups, new
 }
 
 // outlook returns the zero value for a backup that ended before the first entry.
-func (r report) outlook(e Erasure, now time.Time) erasures.Backups {
+func (r report) outlook(e Erasure, now time.Time) erasurereport.Backups {
 	follows := r.Location != "" && !r.Ended
 	deletes := r.KeepSeconds > 0 && r.KeepSeconds <= maxKeep.Seconds()
 	switch {
 	case !follows && r.endedBefore(e):
-		return erasures.Backups{}
+		return erasurereport.Backups{}
 	case !follows || !deletes || r.Epoch != e.Epoch: // the series of an earlier epoch stay
-		return erasures.Backups{Obstacle: erasures.BackupsByHand}
+		return erasurereport.Backups{Obstacle: erasurereport.BackupsByHand}
 	case r.saysNothing():
-		return erasures.Backups{Obstacle: erasures.BackupsNeedUpgrade}
+		return erasurereport.Backups{Obstacle: erasurereport.BackupsNeedUpgrade}
 	case r.Findings.Damage != "":
-		return erasures.Backups{Obstacle: erasures.BackupsNeedRepair}
+		return erasurereport.Backups{Obstacle: erasurereport.BackupsNeedRepair}
 	}
 	// The writer may have begun a series since its report. That one is gone within the period.
 	due := e.Deleted.Add(seconds(r.KeepSeconds))
@@ -78,10 +78,10 @@ func (r report) outlook(e Erasure, now time.Time) erasures.Backups {
 			continue
 		}
 		if s.Stays != "" {
-			return erasures.Backups{Obstacle: erasures.BackupsByHand}
+			return erasurereport.Backups{Obstacle: erasurereport.BackupsByHand}
 		}
 		if s.Due.IsZero() || r.overdue(s, now) {
-			return erasures.Backups{Obstacle: erasures.BackupsNeedRepair}
+			return erasurereport.Backups{Obstacle: erasurereport.BackupsNeedRepair}
 		}
 		pending = true
 		if s.Due.After(due) {
@@ -89,9 +89,9 @@ func (r report) outlook(e Erasure, now time.Time) erasures.Backups {
 		}
 	}
 	if pending && r.stopped(now) {
-		return erasures.Backups{Obstacle: erasures.BackupsNeedRepair}
+		return erasurereport.Backups{Obstacle: erasurereport.BackupsNeedRepair}
 	}
-	return erasures.Backups{Keep: min(due.Sub(e.Deleted), 2*maxKeep)}
+	return erasurereport.Backups{Keep: min(due.Sub(e.Deleted), 2*maxKeep)}
 }
 
 // endedBefore reports whether a backup lacks an erasure's first entry. That entry's time may have been ahead.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 )
 
 const day = 24 * time.Hour
@@ -36,7 +36,7 @@ func (c *cluster) note(r api.BackupReport) (warning string) {
 	return warning
 }
 
-func (c *cluster) promise(e Erasure) erasures.Backups {
+func (c *cluster) promise(e Erasure) erasurereport.Backups {
 	date, news := c.Promise(e, c.now)
 	c.Record = Merge(c.Record, news)
 	return date
@@ -174,19 +174,19 @@ var erasure = Erasure{First: 50, Last: 60, Committed: start.Add(-day), Deleted: 
 func TestDates(t *testing.T) {
 	soon := api.BackupSeries{ID: "a", Base: 40, Entries: 100, Due: start.Add(10 * day)}
 	later := api.BackupSeries{ID: "b", Base: 61, Entries: 100, Due: start.Add(99 * day)}
-	usual := erasures.Backups{Keep: 30 * day}
-	byHand := erasures.Backups{Obstacle: erasures.BackupsByHand}
-	repair := erasures.Backups{Obstacle: erasures.BackupsNeedRepair}
+	usual := erasurereport.Backups{Keep: 30 * day}
+	byHand := erasurereport.Backups{Obstacle: erasurereport.BackupsByHand}
+	repair := erasurereport.Backups{Obstacle: erasurereport.BackupsNeedRepair}
 	stopped := func(r api.BackupReport) api.BackupReport {
 		r.AgeSeconds = 301
 		return r
 	}
 	for name, c := range map[string]struct {
 		other api.BackupReport
-		want  erasures.Backups
+		want  erasurereport.Backups
 	}{
 		"a series began later":     {keeping("/b", soon, later), usual},
-		"a series is due later":    {keeping("/b", api.BackupSeries{ID: "c", Base: 60, Due: start.Add(35 * day)}), erasures.Backups{Keep: 35 * day}},
+		"a series is due later":    {keeping("/b", api.BackupSeries{ID: "c", Base: 60, Due: start.Add(35 * day)}), erasurereport.Backups{Keep: 35 * day}},
 		"a series stays":           {keeping("/b", api.BackupSeries{ID: "c", Entries: 51, Stays: "keys"}, later), byHand},
 		"it ends before the entry": {keeping("/b", api.BackupSeries{ID: "c", Entries: 50, Stays: "keys"}, later), usual},
 		"its end is unknown":       {keeping("/b", api.BackupSeries{ID: "c", Stays: "hidden"}, later), byHand},
@@ -196,7 +196,7 @@ func TestDates(t *testing.T) {
 		"the writer has stopped":   {stopped(keeping("/b", soon)), repair},
 		"it stopped after its job": {stopped(keeping("/b", later)), usual},
 		"it never deletes":         {api.BackupReport{Location: "/b", Findings: &api.BackupFindings{Series: []api.BackupSeries{soon}}}, byHand},
-		"the writer is 0.4.0":      {api.BackupReport{Location: "/b", KeepSeconds: 60}, erasures.Backups{Obstacle: erasures.BackupsNeedUpgrade}},
+		"the writer is 0.4.0":      {api.BackupReport{Location: "/b", KeepSeconds: 60}, erasurereport.Backups{Obstacle: erasurereport.BackupsNeedUpgrade}},
 		"it predates a recovery":   {api.BackupReport{Location: "/b", Epoch: 1, KeepSeconds: 60, Findings: &api.BackupFindings{}}, byHand},
 		"a single backup has it":   {api.BackupReport{}, byHand},
 		"it was ended":             {api.BackupReport{Location: "/a", Ended: true}, byHand},

@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/backupreports"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/node/shared"
 )
 
@@ -42,7 +42,7 @@ func (t *Tracker) Note(ctx context.Context, r api.BackupReport) (warning string,
 }
 
 // Promise returns the date for an erasure, and remembers it.
-func (t *Tracker) Promise(e backupreports.Erasure) erasures.Backups {
+func (t *Tracker) Promise(e backupreports.Erasure) erasurereport.Backups {
 	date, news := t.Get().Promise(e, t.now())
 	t.Add(news)
 	return date

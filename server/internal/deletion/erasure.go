@@ -7,7 +7,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/server/internal/query"
 	"github.com/exonode/exonode/server/internal/staleness"
 	"github.com/exonode/exonode/server/internal/visibility"
@@ -59,11 +59,11 @@ func (s *Service) erase(ctx context.Context, req api.ErasureRequest, preview boo
 	if len(req.Selection) == 0 { // the caller may read all entries of a selection
 		s.Reader.Visibility(ctx).HideKinds(&e)
 	}
-	e.NameWarning = erasures.NameWarning(req.Selection, "", req.Reason)
+	e.NameWarning = erasurereport.NameWarning(req.Selection, "", req.Reason)
 	if e.Sequence == 0 {
 		s.judge(ctx, &e)
 	} else { // the members have only just begun, so don't wait for them
-		erasures.Judge(&e, erasures.Copies{})
+		erasurereport.Judge(&e, erasurereport.Copies{})
 	}
 	return e, nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/about"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/internal/records/seqlist"
 	"github.com/exonode/exonode/internal/search/spelling"
 	"github.com/exonode/exonode/internal/seek"
@@ -76,7 +76,7 @@ func (s *Service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 	t.Sequences = found.matches
 	t.Undecided = int(found.doubts.Undecided)
 	t.Hints = found.doubts.Hints
-	t.Names = erasures.SearchedNames(req.Selection)
+	t.Names = erasurereport.SearchedNames(req.Selection)
 	sought.AddPeopleTo(&t)
 	return t, nil
 }
@@ -245,6 +245,6 @@ func (s *Service) repeats(reason string, f *chain.Filter) bool {
 	if person, err := spelling.NewPerson(values); err == nil && person.In([]byte(reason)) != spelling.Absent {
 		return true
 	}
-	texts := append(erasures.QuotedTexts(f.Where), f.Text)
+	texts := append(erasurereport.QuotedTexts(f.Where), f.Text)
 	return slices.ContainsFunc(texts, func(text string) bool { return len(text) > 4 && spelling.NewText(text).In([]byte(reason)) })
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/server/internal/deadline"
 )
 
@@ -21,14 +21,14 @@ const (
 
 // judge asks the members about an erasure, and sets its verdict.
 func (s *Service) judge(ctx context.Context, e *api.Erasure) {
-	var copies erasures.Copies
-	if erasures.Redacted(e) {
+	var copies erasurereport.Copies
+	if erasurereport.Redacted(e) {
 		copies = s.copiesOf(ctx, e)
 	}
-	erasures.Judge(e, copies)
+	erasurereport.Judge(e, copies)
 }
 
-func (s *Service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasures.Copies) {
+func (s *Service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasurereport.Copies) {
 	members, err := s.Acts.Purged(ctx, e.LastRedaction)
 	if err != nil { // without confirmations, the erasure is pending
 		return copies
@@ -37,14 +37,14 @@ func (s *Service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasures
 		copies.Gone = append(copies.Gone, m.Gone)
 	}
 	if s.Copies == nil {
-		copies.Outside = []erasures.Remainder{erasures.Unchecked}
+		copies.Outside = []erasurereport.Remainder{erasurereport.Unchecked}
 		return copies
 	}
 	found := s.Copies.FindCopies(ctx, e.FirstErased, e.LastRedaction, members)
 	for _, code := range found.Outside {
-		copies.Outside = append(copies.Outside, erasures.Remainder(code))
+		copies.Outside = append(copies.Outside, erasurereport.Remainder(code))
 	}
-	copies.Backups = erasures.Backups{Keep: found.BackupsKeep, Obstacle: erasures.BackupObstacle(found.BackupsObstacle)}
+	copies.Backups = erasurereport.Backups{Keep: found.BackupsKeep, Obstacle: erasurereport.BackupObstacle(found.BackupsObstacle)}
 	return copies
 }
 
@@ -86,6 +86,6 @@ func (s *Service) GetConfirmation(r *http.Request) (any, error) {
 			Hint: fmt.Sprintf("`exonode request show %d` says why", e.Request),
 		}
 	}
-	page, err := erasures.Confirmation(&e, time.Now())
+	page, err := erasurereport.Confirmation(&e, time.Now())
 	return api.ErasureConfirmation{HTML: page}, err
 }

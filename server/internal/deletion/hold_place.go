@@ -10,7 +10,7 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/internal/records/holds"
 	"github.com/exonode/exonode/server/internal/query"
 	"github.com/exonode/exonode/server/internal/search"
@@ -44,7 +44,7 @@ func (s *Service) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest
 	if err != nil {
 		return nil, err
 	}
-	resp.NameWarning = erasures.NameWarning(req.GetSelection(), req.GetId(), req.GetReason())
+	resp.NameWarning = erasurereport.NameWarning(req.GetSelection(), req.GetId(), req.GetReason())
 	return resp, nil
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/internal/search/spelling"
 )
 
@@ -43,7 +43,7 @@ func (p *peopleSeen) nearMisses(person facts.Finding, h *chain.Header, payloads 
 	if p == nil || person.Answer == facts.Yes || person == omitted {
 		return nil
 	}
-	found := slices.Concat(p.near.In([]byte(h.Actor())), p.near.In([]byte(erasures.Subject(h))))
+	found := slices.Concat(p.near.In([]byte(h.Actor())), p.near.In([]byte(erasurereport.Subject(h))))
 	for _, payload := range payloads {
 		found = append(found, p.near.In(payload)...)
 	}
@@ -57,7 +57,7 @@ func (p *peopleSeen) note(h *chain.Header, person facts.Finding, near []string) 
 	}
 	switch person {
 	case aboutOther:
-		p.others[h.Sequence] = erasures.Subject(h)
+		p.others[h.Sequence] = erasurereport.Subject(h)
 	case omitted:
 		p.omitted[h.Sequence] = true
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/facts"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/internal/search/spelling"
 )
 
@@ -57,14 +57,14 @@ func (s *Search) findPerson(h *chain.Header, payloads [][]byte) facts.Finding {
 	if s.person == nil {
 		return isMatch
 	}
-	best := max(s.person.In([]byte(h.Actor())), s.person.In([]byte(h.OperationSubject())), s.person.In([]byte(erasures.LongSubject(h))))
+	best := max(s.person.In([]byte(h.Actor())), s.person.In([]byte(h.OperationSubject())), s.person.In([]byte(erasurereport.LongSubject(h))))
 	for _, payload := range payloads {
 		best = max(best, s.person.In(payload))
 	}
 	if best != spelling.Whole {
 		return personFindings[best]
 	}
-	switch other := erasures.AboutOther(s.person, h); {
+	switch other := erasurereport.AboutOther(s.person, h); {
 	case other && s.Filter.Others == omitOthers, !other && s.Filter.Others == onlyOthers:
 		return omitted
 	case other:

@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/backupreports"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 )
 
 // This file passes a world's reports to the code with which nodes and `exonode status` judge them.
@@ -25,7 +25,7 @@ func (w *world) note(r api.BackupReport) error {
 }
 
 // erase removes a payload from the chain, and returns the erasure's date for backups.
-func (w *world) erase(payload string) erasures.Backups {
+func (w *world) erase(payload string) erasurereport.Backups {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now().Add(w.nodeAhead)

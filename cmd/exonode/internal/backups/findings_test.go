@@ -10,7 +10,7 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 )
 
 func TestLostBeginningIsReplacedInOneRound(t *testing.T) {
@@ -73,20 +73,20 @@ func TestUnreadableStoreIsNotFilled(t *testing.T) {
 func TestObstaclesAreAdmittedAtOnce(t *testing.T) {
 	for text, c := range map[string]struct {
 		cause func(*world)
-		want  erasures.BackupObstacle
+		want  erasurereport.BackupObstacle
 	}{
-		"other keys":    {func(w *world) { w.newKey() }, erasures.BackupsByHand},
-		"another epoch": {func(w *world) { w.epoch++ }, erasures.BackupsByHand},
-		"over half of":  {func(w *world) { w.store.retention = 2 * keep }, erasures.BackupsNeedRepair},
-		"behind":        {func(w *world) { w.ownAhead = -day }, erasures.BackupsNeedRepair},
+		"other keys":    {func(w *world) { w.newKey() }, erasurereport.BackupsByHand},
+		"another epoch": {func(w *world) { w.epoch++ }, erasurereport.BackupsByHand},
+		"over half of":  {func(w *world) { w.store.retention = 2 * keep }, erasurereport.BackupsNeedRepair},
+		"behind":        {func(w *world) { w.ownAhead = -day }, erasurereport.BackupsNeedRepair},
 		"no room": {func(w *world) {
 			w.store.room = new(int64(1))
 			w.store.refuse("create", "full")
-		}, erasures.BackupsNeedRepair},
+		}, erasurereport.BackupsNeedRepair},
 		"delete markers": {func(w *world) {
 			w.store.hidden = []string{w.list()[0].ID + "/data/0"}
 			w.remove("*Z-*")
-		}, erasures.BackupsByHand},
+		}, erasurereport.BackupsByHand},
 	} {
 		inWorld(t, func(w *world) {
 			w.start()
@@ -98,7 +98,7 @@ func TestObstaclesAreAdmittedAtOnce(t *testing.T) {
 			if text == "over half of" {
 				w.add("b") // the lock needs a new part
 			}
-			if got := w.erase("a"); got != (erasures.Backups{Obstacle: c.want}) {
+			if got := w.erase("a"); got != (erasurereport.Backups{Obstacle: c.want}) {
 				w.Errorf("%s: the erasure gets %+v", text, got)
 			}
 			if text == "no room" {

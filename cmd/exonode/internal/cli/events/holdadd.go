@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/internal/records/holds"
 	"github.com/exonode/exonode/internal/wording"
 )
@@ -101,7 +101,7 @@ func (h *holding) run(cmd *cobra.Command, _ []string) error {
 
 // warnOfName warns before a part of a searched name enters the chain. At a terminal, it also asks.
 func (h *holding) warnOfName() error {
-	warning := erasures.NameWarning(h.request.Selection, h.request.ID, h.request.Reason)
+	warning := erasurereport.NameWarning(h.request.Selection, h.request.ID, h.request.Reason)
 	if warning == "" {
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/records/erasures"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/internal/search/spelling"
 )
 
@@ -26,9 +26,9 @@ func newOthersListed(f *chain.Filter) *othersListed {
 }
 
 func (o *othersListed) add(h *chain.Header) {
-	if o.person != nil && erasures.AboutOther(o.person, h) {
+	if o.person != nil && erasurereport.AboutOther(o.person, h) {
 		o.entries++
-		o.subjects[erasures.Subject(h)] = true
+		o.subjects[erasurereport.Subject(h)] = true
 	}
 }
 

@@ -1,6 +1,6 @@
-// Package erasures decides what the product says about an erasure: its verdict, what it leaves, and the page for the person
+// Package erasurereport decides what the product says about an erasure: its verdict, what it leaves, and the page for the person
 // who asked. It does no I/O. Decision 32 has the reasons.
-package erasures
+package erasurereport
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package erasures
+package erasurereport
 
 import (
 	"regexp"
