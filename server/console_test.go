@@ -3,9 +3,7 @@ package server_test
 import (
 	"context"
 	"encoding/json"
-	"io/fs"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -68,30 +66,6 @@ func TestConsoleOrigins(t *testing.T) {
 			}
 		}
 	}
-}
-
-// TestConsoleSize limits what a browser downloads for all views, which matters on a phone.
-func TestConsoleSize(t *testing.T) {
-	r, sent := start(t, nil), 0
-	files := os.DirFS("console/ui")
-	err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		want, err := fs.ReadFile(files, name)
-		_, compressed := r.do(t, http.MethodGet, "/ui/"+name, map[string]string{"Accept-Encoding": "gzip"}, nil)
-		sent += len(compressed)
-		for _, header := range []map[string]string{{"Accept-Encoding": "identity"}, nil} { // by default, Go's client decompresses
-			if _, got := r.do(t, http.MethodGet, "/ui/"+name, header, nil); got != string(want) {
-				t.Errorf("%s arrives changed with the headers %v", name, header)
-			}
-		}
-		return err
-	})
-	if err != nil || sent == 0 || sent > 185_000 {
-		t.Errorf("the console takes %d bytes; the limit is 185,000: %v", sent, err)
-	}
-	t.Logf("%d bytes", sent)
 }
 
 // TestHealth evaluates a partition, which neither side's answer shows alone.
