@@ -7,6 +7,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/server/internal/guarded"
@@ -44,6 +45,11 @@ type partAccess struct{ Access }
 
 // Caller implements guarded.Access.
 func (partAccess) Caller(ctx context.Context) Caller { return callerOf(ctx) }
+
+// RecordDroppedLogs implements ingest.Callers.
+func (a partAccess) RecordDroppedLogs(caller Caller, protocol string, code api.Code, count int) {
+	a.Rejected(caller, protocol, code, count)
+}
 
 // Rights implements guarded.Access.
 func (a partAccess) Rights() visibility.Rights {

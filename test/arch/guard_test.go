@@ -51,6 +51,10 @@ const plantedPart = `package search
 		_ = s.names.(guarded.Node)
 		switch s.names.(type) {
 		}
+		_ = any(s.names).(nodeapi.Reader)
+		switch any(s.names).(type) {
+		case guarded.Node:
+		}
 		s.reader.RequestAt(ctx, 1)
 		_ = unsafe.Pointer(s.reader)
 	}`
@@ -80,8 +84,8 @@ func TestPartsReadThroughTheGuard(t *testing.T) {
 	}
 	found := waysAroundGuard(typeCheck(t, serverPart+"search", plantedPart, lookup))
 	found = slices.DeleteFunc(found, func(s string) bool { return !strings.HasPrefix(s, "planted.go") })
-	if checked < 4 || len(found) != 10 {
-		t.Errorf("checked %d packages; of ten planted ways around the guard, found:\n%s", checked, strings.Join(found, "\n"))
+	if checked < 4 || len(found) != 12 {
+		t.Errorf("checked %d packages; of twelve planted ways around the guard, found:\n%s", checked, strings.Join(found, "\n"))
 	}
 
 	got := entrySources(typeCheck(t, serverPart+"guarded", "", lookup).types)
@@ -103,6 +107,12 @@ func waysAroundGuard(p checkedPackage) (found []string) {
 			case *ast.TypeAssertExpr: // the value behind one of the part's interfaces is the whole node
 				if from := p.info.TypeOf(n.X); isOurs(from) && from.String() != rightsType {
 					report(n.Pos(), "it asserts the type of "+types.ExprString(n.X))
+				} else if n.Type != nil && p.namesSource(n.Type) {
+					report(n.Pos(), "it asserts the type "+types.ExprString(n.Type))
+				}
+			case *ast.CaseClause:
+				if slices.ContainsFunc(n.List, p.namesSource) {
+					report(n.Pos(), "it switches to a type that gives entries")
 				}
 			case *ast.Ident:
 				used := p.info.Uses[n]
@@ -118,6 +128,12 @@ func waysAroundGuard(p checkedPackage) (found []string) {
 		}
 	}
 	return found
+}
+
+// namesSource reports whether an expression is a type whose methods give entries.
+func (p checkedPackage) namesSource(e ast.Expr) bool {
+	named := p.info.Types[e]
+	return named.IsType() && (entrySearch{}).reaches(named.Type, false)
 }
 
 // isOurs reports whether this module declares a type.

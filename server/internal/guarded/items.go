@@ -54,7 +54,7 @@ func (g *Reader) topicAt(ctx context.Context, seq uint64) (seek.Topic, error) {
 	return TopicOf(&r)
 }
 
-// itemAbout is like ItemOf, but leaves out the ID in item.ended.
+// itemAbout is like ItemOf, but leaves out the ID in Item.Ended.
 func (g *Reader) itemAbout(ctx context.Context, t *seek.Topic) (visibility.Item, error) {
 	it := visibility.Item{Entry: t.Entry, Event: t.Event, Operation: t.Operation}
 	row := gates.ActOf(t.Entry.Workspace, t.Entry.Kind)

@@ -66,7 +66,7 @@ func NewReader(node Node, access Access, monitor *staleness.Monitor) *Reader {
 // Caller returns the caller of a request.
 func (g *Reader) Caller(ctx context.Context) nodeapi.Caller { return g.access.Caller(ctx) }
 
-// View returns the folded state.
+// View returns the folded state. It is not filtered, and has all pending requests and holds.
 func (g *Reader) View() *fsm.View { return g.node.View() }
 
 // Now returns the chain's time.
@@ -87,7 +87,7 @@ func (g *Reader) Record(ctx context.Context, seq uint64) (chain.Record, error) {
 	return r, nil
 }
 
-// MayRead is like admit, for the entry with a sequence.
+// MayRead is like Admit, for the entry with a sequence.
 func (g *Reader) MayRead(ctx context.Context, seq uint64, of visibility.Item) error {
 	r, err := g.node.Record(ctx, seq)
 	if err != nil {
@@ -114,7 +114,7 @@ func (g *Reader) Admit(ctx context.Context, r *chain.Record, of visibility.Item)
 }
 
 // Tell reports to Access that the caller read an entry, even if the request has ended. The workspace that the entry is
-// about may be in another entry. If ctx ends the wait for that one, tell fails, and the caller must not get the entry.
+// about may be in another entry. If ctx ends the wait for that one, Tell fails, and the caller must not get the entry.
 func (g *Reader) Tell(ctx context.Context, header []byte) (ended error) {
 	g.access.Shown(g.Caller(ctx).Principal, header, func(h *chain.Header) string {
 		if h.Workspace != catalog.SystemWorkspace {

@@ -32,14 +32,17 @@ func (g *Reader) Shows(ctx context.Context, it visibility.Item, seq uint64) (boo
 	return err == nil, err
 }
 
-// Pending returns a pending request with its subject, and is otherwise like shows.
+// Pending returns a pending request with its subject, and is otherwise like Shows.
 func (g *Reader) Pending(ctx context.Context, state gates.State, seq uint64) (r gates.Request, shown bool, err error) {
 	r, shown = state.Request(seq)
 	if shown {
 		shown, err = g.Shows(ctx, visibility.RequestItem(&r), seq)
 	}
-	if !shown || !r.ErasableNames {
-		return r, shown, err
+	if !shown {
+		return gates.Request{}, false, err
+	}
+	if !r.ErasableNames {
+		return r, true, err
 	}
 	record, err := g.node.Record(ctx, seq) // the folded state has no erasable name
 	if err != nil {

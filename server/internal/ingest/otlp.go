@@ -76,7 +76,7 @@ func (s *Recorder) ExportLogs(ctx context.Context, req *otlp.Request, workspace 
 		}
 	}
 	for code, count := range byCode {
-		s.Callers.Rejected(s.Callers.Caller(ctx), "otlp", code, count)
+		s.Callers.RecordDroppedLogs(s.Callers.Caller(ctx), "otlp", code, count)
 	}
 	switch rejected {
 	case 0:

@@ -1,6 +1,6 @@
 // Package ingest records the intake of CloudEvents, OTLP logs and hooks' deliveries. It maps their records with package
-// internal/intake, submits the events, and keeps the records that it can't read. It reads no entry. The server has
-// identified the sender, and writes the response.
+// internal/intake, submits the events, and keeps the records that it can't read. It reads no entry, but its Submitter may
+// hand back the recorded payload of a sender's own repeat. The server has identified the sender, and writes the response.
 package ingest
 
 import (
@@ -57,6 +57,6 @@ type Submitter interface {
 // Callers knows who sent a request. Its methods never block.
 type Callers interface {
 	Caller(ctx context.Context) nodeapi.Caller
-	// Rejected counts records that a sender won't send again, by protocol and error code.
-	Rejected(caller nodeapi.Caller, protocol string, code api.Code, count int)
+	// RecordDroppedLogs counts records that a sender won't send again, by protocol and error code.
+	RecordDroppedLogs(caller nodeapi.Caller, protocol string, code api.Code, count int)
 }

@@ -52,7 +52,7 @@ func (s *submitter) Answered(_ context.Context, _ []*intake.Item, acks []nodeapi
 // callers are those of an open cluster.
 type callers struct{ guardedtest.Access }
 
-func (*callers) Rejected(nodeapi.Caller, string, api.Code, int) {}
+func (*callers) RecordDroppedLogs(nodeapi.Caller, string, api.Code, int) {}
 
 func recorderOf(t *testing.T, s *submitter) *ingest.Recorder {
 	return &ingest.Recorder{

@@ -16,7 +16,7 @@ type Cursor struct {
 	Moved   bool // an entry has been passed
 }
 
-// Position returns where the next page starts: see page.next.
+// Position returns where the next page starts: see page.Next.
 func (c *Cursor) Position() uint64 {
 	if c.Reverse {
 		return c.Rest.To

@@ -70,7 +70,7 @@ func (s *Search) Examine(ctx context.Context, r *chain.Record) (facts.Finding, e
 	return s.ExamineAs(ctx, r, nil)
 }
 
-// ExamineAs is like examine, but conditions see h in place of the entry's header, unless that is nil.
+// ExamineAs is like Examine, but conditions see h in place of the entry's header, unless that is nil.
 func (s *Search) ExamineAs(ctx context.Context, r *chain.Record, h *chain.Header) (facts.Finding, error) {
 	if s.UsersOnly {
 		topic, err := guarded.TopicOf(r)

@@ -17,7 +17,6 @@ const backupKeep = 8*week - 12*time.Hour
 
 // backup keeps a following backup. Its writer runs once a week, until it has nothing left to do.
 type backup struct {
-	idle
 	*story
 	// dates has the first date that the status gave for each series, by ID.
 	dates map[string]time.Time
