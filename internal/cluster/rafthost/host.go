@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -66,7 +65,7 @@ type Host struct {
 	unreadable atomic.Bool
 	failed     failedSnapshots
 
-	mu      sync.Mutex // serialises Start, restart and Stop; guards stopped
+	mu      longLock // serialises Start, restart and Stop; guards stopped
 	current atomic.Pointer[Instance]
 	stopped bool
 }
