@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/test/sim"
@@ -154,6 +155,30 @@ func TestStandbyIsAway(t *testing.T) {
 		t.Await(purged)
 		statusSays(t, voters[1], health.Healthy)
 		sameChain(t, voters[0], standby)
+	})
+}
+
+// TestLaggingStandbyIsNotPromoted hangs a standby's disk. It still answers, but its vote would stop all writes.
+func TestLaggingStandbyIsNotPromoted(t *testing.T) {
+	withStandby(t, 1, func(t *sim.T, voters []*sim.Node, standby *sim.Node) {
+		standby.Stop()
+		standby.Config.Chaos = true
+		standby.Config.Storage.WriteTimeout = time.Hour
+		t.Start(standby)
+		final(t, standby, submit(t, standby, 1))
+		disk := standby.Process().Faults()
+		t.Must(disk.Apply(faults.Plan{Disk: faults.Disk{Hang: true, Stores: []faults.Store{faults.RaftLog}}}))
+		submit(t, voters[0], 1)
+		t.Await(func() error {
+			if lag := seenBy(t, voters[0], standby).Lacks; lag == nil || !lag.Behind() {
+				return fmt.Errorf("the standby %s", lag.Describe())
+			}
+			return nil
+		})
+		c := clientOf(t, voters[0])
+		refuses(t, c.Promote(t.Context(), standby.Process().NodeID()), "the standby is behind")
+		t.Must(disk.Apply(faults.Plan{}))
+		t.Await(func() error { return c.Promote(t.Context(), standby.Process().NodeID()) })
 	})
 }
 
