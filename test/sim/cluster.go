@@ -143,6 +143,8 @@ type cluster struct {
 	patient atomic.Pointer[machine]
 	// over is set at the end, when no node may start any more.
 	over atomic.Bool
+	// forbidsForks is set if a node that stops as forked fails the run at once.
+	forbidsForks bool
 
 	mu       sync.Mutex // guards the fields below
 	machines []*machine
@@ -166,6 +168,7 @@ func Run(t *testing.T, cfg Config) *Outcome {
 		if err != nil {
 			t.Fatal(err)
 		}
+		c.forbidsForks = !cfg.mayFork
 		start := time.Now()
 		c.run(out)
 		out.Virtual = time.Since(start)
@@ -174,9 +177,6 @@ func Run(t *testing.T, cfg Config) *Outcome {
 		c.mu.Unlock()
 		out.Problems = append(out.Problems, c.shapes.problems...)
 		out.Problems = append(out.Problems, out.Losses...)
-		if c.seen.forked.Load() && !cfg.mayFork {
-			out.Problems = append(out.Problems, "false alarm: nothing could fork the chain, but a node has stopped as forked")
-		}
 		out.Passed = c.seen.counts
 		for i, what := range []string{"requests approved", "requests rejected", "requests withdrawn"} {
 			out.Passed[what] = int(c.decided[i].Load())
@@ -343,7 +343,12 @@ func (c *cluster) quiet(f func()) {
 // run runs the simulation from beginning to end.
 func (c *cluster) run(out *Outcome) {
 	defer c.down()
-	defer func() { out.Losses = c.lossesAfterFork() }()
+	defer func() {
+		out.Losses = c.lossesAfterFork()
+		if c.forkedUnexpectedly() {
+			c.locateFork()
+		}
+	}()
 	for _, m := range c.all() {
 		if err := m.boot(); err != nil {
 			c.problem("%v", err)
@@ -364,7 +369,7 @@ func (c *cluster) run(out *Outcome) {
 	} else {
 		c.sufferSeeded()
 	}
-	if c.over.Load() { // the steps have given the cluster up
+	if c.over.Load() || c.forkedUnexpectedly() { // the steps may have given the cluster up
 		return
 	}
 	c.heal()
@@ -373,7 +378,11 @@ func (c *cluster) run(out *Outcome) {
 		c.describe()
 	}
 	time.Sleep(3 * time.Second) // until operations that began under faults have ended
-	if !c.settled(2 * time.Minute) {
+	well := c.settled(2 * time.Minute)
+	if c.forkedUnexpectedly() {
+		return
+	}
+	if !well {
 		c.problem("two minutes after everything was mended the cluster is not well")
 		c.describe()
 		load.end()
@@ -407,12 +416,15 @@ func (c *cluster) within(limit time.Duration, holds func() bool) bool {
 	return true
 }
 
-// settled waits until every node that should run serves a linearizable read.
+// settled waits until every node that should run serves a linearizable read. An unexpected fork ends the wait.
 func (c *cluster) settled(within time.Duration) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
 	for _, m := range c.all() {
 		for ctx.Err() == nil {
+			if c.forkedUnexpectedly() {
+				return false
+			}
 			if l := m.running(); l != nil && l.node.Ready() == nil && c.serves(ctx, l) {
 				break
 			}

@@ -182,7 +182,7 @@ func (c *cluster) nurse(m *machine) {
 
 // repaired waits until no machine is damaged.
 func (c *cluster) repaired(within time.Duration) bool {
-	for end := time.Now().Add(within); c.patient.Load() != nil; time.Sleep(time.Second) {
+	for end := time.Now().Add(within); c.patient.Load() != nil && !c.forkedUnexpectedly(); time.Sleep(time.Second) {
 		if time.Now().After(end) {
 			return false
 		}

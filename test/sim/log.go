@@ -22,9 +22,6 @@ var passages = map[string]string{
 	"restarting raft in place":                                    "rafts restarted in place",
 }
 
-// stopsForked ends the line that a node logs when it stops as forked.
-const stopsForked = "; it stops serving"
-
 // seen counts passages.
 type seen struct {
 	// forked is set once a node has stopped as forked, or a story has seen the chain fork.
@@ -82,6 +79,8 @@ type handler struct {
 	seen *seen
 	json slog.Handler // checks the lines' shape
 	next slog.Handler
+	// forked is called with the line that the node logs when it stops as forked.
+	forked func(slog.Record)
 }
 
 func (h handler) Enabled(ctx context.Context, l slog.Level) bool {
@@ -93,7 +92,7 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 		h.seen.add(what)
 	}
 	if strings.HasSuffix(r.Message, stopsForked) {
-		h.seen.forked.Store(true)
+		defer h.forked(r) // so that the timeline has the line first
 	}
 	if r.Level >= slog.LevelInfo { // showing the debug lines must not change a seed's result
 		if err := h.json.Handle(ctx, r); err != nil {
@@ -118,5 +117,6 @@ func (h handler) WithGroup(name string) slog.Handler {
 // logger returns the logger for one life of a node.
 func (c *cluster) logger(name string, life int) *slog.Logger {
 	h := handler{seen: c.seen, json: slog.NewJSONHandler(&c.shapes, nil), next: c.log}
+	h.forked = func(r slog.Record) { c.noteFork(name, r) }
 	return slog.New(h).With("on", fmt.Sprintf("%s/%d", name, life))
 }

@@ -72,21 +72,28 @@ func seededFaults(cfg Config) simulation {
 		cfg := cfg
 		cfg.Seed = seed
 		cfg.Dir = t.TempDir()
-		o := Run(t, cfg)
-		counts := map[string]int{
-			"faults": o.Faults, "elections": o.Elections, "events": o.Events, "operations": o.Operations,
-			"appends acknowledged": o.Acknowledged, "seconds in clusters' time": int(o.Virtual.Round(time.Second).Seconds()),
-		}
-		maps.Copy(counts, o.Passed)
-		return seedResult{Problems: o.Problems, Failed: o.failedChecks(), Counts: counts}
+		return Run(t, cfg).result()
 	}
 	return s
 }
 
-// checkKept names the check that a fork destroys nothing.
-const checkKept = "kept"
+// result returns an outcome's problems and all its figures.
+func (o *Outcome) result() seedResult {
+	counts := map[string]int{
+		"faults": o.Faults, "elections": o.Elections, "events": o.Events, "operations": o.Operations,
+		"appends acknowledged": o.Acknowledged, "seconds in clusters' time": int(o.Virtual.Round(time.Second).Seconds()),
+	}
+	maps.Copy(counts, o.Passed)
+	return seedResult{Problems: o.Problems, Failed: o.failedChecks(), Counts: counts}
+}
 
-// failedChecks returns the names of the lab's checkers that failed, and checkKept.
+// These name the checks that a fork destroys nothing, and that the chain doesn't fork without an excuse.
+const (
+	checkKept = "kept"
+	checkFork = "no-fork"
+)
+
+// failedChecks returns the names of the lab's checkers that failed, checkKept and checkFork.
 func (o *Outcome) failedChecks() (names []string) {
 	for _, v := range o.Verdicts {
 		if !v.OK {
@@ -96,6 +103,9 @@ func (o *Outcome) failedChecks() (names []string) {
 	isOverwritten := func(problem string) bool { return strings.Contains(problem, logOverwritten) }
 	if len(o.Losses) > 0 || slices.ContainsFunc(o.Problems, isOverwritten) {
 		names = append(names, checkKept)
+	}
+	if len(o.Problems) > 0 && strings.HasPrefix(o.Problems[0], unexpectedFork) {
+		names = append(names, checkFork)
 	}
 	return names
 }

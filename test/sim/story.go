@@ -76,7 +76,7 @@ func (t *T) end() {
 	}
 	mayFork := slices.ContainsFunc(t.nodes, func(n *Node) bool { return n.m.damages.Load() > 0 })
 	if t.c.seen.forked.Load() && !mayFork {
-		t.Error("false alarm: the story expects no damage, but a node has stopped as forked")
+		t.Errorf("%sthe story expects no damage, but the timeline has\n%s", unexpectedFork, t.log.with(stopsForked))
 	}
 	for _, problem := range slices.Concat(t.c.problems, t.c.shapes.problems) {
 		t.Error(problem)
