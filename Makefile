@@ -285,13 +285,22 @@ fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")
 	scripts/fuzz.sh $(FUZZTIME) $(FUZZ)
 
 ##@ Faults
-.PHONY: sim sim-copies sim-clusters sim-archive sim-names sim-standby sim-replay traps chaos crash damage netns bridges-kill
+.PHONY: sim sim-gate sim-busy sim-disks sim-copies sim-clusters sim-archive sim-names sim-standby sim-replay traps chaos crash damage netns bridges-kill
 
 # Each seed runs in a process of its own, with the overlay for replay. CONTRIBUTING.md explains REPLAY, RUNS and BUG.
 SIM = REPLAY=$(REPLAY) TMPDIR=$(MEMDIR) scripts/sim.sh $(1) -seeds=$(SEEDS) -runs=$(RUNS) -bug=$(BUG) $(ARGS)
 
 sim: ## simulate clusters with seeded faults (SEEDS=1-100 LENGTH=2m PACE=2s THINK=500ms FAULTS=pause,crash)
 	@$(call SIM,TestSim) -length=$(LENGTH) -pace=$(PACE) -think=$(THINK) -faults=$(FAULTS)
+
+sim-gate: ## run the seeds of .ci/run, and check that they still reach what they were chosen for
+	@$(call SIM,TestGate) -gate
+
+sim-busy: ## simulate batches in several workspaces, with a standby, and many crashed and isolated leaders (SEEDS=1-100)
+	@$(call SIM,TestBusy)
+
+sim-disks: ## simulate lost disks beside other faults, and check that the cluster replaces them (SEEDS=1-100)
+	@$(call SIM,TestLostDisks)
 
 sim-copies: ## simulate clones and rollbacks of single nodes, with partitions (SEEDS=1-100)
 	@$(call SIM,TestCopies)
@@ -309,7 +318,7 @@ sim-standby: ## simulate three voters and a distant standby: first its absence a
 	@$(call SIM,TestStandby)
 
 # The loop ends with its parent, however that ends.
-sim-replay: SIMS = sim sim-copies sim-clusters sim-archive sim-names sim-standby
+sim-replay: SIMS = sim sim-busy sim-disks sim-copies sim-clusters sim-archive sim-names sim-standby
 sim-replay: ## run SEEDS=1-100 of each simulation twice beside a busy loop, and compare their timelines (SIMS=sim-names)
 	@$(call SIM,TestTimersReplay)
 	while kill -0 $$$$ 2>/dev/null; do :; done & \

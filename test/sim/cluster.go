@@ -67,6 +67,8 @@ type Config struct {
 	// Dir is a directory for the nodes' files that aren't simulated.
 	Dir string
 
+	// weights replaces the relative frequencies of some kinds of faults.
+	weights map[string]int
 	// adapt, if not nil, changes the configuration of each node that starts.
 	adapt func(*life, *node.Config)
 	// mayEnd, if not nil, reports whether a node is allowed to end with an error.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,7 +108,7 @@ func (c *cluster) schedule() []fault {
 	total := 0
 	for _, k := range kinds {
 		if c.wants(k.name) {
-			total += k.weight
+			total += cmp.Or(c.cfg.weights[k.name], k.weight)
 		}
 	}
 	var all []fault
@@ -118,7 +119,7 @@ func (c *cluster) schedule() []fault {
 			if !c.wants(k.name) {
 				continue
 			}
-			draw -= k.weight
+			draw -= cmp.Or(c.cfg.weights[k.name], k.weight)
 			if draw < 0 {
 				f.kind = k.name
 				break

@@ -19,6 +19,9 @@ func (m *machine) wipe() {
 	must(os.RemoveAll(m.dirOf(m.lives + 1)))
 }
 
+// diskLost is the situation that loseDisk counts.
+const diskLost = "disks lost"
+
 // loseDisk crashes a node, and restarts it with an empty disk, as a supervisor does. It does so
 // only if all voters run: a cluster can't survive the loss of more disks than it has replaced.
 func (c *cluster) loseDisk(f fault) {
@@ -30,6 +33,7 @@ func (c *cluster) loseDisk(f fault) {
 	c.tell(f, []*machine{m}, "%s loses its disk, and is back after %v", m.name, f.down())
 	m.crash(l)
 	m.wipe()
+	c.seen.add(diskLost)
 	time.Sleep(f.down())
 	m.start()
 }

@@ -38,15 +38,20 @@ func TestLostDisk(t *testing.T) {
 	}
 }
 
-// TestLostDisks loses disks along with other faults.
+// TestLostDisks loses disks along with other faults. Afterwards, the cluster must have replaced each of them.
 func TestLostDisks(t *testing.T) {
-	if *seeds != "" {
-		t.Skip("TestSim runs")
+	lostDisks().withBug(t, *bug).test(t)
+}
+
+func lostDisks() simulation {
+	s := simulation{target: "sim-disks", enough: 10, wanted: []string{diskLost}}
+	s.run = func(t *testing.T, seed uint64) seedResult {
+		return Run(t, Config{
+			Seed: seed, Dir: t.TempDir(), Bug: Bug(*bug), Length: time.Minute, Whole: true,
+			Kinds: []string{"lost-disk", "partition", "crash", "transfer"},
+			// A disk is lost only while the cluster is whole, so most attempts do nothing.
+			Pace: time.Second, weights: map[string]int{"lost-disk": 40},
+		}).result()
 	}
-	if testing.Short() {
-		t.Skip("make test-full runs it; TestLostDisk covers lost disks")
-	}
-	s := seededFaults(Config{Length: time.Minute, Pace: 2 * time.Second, Whole: true, Kinds: []string{"lost-disk", "partition", "crash", "transfer"}})
-	s.usual = 2
-	s.testUsual(t)
+	return s
 }

@@ -43,7 +43,10 @@ func TestSeedApart(t *testing.T) {
 	defer file.Close()
 	recordTimeline(file)
 
-	for _, s := range []simulation{seededFaults(flagConfig()), copiesOfNodes(), copiesOfClusters(), archiveMistakes(), erasableNames(), distantStandby()} {
+	all := []simulation{
+		seededFaults(flagConfig()), busyCluster(), lostDisks(), copiesOfNodes(), copiesOfClusters(), archiveMistakes(), erasableNames(), distantStandby(),
+	}
+	for _, s := range all {
 		if s.target == *apart {
 			result, _ := json.Marshal(s.run(t, seed)) // strings and numbers always encode
 			must(os.WriteFile(resultFile, result, 0o600))

@@ -22,7 +22,8 @@ type simulation struct {
 	// target is the make target that runs it. settings are its flags, as NAME=VALUE. Make has them in capitals.
 	target   string
 	settings []string
-	// usual is the number of seeds that run without -seeds. The short form runs one.
+	// usual is the number of seeds that run without -seeds. The short form runs one. Those runs don't replay, so it
+	// is 0 if TestGate runs some seeds instead.
 	usual uint64
 	// A run of at least enough seeds must reach each of the wanted situations.
 	wanted []string
@@ -70,6 +71,16 @@ func (s simulation) test(t *testing.T) {
 	if first > last {
 		t.Fatalf("-seeds=%s names no seed", *seeds)
 	}
+	sum := s.testApart(t, first, last)
+	for _, what := range s.wanted {
+		if sum.counts[what] == 0 && sum.seeds >= s.enough {
+			t.Errorf("no seed has reached this: %s", what)
+		}
+	}
+}
+
+// testApart runs each seed in a process of its own, and prints what they reached.
+func (s simulation) testApart(t *testing.T, first, last uint64) *totals {
 	if *repeats > 1 && !replay.Built {
 		t.Fatal("only a build with the overlay of test/replay can compare runs")
 	}
@@ -80,15 +91,14 @@ func (s simulation) test(t *testing.T) {
 		sum.add(seed, result)
 	})
 	sum.print()
-	for _, what := range s.wanted {
-		if sum.counts[what] == 0 && sum.seeds >= s.enough {
-			t.Errorf("no seed has reached this: %s", what)
-		}
-	}
+	return sum
 }
 
 // testUsual runs a few seeds in this process.
 func (s simulation) testUsual(t *testing.T) {
+	if s.usual == 0 {
+		t.Skipf("make sim-gate and make %s run it", s.target)
+	}
 	last := s.usual
 	if testing.Short() {
 		last = 1
