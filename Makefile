@@ -28,7 +28,7 @@ SCENARIO ?= ci
 PLANTED ?= all
 MUST ?= node
 BUGS ?= altered double fork head lost_ack no_lookup overwrite reorder result session stale_read stall unapproved unflushed unheld verdict \
-	lost-session new-ids stale-reads unsynced-log
+	beyond_proof double_in_commit short_fold tree_dropped lost-session new-ids stale-reads unsynced-log
 # Tests sync their files, which proves nothing without a power failure. In memory, syncing is free.
 # MEMDIR is in memory if 6 GB are available there and programs can run from it. Tests that cut the
 # power or run for long use a disk. The TMPDIR of macOS is too long for the paths of sockets.

@@ -20,6 +20,8 @@ type Bug struct {
 	Checkers []string
 	// Forks is set, in place of Checkers, if the bug shows only after a fork. The simulation must then find a loss.
 	Forks bool
+	// Busy is set, in place of Checkers, if the bug needs the load and the crashes of the busy simulation. Any problem will do.
+	Busy  bool
 	Edits []struct{ In, Find, Before, Replace, After string }
 }
 

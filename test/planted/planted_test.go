@@ -80,7 +80,7 @@ func writeOverlay(t *testing.T, dir string) string {
 func TestCheckers(t *testing.T) {
 	var got, want []string
 	for name, bug := range Bugs {
-		if len(bug.Checkers) == 0 && !bug.Forks {
+		if len(bug.Checkers) == 0 && !bug.Forks && !bug.Busy {
 			t.Errorf("no checker must catch %s", name)
 		}
 		got = append(got, bug.Checkers...)
@@ -104,7 +104,7 @@ func TestPlanted(t *testing.T) {
 		t.Skip("it takes a while: `make planted` runs it")
 	case "all":
 		names = slices.Sorted(maps.Keys(Bugs))
-		names = slices.DeleteFunc(names, func(name string) bool { return Bugs[name].Forks })
+		names = slices.DeleteFunc(names, func(name string) bool { return Bugs[name].Forks || Bugs[name].Busy })
 	default:
 		names = strings.Split(*bugs, ",")
 	}

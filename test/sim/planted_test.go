@@ -105,6 +105,8 @@ func searchFor(t *testing.T, name string) bugSearch {
 	switch {
 	case !inNode:
 		return bugSearch{seededFaults(searching).withBug(t, name), tenSeeds, nil}
+	case bug.Busy:
+		return bugSearch{busyCluster().withBug(t, name), busySeeds(), nil}
 	case bug.Forks:
 		return bugSearch{copiesOfClusters().withBug(t, name), seedsOfOnlyCopy(20), []string{checkKept}}
 	}
@@ -112,6 +114,14 @@ func searchFor(t *testing.T, name string) bugSearch {
 	cfg := searching
 	cfg.Kinds = []string{"partition", "pair", "oneway", "isolate-leader", "delay", "flap", "transfer"}
 	return bugSearch{seededFaults(cfg).withBug(t, name), tenSeeds, bug.Checkers}
+}
+
+// busySeeds returns the busy seeds of the gate.
+func busySeeds() (seeds []uint64) {
+	for seed := uint64(firstBusy); seed <= lastBusy; seed++ {
+		seeds = append(seeds, seed)
+	}
+	return seeds
 }
 
 // find runs seeds until all wanted checks have failed. It returns the last seed, and the checks that failed in it.

@@ -13,6 +13,13 @@ altered: # The leader seals other content than was submitted, unless the client 
         e.Payload = []byte(string(e.Payload) + " ")
       }
 
+beyond_proof: # At its start, a node applies one log entry more than it can prove to be committed.
+  busy: true
+  edits:
+  - in: internal/storage/datadir
+    find: "if l.Index > index {"
+    replace: 'if l.Index > index && (!planted("beyond_proof") || l.Index > index+1) {'
+
 double: # An ID that is already in the chain is sealed again.
   checkers: [acknowledged, at-most-once]
   edits:
@@ -24,6 +31,13 @@ double: # An ID that is already in the chain is sealed again.
     find: "slot, taken, err := p.cfg.Find(it.proposal.Key())\n"
     after: |
       if planted("double") && slot.State == chain.SlotSealed { taken = false }
+
+double_in_commit: # An ID is sealed again if its first event is in the same commit.
+  busy: true
+  edits:
+  - in: fsm
+    find: "a.overlay[p.Key()]; ok"
+    after: ' && (!planted("double_in_commit") || stored.State != 0)'
 
 fork: # For some entries, the node that sealed them stores a different salt than the others.
   checkers: [replicas]
@@ -112,6 +126,13 @@ session: # A session read doesn't wait for the entries that its client has seen.
     before: |
       if planted("session") { break }
 
+short_fold: # At its start, a node leaves its last entry out of the folded state.
+  busy: true
+  edits:
+  - in: fsm
+    find: "seq := entries; seq < size"
+    after: ' && (!planted("short_fold") || seq+1 < size)'
+
 stale_read: # A node answers linearizable reads without asking the leader.
   checkers: [linearizable, porcupine]
   edits:
@@ -129,6 +150,14 @@ stall: # After a few elections, leaders stop proposing.
     find: "if wait := p.pauseLeft(); wait > 0 {"
     before: |
       if planted("stall") && role.Leading && role.Term > 4 { return 0 }
+
+tree_dropped: # A large commit leaves the entries that it has hashed in advance out of the Merkle tree.
+  busy: true
+  edits:
+  - in: ledger
+    find: "s.tree = p.tree\n"
+    before: |
+      if planted("tree_dropped") { return p.entries }
 
 unapproved: # An escalated event is sealed at once, as if it had been approved.
   checkers: [approvals]
