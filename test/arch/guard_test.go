@@ -130,10 +130,15 @@ func waysAroundGuard(p checkedPackage) (found []string) {
 	return found
 }
 
-// namesSource reports whether an expression is a type whose methods give entries.
+// namesSource reports whether an expression is an interface whose methods read entries. A node's reads take a context,
+// unlike the getters of a response.
 func (p checkedPackage) namesSource(e ast.Expr) bool {
 	named := p.info.Types[e]
-	return named.IsType() && (entrySearch{}).reaches(named.Type, false)
+	if !named.IsType() || !types.IsInterface(named.Type) {
+		return false
+	}
+	waits := strings.Contains(named.Type.Underlying().String(), "context.Context")
+	return waits && (entrySearch{}).reaches(named.Type, false)
 }
 
 // isOurs reports whether this module declares a type.

@@ -141,7 +141,7 @@ var may = map[string][]string{
 	serverPart + "ingest":      {"server/otlp", serverPart + "concurrency", "internal/intake", "internal/nodeapi"},
 	"server/otlp":              {"api"},
 	serverPart + "guardedtest": {serverPart + "guarded", "ledger"},
-	serverPart + "search":      {serverPart + "guarded", serverPart + "query", serverPart + "deadline"},
+	serverPart + "search":      {"internal/records/erasurereport", serverPart + "guarded", serverPart + "query", serverPart + "deadline"},
 	serverPart + "guarded":     {serverPart + "visibility", serverPart + "unguarded", serverPart + "staleness", serverPart + "concurrency", "internal/records/calls", "internal/records/forecast"},
 	serverPart + "unguarded":   {"internal/nodeapi"},
 	serverPart + "visibility":  {"api", "gates"},
