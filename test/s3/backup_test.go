@@ -89,15 +89,20 @@ func TestBackup(t *testing.T) {
 	t.Log("a bucket that fails isn't taken for a bad backup")
 	for healthy := int64(0); ; healthy++ {
 		var requests atomic.Int64
+		var verified atomic.Bool // only the search for hidden versions was refused, which comes last
 		s.Inject(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
-			if requests.Add(1) > healthy {
+			number := requests.Add(1)
+			if number == healthy+1 {
+				verified.Store(r.URL.Query().Has("versions"))
+			}
+			if number > healthy {
 				w.WriteHeader(http.StatusForbidden)
 				return
 			}
 			server.ServeHTTP(w, r)
 		})
 		out, err := c.command("backup", "verify", series).CombinedOutput()
-		if requests.Load() <= healthy {
+		if requests.Load() <= healthy || verified.Load() {
 			if err != nil {
 				t.Fatalf("%v\n%s", err, out)
 			}
