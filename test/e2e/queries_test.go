@@ -107,7 +107,7 @@ func TestQueriesMatchMetrics(t *testing.T) {
 	}
 }
 
-// scrapeWithTLS returns the metrics of a node that has a certificate and a destination, and has answered a request.
+// scrapeWithTLS returns the metrics of a node that has a certificate, a destination and a backup, and has answered a request.
 func scrapeWithTLS(t *testing.T) (metrics string) {
 	issuer := httptest.NewTLSServer(nil) // for its certificate, and a client that trusts it
 	defer issuer.Close()
@@ -122,10 +122,15 @@ func scrapeWithTLS(t *testing.T) (metrics string) {
 	must(t, os.WriteFile(forward, []byte("archive: {directory: .}"), 0o600))
 	c := newCluster(t, lab.Config{Nodes: 1, Args: []string{"--tls-cert", pair, "--tls-key", pair, "--forward", forward}})
 	must(t, c.Start("n1"))
-	for _, path := range []string{"/readyz", "/v1/status", "/metrics"} {
+	for _, path := range []string{"/readyz", "/v1/status", "/v1/backup", "/metrics"} {
 		c.await(path, func(ctx context.Context) (bool, error) {
-			req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+c.addr("n1")+path, nil)
+			method, report := http.MethodGet, ""
+			if path == "/v1/backup" {
+				method, report = http.MethodPost, `{"location": "/backups", "every_seconds": 60}`
+			}
+			req, err := http.NewRequestWithContext(ctx, method, "https://"+c.addr("n1")+path, strings.NewReader(report))
 			must(t, err)
+			req.Header.Set("Content-Type", "application/json")
 			resp, err := issuer.Client().Do(req)
 			if err != nil {
 				return false, err
