@@ -100,11 +100,17 @@ func checkFindings(found *api.BackupFindings) error {
 	if len(found.Series) > maxBackupSeries {
 		return fmt.Errorf("findings.series: want at most %d", maxBackupSeries)
 	}
+	if found.Parts > math.MaxInt64 {
+		return errors.New("findings.parts: want a number below 2^63")
+	}
 	shortenTexts(&found.Tip, &found.Earlier, &found.Damage, &found.OtherLedger, &found.Risk, &found.Obstacle)
 	for i := range found.Series {
 		s := &found.Series[i]
 		if s.ID == "" || utf8.RuneCountInString(s.ID) > maxSeriesID {
 			return fmt.Errorf("findings.series: want an id of 1 to %d characters", maxSeriesID)
+		}
+		if max(s.Epoch, s.Base, s.Entries) > math.MaxInt64 {
+			return errors.New("findings.series: want numbers below 2^63")
 		}
 		s.Due = s.Due.UTC()
 		if year := s.Due.Year(); year < 1 || year > 9998 { // the record must stay valid JSON

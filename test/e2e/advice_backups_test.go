@@ -82,6 +82,7 @@ func TestAdviceBackupNotDeleted(t *testing.T) {
 	must(t, os.WriteFile(keyFile, []byte(key.String()), 0o600))
 	a.follow(store, "--keep", "1h", "--recipient", key.Recipient().String())
 
+	a.await("the new series", func(r health.Report, _ int) bool { return strings.Contains(fmt.Sprint(r.Problems), plain) })
 	a.advice(health.CodeBackupNotDeleted)
 	a.says(plain, "other keys", "delete its folder and its file")
 	a.exonode(append(a.command("exonode backup verify", "LOCATION", store), "--identity", keyFile)...)

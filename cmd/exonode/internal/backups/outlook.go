@@ -142,7 +142,7 @@ func (s *situation) whyStays(i int) string {
 // whyLate says why no deletion can be expected in time, or returns "". It needs a period.
 func (s *situation) whyLate() string {
 	if s.current < 0 {
-		return "no newer series is complete"
+		return "the new series isn't complete yet: wait for the writer"
 	}
 	return cmp.Or(s.clockObstacle(), s.obstacle, s.lockObstacle(), s.roomObstacle())
 }
