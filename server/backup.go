@@ -70,8 +70,9 @@ func parseBackupReport(body []byte, contentType string) (r api.BackupReport, _ e
 	}
 	var written struct {
 		api.BackupReport
-		Entries wholeNumber `json:"entries"`
-		Epoch   wholeNumber `json:"epoch"`
+		Entries  wholeNumber      `json:"entries"`
+		Epoch    wholeNumber      `json:"epoch"`
+		Findings *writtenFindings `json:"findings"`
 	}
 	if err := json.Unmarshal(body, &written); err != nil {
 		return r, err
@@ -89,36 +90,50 @@ func parseBackupReport(body []byte, contentType string) (r api.BackupReport, _ e
 		return r, errors.New("keep_seconds: want 0 or more")
 	}
 	shortenTexts(&r.Problem, &r.Ephemeral)
-	if r.Findings == nil {
+	if written.Findings == nil {
 		return r, nil
 	}
-	return r, checkFindings(r.Findings)
+	findings, err := written.Findings.check()
+	r.Findings = findings
+	return r, err
 }
 
-// checkFindings also shortens their texts.
-func checkFindings(found *api.BackupFindings) error {
-	if len(found.Series) > maxBackupSeries {
-		return fmt.Errorf("findings.series: want at most %d", maxBackupSeries)
+// writtenFindings reads its numbers as wholeNumber does.
+type writtenFindings struct {
+	api.BackupFindings
+	Parts  wholeNumber `json:"parts"`
+	Series []struct {
+		api.BackupSeries
+		Epoch   wholeNumber `json:"epoch"`
+		Base    wholeNumber `json:"base"`
+		Entries wholeNumber `json:"entries"`
+	} `json:"series"`
+}
+
+// check returns the findings, with their texts shortened.
+func (w *writtenFindings) check() (*api.BackupFindings, error) {
+	if len(w.Series) > maxBackupSeries {
+		return nil, fmt.Errorf("findings.series: want at most %d", maxBackupSeries)
 	}
-	if found.Parts > math.MaxInt64 {
-		return errors.New("findings.parts: want a number below 2^63")
-	}
+	found := w.BackupFindings
+	found.Parts = uint64(w.Parts)
 	shortenTexts(&found.Tip, &found.Earlier, &found.Damage, &found.OtherLedger, &found.Risk, &found.Obstacle)
-	for i := range found.Series {
-		s := &found.Series[i]
+	for _, written := range w.Series {
+		s := written.BackupSeries
 		if s.ID == "" || utf8.RuneCountInString(s.ID) > maxSeriesID {
-			return fmt.Errorf("findings.series: want an id of 1 to %d characters", maxSeriesID)
+			return nil, fmt.Errorf("findings.series: want an id of 1 to %d characters", maxSeriesID)
 		}
-		if max(s.Epoch, s.Base, s.Entries) > math.MaxInt64 {
-			return errors.New("findings.series: want numbers below 2^63")
-		}
+		s.Epoch = uint64(written.Epoch)
+		s.Base = uint64(written.Base)
+		s.Entries = uint64(written.Entries)
 		s.Due = s.Due.UTC()
 		if year := s.Due.Year(); year < 1 || year > 9998 { // the record must stay valid JSON
 			s.Due = time.Time{}
 		}
 		shortenTexts(&s.Stays)
+		found.Series = append(found.Series, s)
 	}
-	return nil
+	return &found, nil
 }
 
 func shortenTexts(texts ...*string) {
@@ -141,7 +156,7 @@ func (w *wholeNumber) UnmarshalJSON(text []byte) error {
 	}
 	n, err := strconv.ParseFloat(string(text), 64)
 	if err != nil || n < 0 || n >= 1<<63 || n != math.Trunc(n) {
-		return errors.New("entries and epoch: want a whole number from 0, and below 2^63")
+		return errors.New("sizes and epochs: want a whole number from 0, and below 2^63")
 	}
 	*w = wholeNumber(n)
 	return nil

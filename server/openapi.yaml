@@ -2958,7 +2958,7 @@ components:
         epoch: {type: [integer, "null"], format: int64, minimum: 0}
         base: {type: [integer, "null"], format: int64, minimum: 0, description: "The chain's size when the series began, or 0 if that is unknown."}
         entries: {type: [integer, "null"], format: int64, minimum: 0, description: "Its number of entries, or 0 if that is unknown."}
-        due: {$ref: '#/components/schemas/Time', description: When the writer expects to delete it.}
+        due: {type: [string, "null"], format: date-time, minLength: 20, description: When the writer expects to delete it.}
         stays: {type: [string, "null"], description: Why the writer leaves it to a person to delete it.}
         overdue: {type: [boolean, "null"], description: It has outlasted `keep_seconds`.}
     LogLevelRequest:
