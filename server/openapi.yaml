@@ -2948,7 +2948,7 @@ components:
         earlier: {type: [string, "null"], description: The `tip` of the writer's previous report.}
         damage: {type: [string, "null"], description: Why the newest series can't be restored. The report then counts as no backup.}
         other_ledger: {type: [string, "null"], description: "A second ledger in the location, or at the writer's addresses."}
-        risk: {type: [string, "null"], description: "What may soon damage the newest series, or keeps the writer from checking it."}
+        risk: {type: [string, "null"], description: "A threat to the newest series, or the reason why the writer cannot check it."}
         obstacle: {type: [string, "null"], description: Why no series can be expected to be deleted in time.}
     BackupSeries:
       type: object

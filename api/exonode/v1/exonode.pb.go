@@ -4362,7 +4362,7 @@ type Backup struct {
 	Damage string `protobuf:"bytes,7,opt,name=damage,proto3" json:"damage,omitempty"`
 	// A second ledger in the location, or at the writer's addresses.
 	OtherLedger string `protobuf:"bytes,8,opt,name=other_ledger,json=otherLedger,proto3" json:"other_ledger,omitempty"`
-	// What may soon damage the newest series, or keeps the writer from checking it.
+	// A threat to the newest series, or the reason why the writer cannot check it.
 	Risk string `protobuf:"bytes,9,opt,name=risk,proto3" json:"risk,omitempty"`
 	// Why the writer can't be expected to delete any series in time.
 	Obstacle string `protobuf:"bytes,10,opt,name=obstacle,proto3" json:"obstacle,omitempty"`

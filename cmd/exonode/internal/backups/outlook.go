@@ -57,7 +57,7 @@ func (s *situation) limit(began time.Time) time.Time { return began.Add(s.keep +
 // tolerance is how far two clocks may differ, and still count as right.
 func (s *situation) tolerance() time.Duration { return max(margin(s.keep)/2, time.Minute) }
 
-// misdated reports whether a series is dated in the future. Nobody knows its age then.
+// misdated reports whether a series is dated in the future. Its age is then unknown.
 func (s *situation) misdated(x *standing) bool {
 	return x.since().After(latest(s.node, s.own).Add(s.tolerance()))
 }

@@ -137,7 +137,7 @@ func (s *Series) sameEpoch(other *Series) bool {
 	return s.Chain == other.Chain && s.Epoch == other.Epoch
 }
 
-// otherLedger reports whether a series is known to have another ledger than the one with a first entry.
+// otherLedger reports whether a series is known to belong to another chain, or to begin with a different first entry.
 func (s *Series) otherLedger(id chain.ID, first *FirstEntry) bool {
 	switch {
 	case s.Began.IsZero(): // without the header, only the date tells
