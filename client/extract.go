@@ -27,6 +27,9 @@ type ExtractQuery struct {
 	// Complete asks for a proof that no event is missing. Filter must have a Workspace, and may have only TimeFrom and TimeTo
 	// beside it. The extract reaches to the tallies around that period. Its first line may take a minute, and follow empty lines.
 	Complete bool
+	// Steps asks for the changes of the cluster's keys, and for the log's restores and recoveries. The verifiers of release
+	// 0.4.0 refuse such an extract.
+	Steps bool
 }
 
 // Extract downloads an extract: the matching entries that the caller may read, with their redactions and a proof against
@@ -56,6 +59,9 @@ func (r Reader) extractParameters(q ExtractQuery) url.Values {
 	if q.Complete {
 		query.Set("complete", "true")
 	}
+	if q.Steps {
+		query.Set("steps", "true")
+	}
 	if r.level != Linearizable {
 		query.Set("consistency", "stale")
 	}
@@ -64,6 +70,12 @@ func (r Reader) extractParameters(q ExtractQuery) url.Values {
 		query.Set("at_least", fmt.Sprint(seen-1))
 	}
 	return query
+}
+
+// laterParameters says what the parameters do that some nodes with extracts don't know.
+var laterParameters = map[string]string{
+	"complete": "prove that an extract is complete",
+	"steps":    "add steps to an extract",
 }
 
 // openExtract asks one node for an extract. body may be nil. attempt limits only the wait for the response's headers,
@@ -106,10 +118,10 @@ func (r Reader) openExtract(ctx, attempt context.Context, ep *endpoint, f *chain
 	}
 	text, _ := io.ReadAll(io.LimitReader(res.Body, 1<<20)) // refusal copes with a part
 	err = refusal(res, text)
-	if e := api.AsError(err); e.Code == api.BadField && e.Field == "complete" { // the node doesn't know the parameter
+	if e := api.AsError(err); e.Code == api.BadField && laterParameters[e.Field] != "" { // the node doesn't know the parameter
 		return nil, &api.Error{
 			Code:    api.Unimplemented,
-			Message: "the node at " + ep.address + " is too old to prove that an extract is complete",
+			Message: "the node at " + ep.address + " is too old to " + laterParameters[e.Field],
 			Hint:    "upgrade all nodes, or ask for an ordinary extract",
 		}
 	}

@@ -673,6 +673,10 @@ paths:
             reaches to the tallies around them. The node may send empty lines for a minute, while it waits for a tally.
             With `consistency=stale`, the extract may lack the last minute's events instead.
           schema: {type: boolean}
+        - name: steps
+          in: query
+          description: Adds the changes of keys, and the log's restores and recoveries. The format then ends with `+steps`, which 0.4.0 can't verify.
+          schema: {type: boolean}
       responses: &extractResponses
         "200":
           description: |

@@ -38,7 +38,7 @@ func (l *firstLine) checkComplete() error {
 	s := &l.Selection
 	workspace := s.Filter["workspace"]
 	switch {
-	case (c != nil) != (l.Format == CompleteFormat):
+	case (c != nil) != strings.HasPrefix(l.Format, CompleteFormat):
 		return fmt.Errorf("%w: its first line doesn't fit its format", ErrFormat)
 	case c == nil:
 		return nil

@@ -24,6 +24,11 @@ const Format = "exonode-extract/1"
 // namesFormat replaces Format if Info.ErasableNames is set. It has the same rules.
 const namesFormat = Format + "+names"
 
+// stepsSuffix ends the format if Info.WithSteps is set. Such an extract may always have erasable names.
+const stepsSuffix = "+steps"
+
+var formats = []string{Format, namesFormat, Format + stepsSuffix, CompleteFormat, CompleteFormat + stepsSuffix}
+
 // StartSize is how many bytes Begins needs.
 const StartSize = 128
 
@@ -82,6 +87,8 @@ type Info struct {
 	// ErasableNames tells a Writer that envelopes may have names. Earlier verifiers then ask for an upgrade, instead of
 	// calling those envelopes altered.
 	ErasableNames bool `json:"-"`
+	// WithSteps is set if the extract has an appendix. Release 0.4.0 refuses such an extract.
+	WithSteps bool `json:"-"`
 }
 
 // Marks are the exporter's claims about one entry.

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/exonode/exonode/chain"
@@ -19,6 +20,9 @@ import (
 
 const system = "system"
 
+// lastStart is how the last line begins.
+const lastStart = `{"size":`
+
 // Entry is an entry of an extract.
 type Entry struct {
 	chain.Entry
@@ -27,7 +31,7 @@ type Entry struct {
 	Gap []Subtree
 }
 
-// End is the last line of an extract.
+// End is what follows the entries of an extract.
 type End struct {
 	// Gap covers the leaves after the last entry.
 	Gap []Subtree
@@ -35,6 +39,7 @@ type End struct {
 	Note *checkpoint.Note
 	// Previous is a valid consistency proof, or nil.
 	Previous *Consistency
+	Appendix
 }
 
 // ExporterError is the line with which an exporter ends an extract that it can't finish.
@@ -48,8 +53,8 @@ func (e *ExporterError) Error() string {
 // Unwrap returns ErrFormat.
 func (e *ExporterError) Unwrap() error { return ErrFormat }
 
-// Reader reads an extract once, and checks its entries and proofs in constant memory. Nothing that it returns is proved
-// before End is set. [Verify] also checks the exporter's claims and the signatures.
+// Reader reads an extract once, and checks its entries and proofs in constant memory, apart from the appendix. Nothing that
+// it returns is proved before End is set. [Verify] also checks the exporter's claims and the signatures.
 type Reader struct {
 	Info
 	// End is set once Entries has reached the end of the file without an error.
@@ -59,7 +64,7 @@ type Reader struct {
 	tree  span
 	head  chain.Head // the newest entry
 	views bool       // whether the entries have their readable form
-	// complete is nil unless the format is CompleteFormat.
+	// complete is nil unless the format begins with CompleteFormat.
 	complete *Complete
 }
 
@@ -76,7 +81,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 	switch {
 	case !begins:
 		return nil, fmt.Errorf("%w: it is another sort of file; `exonode export` writes an extract if it gets a filter", ErrFormat)
-	case !slices.Contains([]string{"", Format, namesFormat, CompleteFormat}, first.Format):
+	case first.Format != "" && !slices.Contains(formats, first.Format):
 		return nil, fmt.Errorf("%w: its format is %q, so upgrade this verifier", ErrFormat, first.Format)
 	}
 	if err := checkTimeFilters(first.Selection.Filter); err != nil {
@@ -86,6 +91,7 @@ func NewReader(in io.Reader) (*Reader, error) {
 		return nil, err
 	}
 	r.Info = first.Info
+	r.WithSteps = strings.HasSuffix(first.Format, stepsSuffix)
 	r.complete = first.Complete
 	return r, first.checkComplete()
 }
@@ -127,7 +133,7 @@ func (r *Reader) next() (*Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	if bytes.HasPrefix(line, []byte(`{"size":`)) {
+	if bytes.HasPrefix(line, []byte(lastStart)) || r.WithSteps && beginsAppendix(line) {
 		return nil, r.finish(line)
 	}
 	var l entryLine
@@ -203,13 +209,17 @@ func (r *Reader) skip(hashes Hashes, seq uint64) ([]Subtree, error) {
 	return gap, nil
 }
 
-// finish checks the last line.
-func (r *Reader) finish(line []byte) (err error) {
+// finish checks the lines after the entries, of which it takes the first.
+func (r *Reader) finish(line []byte) error {
+	appendix, line, err := r.readAppendix(line)
+	if err != nil {
+		return err
+	}
 	var l lastLine
 	if err := r.decode(line, &l); err != nil {
 		return err
 	}
-	end := &End{Previous: l.Previous}
+	end := &End{Previous: l.Previous, Appendix: appendix}
 	if end.Note, err = checkpoint.ParseNote([]byte(l.Checkpoint)); err != nil {
 		return fmt.Errorf("%w: %w", ErrFormat, err)
 	}

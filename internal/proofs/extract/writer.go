@@ -13,7 +13,10 @@ import (
 type Writer struct {
 	// NoView leaves out the readable form of the entries, which about halves the file.
 	NoView bool
+	// Appendix is written by Close. It must be empty unless Info.WithSteps is set.
+	Appendix
 
+	withSteps bool
 	out       io.Writer
 	roots     Roots
 	next      uint64 // the first leaf that is neither added nor omitted
@@ -30,10 +33,13 @@ func NewCompleteWriter(out io.Writer, info Info, complete *Complete, roots Roots
 	first := firstLine{Format: Format, Info: info, Complete: complete}
 	if complete != nil {
 		first.Format = CompleteFormat
-	} else if info.ErasableNames {
+	}
+	if info.WithSteps {
+		first.Format += stepsSuffix
+	} else if complete == nil && info.ErasableNames {
 		first.Format = namesFormat
 	}
-	w := &Writer{out: out, roots: roots}
+	w := &Writer{withSteps: info.WithSteps, out: out, roots: roots}
 	return w, w.line(&first)
 }
 
@@ -95,7 +101,8 @@ func (w *Writer) add(line *entryLine, e *chain.Entry) (err error) {
 	return w.line(line)
 }
 
-// Close writes the last line, unless the entries and hashes don't lead to the checkpoint's root. previous may be nil.
+// Close writes the appendix and the last line, unless the entries and hashes don't lead to the checkpoint's root.
+// previous may be nil.
 func (w *Writer) Close(note *checkpoint.Note, previous *Consistency) error {
 	c := &note.Checkpoint
 	gap, err := w.closeGap(c.Size)
@@ -104,6 +111,9 @@ func (w *Writer) Close(note *checkpoint.Note, previous *Consistency) error {
 	}
 	if w.tree.root() != c.Root {
 		return fmt.Errorf("extract: %w: the entries do not lead to the root of the checkpoint of size %d", chain.ErrProof, c.Size)
+	}
+	if err := w.writeAppendix(); err != nil {
+		return err
 	}
 	return w.line(&lastLine{Size: c.Size, Gap: gap, Checkpoint: string(note.Bytes()), Previous: previous})
 }

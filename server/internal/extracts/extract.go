@@ -106,15 +106,16 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 	filter := q.Filter()
 	usersOnly := q.Bool("user_events")
 	complete := q.Bool("complete")
+	x.info.WithSteps = q.Bool("steps")
 	consistency := q.Consistency()
 	from, to := q.Sequences()
 	x.previous = q.Uint("previous_size", math.MaxInt64)
 	if err := q.Done(); err != nil {
 		return err
 	}
+	flags := map[string]bool{"user_events": usersOnly, "complete": complete, "steps": x.info.WithSteps}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
-		bareFlag := name == "user_events" && usersOnly || name == "complete" && complete
-		if given.Get(name) == "" && !bareFlag { // an unset variable must not hand over everything
+		if given.Get(name) == "" && !flags[name] { // an unset variable must not hand over everything
 			q.Fail(name, "is empty", "give it a value, or omit it")
 			return q.Done()
 		}
@@ -369,6 +370,11 @@ func (x *extraction) finish(ctx context.Context) error {
 	explainErr := x.explainUpTo(ctx, x.final.Size)
 	if err := cmp.Or(err, explainErr); err != nil {
 		return err
+	}
+	if x.info.WithSteps {
+		if x.out.Steps, err = x.steps(ctx, &note.Checkpoint); err != nil {
+			return err
+		}
 	}
 	if x.previous == 0 {
 		return x.out.Close(note, nil)

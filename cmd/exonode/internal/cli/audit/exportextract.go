@@ -28,22 +28,24 @@ type extractFlags struct {
 	previous string
 	always   bool
 	complete bool
+	steps    bool
 }
 
 func (f *extractFlags) register(cmd *cobra.Command) {
 	f.filter.Register(cmd, true)
 	cmd.Flags().BoolVar(&f.always, "extract", false, "write an extract even without a filter")
 	cmd.Flags().BoolVar(&f.complete, "complete", false, "prove that the extract has every event of its --workspace; may wait a minute")
+	cmd.Flags().BoolVar(&f.steps, "steps", false, "add the changes of keys, and the log's restores, to an extract; 0.4.0 can't verify it")
 	cmd.Flags().StringVar(&f.previous, "previous", "", "the previous extract `file`; the new one proves that the log has only grown")
 }
 
 // wanted reports whether the command line asks for an extract. It refuses the flags that extracts don't support.
 func (f *extractFlags) wanted(cmd *cobra.Command, format string) (bool, error) {
 	flags := cmd.Flags()
-	if !f.always && !f.complete && !flags.Changed("previous") && cli.FilterText(flags) == "" {
+	if !f.always && !f.complete && !f.steps && !flags.Changed("previous") && cli.FilterText(flags) == "" {
 		return false, nil
 	}
-	const why = "filters, --previous and --extract write an extract, which "
+	const why = "filters, --previous, --steps and --extract write an extract, which "
 	for _, name := range []string{"data-dir", "archive", "tiles"} {
 		if flags.Changed(name) {
 			return false, cli.Usagef(why+"is one file with a checkpoint of a running cluster: omit --%s", name)
@@ -59,7 +61,7 @@ func (f *extractFlags) wanted(cmd *cobra.Command, format string) (bool, error) {
 func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string, result exportResult) (err error) {
 	ctx := cmd.Context()
 	began := time.Now()
-	q := client.ExtractQuery{From: result.From, To: result.To, Complete: f.complete}
+	q := client.ExtractQuery{From: result.From, To: result.To, Complete: f.complete, Steps: f.steps}
 	if q.Filter, err = f.filter.Selection(cmd, began); err != nil {
 		return err
 	}
@@ -148,6 +150,7 @@ func continueFrom(previous *os.File, q *client.ExtractQuery) (*extract.Selection
 		return nil, err
 	}
 	q.PreviousSize = r.Size
+	q.Steps = q.Steps || r.WithSteps
 	if _, err := previous.Seek(0, io.SeekStart); err != nil {
 		return nil, fmt.Errorf("it is read twice, so give a file instead of a pipe: %w", err)
 	}
