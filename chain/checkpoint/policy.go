@@ -37,6 +37,9 @@ type Policy struct {
 	// client that follows changes of the witnesses never accepts an older policy. The file contains
 	// Size in a comment, which other programs ignore.
 	Size uint64
+	// Retired lists the keys that came before these, oldest first. Only VerifyPast accepts them. The file has them in
+	// comments too.
+	Retired []Retired
 }
 
 // sizeComment starts the line with Size.
@@ -83,10 +86,14 @@ func ParsePolicy(b []byte) (*Policy, error) {
 				p.Size = max(p.Size, size)
 			}
 		}
-		if len(fields) == 0 || fields[0][0] == '#' {
-			continue
+		var err error
+		switch {
+		case bytes.HasPrefix(line, []byte(retiredComment)):
+			err = p.retired(fields[len(strings.Fields(retiredComment)):])
+		case len(fields) > 0 && fields[0][0] != '#':
+			err = p.line(fields)
 		}
-		if err := p.line(fields); err != nil {
+		if err != nil {
 			return nil, fmt.Errorf("checkpoint: trust file, line %d: %w", i+1, err)
 		}
 	}
@@ -122,6 +129,12 @@ func (p *policyReader) line(f []string) error {
 		return nil
 	}
 	return formatError("%q: want log, witness, group or quorum, with its arguments", f[0])
+}
+
+func (p *policyReader) retired(f []string) error {
+	r, err := parseRetired(f)
+	p.Retired = append(p.Retired, r)
+	return err
 }
 
 func (p *policyReader) log(f []string) error {
@@ -224,6 +237,9 @@ func (p *Policy) String() string {
 		fmt.Fprintln(&b, "group", g.Name, strconv.Itoa(g.Threshold), strings.Join(g.Members, " "))
 	}
 	fmt.Fprintln(&b, "quorum", p.Quorum)
+	for i := range p.Retired {
+		b.WriteString(p.Retired[i].line())
+	}
 	return b.String()
 }
 
@@ -233,6 +249,8 @@ type Judgement struct {
 	Log Verified
 	// Cosigned lists the valid cosignatures in the order of the policy.
 	Cosigned []Cosigned
+	// Retired is set if only retired keys have signed. Verdicts must say so.
+	Retired *Retired
 }
 
 // Signed reports whether a log in the policy signed the note. This commits the log to the
@@ -249,20 +267,19 @@ type Cosigned struct {
 // checkpoint's origin as its name, and so must a quorum of the witnesses. The error wraps
 // ErrSignature or ErrQuorum. Verify returns the valid signatures in either case.
 func (p *Policy) Verify(n *Note) (Judgement, error) {
+	return p.judge(n.Checkpoint.Origin, "checkpoint", n.Verify)
+}
+
+// judge is Verify for a checkpoint or a step, as what says. verify is its method.
+func (p *Policy) judge(origin, what string, verify func(...Key) ([]Verified, error)) (Judgement, error) {
 	var j Judgement
-	var keys []Key
-	for _, l := range p.Logs {
-		if l.Key.Name == n.Checkpoint.Origin {
-			keys = append(keys, l.Key)
-		}
-	}
-	signed, forged := n.Verify(keys...)
+	signed, forged := verify(p.logKeys(origin)...)
 	if len(signed) > 0 {
 		j.Log = signed[0]
 	}
 	counts := map[string]bool{NoQuorum: true}
 	for _, w := range p.Witnesses {
-		by, err := n.Verify(w.Key)
+		by, err := verify(w.Key)
 		forged = cmp.Or(forged, err)
 		if len(by) > 0 {
 			counts[w.Name] = true
@@ -273,7 +290,7 @@ func (p *Policy) Verify(n *Note) (Judgement, error) {
 	case forged != nil:
 		return j, forged
 	case !j.Signed():
-		return j, fmt.Errorf("checkpoint: %w: no log in the trust file signed this checkpoint of %q", ErrQuorum, n.Checkpoint.Origin)
+		return j, fmt.Errorf("checkpoint: %w: no log in the trust file signed this %s of %q", ErrQuorum, what, origin)
 	}
 	for _, g := range p.Groups {
 		have := 0

@@ -31,7 +31,11 @@ func Possession(id chain.ID, node string, keys ...Key) []byte {
 // node from registering another node's key, or one that nobody has. keys are in the order in which
 // the node registers them, and include this one.
 func (s *Signer) ProvePossession(id chain.ID, node string, keys ...Key) ([]byte, error) {
-	message := Possession(id, node, keys...)
+	return s.signMessage(Possession(id, node, keys...))
+}
+
+// signMessage signs a message that starts with its own label.
+func (s *Signer) signMessage(message []byte) ([]byte, error) {
 	if s.mldsa == nil {
 		return ed25519.Sign(s.ed25519, message), nil
 	}
@@ -45,7 +49,11 @@ func (s *Signer) ProvePossession(id chain.ID, node string, keys ...Key) ([]byte,
 // VerifyPossession reports whether proof is the result of ProvePossession for key k and the same
 // arguments.
 func (k *Key) VerifyPossession(proof []byte, id chain.ID, node string, keys ...Key) bool {
-	message := Possession(id, node, keys...)
+	return k.verifyMessage(Possession(id, node, keys...), proof)
+}
+
+// verifyMessage checks the result of signMessage.
+func (k *Key) verifyMessage(message, proof []byte) bool {
 	if k.Type != MLDSACosigner {
 		return len(k.Public) == ed25519.PublicKeySize && ed25519.Verify(k.Public, message, proof)
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -221,12 +222,22 @@ func (p *Proved) NamesUnknown() bool {
 // checkpoint.ErrQuorum if the checkpoint doesn't satisfy the policy, chain.ErrProof if the proof is
 // invalid, ErrNoEntry if there is no header, and ErrEntry if the header or envelope doesn't match
 // the proof.
+//
+// The policy's retired keys count for a receipt of their time. By.Retired is then set.
 func (r *Receipt) Verify(policy *checkpoint.Policy) (*Proved, error) {
 	if r.Header == nil {
 		return nil, fmt.Errorf("receipt: %w: it has no header", ErrNoEntry)
 	}
-	by, err := r.VerifyLeaf(policy, chain.LeafHash(r.Header))
+	// Retired keys don't vouch for an entry whose time is unknown. entry reports the bad header.
+	time := int64(math.MaxInt64)
+	if h, err := chain.DecodeHeader(r.Header); err == nil {
+		time = h.Time
+	}
+	by, err := policy.VerifyPast(r.Note, time)
 	if err != nil {
+		return nil, fmt.Errorf("receipt: %w", err)
+	}
+	if err := r.includes(chain.LeafHash(r.Header)); err != nil {
 		return nil, err
 	}
 	p, err := r.entry()
@@ -272,15 +283,21 @@ func (r *Receipt) entry() (*Proved, error) {
 	return p, nil
 }
 
-// VerifyLeaf is Verify for a proof from any log. It proves that a leaf hash is in the tree.
+// VerifyLeaf is Verify for a proof from any log. It proves that a leaf hash is in the tree. It accepts no retired
+// keys, since a hash has no time.
 func (r *Receipt) VerifyLeaf(policy *checkpoint.Policy, leaf chain.Hash) (checkpoint.Judgement, error) {
 	by, err := policy.Verify(r.Note)
 	if err != nil {
 		return by, fmt.Errorf("receipt: %w", err)
 	}
+	return by, r.includes(leaf)
+}
+
+// includes checks that the proof leads from a leaf to the note's root.
+func (r *Receipt) includes(leaf chain.Hash) error {
 	c := &r.Note.Checkpoint
 	if err := chain.VerifyInclusion(leaf, r.Index, c.Size, c.Root, r.Proof); err != nil {
-		return by, fmt.Errorf("receipt: %w", err)
+		return fmt.Errorf("receipt: %w", err)
 	}
-	return by, nil
+	return nil
 }
