@@ -79,6 +79,7 @@ func (n *notary) open(trans *transport.Transport, members *members.Set, leads fu
 				// settles those payloads needs a final checkpoint.
 				return reads.RecordsOrHeaders(ctx, n.store.read(segments.AllowErased(ctx)).Stored(), seek.Query{From: from, To: to})
 			},
+			Find:         n.find,
 			Recent:       n.store.recent.since,
 			RecordedFrom: n.recorded,
 			Damaged:      ledger.IsEntryDamage,

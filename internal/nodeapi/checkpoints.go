@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/checkpoint"
 )
 
 // Checkpoints returns signed statements about the chain.
@@ -16,6 +17,13 @@ type Checkpoints interface {
 	Checkpoint(ctx context.Context) ([]byte, error)
 	// TrustPolicy returns the C2SP tlog-policy that final checkpoints currently satisfy.
 	TrustPolicy(ctx context.Context) (string, error)
+}
+
+// KeySteps is a node that knows how its cluster's keys have changed.
+type KeySteps interface {
+	// KeySteps returns the steps of the current epoch, oldest first. If the keys have just changed, it waits for their
+	// confirmation. Steps are public, like the keys. The caller must not change them.
+	KeySteps(ctx context.Context) ([]*checkpoint.Step, error)
 }
 
 // Witness cosigns checkpoints of other logs (c2sp.org/tlog-witness).

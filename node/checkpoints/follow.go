@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
@@ -22,7 +23,7 @@ var (
 	// key or the voters that the policy names. The latter happens if two clusters were created
 	// from the same genesis document. The "anchor" is what ties the policy to the chain: that
 	// name, log key and voters.
-	ErrNoAnchor = errors.New("the trust file belongs to another log")
+	ErrNoAnchor = errors.New("the trust file does not fit this chain")
 	// ErrUnsigned: no checkpoint proves that the chain is the one that the policy's signers
 	// know. The keys and voters named in a chain prove nothing: anyone can write them.
 	ErrUnsigned = errors.New("no checkpoint in the chain satisfies the trust file")
@@ -55,6 +56,8 @@ type Followed struct {
 	Unconfirmed uint64
 	// Entries is the number of verified entries.
 	Entries uint64
+	// Time is that of the last of them, in Unix nanoseconds.
+	Time int64
 }
 
 // Change is a change of the trusted keys.
@@ -71,6 +74,8 @@ type chainState struct {
 	logKey [32]byte
 	origin string
 	root   chain.Hash
+	// time is that of the newest entry.
+	time int64
 }
 
 // recorded is a chain.checkpoint entry, with the chain's state at the note's size.
@@ -111,21 +116,27 @@ func (f *Followed) advance(h logKeyHistory, key [32]byte) {
 	f.Policy = &p
 }
 
-// step updates the policy to the voters that a checkpoint confirmed. before are the voters that
-// the policy names now.
-func (f *Followed) step(r *recorded, before []Voter) error {
-	next, err := withVoters(f.Policy, before, r.voters)
+// step updates the policy to the keys that a checkpoint confirmed, and retires the previous ones. before is the policy
+// before the log's key was advanced.
+func (f *Followed) step(r *recorded, before *checkpoint.Policy) error {
+	log := checkpoint.Key{Name: r.origin, Type: checkpoint.Log, Public: r.logKey[:]}
+	next, err := before.Apply(&checkpoint.Step{Size: r.note.Checkpoint.Size, Time: r.time, Log: log, Voters: keysOf(r.voters)})
 	if err != nil {
-		return fmt.Errorf("checkpoints: entry %d: %w", r.sequence, err)
+		return fmt.Errorf("checkpoints: entry %d: %w: %w", r.sequence, ErrPlace, err)
 	}
-	next.Size = f.Policy.Size
-	if next.String() != f.Policy.String() {
-		f.Changes = append(f.Changes, Change{r.sequence, "voters"})
-	}
-	next.Size = r.note.Checkpoint.Size
+	f.Changes = append(f.Changes, VotersChange(r.sequence, before, next)...)
 	f.Policy = next
 	f.Last = r.sequence
 	return nil
+}
+
+// VotersChange returns the change of voters between two policies, at an entry, or nothing if they have the same voters.
+func VotersChange(entry uint64, before, after *checkpoint.Policy) []Change {
+	equal := func(a, b checkpoint.Key) bool { return a.Equal(&b) }
+	if slices.EqualFunc(before.VoterKeys(), after.VoterKeys(), equal) {
+		return nil
+	}
+	return []Change{{entry, "voters"}}
 }
 
 // Follow updates a verifier's trusted policy to the voters and log key of the newest
@@ -141,15 +152,15 @@ func (f *Followed) step(r *recorded, before []Voter) error {
 // At least one checkpoint must satisfy the policy. Otherwise the chain could be anyone's. The
 // checkpoints in the chain often cover only its first entries, so the caller can pass newer
 // ones as beside. They must satisfy the whole policy, with the voters and the log key in force at
-// their size.
+// their size. One that satisfies only retired keys must match the chain, but doesn't count as signed.
 //
 // The source may be a [*verifier.Part]. Follow then skips the checkpoints whose last entry it lacks.
 //
 // Follow reads the chain twice: open starts each pass, and done ends it. The error wraps one of
 // those above, or comes from open or chain.Verify.
 func Follow(ctx context.Context, open func() (source chain.Source, done func(), err error), trust *checkpoint.Policy, beside []*checkpoint.Note, progress func(chain.Progress)) (*Followed, error) {
-	if trust.Size == 0 || !slices.ContainsFunc(trust.Groups, func(g checkpoint.PolicyGroup) bool { return g.Name == votersGroup }) {
-		return nil, fmt.Errorf("checkpoints: %w: the trust file has no size or no group %q", ErrPlace, votersGroup)
+	if !trust.FollowsSteps() {
+		return nil, fmt.Errorf("checkpoints: %w: the trust file has no size or no group %q", ErrPlace, checkpoint.VotersGroup)
 	}
 	source, done, err := open()
 	if err != nil {
@@ -178,15 +189,17 @@ func Follow(ctx context.Context, open func() (source chain.Source, done func(), 
 		return nil, err
 	}
 	found = slices.DeleteFunc(found, func(r recorded) bool { return r.sequence > 0 && r.root.IsZero() }) // a gap hides its tree
-	out := &Followed{Policy: trust, Entries: c.entries}
+	out := &Followed{Policy: trust, Entries: c.entries, Time: c.time}
 	for _, l := range trust.Logs {
 		if slices.Contains(c.origins, l.Key.Name) {
 			out.Origin = l.Key.Name
 		}
 	}
 	switch last := c.origins[len(c.origins)-1]; {
+	case out.Origin == "" && slices.ContainsFunc(trust.Logs, func(l checkpoint.PolicyLog) bool { return path.Dir(l.Key.Name) == path.Dir(last) }):
+		return nil, fmt.Errorf("checkpoints: %w: it is from another epoch of this ledger, and the chain's log is %s", ErrNoAnchor, last)
 	case out.Origin == "":
-		return nil, fmt.Errorf("checkpoints: %w: the chain's log is %s", ErrNoAnchor, last)
+		return nil, fmt.Errorf("checkpoints: %w: it belongs to another log, and the chain's log is %s", ErrNoAnchor, last)
 	case out.Origin != last:
 		return nil, fmt.Errorf("checkpoints: %w: %s, after %s; get a new trust file from someone you trust", ErrNewEpoch, last, out.Origin)
 	case c.entries < trust.Size:
@@ -211,7 +224,6 @@ func Follow(ctx context.Context, open func() (source chain.Source, done func(), 
 // chain is signed.
 func (f *Followed) along(c *folded, found []recorded) (*Followed, error) {
 	out := f
-	voters := Voters(c.trusted)
 	var broken error
 	missing := errors.New("the chain has no checkpoints")
 	for i := range found {
@@ -224,9 +236,11 @@ func (f *Followed) along(c *folded, found []recorded) (*Followed, error) {
 		next.advance(c.keys, r.logKey)
 		asked := *next.Policy
 		if r.sequence > 0 {
-			asked.Quorum = votersGroup
+			asked.Quorum = checkpoint.VotersGroup
+			asked.Retired = nil
 		}
-		if _, err := asked.Verify(r.note); err != nil {
+		by, err := asked.VerifyPast(r.note, r.time)
+		if err != nil {
 			missing = err
 			switch {
 			case r.sequence == 0:
@@ -240,20 +254,23 @@ func (f *Followed) along(c *folded, found []recorded) (*Followed, error) {
 			return nil, fmt.Errorf("checkpoints: %w: a checkpoint that satisfies the trust file has root %v, but the chain's first %d entries have %v",
 				ErrBroken, r.note.Checkpoint.Root, r.note.Checkpoint.Size, r.root)
 		}
+		if by.Retired != nil {
+			continue // it is part of this chain, but retired keys don't show that the chain is genuine
+		}
 		out.Signed = max(out.Signed, r.note.Checkpoint.Size)
 		if !leads {
 			continue
 		}
+		before := out.Policy
 		next.Signed = out.Signed
 		out = &next
 		broken = nil
 		if slices.ContainsFunc(r.voters, func(v Voter) bool { return len(v.Keys) == 0 }) {
 			continue // a new voter has no keys yet, so the previous voters must sign the next checkpoint too
 		}
-		if err := out.step(r, voters); err != nil {
+		if err := out.step(r, before); err != nil {
 			return nil, err
 		}
-		voters = r.voters
 	}
 	if broken == nil && out.Signed == 0 {
 		broken = fmt.Errorf("checkpoints: %w: %w", ErrUnsigned, missing)
@@ -302,6 +319,7 @@ type folded struct {
 	// trusted is the chain's state at the trust file's size.
 	trusted *fsm.View
 	entries uint64
+	time    int64
 }
 
 // knows returns an error if the chain never had the trust file's log key, or had other voters at
@@ -310,13 +328,12 @@ func (c *folded) knows(p *checkpoint.Policy, origin string) error {
 	if !slices.ContainsFunc(p.Logs, func(l checkpoint.PolicyLog) bool { return l.Key.Name == origin && c.keys.index(l.Key.Public) >= 0 }) {
 		return fmt.Errorf("checkpoints: %w: the chain's log is %s, but never had the trust file's log key", ErrNoAnchor, origin)
 	}
-	members := ofVoters(p)
-	for _, w := range p.Witnesses {
+	for _, key := range p.VoterKeys() {
 		named := func(v Voter) bool {
-			return slices.ContainsFunc(v.Keys, func(k checkpoint.Key) bool { return bytes.Equal(k.Public, w.Key.Public) })
+			return slices.ContainsFunc(v.Keys, func(k checkpoint.Key) bool { return bytes.Equal(k.Public, key.Public) })
 		}
-		if members[w.Name] && !slices.ContainsFunc(Voters(c.trusted), named) {
-			return fmt.Errorf("checkpoints: %w: in the chain's first %d entries, the key of %s belongs to no voter", ErrNoAnchor, p.Size, w.Name)
+		if !slices.ContainsFunc(Voters(c.trusted), named) {
+			return fmt.Errorf("checkpoints: %w: in the chain's first %d entries, the key of %s belongs to no voter", ErrNoAnchor, p.Size, key.Name)
 		}
 	}
 	return nil
@@ -330,7 +347,8 @@ func foldRecorded(ctx context.Context, source chain.Source, found []recorded, tr
 		size := found[i].note.Checkpoint.Size
 		at[size] = append(at[size], &found[i].chainState)
 	}
-	note := func(seq uint64, v *fsm.View, root func() chain.Hash) {
+	note := func(h *chain.Header, v *fsm.View, root func() chain.Hash) {
+		seq := h.Sequence
 		if key := v.Genesis().LogKey; len(out.keys) == 0 || out.keys[len(out.keys)-1].public != key {
 			out.keys = append(out.keys, logKey{key, seq})
 		}
@@ -338,11 +356,12 @@ func foldRecorded(ctx context.Context, source chain.Source, found []recorded, tr
 			out.origins = append(out.origins, v.Origin())
 		}
 		out.entries = seq + 1
+		out.time = h.Time
 		if seq < trusted {
 			out.trusted = v
 		}
 		for _, s := range at[seq+1] {
-			*s = chainState{Voters(v), v.Genesis().LogKey, v.Origin(), root()}
+			*s = chainState{Voters(v), v.Genesis().LogKey, v.Origin(), root(), h.Time}
 		}
 	}
 	err := verifyEach(ctx, source, progress, note)
@@ -352,14 +371,14 @@ func foldRecorded(ctx context.Context, source chain.Source, found []recorded, tr
 	return out, err
 }
 
-// verifyEach verifies a chain, or a part of one. After each entry, it calls visit with the state and the tree's root.
+// verifyEach verifies a chain, or a part of one. After each entry, it calls visit with its header, the state and the tree's root.
 func verifyEach(
 	ctx context.Context, source chain.Source, progress func(chain.Progress),
-	visit func(seq uint64, v *fsm.View, root func() chain.Hash),
+	visit func(h *chain.Header, v *fsm.View, root func() chain.Hash),
 ) error {
 	if part, ok := source.(*verifier.Part); ok {
 		after := func(e *chain.Entry, s verifier.State) error {
-			visit(e.Header.Sequence, s.View(), part.Root)
+			visit(&e.Header, s.View(), part.Root)
 			return nil
 		}
 		return part.Verify(ctx, 0, 0, verifier.Observer{Progress: progress, After: after}).Err()
@@ -371,7 +390,7 @@ func verifyEach(
 			return err
 		}
 		tree.Append(e.Record.Header, nil)
-		visit(e.Header.Sequence, replay.View(), tree.Root)
+		visit(&e.Header, replay.View(), tree.Root)
 		return nil
 	}
 	_, err := chain.Verify(ctx, source, chain.VerifyOptions{Progress: progress, Scratch: verifier.Scratch, Check: check})

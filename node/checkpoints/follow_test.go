@@ -45,10 +45,11 @@ func (c *cluster) policy() *checkpoint.Policy {
 	return p
 }
 
-// same reports whether two policies are equal, apart from their sizes.
+// same reports whether two policies are equal, apart from their sizes and retired keys.
 func same(a, b *checkpoint.Policy) bool {
 	x, y := *a, *b
 	x.Size, y.Size = 0, 0
+	x.Retired, y.Retired = nil, nil
 	return x.String() == y.String()
 }
 

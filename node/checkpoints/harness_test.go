@@ -112,6 +112,10 @@ type member struct {
 	fsm     *fsm.FSM
 	down    atomic.Bool
 	hangs   atomic.Bool // calls of it are answered by nobody
+	// old makes the member refuse to sign steps, as release 0.4.0 does.
+	old atomic.Bool
+	// archived is the number of entries that searches can't read, as if the archive were down.
+	archived atomic.Uint64
 	// stop ends the service, as a node that is stopped does.
 	stop func()
 	// ahead is how far ahead the node's clock is, in nanoseconds.
@@ -197,7 +201,7 @@ func (m *member) start(configure func(string, *Config)) {
 	m.c.t.Helper()
 	cfg := Config{
 		Identity: identity(m.id), Chain: testID, Keys: "keys", Signed: "signed", FS: m.disk,
-		Ledger: Ledger{View: m.fsm.View, Tree: m, Records: m.records, RecordedFrom: m.recorded, Grown: m.grown, Consistency: m.consistency, Prefix: m.prefix},
+		Ledger: Ledger{View: m.fsm.View, Tree: m, Records: m.records, RecordedFrom: m.recorded, Find: m.find, Grown: m.grown, Consistency: m.consistency, Prefix: m.prefix},
 		Cluster: Cluster{
 			Leading: func() bool { return m.c.leader() == m.id }, Leader: func() string { return nodeID(m.c.leader()) },
 			Members: func() []string {
@@ -249,6 +253,9 @@ func (m *member) call(ctx context.Context, id, method string, request []byte) ([
 	if s == nil {
 		return nil, errDown
 	}
+	if method == methodStep && to.old.Load() {
+		return nil, &transport.RemoteError{Code: transport.CodeUnknownMethod}
+	}
 	return s.Handlers()[method](ctx, nodeID(m.id), request)
 }
 
@@ -260,6 +267,7 @@ func (m *member) write(kind, cause, subject string, payload any) error {
 	}
 	p := m.c.event(kind, m.id+"/"+cause, string(b))
 	p.Workspace, p.Source, p.Principal = "system", "exonode:node", fsm.NodePrincipal(nodeID(m.id))
+	p.Subject = subject
 	m.c.seal(p)
 	return nil
 }
@@ -309,6 +317,28 @@ func (m *member) records(_ context.Context, from, to uint64) iter.Seq2[chain.Rec
 	return func(yield func(chain.Record, error) bool) {
 		for seq := from; seq < to; seq++ {
 			if r, err := m.store.Record(seq); !yield(r, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+func (m *member) find(_ context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+	return func(yield func(chain.Record, error) bool) {
+		for i := from; i < to; i++ {
+			seq := i
+			if reverse {
+				seq = to - 1 - (i - from)
+			}
+			if seq < m.archived.Load() {
+				yield(chain.Record{}, errDown)
+				return
+			}
+			r, err := m.store.Record(seq)
+			m.c.must(err)
+			h, err := chain.DecodeHeader(r.Header)
+			m.c.must(err)
+			if f.Match(&h) && !yield(r, nil) {
 				return
 			}
 		}

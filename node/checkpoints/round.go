@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
@@ -67,7 +66,7 @@ func (s *Service) round(ctx context.Context, wg *sync.WaitGroup, asked bool) {
 	final.Bytes = final.Note.Bytes()
 	s.keep(final)
 	s.publish(ctx, wg, final.Bytes)
-	s.record(view, final)
+	s.record(ctx, view, final, note)
 }
 
 // AdvanceTo makes the leader record checkpoints until deadlines have passed up to a time, in Unix nanoseconds. It
@@ -104,50 +103,6 @@ func (s *Service) askOutside() {
 	}
 	for _, o := range outside {
 		o.offer(f)
-	}
-}
-
-// confirms reports whether a final checkpoint under these voters confirms a change since the
-// recorded one: new voters, if all of them have keys, or a new log key.
-func confirms(view *fsm.View, voters []Voter) bool {
-	if view.Rotated() {
-		return true
-	}
-	keyless := slices.ContainsFunc(voters, func(v Voter) bool { return len(v.Keys) == 0 })
-	return !keyless && !sameVoters(voters, trusted(view))
-}
-
-// record writes the checkpoint to the chain if it is the first one under these voters and keys,
-// including the log's key. Readers that trust the previous voters learn about the new ones from
-// it. record also writes one if a deadline depends on it.
-func (s *Service) record(view *fsm.View, f *Final) {
-	var cosigners []string
-	for i := range f.Voters {
-		cosigners = append(cosigners, f.Voters[i].cosigner())
-	}
-	slices.Sort(cosigners)
-	due := s.due(s.cfg.View(), f.Note.Checkpoint.Size)
-	if !due && !confirms(view, f.Voters) {
-		return
-	}
-	under := append(slices.Clone(cosigners), string(view.Genesis().LogKey[:]))
-	// If the chain hasn't grown, the previous entry for this checkpoint is still on its way.
-	if fresh := due && f.Note.Checkpoint.Size != s.written.recordedSize; !fresh && slices.Equal(under, s.written.recorded) && time.Since(s.written.recordedAt) < announceEvery {
-		return
-	}
-	s.written.recorded = under
-	s.written.recordedSize = f.Note.Checkpoint.Size
-	s.written.recordedAt = time.Now()
-	if !sameVoters(f.Voters, Voters(s.cfg.View())) {
-		return // the voters have changed; the next round records the new ones
-	}
-	p := &f.Note.Checkpoint
-	cause := fmt.Sprintf("checkpoint/%d", p.Size)
-	err := s.cfg.Write(catalog.KindChainCheckpoint, cause, "", catalog.ChainCheckpoint{
-		TreeSize: int64(p.Size), RootHash: p.Root.String(), Cosigners: cosigners, Note: string(f.Bytes),
-	})
-	if err != nil {
-		s.cfg.Log.Error("failed to record a checkpoint in the chain", "size", p.Size, "error", err)
 	}
 }
 
@@ -216,9 +171,9 @@ func enough(signed map[string]bool, note *checkpoint.Note, voters, before []Vote
 	return quorum(signed, voters) && (len(before) == 0 || signedByQuorum(note, before))
 }
 
-// signedByQuorum reports whether a quorum of the voters signed a note.
-func signedByQuorum(note *checkpoint.Note, voters []Voter) bool {
-	by, err := signedBy(note, voters)
+// signedByQuorum reports whether a quorum of the voters signed a note or a step.
+func signedByQuorum(text signedText, voters []Voter) bool {
+	by, err := signedBy(text, voters)
 	return err == nil && quorum(by, voters)
 }
 
@@ -227,6 +182,28 @@ type reply struct {
 	Voter
 	signatures []checkpoint.Signature
 	err        error
+}
+
+// askAll asks some voters for their signatures at once. The channel gets one reply per voter. The calls end with ctx, so the
+// caller needn't wait for voters that hang.
+func (s *Service) askAll(ctx context.Context, voters []Voter, method string, request []byte) <-chan reply {
+	replies := make(chan reply, len(voters))
+	for _, v := range voters {
+		go func() {
+			r := reply{Voter: v}
+			var b []byte
+			if v.NodeID == s.cfg.Identity.NodeID() {
+				b, r.err = s.Handlers()[method](ctx, v.NodeID, request)
+			} else {
+				b, r.err = s.cfg.Call(ctx, v.NodeID, method, request)
+			}
+			if r.err == nil {
+				r.signatures, r.err = checkpoint.ParseSignatures(b)
+			}
+			replies <- r
+		}()
+	}
+	return replies
 }
 
 // collect adds valid cosignatures to the note: those of the voters, and of previous voters that
@@ -241,24 +218,10 @@ func (s *Service) collect(ctx context.Context, note *checkpoint.Note, now, befor
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	bare := note.Bytes()
-	replies := make(chan reply, len(voters))
+	replies := s.askAll(ctx, voters, MethodCosign, note.Bytes())
 	refusals := make(map[string]string)
 	for _, v := range voters {
 		refusals[v.NodeID] = "no response in time"
-		go func() { // ends with ctx; collect doesn't wait for voters that hang
-			r := reply{Voter: v}
-			var b []byte
-			if v.NodeID == s.cfg.Identity.NodeID() {
-				b, r.err = s.serveCosign(ctx, bare)
-			} else {
-				b, r.err = s.cfg.Call(ctx, v.NodeID, MethodCosign, bare)
-			}
-			if r.err == nil {
-				r.signatures, r.err = checkpoint.ParseSignatures(b)
-			}
-			replies <- r
-		}()
 	}
 	signed := make(map[string]bool)
 	var late <-chan time.Time

@@ -130,6 +130,8 @@ type Ledger struct {
 	// returns only those from a sequence on.
 	Recorded     func() iter.Seq2[chain.Record, error]
 	RecordedFrom func(from uint64) iter.Seq2[chain.Record, error]
+	// Find returns the entries of [from, to) that match a filter. They may be in the archive. If it is nil, the node makes no steps.
+	Find func(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
 	// Grown returns a channel that is closed once there are more than size entries.
 	Grown func(size uint64) <-chan struct{}
 	// Await, unless nil, returns once there are size entries, or ctx ends. Unlike Grown, it makes a follower hurry.
@@ -185,6 +187,9 @@ type Service struct {
 	written written
 	// awaited is the time of AdvanceTo.
 	awaited atomic.Int64
+	history stepHistory
+	// overdue is a view whose keys were confirmed without a step, or nil.
+	overdue atomic.Pointer[fsm.View]
 
 	mu sync.Mutex // guards the fields below
 	// logKey is the log key that this node used last, or nil.
@@ -213,6 +218,8 @@ type written struct {
 	recorded                []string // the voters and log key of the last recorded checkpoint
 	recordedSize            uint64   // its size
 	announcedAt, recordedAt time.Time
+	// stepFailedAt is when the step for the next confirmation first failed, or zero.
+	stepFailedAt time.Time
 }
 
 // Final is a published checkpoint.
@@ -278,7 +285,7 @@ func Open(cfg Config) (*Service, error) {
 	cfg.FS = durable.OrOS(cfg.FS)
 	s := &Service{
 		cfg: cfg, replayer: newReplayer(&cfg), wanted: make(chan struct{}, 1), trouble: trouble{log: cfg.Log},
-		moved: make(chan struct{}), sending: make(map[string][]byte),
+		moved: make(chan struct{}), sending: make(map[string][]byte), history: stepHistory{turn: make(chan struct{}, 1)},
 	}
 	var err error
 	if s.own.memory, err = openMemory(cfg.Signed, cosignMemory, cfg.FS); err != nil {
@@ -307,6 +314,7 @@ func (s *Service) Handlers() map[string]func(ctx context.Context, from string, r
 		MethodStatus: func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(s.Status()) },
 		MethodOffer:  func(_ context.Context, from string, b []byte) ([]byte, error) { return nil, s.serveOffer(from, b) },
 		MethodKey:    func(_ context.Context, from string, _ []byte) ([]byte, error) { return s.serveKey(from) },
+		methodStep:   func(ctx context.Context, _ string, b []byte) ([]byte, error) { return s.serveStep(ctx, b) },
 		methodPrefix: func(ctx context.Context, _ string, b []byte) ([]byte, error) { return s.servePrefix(ctx, b) },
 	}
 }
@@ -318,6 +326,7 @@ func (s *Service) Run(ctx context.Context) error {
 	wg.Go(func() { s.replayer.run(ctx) })
 	wg.Go(func() { s.restore(ctx) })
 	wg.Go(func() { s.catchUp(ctx) })
+	wg.Go(func() { s.watchSteps(ctx) })
 	defer s.save()
 	tick := time.NewTicker(s.cfg.Interval)
 	defer tick.Stop()
@@ -339,7 +348,7 @@ func (s *Service) Run(ctx context.Context) error {
 		}
 		s.prepare(ctx)
 		_ = s.refuted(s.cfg.View().Origin()) // reports a fork once the chain is long enough to show it
-		if view := s.cfg.View(); view.Genesis() != nil && confirms(view, Voters(view)) {
+		if view := s.cfg.View(); view.Genesis() != nil && Unconfirmed(view) {
 			asked = true
 		}
 		if asked || due {

@@ -79,8 +79,13 @@ func (v *Voter) cosigner() string {
 	return c.String()
 }
 
-// signedBy returns which voters signed a note. The error wraps checkpoint.ErrSignature.
-func signedBy(n *checkpoint.Note, voters []Voter) (map[string]bool, error) {
+// signedText is a note or a step.
+type signedText interface {
+	Verify(...checkpoint.Key) ([]checkpoint.Verified, error)
+}
+
+// signedBy returns which voters signed a note or a step. The error wraps checkpoint.ErrSignature.
+func signedBy(n signedText, voters []Voter) (map[string]bool, error) {
 	out := make(map[string]bool)
 	for _, v := range voters {
 		by, err := n.Verify(v.Keys...)
@@ -105,9 +110,6 @@ func quorum(signed map[string]bool, voters []Voter) bool {
 	return n > len(voters)/2
 }
 
-// votersGroup is the name of the group in a policy that contains the cluster's voters.
-const votersGroup = "cluster"
-
 // Policy returns a C2SP tlog-policy for final checkpoints: the log's key, and a quorum of the
 // voters. Each voter is a group, so that its two keys count once. Voters without published keys
 // can't be listed, so more of the others are required.
@@ -116,70 +118,15 @@ func Policy(origin string, log [32]byte, voters []Voter) *checkpoint.Policy {
 		Logs:   []checkpoint.PolicyLog{{Key: checkpoint.Key{Name: origin, Type: checkpoint.Log, Public: log[:]}}},
 		Quorum: checkpoint.NoQuorum,
 	}
-	group := checkpoint.PolicyGroup{Name: votersGroup, Threshold: len(voters)/2 + 1}
-	for _, v := range voters {
-		if len(v.Keys) == 0 {
-			continue
-		}
-		node := checkpoint.PolicyGroup{Name: v.NodeID, Threshold: 1}
-		for _, k := range v.Keys {
-			name := v.NodeID + "/ed25519"
-			if k.Type == checkpoint.MLDSACosigner {
-				name = v.NodeID + "/ml-dsa-44"
-			}
-			p.Witnesses = append(p.Witnesses, checkpoint.PolicyWitness{Name: name, Key: k})
-			node.Members = append(node.Members, name)
-		}
-		p.Groups = append(p.Groups, node)
-		group.Members = append(group.Members, v.NodeID)
+	keys := keysOf(voters)
+	threshold := len(voters)/2 + 1
+	p = p.WithVoters(keys, threshold)
+	if len(keys) < threshold {
+		p.Groups = p.Groups[:len(keys)] // without the group of all voters, which comes last
+		return p
 	}
-	if len(group.Members) >= group.Threshold {
-		p.Groups = append(p.Groups, group)
-		p.Quorum = group.Name
-	}
+	p.Quorum = checkpoint.VotersGroup
 	return p
-}
-
-// ofVoters returns the names that belong to the voters' group in a policy, including the group
-// itself.
-func ofVoters(p *checkpoint.Policy) map[string]bool {
-	in := map[string]bool{votersGroup: true}
-	for _, g := range slices.Backward(p.Groups) { // members are listed before their group
-		for _, m := range g.Members {
-			in[m] = in[m] || in[g.Name]
-		}
-	}
-	return in
-}
-
-// withVoters returns a policy with the current voters in place of the previous ones. If the
-// reader required more than a majority, no more voters may be missing than before. The reader's
-// additions stay.
-func withVoters(p *checkpoint.Policy, before, now []Voter) (*checkpoint.Policy, error) {
-	out := *p
-	next := Policy("", [32]byte{}, now)
-	isVoters := func(g checkpoint.PolicyGroup) bool { return g.Name == votersGroup }
-	asked := p.Groups[slices.IndexFunc(p.Groups, isVoters)].Threshold
-	if i := slices.IndexFunc(next.Groups, isVoters); i >= 0 && asked > len(before)/2+1 {
-		next.Groups[i].Threshold = max(next.Groups[i].Threshold, len(now)-(len(before)-asked))
-	}
-	old := ofVoters(p)
-	out.Witnesses = next.Witnesses
-	out.Groups = next.Groups
-	for _, w := range p.Witnesses {
-		if !old[w.Name] {
-			out.Witnesses = append(out.Witnesses, w)
-		}
-	}
-	for _, g := range p.Groups {
-		if !old[g.Name] {
-			out.Groups = append(out.Groups, g)
-		}
-	}
-	if _, err := checkpoint.ParsePolicy([]byte(out.String())); err != nil {
-		return nil, fmt.Errorf("%w: the current voters cannot meet its requirements: %w", ErrPlace, err)
-	}
-	return &out, nil
 }
 
 // sameVoters reports whether two lists have the same voters with the same keys.
