@@ -54,14 +54,11 @@ func preferCurrent[Req, Res any](r Reader, method func(*services, context.Contex
 // TrustPolicy returns the policy that defines which checkpoints of the cluster are final now. The
 // caller trusts the node that answers, unless it verifies the policy by other means.
 func (r Reader) TrustPolicy(ctx context.Context) (*checkpoint.Policy, error) {
-	req := &exonodev1.GetTrustPolicyRequest{}
-	return fetch(ctx, r, preferCurrent(r, (*services).GetTrustPolicy), req, func(res *exonodev1.GetTrustPolicyResponse, address string) (*checkpoint.Policy, error) {
-		p, err := checkpoint.ParsePolicy([]byte(res.GetPolicy()))
-		if err != nil {
-			return nil, &VerifyError{address, 0, err.Error()}
-		}
-		return p, nil
-	})
+	page, err := r.trustPage(ctx, 0)
+	if err != nil {
+		return nil, err
+	}
+	return page.Claimed, nil
 }
 
 // Receipt returns a proof that an entry is covered by a final checkpoint, and waits for such a

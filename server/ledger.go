@@ -117,12 +117,6 @@ func (s *service) GetCheckpoint(ctx context.Context, req *exonodev1.GetCheckpoin
 	return &exonodev1.GetCheckpointResponse{Note: c.Note, Size: c.Size, Root: c.Root[:]}, err
 }
 
-// GetTrustPolicy implements exonodev1connect.LedgerServiceHandler.
-func (s *service) GetTrustPolicy(ctx context.Context, _ *exonodev1.GetTrustPolicyRequest) (*exonodev1.GetTrustPolicyResponse, error) {
-	policy, err := s.node.TrustPolicy(ctx)
-	return &exonodev1.GetTrustPolicyResponse{Policy: policy}, err
-}
-
 // treeSize returns the tree size for a proof: the requested one, or the newest.
 func (s *service) treeSize(ctx context.Context, field string, want uint64, c *exonodev1.Consistency) (uint64, error) {
 	size, err := s.node.AwaitConsistency(ctx, c)

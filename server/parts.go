@@ -32,6 +32,7 @@ func (s *service) connectParts() {
 		Prover:     s.prover,
 		Timeout:    s.cfg.RequestTimeout,
 		Cause:      interrupted,
+		Steps:      optional[nodeapi.KeySteps](s.cfg.Node),
 		Tallies:    optional[nodeapi.Tallies](s.cfg.Node),
 		Redactions: optional[nodeapi.Redactions](s.cfg.Node),
 	}

@@ -3368,7 +3368,9 @@ func (x *GetCheckpointResponse) GetRoot() []byte {
 
 // GetTrustPolicyRequest asks for a policy.
 type GetTrustPolicyRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Size of the caller's trust file. Unless it is 0, the response has the steps that follow it.
+	StepsAfter    uint64 `protobuf:"varint,1,opt,name=steps_after,json=stepsAfter,proto3" json:"steps_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3403,11 +3405,21 @@ func (*GetTrustPolicyRequest) Descriptor() ([]byte, []int) {
 	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{35}
 }
 
+func (x *GetTrustPolicyRequest) GetStepsAfter() uint64 {
+	if x != nil {
+		return x.StepsAfter
+	}
+	return 0
+}
+
 // GetTrustPolicyResponse is a policy.
 type GetTrustPolicyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The C2SP tlog-policy file.
-	Policy        string `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	Policy string `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	// The next changes of keys, oldest first, as FORMAT.md describes them under "Steps". If there are
+	// any, more may follow: ask again with the size of the last one.
+	Steps         []string `protobuf:"bytes,2,rep,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3447,6 +3459,13 @@ func (x *GetTrustPolicyResponse) GetPolicy() string {
 		return x.Policy
 	}
 	return ""
+}
+
+func (x *GetTrustPolicyResponse) GetSteps() []string {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
 }
 
 // StatusRequest asks for a node's status.
@@ -8026,10 +8045,13 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x15GetCheckpointResponse\x12\x12\n" +
 	"\x04note\x18\x01 \x01(\fR\x04note\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
-	"\x04root\x18\x03 \x01(\fR\x04root\"\x17\n" +
-	"\x15GetTrustPolicyRequest\"0\n" +
+	"\x04root\x18\x03 \x01(\fR\x04root\"8\n" +
+	"\x15GetTrustPolicyRequest\x12\x1f\n" +
+	"\vsteps_after\x18\x01 \x01(\x04R\n" +
+	"stepsAfter\"F\n" +
 	"\x16GetTrustPolicyResponse\x12\x16\n" +
-	"\x06policy\x18\x01 \x01(\tR\x06policy\"0\n" +
+	"\x06policy\x18\x01 \x01(\tR\x06policy\x12\x14\n" +
+	"\x05steps\x18\x02 \x03(\tR\x05steps\"0\n" +
 	"\rStatusRequest\x12\x1f\n" +
 	"\vask_members\x18\x01 \x01(\bR\n" +
 	"askMembers\"\x8e\x0f\n" +

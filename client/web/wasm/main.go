@@ -62,6 +62,7 @@ var codes = []struct {
 	{extract.ErrExpected, "expected"},
 	{follow.ErrStale, "stale"},
 	{follow.ErrOrigin, "origin"},
+	{checkpoint.ErrStep, "step"},
 	{checkpoint.ErrSignature, "signature"},
 	{checkpoint.ErrQuorum, "quorum"},
 	{receipt.ErrNoEntry, "format"},

@@ -34,5 +34,5 @@ func adviceOnTrust(trust *checkpoint.Policy, origin string) string {
 	if related && !known {
 		return "the trust file is from another epoch: " + restoredWarning + "; ask the provider what happened, and for the trust file from the time of this extract"
 	}
-	return "if the cluster's keys or nodes have changed, use the trust file from the time of this extract"
+	return "if the cluster's keys or nodes have changed, ask for an extract from `exonode export --steps`, or use the trust file from the time of this one"
 }

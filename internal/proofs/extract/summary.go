@@ -24,6 +24,9 @@ func (s *Selection) String() string {
 // Summary says in plain sentences what the extract proves, and what it doesn't.
 func (r *Result) Summary() (lines []string) {
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	if r.By.Retired != nil {
+		say("%s", r.By.Retired.Warning())
+	}
 	if caveat := r.caveat(); caveat != "" && r.Completeness() == "" {
 		say("%s", caveat)
 	}
@@ -38,6 +41,8 @@ func (r *Result) Summary() (lines []string) {
 	switch {
 	case r.Entries == 0:
 		say("This extract has no entries.")
+	case r.By.Retired != nil:
+		say("This extract has %s. Each is in the log that those retired keys have signed.", all)
 	case r.Trusted:
 		say("This extract has %s. Each is genuine and unchanged: it is in the log that keys you trust have signed.", all)
 	default:
@@ -61,6 +66,7 @@ func (r *Result) Summary() (lines []string) {
 		say("The exporter may not read every entry that could match.")
 	}
 	lines = append(lines, r.contentLines()...)
+	lines = append(lines, r.keyLines()...)
 	if r.Withheld > 0 {
 		say("The file marks %s as withheld. Anyone can add that mark, and only period reports use it.", plural.Of(r.Withheld, "entry"))
 	}

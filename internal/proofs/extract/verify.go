@@ -33,6 +33,7 @@ type Result struct {
 	Root   chain.Hash `json:"root"`
 	// Trusted is set if the checkpoint satisfies Options.Trust.
 	Trusted bool `json:"trusted"`
+	Keys
 	// Entries counts the entries, except those that Explanations counts: the entries with the mark Explains.
 	Entries      uint64 `json:"entries"`
 	Explanations uint64 `json:"explanations"`
@@ -110,19 +111,15 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 		return nil, err
 	}
 	out := &t.result
-	if opts.Trust != nil {
-		out.By, err = opts.Trust.Verify(r.End.Note)
-		if errors.Is(err, checkpoint.ErrQuorum) {
-			return nil, fmt.Errorf("%w; %s", err, adviceOnTrust(opts.Trust, out.Origin))
-		}
-		if err != nil {
-			return nil, err
-		}
-		out.Trusted = true
+	if err := out.checkSigners(opts.Trust, t.newest); err != nil {
+		return nil, err
 	}
 	if previous != nil {
 		mayStartLater := opts.AllowLaterStart || opts.Expect.From != nil
 		if out.Previous, err = previous.finish(r, mayStartLater); err != nil {
+			return nil, err
+		}
+		if err := out.continues(opts.Trust, previous.old.End.Steps); err != nil {
 			return nil, err
 		}
 		out.Restored = out.Restored || otherEpoch(previous.old.End.Note.Checkpoint.Origin, out.Origin)
@@ -133,6 +130,26 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 	}
 	out.met = opts.Expect
 	return out, nil
+}
+
+// checkSigners follows the extract's steps from a trust file, and verifies its checkpoint with the result. newest is the
+// latest time of its entries.
+func (r *Result) checkSigners(trust *checkpoint.Policy, newest int64) (err error) {
+	if r.Keys, err = follow(trust, r.End.Steps); err != nil || trust == nil {
+		return err
+	}
+	r.By, err = r.Followed.VerifyPast(r.End.Note, newest)
+	if errors.Is(err, checkpoint.ErrQuorum) {
+		return fmt.Errorf("%w; %s", err, adviceOnTrust(trust, r.Origin))
+	}
+	if err != nil {
+		return err
+	}
+	if r.By.Retired != nil {
+		r.Keys.Retired = view.Time(r.By.Retired.Time)
+	}
+	r.Trusted = true
+	return nil
 }
 
 // review compares the entries with the exporter's claims.

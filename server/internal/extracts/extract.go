@@ -372,7 +372,7 @@ func (x *extraction) finish(ctx context.Context) error {
 		return err
 	}
 	if x.info.WithSteps {
-		if x.out.Steps, err = x.steps(ctx, &note.Checkpoint); err != nil {
+		if x.out.Steps, err = x.steps(ctx); err != nil {
 			return err
 		}
 	}

@@ -23,6 +23,7 @@ type Service struct {
 
 	// These are nil if the node lacks them.
 	Tallies    TallyFinder
+	Steps      nodeapi.KeySteps
 	Redactions RedactionFinder
 }
 

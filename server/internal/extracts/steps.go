@@ -1,12 +1,16 @@
 package extracts
 
-import (
-	"context"
+import "context"
 
-	"github.com/exonode/exonode/chain/checkpoint"
-)
-
-// steps returns the changes of keys that lead up to the extract's checkpoint, oldest first. No node records any yet.
-func (x *extraction) steps(context.Context, *checkpoint.Checkpoint) ([]string, error) {
-	return nil, nil
+// steps returns the changes of keys in the current epoch, oldest first. They include those before the extract's checkpoint.
+func (x *extraction) steps(ctx context.Context) ([]string, error) {
+	if x.Steps == nil {
+		return nil, nil
+	}
+	steps, err := x.Steps.KeySteps(ctx)
+	var texts []string
+	for _, step := range steps {
+		texts = append(texts, string(step.Bytes()))
+	}
+	return texts, err
 }
