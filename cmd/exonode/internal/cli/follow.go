@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
@@ -41,9 +42,14 @@ func (a *App) FollowFrom(ctx context.Context, open func() (chain.Source, func(),
 	return f, err
 }
 
+// ErrNoPlace returns the error for a trust file that can't be followed at all.
+func ErrNoPlace() error {
+	return followCodes.Wrap(fmt.Errorf("%w: the trust file has no size or no group %q", checkpoints.ErrPlace, checkpoint.VotersGroup), "")
+}
+
 // followCodes are the codes and hints for a chain that doesn't continue from a policy.
 var followCodes = ErrorCodes{
-	{checkpoints.ErrNoAnchor, CodeNoQuorum, "the trust file is from another cluster: run `exonode trust export` against a node that you trust"},
+	{checkpoints.ErrNoAnchor, CodeNoQuorum, "if the trust file is from another cluster or epoch, run `exonode trust export` against a node that you trust"},
 	{checkpoints.ErrUnsigned, CodeNoQuorum, "the chain may be forged. A cluster records a checkpoint seconds after a change of voters or of the log's key: use a newer export, or get a newer trust file from someone you trust"},
 	{checkpoints.ErrPlace, CodePolicy, "start from a file that `exonode trust export` wrote, and keep its first line and its group \"cluster\""},
 	{checkpoints.ErrOlder, CodeStale, "keep your trust file, or use a newer export of the chain"},

@@ -83,6 +83,8 @@ type Verification struct {
 	Covered *uint64 `json:"covered,omitempty"`
 	// Newer counts the entries after a backup's end that the trusted policy knows of.
 	Newer uint64 `json:"newer_entries,omitempty"`
+	// KeysRetired is when the keys were retired, if only retired keys have signed.
+	KeysRetired string `json:"keys_retired,omitempty"`
 	// Ahead describes the commands in Raft's log beyond the ledger of a data directory.
 	Ahead *node.LogAhead `json:"raft_log,omitempty"`
 	// Bad is the first of AllBad, which lists the problems of the result. MoreBad counts those that it omits.
@@ -94,6 +96,17 @@ type Verification struct {
 	Result *verifier.Result `json:"-"`
 	// Advice says how to get a checkpoint that covers the entries after Covered.
 	Advice string `json:"-"`
+	// Retired has the keys of KeysRetired.
+	Retired *checkpoint.Retired `json:"-"`
+	what    string
+}
+
+// SetCopy notes what a later policy has shown about a copy, such as "backup".
+func (v *Verification) SetCopy(f FollowedCopy, what string) {
+	v.what = what
+	v.Newer = f.Newer
+	v.Retired = f.Retired
+	v.KeysRetired = f.RetiredTime()
 }
 
 // badView is a bad entry, or another bad part of the store.
@@ -258,7 +271,7 @@ func (v *Verification) Print(p *Page) {
 		p.Printf("  signed     a checkpoint that satisfies the trust file covers all %d entries\n", v.Size)
 	}
 	if v.Newer > 0 {
-		p.Printf("  newer      %s\n", NewerText(v.Newer, "backup"))
+		p.Printf("  newer      %s\n", NewerText(v.Newer, v.what))
 	}
 	if v.Replayed {
 		p.Printf("  payloads   none breaks its kind's schema")

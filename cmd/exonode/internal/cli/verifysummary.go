@@ -40,6 +40,12 @@ func (v *Verification) summary() string {
 		text = all + " consistent with the ledger's rules, and unchanged since signed by keys that you trust.\n" +
 			"This check doesn't show " + limits
 	}
+	if v.Newer > 0 && v.what == "export" { // a backup is expected to be older
+		text = fmt.Sprintf("This export is out of date: your trust file knows of %s.\n", plural.Of(v.Newer, "newer entry")) + text
+	}
+	if v.Retired != nil {
+		text = v.Retired.Warning() + "\n" + strings.ReplaceAll(text, "keys that you trust", "those keys")
+	}
 	if v.Redacted > 0 {
 		text += fmt.Sprintf("The content of %s was erased by an operator (redacted), so it could not be checked.\n", plural.Of(v.Redacted, "entry"))
 	}

@@ -99,8 +99,11 @@ type reportVerification struct {
 	// Covered is how many entries are covered by a checkpoint that satisfies the policy; nil without one.
 	Covered *uint64 `json:"covered,omitempty"`
 	// Newer counts the entries after the report's chain that the policy knows of.
-	Newer  uint64 `json:"newer_entries,omitempty"`
-	Format string `json:"format,omitempty"`
+	Newer uint64 `json:"newer_entries,omitempty"`
+	// KeysRetired is when the keys were retired, if only retired keys have signed.
+	KeysRetired string `json:"keys_retired,omitempty"`
+	retired     *checkpoint.Retired
+	Format      string `json:"format,omitempty"`
 	// Part is nil if the report has the whole chain.
 	Part *evidence.Part `json:"part,omitempty"`
 	// files are those with the entries.
@@ -240,10 +243,12 @@ func (v *reportVerification) cover(ctx context.Context, a *cli.App, in *evidence
 		}
 		return r, func() { _ = file.Close() }, nil // it was only read
 	}
-	f, newer, err := a.FollowCopy(ctx, open, policy, notes)
+	f, err := a.FollowCopy(ctx, open, policy, notes)
 	if err == nil {
 		v.Covered = &f.Signed
-		v.Newer = newer
+		v.Newer = f.Newer
+		v.retired = f.Retired
+		v.KeysRetired = f.RetiredTime()
 	}
 	return err
 }
@@ -262,6 +267,9 @@ func (v *reportVerification) print(p *cli.Page) {
 			p.Printf("  and %d more: -o json names them\n", n-cli.MaxBad)
 		}
 		return
+	}
+	if v.retired != nil {
+		p.Printf("%s\n\n", v.retired.Warning())
 	}
 	p.Printf("verified   %s: it is what the chain says, byte for byte", cli.Visible(v.Directory))
 	if !v.reach.Complete {

@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
@@ -39,10 +40,11 @@ func checkCoverage(ctx context.Context, a *cli.App, t *cli.TargetFlags, s *cli.T
 			return livechain.Source{Reader: node.Reader, End: note.Checkpoint.Size}, func() {}, nil
 		}
 	}
-	f, err := a.FollowFrom(ctx, open, policy, notes)
+	f, err := followTarget(ctx, a, t.File != "" && endsBeforeChange(policy, v.Size), open, policy, notes)
 	if err != nil {
 		return err
 	}
+	v.SetCopy(f, "export")
 	v.Result.Cover(f.Signed, full)
 	v.Advice = "to check the others too, add --full-coverage"
 	if !t.Live() {
@@ -50,6 +52,26 @@ func checkCoverage(ctx context.Context, a *cli.App, t *cli.TargetFlags, s *cli.T
 	}
 	v.SetResult(v.Result)
 	return nil
+}
+
+// endsBeforeChange reports whether a chain of some size ends before a change of keys that a policy was followed through.
+func endsBeforeChange(policy *checkpoint.Policy, size uint64) bool {
+	return slices.ContainsFunc(policy.Retired, func(r checkpoint.Retired) bool { return size <= r.Size })
+}
+
+// followTarget verifies a chain against a policy. A later policy shows a rollback, unless the chain is an earlier export: a
+// followed policy replaces the caller's previous one, so it must accept the exports of that time.
+func followTarget(
+	ctx context.Context, a *cli.App, earlier bool, open func() (chain.Source, func(), error), policy *checkpoint.Policy, notes []*checkpoint.Note,
+) (cli.FollowedCopy, error) {
+	if earlier {
+		return a.FollowCopy(ctx, open, policy, notes)
+	}
+	f, err := a.FollowFrom(ctx, open, policy, notes)
+	if err != nil {
+		return cli.FollowedCopy{}, err
+	}
+	return cli.FollowedCopy{Signed: f.Signed}, nil
 }
 
 // moreCoverage says how to get an export that a checkpoint covers in full. A checkpoint can only be compared with a chain

@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -18,8 +17,6 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/node/checkpoints"
 )
 
 // checkpointView is the JSON output for a checkpoint.
@@ -161,6 +158,10 @@ type provedView struct {
 	Payload *view.Payload `json:"payload,omitempty"`
 	// NamesUnknown is set if the entry may have a subject or an actor in an envelope that the receipt lacks.
 	NamesUnknown bool `json:"names_unknown,omitempty"`
+	// KeysRetired is when the keys were retired, if only retired keys have signed.
+	KeysRetired string `json:"keys_retired,omitempty"`
+
+	retired *checkpoint.Retired
 }
 
 type cosignView struct {
@@ -180,7 +181,7 @@ func cosignViews(j *checkpoint.Judgement) []cosignView {
 var receiptCodes = cli.ErrorCodes{
 	{receipt.ErrFormat, cli.CodeReceipt, "use a file that `exonode receipt` wrote"},
 	{receipt.ErrNoEntry, cli.CodeReceipt, "the file is a proof without its entry: use a file that `exonode receipt` wrote, or check it with scripts/verify.py and an export"},
-	{checkpoint.ErrQuorum, cli.CodeNoQuorum, "use the trust file from the time of the receipt, or ask for a new receipt; if the trust file is older than the receipt, update it with `exonode trust follow`; also check that both are from the same cluster"},
+	{checkpoint.ErrQuorum, cli.CodeNoQuorum, "if the trust file is older than the receipt, update it with `exonode trust follow`; if it is newer, use an earlier file, or ask for a new receipt; also check that both are from the same cluster"},
 	{checkpoint.ErrSignature, cli.CodeBadReceipt, "a signature was forged or altered: keep the file as evidence"},
 	{chain.ErrProof, cli.CodeBadReceipt, "the entry isn't in the signed tree: the file was altered or forged"},
 	{receipt.ErrEntry, cli.CodeBadReceipt, "the header or the payload isn't the proven one: the file was altered"},
@@ -197,8 +198,8 @@ and exits with status 1 if any of them fails:
 - The Merkle proof leads from the entry to the checkpoint's root.
 - The header and the payload in the receipt belong to that entry.
 
-The log's key and the voters can change, so use a trust file from the time of the receipt.
-Keep your old trust files, or ask for a new receipt for the same entry.`,
+If the keys have changed since your trust file, update it with "exonode trust follow". The
+updated file still verifies earlier receipts, and says if only retired keys have signed one.`,
 		Example: "  exonode trust export > trust.txt\n  exonode receipt verify 42.tlog-proof --trust trust.txt\n  exonode receipt 42 --out - | exonode receipt verify - --trust trust.txt",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -237,6 +238,9 @@ func verifyReceipt(b []byte, policy *checkpoint.Policy) (*provedView, error) {
 		Source: e.Source, ID: e.ID, Kind: e.Kind, Workspace: e.Workspace, Subject: e.Subject, Actor: e.Actor, Principal: e.Principal,
 		Verdict: e.Verdict, Envelope: p.Envelope != nil, Cosigned: cosignViews(&p.By), NamesUnknown: p.NamesUnknown(),
 	}
+	if v.retired = p.By.Retired; v.retired != nil {
+		v.KeysRetired = view.Time(v.retired.Time)
+	}
 	if p.Envelope != nil {
 		v.Payload = &e.Payload
 	}
@@ -247,7 +251,11 @@ func (v *provedView) print(p *cli.Page, file string) {
 	line := func(name, format string, args ...any) {
 		p.Printf("  %-9s %s\n", name, cli.Visible(fmt.Sprintf(format, args...)))
 	}
-	p.Printf("%s is genuine\n", file)
+	if v.retired != nil {
+		p.Printf("%s\n\n%s is genuine, by those keys\n", v.retired.Warning(), file)
+	} else {
+		p.Printf("%s is genuine\n", file)
+	}
 	line("log", "%s", v.Origin)
 	line("entry", "%d of %d", v.Sequence, v.Size)
 	line("hash", "%s", v.Hash)
@@ -303,88 +311,4 @@ func writePolicy(ctx context.Context, file string, p *checkpoint.Policy) error {
 		return cli.Misuse(cli.CodeFile, "", fmt.Errorf("write the trust file: %w", err))
 	}
 	return nil
-}
-
-// followView is the JSON output of trust follow.
-type followView struct {
-	OK      bool   `json:"ok"`
-	Origin  string `json:"origin"`
-	Entries uint64 `json:"entries"`
-	Last    uint64 `json:"last"`
-	Policy  string `json:"policy"`
-	// Changes lead from the old policy to this one.
-	Changes []checkpoints.Change `json:"changes"`
-}
-
-func trustFollowCommand(a *cli.App) *cobra.Command {
-	var t cli.TargetFlags
-	var policyFile, out string
-	cmd := &cobra.Command{
-		Use:   "follow",
-		Short: "Update a trust file to the cluster's current keys",
-		Long: `Update your trust file after the cluster's keys or voters have changed. The command
-verifies the whole chain, and finds a checkpoint in it that satisfies your trust file.
-From there, it follows each change that the previous voters confirmed.
-
-If you have added outside witnesses to the file, or raised the threshold of its group
-"cluster", the new file keeps those edits. However, the command doesn't require outside
-witnesses to confirm a change, because checkpoints in the chain lack their signatures.
-
-The command never goes back to an older chain. It also can't follow a recovery from quorum
-loss, which starts a new log. After a recovery, get a new trust file from someone you
-trust.`,
-		Example: "  exonode trust follow --trust trust.txt --file chain.bin --out newer.txt",
-		Args:    cli.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cmp.Or(t.Check(), t.Again()); err != nil {
-				return err
-			}
-			policy, err := a.ReadTrustPolicy(policyFile)
-			if err != nil {
-				return err
-			}
-			f, err := a.FollowFrom(cmd.Context(), targetOpener(cmd.Context(), a, &t), policy, nil)
-			if err != nil {
-				return err
-			}
-			v := followView{OK: true, Origin: f.Origin, Entries: f.Entries, Last: f.Last, Policy: f.Policy.String(), Changes: append([]checkpoints.Change{}, f.Changes...)}
-			if out != "" {
-				if err := writePolicy(cmd.Context(), out, f.Policy); err != nil {
-					return err
-				}
-			}
-			a.Note("followed %s from entry %d: %s", v.Origin, policy.Size, plural.Of(len(v.Changes), "change"))
-			voters := false
-			for _, c := range v.Changes {
-				a.Note("  entry %d changed the %s", c.Entry, c.What)
-				voters = voters || c.What == "voters"
-			}
-			if f.Unconfirmed != 0 {
-				a.Note("entry %d has a new log key that no checkpoint confirms yet: run the command again in a moment", f.Unconfirmed)
-			}
-			if voters && policy.Quorum != "cluster" {
-				a.Note("only the voters confirmed the changes, not the outside witnesses in your trust file: checkpoints in the chain don't have their signatures")
-			}
-			return a.Show(v, func(p *cli.Page) {
-				if out == "" {
-					p.WriteString(v.Policy)
-				}
-			})
-		},
-	}
-	t.Register(cmd, a, true)
-	cli.TrustFlag(cmd, &policyFile)
-	cmd.Flags().StringVar(&out, "out", "", "output `file` (default: standard output)")
-	return cmd
-}
-
-// targetOpener opens a target once for each pass of FollowFrom.
-func targetOpener(ctx context.Context, a *cli.App, t *cli.TargetFlags) func() (chain.Source, func(), error) {
-	return func() (chain.Source, func(), error) {
-		s, err := a.OpenTarget(ctx, t)
-		if err != nil {
-			return nil, nil, err
-		}
-		return s.Source, s.Close, nil
-	}
 }

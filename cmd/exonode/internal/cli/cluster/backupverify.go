@@ -95,11 +95,11 @@ func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []strin
 		if s.Checkpoint != nil {
 			notes = append(notes, s.Checkpoint)
 		}
-		f, newer, err := a.FollowCopy(ctx, func() (chain.Source, func(), error) { return s, func() {}, nil }, policy, notes)
+		f, err := a.FollowCopy(ctx, func() (chain.Source, func(), error) { return s, func() {}, nil }, policy, notes)
 		if err != nil {
 			return nil, nil, err
 		}
-		v.Newer = newer
+		v.SetCopy(f, "backup")
 		v.Result.Cover(f.Signed, true)
 		v.SetResult(v.Result)
 	}

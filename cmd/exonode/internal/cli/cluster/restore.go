@@ -78,10 +78,14 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 				return err
 			}
 			a.NoteLost(verified.Lost, verified.Losses)
+			if verified.Retired != nil {
+				a.Note("warning: %s", verified.Retired.Warning())
+			}
 			cfg.Source = verified.Result.Source()
 			cfg.Head = s.End.Head
 			v := restoreView{Chain: s.End.ChainID, Entries: cfg.Head.Size, Hash: cfg.Head.Hash, Time: view.Time(cfg.Head.Time), Newer: verified.Newer}
 			v.Lost = verified.Lost
+			v.KeysRetired = verified.KeysRetired
 			v.age = max(time.Since(time.Unix(0, cfg.Head.Time)), 0).Round(time.Second)
 			if v.File, err = chooseClusterFile(&cfg, file, dirs[0]); err != nil {
 				return err
@@ -162,6 +166,8 @@ type restoreView struct {
 	File    *restoredFile   `json:"cluster_file"`
 	// Newer counts the entries after the backup's end that the trusted policy knows of.
 	Newer uint64 `json:"newer_entries,omitempty"`
+	// KeysRetired is when the keys were retired, if only retired keys have signed the backup.
+	KeysRetired string `json:"keys_retired,omitempty"`
 	// Lost counts the payloads that the backup lacks because of a recorded loss.
 	Lost uint64        `json:"lost,omitempty"`
 	age  time.Duration // of the newest entry
