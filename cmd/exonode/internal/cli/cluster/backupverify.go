@@ -33,7 +33,8 @@ With --trust, the backup's checkpoint must cover every entry. It must also be si
 the keys in the trust file, or by keys that the chain records as their successors.
 
 The trust file may be newer than the backup, as long as the cluster's voters and keys
-haven't changed. The output then says how many entries the chain had gained in between.
+haven't changed, or "exonode trust follow" has kept the earlier ones. The output then says
+how many entries the chain had gained in between.
 
 The command verifies a pipe as it arrives. A payload then counts as redacted or expired
 only if its own file lacks it. With --trust, the command reads the backup several times,
