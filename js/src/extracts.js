@@ -110,10 +110,11 @@ async function nextLine(exchange) {
 
 /** @param {string | undefined} limit @param {api.ExtractOptions} options @returns {Request} */
 function requestOf(limit, options) {
-	const query = queryOf(limit, options, ["complete", "previous"]);
+	const query = queryOf(limit, options, ["complete", "steps", "previous"]);
 	const unset = filterNames.find((name) => name in options && Reflect.get(options, name) === undefined);
 	if (unset) throw new TypeError(`${unset} is undefined, so the extract would have more entries: give it a value, or omit it`);
 	if (options.complete) query.set("complete", "true");
+	if (options.steps) query.set("steps", "true");
 	const body = options.previous === undefined ? undefined : continueFrom(options.previous, query);
 	return { path: `/v1/extract?${query}`, body, slow: true };
 }
@@ -143,7 +144,8 @@ function continueFrom(previous, query) {
 		throw badPrevious(`the previous extract has the filter ${name}=${JSON.stringify(value)}: repeat it, or omit previous`);
 	}
 	query.set("previous_size", String(size));
-	const keep = entries.filter((entry) => !entry.explains).map((entry) => entry.sequence);
+	if (String(first.format).endsWith("+steps")) query.set("steps", "true");
+	const keep = entries.filter((entry) => "sequence" in entry && !entry.explains).map((entry) => entry.sequence);
 	return erasable ? JSON.stringify({ keep }) : undefined;
 }
 

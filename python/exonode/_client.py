@@ -192,12 +192,13 @@ class Client:
         return self._transport.retry(fetch)
 
     def extract(self, path: File, *, start: int = 0, stop: int | None = None, previous: File | None = None,
-                complete: bool = False, **filters: Filter) -> None:
+                complete: bool = False, steps: bool = False, **filters: Filter) -> None:
         """Writes the entries that match the filters of list to a file, with their proofs. The file appears once it is complete.
 
         previous: an earlier extract. The new one then proves that the log has only grown since. Repeat its filters.
         complete: also prove that no event of the workspace is missing. The only other filters are the commit times. The extract
         reaches to the tallies around them, and may wait a minute for one.
+        steps: also add the changes of keys, and the log's breaks. Release 0.4.0 can't verify that. It is implied if previous has them.
 
         If the client has a workspace of its own, that is the default of the filter workspace.
         """
@@ -206,6 +207,8 @@ class Client:
         selection = dict(_entries.selection(start, stop, filters))
         if complete:
             selection["complete"] = "true"
+        if steps:
+            selection["steps"] = "true"
         _extracts.download(self._transport, path, selection, previous)
 
     def preview_erasure(self, *, start: int = 0, stop: int | None = None, **filters: Filter) -> dict[str, Any]:

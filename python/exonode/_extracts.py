@@ -24,6 +24,8 @@ def download(transport: Transport, path: File, selection: Mapping[str, str], pre
             lines = verifier().extract_lines(Path(previous).read_bytes()) or ()
             first, *entries, end = (json.loads(line, parse_int=str) for line in lines)  # int() refuses a payload's long numbers
             query["previous_size"] = end["size"]
+            if first.get("format", "").endswith("+steps"):
+                query["steps"] = "true"
             filters = {name: value for name, value in first["selection"].get("filter", {}).items()
                        if name not in verifier().TIME_FILTERS}
         except (KeyError, ValueError, verifier().Bad):
@@ -33,7 +35,8 @@ def download(transport: Transport, path: File, selection: Mapping[str, str], pre
             wanted = ", ".join(f"{name}={value!r}" for name, value in filters.items())
             raise SettingsError(f"the previous extract has other filters: pass {wanted}, or omit previous")
         if query.keys() & {"text", "where", "person", "subject", "actor"}:  # these may not find an entry whose payload is gone
-            body = json.dumps({"keep": [int(e["sequence"]) for e in entries if "explains" not in e]}).encode()
+            keep = [int(e["sequence"]) for e in entries if "sequence" in e and "explains" not in e]
+            body = json.dumps({"keep": keep}).encode()
 
     def begin(node: Node, limit: float) -> Iterator[bytes]:
         next(lines := _lines(node, "/v1/extract?" + urlencode(query), limit, body))

@@ -259,6 +259,17 @@ class Selections(Case):
             self.assertEqual((seen[-1].path, seen[-1].body), ("/v1/extract?text=a&previous_size=9", {"keep": [3]}))
             self.assertEqual(([*Path(folder).iterdir()], path.read_bytes()), ([path], whole))
 
+    def test_the_next_extract_keeps_the_steps(self) -> None:
+        whole = b'{"format":"exonode-extract/1+steps","selection":{}}\n{"sequence":3}\n{"step":"a"}\n{"size":9}\n'
+        address, seen = self.serve(in_turn(*[(200, whole, {"Content-Type": "application/x-ndjson"})] * 2))
+        ledger = exonode.Client(address)
+        with tempfile.TemporaryDirectory() as folder:
+            path = Path(folder, "acme.jsonl")
+            ledger.extract(path, steps=True)
+            self.assertEqual(seen[-1].path, "/v1/extract?steps=true")
+            ledger.extract(path, text="a", previous=path)
+            self.assertEqual((seen[-1].path, seen[-1].body), ("/v1/extract?text=a&previous_size=9&steps=true", {"keep": [3]}))
+
     def test_a_customers_client_extracts_only_its_workspace(self) -> None:
         whole = b'{"format":"exonode-extract/1","selection":{}}\n{"size":9}\n'
         address, seen = self.serve(in_turn((200, whole, {"Content-Type": "application/x-ndjson"})))
