@@ -752,6 +752,37 @@ def names_unknown(header: Fields, envelope: Fields) -> bool:
     return not has_names(header) and (request or not envelope and not keeps_names(header))
 
 
+def split_origin(origin: str) -> tuple[str, Optional[int]]:
+    """Returns the ledger's name, and the epoch if there is one."""
+    name, slash, digits = origin.rpartition("/")
+    if re.fullmatch("[0-9]{1,20}", digits) and int(digits) < 2**64:
+        return name + slash, int(digits)
+    return origin, None
+
+
+def base_epoch(epoch: int) -> int:
+    """Returns the epoch with which a ledger began, or was last restored."""
+    return epoch - epoch % 10000
+
+
+def trusted_epoch(policy: Policy, origin: str) -> Optional[int]:
+    """Returns the trust file's newest epoch of an origin's ledger."""
+    logs = [split_origin(key.name) for key in policy.logs]
+    return max((epoch for name, epoch in logs if name == split_origin(origin)[0] and epoch is not None), default=None)
+
+
+def mismatch(policy: Policy, origin: str) -> str:
+    """Says why a trust file has no log with an origin. Returns "" if it has one."""
+    if not policy.logs or any(key.name == origin for key in policy.logs):
+        return ""
+    trusted = trusted_epoch(policy, origin)
+    if trusted is None:
+        return "the trust file is for another ledger"
+    if base_epoch(trusted) == base_epoch(split_origin(origin)[1] or 0):
+        return "the trust file is from another epoch: the log was recovered in between"
+    return "the trust file is from another epoch: the log was restored in between, or replaced by another ledger"
+
+
 def verify_receipt(data: bytes, policy: Policy, chain: Optional[Chain]) -> tuple[bytes, Fields, Fields]:
     """Returns the encoded header, its fields with all names, and the envelope's. The Python client calls it."""
     need(len(data) <= 8 << 20, "the receipt has %d bytes; the limit is 8,388,608", len(data))
@@ -760,7 +791,10 @@ def verify_receipt(data: bytes, policy: Policy, chain: Optional[Chain]) -> tuple
     proof = [base64_bytes(line.decode()) for line in match[3].split()]
     encoded_header, plain, named = fields("extra", base64_bytes(extra), EXTRA).values() if extra else (None, None, None)
     note = Note(data[match.end():])
-    policy.judge(note)
+    try:
+        policy.judge(note)
+    except Bad as bad:
+        raise Bad("; ".join(filter(None, [str(bad), mismatch(policy, note.origin)])))
     with entry(index):
         if chain is not None and index < len(chain.headers):
             need(encoded_header in (None, chain.headers[index]), "the receipt's entry is not the one in the export")
@@ -791,11 +825,15 @@ BYTES = '"([A-Za-z0-9+/]+=*)"'
 TIME_FILTERS = {"time_from", "time_to", "event_time_from", "event_time_to"}
 EXTRACT_START = '{"format":"exonode-extract/'
 EXTRACT_COUNT = r'\{"count":(?:0|[1-9][0-9]{0,19}),"salt":"[0-9a-f]{64}"(?:,"path":"[A-Za-z0-9+/=]+")?\}'
-EXTRACT_FIRST = (r'\{"format":"exonode-extract/(?:1|1\+names|2)","chain":"([0-9a-f]{32})","selection":'
+EXTRACT_FIRST = (r'\{"format":"exonode-extract/(?:1\+names|[12](?:\+steps)?)","chain":"([0-9a-f]{32})","selection":'
                  r'(\{"from":%s,"to":%s(?:,"filter":(\{%s:%s(?:,%s:%s)*\}))?(?:,"partial":true)?\})'
                  r'(?:,"complete":(\{(?:"start":%s,)?"end":%s\}))?\}' % (NUMBER, NUMBER, *[TEXT] * 4, EXTRACT_COUNT, EXTRACT_COUNT))
 EXTRACT_ENTRY = (r'\{"sequence":%s(?:,"gap":%s)?,"header":%s(?:,"envelope":%s)?(?:,"beside":%s)?'
                  r'(,"withheld":true)?(,"explains":true)?(?:,"entry":(.+))?\}' % (NUMBER, *[BYTES] * 4))
+EXTRACT_GENESIS = r'\{"genesis":%s(?:,"proof":%s)?\}' % (BYTES, BYTES)
+EXTRACT_BREAK = (r'\{"break":(\{"from":%s,"epoch":%s,"kind":"(?:restore|recovery|takeover)"'
+                 r'(?:,"time":"[0-9TZ:.-]+")?(?:,"kept_to":"[0-9TZ:.-]+")?\})\}' % (NUMBER, NUMBER))
+EXTRACT_STEP = r'\{"step":(%s)\}' % TEXT
 EXTRACT_LAST = (r'\{"size":%s(?:,"gap":%s)?,"checkpoint":(%s)'
                 r'(?:,"previous":\{"size":%s,"root":"([0-9a-f]{64})"(?:,"proof":%s)?\})?\}' % (NUMBER, BYTES, TEXT, NUMBER, BYTES))
 
@@ -996,14 +1034,148 @@ def read_sweep(sequence: int, payload: bytes) -> Fields:
     return sweep
 
 
+class History:
+    """What an extract shows about its log's epochs."""
+
+    def __init__(self) -> None:
+        self.epochs: dict[int, list[int]] = {}  # those that are proven, with the first and last times of their known entries
+        self.began = 0  # the time of entry 0, if it is known
+        self.first_epoch = 0  # of that entry
+        self.current = 0  # the origin's epoch
+        self.claims: list[Fields] = []
+
+    def widen(self, epoch: int, times: list[int]) -> None:
+        ordered = sorted(self.epochs.get(epoch, []) + times)
+        self.epochs[epoch] = ordered[:1] + ordered[-1:]
+
+    def add(self, header: Fields) -> None:
+        self.widen(header["epoch"], [header["time"]])
+        if header["sequence"] == 0:
+            self.began = header["time"]
+            self.first_epoch = header["epoch"]
+
+    def end(self, origin: str) -> None:
+        _, epoch = split_origin(origin)
+        if epoch is not None:
+            self.current = epoch
+            self.widen(epoch, [])
+
+    def merge(self, old: History) -> None:
+        """Adds what an earlier extract proves. The log must continue that one's."""
+        for epoch, times in old.epochs.items():
+            self.widen(epoch, times)
+        self.began = self.began or old.began
+
+    def oldest(self) -> int:
+        return min(itertools.chain(*self.epochs.values()), default=0)
+
+    def known(self, *more: int) -> list[int]:
+        named = {*more, *self.epochs, *(claim[end] for claim in self.claims for end in ("from", "epoch"))}
+        return sorted(named | set(map(base_epoch, named)))
+
+    def check_claims(self) -> None:
+        known = self.known()
+        preceding = dict(zip(known[1:], known))
+        reached = self.first_epoch
+        for claim in self.claims:
+            old, new = claim["from"], claim["epoch"]
+            need(new < 2**63 and all(is_time(claim[name]) for name in ("time", "kept_to") if name in claim), "a break is malformed")
+            problem = "the log contradicts the %s that it claims for the break into epoch %d"
+            need(reached <= old and new <= self.current and preceding.get(new) == old, problem, "epochs", new)  # A2
+            need((claim["kind"] == "restore") == (new == base_epoch(new)), problem, "kind", new)  # A3
+            if kept := claim.get("kept_to"):  # A4
+                need(all(timestamp(at) <= kept for at in self.epochs.get(old, [])), problem, "times", new)
+                need(all(timestamp(at) > kept for at in self.epochs.get(new, [])), problem, "times", new)
+                need("time" not in claim or claim["time"] > kept, problem, "times", new)
+            reached = new
+
+    def breaks(self, since: int, *more: int) -> list[Fields]:
+        """Returns the breaks after an epoch. more are further epochs that the log is known to have had."""
+        known = self.known(*more)
+        found: dict[int, Fields] = {epoch: {"epoch": epoch, "kind": "recovery" if epoch % 10000 else "restore"} for epoch in known}
+        nearest: list[int] = []
+        for epoch in known:
+            if nearest:
+                found[epoch]["after"] = timestamp(nearest[-1])
+            nearest = self.epochs.get(epoch) or nearest
+        nearest = []
+        for epoch in reversed(known):
+            nearest = self.epochs.get(epoch) or nearest
+            if nearest:
+                found[epoch]["before"] = timestamp(nearest[0])
+        for claim in self.claims:
+            found[claim["epoch"]]["claim"] = claim
+        return [found[epoch] for epoch in known[1:] if epoch > since]
+
+    def start_text(self) -> str:
+        if self.began:
+            return "the extract's log began at " + to_second(timestamp(self.began))
+        if self.oldest():
+            return "the extract shows nothing older than " + to_second(timestamp(self.oldest()))
+        return "the extract doesn't show when its log began"
+
+    def change_text(self, other: int) -> str:
+        """Says what separates the extract from another epoch of the same name."""
+        if self.began and self.first_epoch > other:
+            return "this is another ledger: " + self.start_text()
+        text = breaks_text(self.breaks(min(other, self.current), other))
+        reaches_back = other < self.current and any(base_epoch(epoch) <= other for epoch in self.epochs)
+        if reaches_back or base_epoch(other) == base_epoch(self.current):
+            return text
+        return text + "; or this is another ledger: " + self.start_text()
+
+
+def to_second(moment: str) -> str:
+    return moment.partition(".")[0] + "Z"
+
+
+def claim_text(claim: Fields) -> str:
+    text = "the provider claims " + {"restore": "a restore", "recovery": "a recovery", "takeover": "a takeover by a standby"}[claim["kind"]]
+    if "time" in claim:
+        text += " at " + to_second(claim["time"])
+    if "kept_to" not in claim:
+        return text + ", which set the log's time back"
+    return text + ", which kept the old history up to " + to_second(claim["kept_to"])
+
+
+def is_dated(found: Fields) -> bool:
+    """Reports whether the provider has given both times of a break."""
+    return all(name in found.get("claim", {}) for name in ("time", "kept_to"))
+
+
+def break_text(found: Fields) -> str:
+    """Returns the words that follow "the log was"."""
+    text = "restored from a backup" if found["kind"] == "restore" else "recovered"
+    bounds = {
+        ("after", "before"): " between its entries of %s and %s", ("after", "by"): " between its entry of %s and its checkpoint of %s",
+        ("after",): " after its entry of %s", ("before",): " before its entry of %s", ("by",): " before its checkpoint of %s", (): ""}
+    names = tuple(name for name in ("after", "before", "by") if name in found)
+    if not is_dated(found):
+        text += bounds[names] % tuple(to_second(found[name]) for name in names)
+    if "claim" in found:
+        text += " (%s)" % claim_text(found["claim"])
+    return text
+
+
+def breaks_text(breaks: list[Fields]) -> str:
+    """Describes the breaks of a log that has had at least one."""
+    what = "restored or recovered"
+    if len(breaks) == 1:
+        what = break_text(breaks[0])
+    elif breaks:
+        what += " at least %d times, and was last %s" % (len(breaks), break_text(breaks[-1]))
+    return "the log was %s, so events may have been lost" % what
+
+
 class Extract:
-    """An extract that has passed steps 1 to 14."""
+    """An extract that has passed steps 1 to 14, and A1 to A4."""
 
     def __init__(self, lines: list[str]) -> None:
         need(not lines[-1].startswith('{"error":'), "the export failed: %s", lines[-1])
-        tallied = lines[0].startswith(EXTRACT_START + '2"')
-        need(tallied or lines[0].startswith((EXTRACT_START + '1"', EXTRACT_START + '1+names"')),
-             "this script is too old for the extract's format; upgrade it")
+        version = lines[0].removeprefix(EXTRACT_START).partition('"')[0]
+        need(version in ("1", "1+names", "1+steps", "2", "2+steps"), "this script is too old for the extract's format; upgrade it")
+        tallied = version.startswith("2")
+        self.with_steps = version.endswith("+steps")
         self.chain, selection, _, _, filters, complete = self.members(EXTRACT_FIRST, lines[0], "the first line")
         need(tallied == bool(complete), "its first line does not fit its format")
         self.complete: Fields = json.loads(complete or "{}")
@@ -1026,16 +1198,40 @@ class Extract:
         self.views: set[bool] = set()  # whether the entries have VIEW
         self.redactions: dict[int, int] = {}  # the first one, by its target
         self.reasons: dict[int, Any] = {}  # of those redactions
-        self.epochs: set[int] = set()
+        self.erased_at: dict[int, int] = {}  # the times of those redactions
+        self.history = History()
+        self.first_epoch: Optional[int] = None  # of the first entry
         self.newest = 0  # the latest time of any entry
         self.losses: list[tuple[int, range]] = []
         self.sweeps: list[tuple[int, Fields]] = []
         need(lines[-1].startswith('{"size":'), "the extract is truncated, or data follows its last line")  # 10
-        for line in lines[1:-1]:
+        body = lines[1:-1]
+        self.steps: list[str] = [json.loads(text) for text, in self.take_last(body, "step", EXTRACT_STEP, 10000)]
+        self.history.claims = [json.loads(claim) for claim, _, _ in self.take_last(body, "break", EXTRACT_BREAK, 10000)]
+        geneses = self.take_last(body, "genesis", EXTRACT_GENESIS, 1)
+        for line in body:
             sequence, *members = self.members(EXTRACT_ENTRY, line, "an entry's line")
             with entry(int(sequence)):
                 self.add(int(sequence), *members)
         self.end(*self.members(EXTRACT_LAST, lines[-1], "the last line"))
+        for header, proof in geneses:
+            self.add_genesis(base64_bytes(header), hashes(proof))
+        self.history.end(self.note.origin)
+        self.history.check_claims()
+
+    def take_last(self, body: list[str], name: str, pattern: str, limit: int) -> list[tuple[Any, ...]]:
+        """Removes the lines of one sort from the end of an appendix, and returns their members."""
+        taken = []
+        while self.with_steps and body and body[-1].startswith('{"%s":' % name):
+            taken.append(self.members(pattern, body.pop(), "a line of the appendix"))
+        need(len(taken) <= limit, "it has too many lines of the sort %s; the limit is %d", name, limit)
+        return taken[::-1]
+
+    def add_genesis(self, data: bytes, proof: list[bytes]) -> None:  # A1
+        header = decode_header(data)
+        need(header["sequence"] == 0 and header["chain id"].hex() == self.chain, "its genesis is not the header of this chain's entry 0")
+        need(root_of_proof(leaf_hash(data), 0, self.size, proof) == self.note.root, "its genesis does not lead to the checkpoint's root")
+        self.history.add(header)
 
     @staticmethod
     def members(pattern: str, line: str, what: str) -> tuple[Any, ...]:
@@ -1071,6 +1267,7 @@ class Extract:
         if kind == "chain.redact":  # 6
             target = redaction_target(sequence, envelope)
             self.redactions.setdefault(target, sequence)
+            self.erased_at.setdefault(target, header["time"])
             self.reasons.setdefault(target, json.loads(envelope["payload"]).get("reason"))
         elif kind == "chain.loss":
             self.losses += [(sequence, lost) for lost in lost_ranges(sequence, envelope)]
@@ -1094,7 +1291,9 @@ class Extract:
             name = contradicted(self.filter, header, sequence in self.lacking)  # 8
             need(name is None, "it contradicts the claimed filter %s", name)
             self.entries[sequence] = header["time"], header["client time"]
-        self.epochs.add(header["epoch"])
+        self.history.add(header)
+        if self.first_epoch is None:
+            self.first_epoch = header["epoch"]
         self.newest = max(self.newest, header["time"])
         self.push(1, leaf_hash(data))
         self.head = header_hash(data)
@@ -1138,10 +1337,10 @@ class Expect(NamedTuple):
     start: str = ""
     end: str = ""
     kept: tuple[tuple[str, float], ...] = ()  # kinds, and the seconds for which their content must be kept
+    intact: bool = False
 
 
 UNMET = "the extract does not prove what you expect: "
-RESTORED = "the log was restored or recovered, so events may have been lost"
 DAY = 86400
 PERIOD_UNITS = [("y", "year", 365 * DAY), ("mo", "month", 30 * DAY), ("w", "week", 7 * DAY), ("d", "day", DAY),
                 ("h", "hour", 3600), ("min", "minute", 60), ("s", "second", 1)]
@@ -1152,7 +1351,7 @@ def number_of(number: int, noun: str) -> str:
 
 
 def other_epoch(origin: str, other: str) -> bool:
-    return origin != other and origin.rpartition("/")[0] == other.rpartition("/")[0]
+    return origin != other and split_origin(origin)[0] == split_origin(other)[0]
 
 
 def signed_at(extract: Extract, cosigned: list[int]) -> int:
@@ -1176,12 +1375,12 @@ def no_content_text(found: Fields, detail: str = "") -> str:
     return "%s (entry %d) was %s old when the log was signed" % (which, found["newest"], number_of(age // length, unit))
 
 
-def check_content(extract: Extract, expect: Expect, signed: int) -> Fields:
-    """Fails if content is missing within its expected period. Returns the members `no_content` and `erasure_reasons`."""
+def check_content(extract: Extract, expect: Expect, signed: int, chosen: set[int]) -> Fields:
+    """Returns the findings about some entries that lack their content. Fails if one lacks it within its expected period."""
     narrowest_first = sorted(expect.kept, key=lambda item: (item[0].endswith("*"), -len(item[0])))
     early, unstated = [], []
     for sequence, gone in extract.lacking.items():
-        if extract.fates[sequence] == "redacted":
+        if extract.fates[sequence] == "redacted" or sequence not in chosen:
             continue
         period = next((seconds for kinds, seconds in narrowest_first if includes(kinds, gone.names[0][2])), None)
         if period is None:
@@ -1190,10 +1389,13 @@ def check_content(extract: Extract, expect: Expect, signed: int) -> Fields:
             early.append((gone.time, sequence))
     if early:
         raise Bad(UNMET + no_content_text(no_content(early, signed), " within the period that you expect"))
-    members: Fields = {}
+    erased = [target for target in extract.reasons if target in chosen and extract.fates[target] == "redacted"]
+    members: Fields = {"redacted": len(erased), "lost": sum(extract.fates[sequence] == "lost" for sequence in chosen)}
+    if erased:
+        members["last_erasure"] = timestamp(max(extract.erased_at[target] for target in erased))
     if unstated:
         members["no_content"] = no_content(unstated, signed)
-    given = [reason for target, reason in extract.reasons.items() if extract.fates.get(target) == "redacted"]
+    given = [extract.reasons[target] for target in erased]
     reasons = list(dict.fromkeys(reason for reason in given if reason and isinstance(reason, str)))
     if reasons:
         members["erasure_reasons"] = reasons[:10]
@@ -1244,6 +1446,21 @@ def span_text(span: Fields) -> str:
     return "from %s up to %s" % (span.get("from", "the log's start"), span["to"])
 
 
+def proven_text(result: Fields) -> str:
+    """Returns the proven period. If that starts with the log, it says when the log began."""
+    text = span_text(result["proven"])
+    if "began" in result:
+        return text + " (the log began at %s)" % to_second(result["began"])
+    if "began_by" in result:
+        return text + " (the log began by %s; this extract shows nothing older)" % to_second(result["began_by"])
+    return text
+
+
+def check_intact(result: Fields) -> None:
+    news = "; ".join(clauses(result.get("new", result), with_reasons=True))
+    need(not news, UNMET + "%s%s", "new since the previous extract: " if "new" in result else "", news)
+
+
 def check_expected(result: Fields, expect: Expect) -> None:
     if expect == Expect():
         return
@@ -1259,32 +1476,64 @@ def check_expected(result: Fields, expect: Expect) -> None:
          UNMET + "it is proven complete only %s", span_text(span))
 
 
-def check_signatures(note: Note, policy: Policy) -> list[int]:
+def check_signatures(extract: Extract, policy: Policy) -> list[int]:
     """Returns the times of the trusted cosignatures."""
     try:
-        return policy.judge(note)
+        return policy.judge(extract.note)
     except Bad as bad:
-        origins = [key.name for key in policy.logs]
-        if note.origin not in origins and any(other_epoch(note.origin, origin) for origin in origins):
-            raise Bad("%s; the trust file is from another epoch: %s; ask the provider what happened, "
-                      "and for the trust file from the time of this extract" % (bad, RESTORED))
-        raise Bad("%s; if the cluster's keys or nodes have changed, use the trust file from the time of this extract" % bad)
+        raise Bad("%s; %s" % (bad, advice_on_trust(extract, policy)))
 
 
-def restored(extract: Extract) -> bool:
-    """Reports whether the extract itself shows that an epoch has begun since its start."""
-    digits = extract.note.origin.rpartition("/")[2]
-    if not extract.epochs or not re.fullmatch("[0-9]{1,20}", digits):
-        return False
-    starts_with_log = bool(extract.complete) and "start" not in extract.complete
-    return int(digits) > min(extract.epochs) or starts_with_log and int(digits) % 10000 != 0
+def advice_on_trust(extract: Extract, policy: Policy) -> str:
+    origin = extract.note.origin
+    trusted = trusted_epoch(policy, origin)
+    if not mismatch(policy, origin):
+        advice = "if the cluster's keys or nodes have changed, use the trust file from the time of this extract"
+        return advice if origin.startswith("exonode/") else advice + "; otherwise, this may be another ledger with the same name"
+    if trusted is None:
+        return ("the trust file is for another ledger, and %s; if the provider has replaced its ledger, events may have been lost or "
+                "changed, so ask what happened before you accept new keys" % extract.history.start_text())
+    return ("the trust file is from another epoch, and going by the unverified extract, %s; ask the provider what happened, "
+            "and for the trust file from the time of this extract" % extract.history.change_text(trusted))
+
+
+def breaks_of(new: Extract, old: Optional[Extract], signed: int) -> list[Fields]:
+    """Returns the breaks that concern an extract."""
+    if split_origin(new.note.origin)[1] is None:
+        return []
+    since = new.history.current if new.first_epoch is None else new.first_epoch
+    has_no_start = "start" not in new.complete if new.complete else new.with_steps
+    if has_no_start:
+        since = 0
+    breaks = new.history.breaks(min(since, old.history.current) if old else since)
+    for found in breaks:
+        if "before" not in found and signed > new.newest:
+            found["by"] = timestamp(signed)
+    return breaks
+
+
+def break_members(breaks: list[Fields]) -> Fields:
+    return {"restored": True, "breaks": breaks} if breaks else {}
+
+
+def sort_findings(result: Fields, new: Extract, old: Extract, expect: Expect, signed: int) -> None:
+    """Adds the members `known` and `new`."""
+    def cause(fate: Optional[str]) -> Optional[str]:
+        return "unexplained" if fate == "expired" else fate
+    known = {sequence for sequence, fate in new.fates.items() if cause(fate) == cause(old.fates.get(sequence))}
+    earlier = [found for found in result.get("breaks", []) if found["epoch"] <= old.history.current]
+    later = result.get("breaks", [])[len(earlier):]
+    result["known"] = {**check_content(new, expect, signed, known), **break_members(earlier)}
+    result["new"] = {**check_content(new, expect, signed, new.fates.keys() - known), **break_members(later)}
+    if other_epoch(old.note.origin, new.note.origin):
+        result["restored"] = result["new"]["restored"] = True
 
 
 def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optional[str],
                    expect: Expect = Expect(), allow_later_start: bool = False) -> Fields:
     """Returns what the extract proves."""
     new = Extract(lines)
-    cosigned = check_signatures(new.note, policy) if policy else []  # 15
+    cosigned = check_signatures(new, policy) if policy else []  # 15
     old = None if previous is None else read_previous(previous)
     selected, fates = new.selected, list(new.fates.values())
     unbroken = (selected and selected[-1] - selected[0] + 1 == len(selected) and "partial" not in new.selection
@@ -1302,10 +1551,19 @@ def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optiona
         result.update(proven=tallied_span(new), tallied=True)
     if new.complete and new.entries and False in new.views:
         result["no_views"] = True
-    if restored(new) or old and other_epoch(old.note.origin, new.note.origin):
-        result["restored"] = True
+    signed = signed_at(new, cosigned)
+    if old:
+        new.history.merge(old.history)
+        new.history.check_claims()
+    result.update(break_members(breaks_of(new, old, signed)))
+    if result["proven"] and "from" not in result["proven"]:
+        result["began" if new.history.began else "began_by"] = timestamp(new.history.began or new.history.oldest())
     check_expected(result, expect)
-    result.update(check_content(new, expect, signed_at(new, cosigned)))
+    result.update(check_content(new, expect, signed, set(new.lacking)))
+    if old:
+        sort_findings(result, new, old, expect, signed)
+    if expect.intact:
+        check_intact(result)
     return result
 
 
@@ -1322,13 +1580,13 @@ def continued(old: Extract, new: Extract, may_start_later: bool) -> Fields:
     try:
         return compare_extracts(old, new, may_start_later)
     except Bad as bad:
-        if other_epoch(old.note.origin, new.note.origin):
-            raise Bad("%s; the two are from different epochs: %s" % (bad, RESTORED))
+        if old.chain == new.chain and other_epoch(old.note.origin, new.note.origin):
+            raise Bad("%s; the two are from different epochs: %s" % (bad, new.history.change_text(old.history.current)))
         raise
 
 
 def compare_extracts(old: Extract, new: Extract, may_start_later: bool) -> Fields:
-    need(old.chain == new.chain, "the previous extract belongs to another chain")  # 16
+    need(old.chain == new.chain, "it is of another ledger than the previous extract, and %s", new.history.start_text())  # 16
     need(old.size <= new.size, "the previous extract's checkpoint has %d entries, but this one only %d", old.size, new.size)  # 17
     size, root = (new.size, new.note.root) if old.size == new.size else new.previous or (None, None)
     need(size == old.size, "it has no consistency proof from the previous extract; export it again, with --previous")
@@ -1354,16 +1612,67 @@ def claims_period(result: Fields) -> bool:
     return not TIME_FILTERS.isdisjoint(result["selection"].get("filter", {}))
 
 
-def caveats(result: Fields) -> Iterator[str]:
-    """Yields everything that the reader doesn't get, although the extract is valid."""
-    if "no_content" in result:
-        yield no_content_text(result["no_content"])
-    if result["redacted"]:
-        yield "the provider has erased the content of " + number_of(result["redacted"], "event")
-    if "no_views" in result:
-        yield "someone has removed the events' readable form"
-    if "restored" in result:
-        yield RESTORED
+def clauses(findings: Fields, with_reasons: bool = False) -> Iterator[str]:
+    """Describes a result, or its member `new` or `known`. The provider's own words come last, so that they can't bury anything."""
+    if "restored" in findings:
+        yield breaks_text(findings.get("breaks", []))
+    if "no_content" in findings:
+        yield no_content_text(findings["no_content"])
+    if findings["lost"]:
+        yield "the ledger has lost the content of " + number_of(findings["lost"], "event")
+    if not findings["redacted"]:
+        return
+    erased = "the provider has erased the content of %s, last at %s" % (number_of(findings["redacted"], "event"), to_second(findings["last_erasure"]))
+    reasons = [json.dumps(reason[:200]) for reason in findings.get("erasure_reasons", [])]
+    if len(reasons) > 3:
+        reasons[3:] = ["and others"]
+    yield erased + " (reasons given: %s)" % ", ".join(reasons) if with_reasons and reasons else erased
+
+
+def late_start(result: Fields, expect: Expect) -> Iterator[str]:
+    """Yields a clause if the expected period may start before the log did."""
+    if "" < expect.start < result.get("began", ""):
+        yield "the log began only at %s, after the start that you expect" % to_second(result["began"])
+    if "" < expect.start < result.get("began_by", ""):
+        yield "nothing shows that the log began before %s, although you expect an earlier start" % to_second(result["began_by"])
+
+
+def nothing_new(result: Fields, expect: Expect) -> str:
+    """Returns the clause for an extract without news. Its reader may stop there, so it names what the check can't show."""
+    text = "this extract shows no new restore, recovery, erasure or loss since the previous one"
+    limits = []
+    if earlier := result["previous"]["earlier"]:
+        limits.append("it leaves out %d %s of that one" % (earlier, "entry" if earlier == 1 else "entries"))
+    if not result["trusted"]:
+        limits.append("without a trust file it proves nothing")
+    elif not result["proven"] or claims_period(result) and not expect.end:
+        limits.append("it isn't proven complete")
+    return text + ", but " + ", and ".join(limits) if limits else text
+
+
+def caveats(result: Fields, expect: Expect) -> Iterator[str]:
+    """Yields lines with everything that the reader doesn't get, although the extract is valid."""
+    views = ["someone has removed the events' readable form"] if "no_views" in result else []
+    if "new" not in result:
+        if missing := [*late_start(result, expect), *views, *clauses(result)]:
+            yield "missing: " + "; ".join(missing)
+        return
+    if news := list(clauses(result["new"], with_reasons=True)):
+        yield "new since the previous extract: " + "; ".join(views + news)
+    else:
+        yield "; ".join([*views, nothing_new(result, expect)])
+    if old := [*late_start(result, expect), *clauses(result["known"])]:
+        yield "not new: " + "; ".join(old)
+
+
+def break_lines(result: Fields) -> Iterator[str]:
+    """Says what breaks_text leaves out."""
+    shown = result.get("breaks", [])[-20:]
+    if len(shown) > 1:
+        for found in shown:
+            yield "epoch %d: the log was %s" % (found["epoch"], break_text(found))
+    if any(found["kind"] == "recovery" and "before" in found and not is_dated(found) for found in shown):
+        yield "note: a recovery may be later than the entries around it, since it carries the last events into the new epoch"
 
 
 def completeness(result: Fields, expect: Expect) -> str:
@@ -1374,23 +1683,22 @@ def completeness(result: Fields, expect: Expect) -> str:
         if expect.kept and "no_content" not in result:
             content = "its content for as long as you expect, apart from erasures"
         return ("proved: the extract is complete. It has every event of the workspace %s that the log holds %s, with %s; "
-                "denials and requests for approval aren't covered" % (quoted(span["workspace"]), span_text(span), content))
+                "denials and requests for approval aren't covered" % (quoted(span["workspace"]), proven_text(result), content))
     if "tallied" in result:
         return "not proved: that nothing was left out. The extract only agrees with its own tallies"
     if claims_period(result) and span:
-        return "not proved: that the claimed period is complete. The extract has every entry only %s" % span_text(span)
+        return "not proved: that the claimed period is complete. The extract has every entry only %s" % proven_text(result)
     if claims_period(result):
         return "not proved: that the claimed period is complete, or any part of it"
     if not result["unbroken"]:
         return "not proved: that nothing was left out. Only an unbroken range proves that, or a workspace's extract with tallies"
     proved = "proved" if result["trusted"] else "not proved"
-    times = ", " + span_text(span) if span else ""
+    times = ", " + proven_text(result) if span else ""
     return "%s: nothing was left out from entry %d to entry %d%s" % (proved, *result["unbroken"].values(), times)
 
 
 def describe_extract(result: Fields, expect: Expect = Expect()) -> Iterator[str]:
-    if caveat := "; ".join(caveats(result)):
-        yield "missing: " + caveat
+    yield from caveats(result, expect)
     if result["unbroken"] and expect.end:
         yield "proved: no entry of the period that you expect is missing"
     leads = claims_period(result) or "tallied" in result
@@ -1413,17 +1721,20 @@ def describe_extract(result: Fields, expect: Expect = Expect()) -> Iterator[str]
     if not leads:
         yield completeness(result, expect)
     if previous := result["previous"]:
-        how = "still has the entries of" if "restored" in result else "has only grown since"
+        how = "still has the entries of" if "restored" in result["new"] else "has only grown since"
         yield "%s: the log %s the previous extract, at size %d" % (proved, how, previous["size"])
         yield "previous extract: %(kept)d of its entries are in this one" % previous
         if previous["earlier"]:
             yield ("not compared: its other %(earlier)d entries. That this extract starts later is only the exporter's claim: "
                    "unless you asked for that, someone may have removed entries" % previous)
+    yield from break_lines(result)
     for fate in ("redacted", "expired", "lost"):
         if result[fate]:
             yield "%s: %d payloads" % (fate, result[fate])
-    for reason in result.get("erasure_reasons", []):
-        yield "the provider gave this reason for an erasure: " + json.dumps(reason[:200])
+    erasures = {"a new": result["new"], "an earlier": result["known"]} if "new" in result else {"an": result}
+    for which, findings in erasures.items():
+        for reason in findings.get("erasure_reasons", []):
+            yield "the provider gave this reason for %s erasure: %s" % (which, json.dumps(reason[:200]))
     if result["withheld"]:
         yield "warning: %(withheld)d payloads are marked as withheld. Anyone can add that mark, and only period reports use it" % result
     if result["unexplained"] and "no_content" not in result:
@@ -1526,6 +1837,8 @@ def main() -> int:
     parser.add_argument("--expect-to", metavar="TIME", type=time_argument, help="its end, which is exclusive; implies --expect-complete")
     parser.add_argument("--expect-kept", metavar="[KIND=]PERIOD", type=kept_argument, action="append", default=[],
                         help="fail if a younger event lacks its content without a recorded erasure; may be repeated")
+    parser.add_argument("--expect-intact", action="store_true",
+                        help="fail on a restore, recovery, erasure or loss, unless --previous showed it too")
     parser.add_argument("--json", action="store_true", help="print what the extract proves as JSON")
     parser.add_argument("--trust", metavar="FILE", help="the trust file (`exonode trust export`)")
     parser.add_argument("--policy", help=argparse.SUPPRESS)  # the former name of --trust
@@ -1538,7 +1851,7 @@ def main() -> int:
     kept = tuple(itertools.chain(*args.expect_kept))
     if len(dict(kept)) < len(kept):
         parser.error("--expect-kept has two periods for the same kinds")
-    expect = Expect(args.expect_workspace or "", args.expect_complete, args.expect_from or "", args.expect_to or "", kept)
+    expect = Expect(args.expect_workspace or "", args.expect_complete, args.expect_from or "", args.expect_to or "", kept, args.expect_intact)
     if any(expect) and not args.policy:
         parser.error("the --expect flags need --trust: without a trust file, nothing is proven")
     if expect.end and expect.end <= expect.start:

@@ -77,7 +77,13 @@
  * @property {string[]} [erasure_reasons]
  * @property {true} [no_views]
  * @property {true} [restored]  The log was restored or recovered, so events may have been lost.
+ * @property {object[]} [breaks]  The kind and the time of each restore or recovery.
+ * @property {string} [last_erasure]
+ * @property {string} [began]  When the log began, if proven starts with it.
+ * @property {string} [began_by]  The time of the oldest known entry, in place of began.
  * @property {{size: number, kept: number, earlier: number} | null} previous
+ * @property {object} [new]  The breaks, erasures and losses that the previous extract didn't show.
+ * @property {object} [known]  Those that it did.
  * @property {string[]} [views]  Each entry and explanation in its readable form, as JSON.
  *
  * @typedef {object} Expect  What an extract must prove. Otherwise, it is refused with the code "expected".
@@ -86,6 +92,7 @@
  * @property {Date | string} [from]  A commit time: a date in UTC, or RFC 3339. The default is the log's start.
  * @property {Date | string} [to]  The period's end, which is exclusive.
  * @property {string} [kept]  For how long events must have their content: "13 months, debug.*=30 days".
+ * @property {boolean} [intact]  That there is no break, erasure or loss, unless the previous extract showed it too.
  *
  * @typedef {object} State  What a Follower trusts. It can be stored as JSON.
  * @property {string} note  The newest accepted checkpoint.

@@ -18,10 +18,10 @@ func TestExtractTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	var cases []struct {
-		Name, Extract, Previous, Trust, Error string
-		Bytes                                 []byte
-		Expect                                map[string]any
-		AllowLaterStart                       bool `json:"allow_later_start"`
+		Name, Extract, Previous, Trust, Error, Says string
+		Bytes                                       []byte
+		Expect                                      map[string]any
+		AllowLaterStart                             bool `json:"allow_later_start"`
 	}
 	if err := json.Unmarshal(table, &cases); err != nil || len(cases) == 0 {
 		t.Fatalf("%d cases: %v", len(cases), err)
@@ -46,8 +46,8 @@ func TestExtractTable(t *testing.T) {
 		}
 		var said strings.Builder
 		status := run(t.Context(), args, nil, &said, &said)
-		if want := min(len(c.Error), 1); status != want {
-			t.Errorf("%s: status %d, want %d: %s", c.Name, status, want, &said)
+		if want := min(len(c.Error), 1); status != want || !strings.Contains(said.String(), c.Says) {
+			t.Errorf("%s: status %d, want %d and %q: %s", c.Name, status, want, c.Says, &said)
 		}
 	}
 }

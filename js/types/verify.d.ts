@@ -34,33 +34,59 @@ export interface Receipt extends Checkpoint {
 	payload: Uint8Array | null;
 }
 
+/** The start of a new epoch, at which events may have been lost. Its times are in RFC 3339. */
+export interface Break {
+	epoch: number;
+	kind: "restore" | "recovery";
+	/** The times of the nearest known entries on either side. */
+	after?: string;
+	before?: string;
+	/** When the checkpoint was signed, if no later entry is known. */
+	by?: string;
+	/** What the provider says, in an extract with steps. Without `kept_to`, the break set the log's time back. */
+	claim?: { from: number; epoch: number; kind: "restore" | "recovery" | "takeover"; time?: string; kept_to?: string };
+}
+
+/** What a valid extract lacks. */
+export interface Findings {
+	/** The log was restored or recovered, so events may have been lost. */
+	restored?: true;
+	breaks?: Break[];
+	/** How many payloads were erased, when the last one was, and the first ten reasons that the provider gave. */
+	redacted: number;
+	last_erasure?: string;
+	erasure_reasons?: string[];
+	/** How many payloads the ledger records as lost. */
+	lost: number;
+	/** The events without content or a recorded erasure, except those for which `expect.kept` has a period. */
+	no_content?: { events: number; newest: number; time: string; age_seconds: number };
+}
+
 /** What an extract proves. */
-export interface Extract extends Checkpoint {
+export interface Extract extends Checkpoint, Findings {
 	/** Plain sentences that say what is proven, and what isn't. Show them to the user. */
 	summary: string[];
 	/** What is missing, if anything, and up to when a workspace's log is complete. It is "" if the extract wasn't made with `complete`. */
 	completeness: string;
 	/** The period from which nothing was left out, if there is one. Without `from`, it begins with the log. */
 	proven: { workspace?: string; from?: string; to: string } | null;
+	/** If `proven` begins with the log, the time of its first entry. If that is unknown, the time of the oldest known entry. */
+	began?: string;
+	began_by?: string;
 	/** The number of entries. */
 	entries: number;
 	/** What the provider claims to have selected. */
 	selection: { from: number; to: number; filter?: Record<string, string>; partial?: true };
-	/** How many payloads are absent for each cause. */
-	redacted: number;
+	/** How many payloads have expired. */
 	expired: number;
-	lost: number;
 	/** The entries whose payload is absent without an explanation. */
 	unexplained: number[];
-	/** The events without content or a recorded erasure, except those for which `expect.kept` has a period. */
-	no_content?: { events: number; newest: number; time: string; age_seconds: number };
-	/** The first ten reasons that the provider gave for erasures. */
-	erasure_reasons?: string[];
-	/** The log was restored or recovered, so events may have been lost. */
-	restored?: true;
 	/** Someone has removed the events' readable form from a complete extract. The option `views` still gives it. */
 	no_views?: true;
 	previous: { size: number; kept: number; earlier: number } | null;
+	/** With the option `previous`, the findings that it didn't show, and those that it did. */
+	new?: Findings;
+	known?: Findings;
 	/** With the option `views`, each entry and explanation as JSON. */
 	views?: string[] | undefined;
 }
@@ -76,6 +102,8 @@ export interface Expect {
 	to?: Date | string;
 	/** For how long events must have their content, unless an erasure is recorded: "13 months, debug.*=30 days". */
 	kept?: string;
+	/** That there is no finding, apart from those that the previous extract showed too. */
+	intact?: boolean;
 }
 
 export interface VerifyOptions {

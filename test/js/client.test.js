@@ -182,14 +182,16 @@ test("receipts and extracts verify, unless they were changed", async () => {
 	const receipt = await log.receipt(ack.sequence);
 	assert.equal((await verifyReceipt(receipt, new Blob([trust]))).id, ack.id);
 	await assert.rejects(verifyReceipt(receipt.replace(/index \d+/, "index 1"), trust), { name: "InvalidReceipt" });
-	const previous = await log.extract({ text: "büdget" });
+	const previous = await log.extract({ text: "büdget", steps: true });
 	await assert.rejects(verifyExtract(previous.replace("Büdget", "Büdgit"), trust), { name: "InvalidExtract", code: "entry" });
 	for (const none of [undefined, null, ""]) await assert.rejects(verifyExtract(previous, Object({ none }).none));
 
 	await node.run("redact", "--workspace=proven", "--reason=test", "--yes");
 	assert.equal((await log.get(ack.sequence)).redacted, true);
 	const next = await take(log.streamExtract({ text: "büdget", previous: gzipSync(previous) }));
-	assert.equal((await verifyExtract(next.join(""), trust, { previous })).redacted, 1);
+	assert.equal((await verifyExtract(next.join(""), trust, { previous })).new?.redacted, 1);
+	assert.match(next[0] ?? "", /\+steps/);
+	await assert.rejects(verifyExtract(next.join(""), trust, { previous, expect: { intact: true } }), { code: "expected" });
 	await assert.rejects(log.extract({ previous }), /has the filter text/);
 	await assert.rejects(log.extract({ previous: "log.jsonl" }), /not the content/);
 });

@@ -21,11 +21,11 @@ func TestExtracts(t *testing.T) {
 		t.Fatal(err)
 	}
 	var cases []struct {
-		Name, Extract, Previous, Trust, Error string
-		Bytes                                 []byte
-		AllowLaterStart                       bool `json:"allow_later_start"`
-		Expect                                map[string]any
-		Result                                any
+		Name, Extract, Previous, Trust, Error, Says string
+		Bytes                                       []byte
+		AllowLaterStart                             bool `json:"allow_later_start"`
+		Expect                                      map[string]any
+		Result                                      any
 	}
 	if err := json.Unmarshal(table, &cases); err != nil || len(cases) == 0 {
 		t.Fatalf("%d cases: %v", len(cases), err)
@@ -57,8 +57,8 @@ func TestExtracts(t *testing.T) {
 		} else if c.Error == "" && (json.Unmarshal([]byte(a.Said), &got) != nil || !reflect.DeepEqual(got, c.Result)) {
 			t.Errorf("%s: %s\nwant %v", c.Name, a.Said, c.Result)
 		}
-		if strings.HasPrefix(c.Name, "epochs") && !strings.Contains(a.Said, "restored") {
-			t.Errorf("%s: the restore isn't named: %s", c.Name, a.Said)
+		if c.Error != "" && !strings.Contains(a.Said, c.Says) {
+			t.Errorf("%s: the error lacks %q: %s", c.Name, c.Says, a.Said)
 		}
 		if result, valid := c.Result.(map[string]any); valid && c.Bytes == nil {
 			var packed bytes.Buffer
@@ -72,18 +72,28 @@ func TestExtracts(t *testing.T) {
 			said := run(packed.String(), trust, c.Previous, flags...).Said
 			claimsPeriod := strings.Contains(fmt.Sprint(result["selection"]), "time_")
 			first, _, _ := strings.Cut(said, "\n")
+			if !strings.Contains(first, c.Says) {
+				t.Errorf("%s: the first line lacks %q:\n%s", c.Name, c.Says, said)
+			}
+			news := result
+			if c.Previous != "" {
+				news = result["new"].(map[string]any)
+			}
 			for words, want := range map[string]bool{
-				"no content":          result["no_content"] != nil,
-				"provider has erased": result["redacted"] != 0.0,
-				"may have been lost":  result["restored"] == true,
+				"no content":          news["no_content"] != nil,
+				"provider has erased": news["redacted"] != 0.0,
+				"may have been lost":  news["restored"] == true,
 			} {
 				if strings.Contains(first, words) != want {
 					t.Errorf("%s: want %q in the first line: %v\n%s", c.Name, words, want, said)
 				}
 			}
 			rest := said
-			if strings.HasPrefix(first, "missing: ") {
+			if strings.HasPrefix(first, "missing: ") || c.Previous != "" {
 				rest = said[len(first)+1:]
+			}
+			if strings.HasPrefix(rest, "not new: ") {
+				_, rest, _ = strings.Cut(rest, "\n")
 			}
 			rest = strings.TrimPrefix(rest, "proved: no entry of the period that you expect is missing\n")
 			if strings.HasPrefix(rest, "not proved: that the claimed period is complete") != claimsPeriod {
@@ -92,7 +102,7 @@ func TestExtracts(t *testing.T) {
 			for words, want := range map[string]bool{
 				"\nproved: each entry is in the log": c.Trust != "",
 				"\nproved: nothing was left out":     c.Trust != "" && result["unbroken"] != nil && !claimsPeriod,
-				"\nproved: the log has only grown":   c.Trust != "" && c.Previous != "" && result["restored"] == nil,
+				"\nproved: the log has only grown":   c.Trust != "" && c.Previous != "" && news["restored"] == nil,
 				"\nnot compared: ":                   c.Previous != "" && result["previous"].(map[string]any)["earlier"] != 0.0,
 				"match the filter text":              strings.Contains(fmt.Sprint(result["selection"]), "text:"),
 				"\nunexplained: ":                    len(result["unexplained"].([]any)) > 0 && result["no_content"] != nil,

@@ -297,6 +297,12 @@ func TestReceipts(t *testing.T) {
 			}
 		}
 	}
+	foreign := *note
+	foreign.Checkpoint.Origin = "example.org/another/10000"
+	foreign.Signatures = note.Signatures[:1]
+	if a := ask(&receipt.Receipt{Note: &foreign}, nil); !strings.Contains(a.Bad, "for another ledger") {
+		t.Errorf("another ledger's receipt: %q", a.Bad)
+	}
 	r, err := receipt.Make(tiles, m.recs[1].Header, m.recs[1].Envelope, note)
 	if err != nil {
 		t.Fatal(err)

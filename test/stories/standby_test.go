@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/proofs/extract"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/test/sim"
 )
@@ -246,6 +247,7 @@ func TestOldSiteComesBack(t *testing.T) {
 		t.Must(err)
 		t.Start(standby)
 		final(t, standby, submit(t, standby, 1))
+		claimsTakeover(t, standby)
 		heal()
 		for n, want := range map[*sim.Node]int{voters[0]: 7, standby: 6} {
 			statusSays(t, n, health.Degraded, "the chain has two histories")
@@ -260,6 +262,18 @@ func TestOldSiteComesBack(t *testing.T) {
 		voters[1].Start() // without a quorum
 		refuses(t, voters[1].Ended(), "may hold the only copy of some events")
 		statusSays(t, standby, health.Healthy)
+	})
+}
+
+// claimsTakeover checks that a node's extracts describe one break, as a takeover.
+func claimsTakeover(t *sim.T, n *sim.Node) {
+	t.Helper()
+	t.Await(func() error {
+		_, body, err := request(t, n, "GET /v1/extract?workspace=default&steps")
+		t.Must(err)
+		r, err := extract.Verify(strings.NewReader(body), extract.Options{})
+		t.Must(err)
+		return lacking(r.Summary()[0], []string{"The log was recovered (the provider claims a takeover by a standby at "})
 	})
 }
 

@@ -2,7 +2,9 @@ package web
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -11,10 +13,10 @@ import (
 // extractSteps runs the table that all verifiers of extracts share.
 func extractSteps(t *testing.T) (steps []step) {
 	var cases []struct {
-		Name, Error, Trust, Extract, Previous string
-		Bytes                                 []byte
-		AllowLaterStart                       bool `json:"allow_later_start"`
-		Expect, Result                        map[string]any
+		Name, Error, Says, Trust, Extract, Previous string
+		Bytes                                       []byte
+		AllowLaterStart                             bool `json:"allow_later_start"`
+		Expect, Result                              map[string]any
 	}
 	if b, err := os.ReadFile("../../internal/proofs/extract/testdata/cases.json"); err != nil || json.Unmarshal(b, &cases) != nil {
 		t.Fatalf("cases.json can't be read: %v", err)
@@ -28,6 +30,13 @@ func extractSteps(t *testing.T) (steps []step) {
 					t.Errorf("views: %v", views)
 				}
 			}
+			said := r.Extract["message"]
+			if summary, ok := r.Extract["summary"].([]any); ok {
+				said = summary[0]
+			}
+			if !strings.Contains(fmt.Sprint(said), c.Says) {
+				t.Errorf("%q lacks %q", said, c.Says)
+			}
 			for name := range want {
 				if diff := cmp.Diff(want[name], r.Extract[name]); diff != "" {
 					t.Errorf("%s (%v): %s", name, r.Extract["message"], diff)
@@ -39,7 +48,7 @@ func extractSteps(t *testing.T) (steps []step) {
 			Expect: c.Expect, AllowLaterStart: c.AllowLaterStart, check: check,
 		})
 	}
-	for name, value := range map[string]any{"workspace": nil, "complete": "yes", "to": "June", "until": "2023-01-01"} {
+	for name, value := range map[string]any{"workspace": nil, "complete": "yes", "intact": "yes", "to": "June", "until": "2023-01-01"} {
 		check := func(t *testing.T, r *result) {
 			if r.Extract["code"] != "argument" {
 				t.Errorf("got %v, want the code argument", r.Extract)

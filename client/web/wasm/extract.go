@@ -78,13 +78,15 @@ func parseExpect(text string) (x extract.Expect, err error) {
 			valid = word != ""
 		case "complete":
 			x.Complete, valid = value.(bool)
+		case "intact":
+			x.Intact, valid = value.(bool)
 		case "from":
 			x.From, valid = parseTime(word)
 		case "to":
 			x.To, valid = parseTime(word)
 		}
 		if !valid {
-			return x, fmt.Errorf("%q is unknown or invalid: want workspace (a name), complete (a boolean), kept (a period), from or to (a date, or RFC 3339)", name)
+			return x, fmt.Errorf("%q is unknown or invalid: want workspace (a name), complete or intact (a boolean), kept (a period), from or to (a date, or RFC 3339)", name)
 		}
 	}
 	return x, x.Check()

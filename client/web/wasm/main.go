@@ -23,6 +23,7 @@ import (
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/internal/plaintext"
 	"github.com/exonode/exonode/internal/proofs/extract"
+	"github.com/exonode/exonode/internal/proofs/origins"
 )
 
 func main() {
@@ -203,7 +204,7 @@ func verifyReceipt(args []js.Value) (map[string]any, error) {
 	}
 	p, err := r.Verify(policy)
 	if err != nil {
-		return nil, err
+		return nil, origins.Explain(err, policy, r.Note.Checkpoint.Origin)
 	}
 	h := &p.Header
 	var readable strings.Builder

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"unique"
 
 	"github.com/exonode/exonode/chain"
 )
@@ -20,15 +21,19 @@ type Absent struct {
 	Unexplained []uint64 `json:"unexplained"`
 	// ErasureReasons has the first distinct reasons of the redactions that Redacted counts.
 	ErasureReasons []string `json:"erasure_reasons,omitempty"`
+	// LastErasure is the latest time of those redactions.
+	LastErasure string `json:"last_erasure,omitempty"`
 }
 
 const maxReasons = 10
 
 // absences follows an extract's entries. Unlike [chain.Absences], it goes on after an unexplained payload. It keeps 24 bytes per
-// absent payload.
+// absent payload, and as many per erasure.
 type absences struct {
 	counts Absent
 	list   []absence
+	// erasures are in the order of their redactions.
+	erasures []erasure
 	// events has the distinct events of list, without sequences and times.
 	events map[chain.Erasable]*chain.Erasable
 	expiry *chain.Expiry
@@ -41,9 +46,25 @@ type absence struct {
 	event    *chain.Erasable // nil once the entry is redacted
 }
 
+// erasure is the redaction that explains an absence.
+type erasure struct {
+	target int // in absences.list
+	time   int64
+	reason unique.Handle[string]
+}
+
+// cause is why a payload is absent. It doesn't tell expired payloads from unexplained ones, since few readers see sweeps.
+type cause int
+
+const (
+	otherCause cause = iota
+	redactedCause
+	lostCause
+)
+
 func (a *absences) add(e *Entry) error {
 	if target, ok := e.Redacts(); ok {
-		a.markRedacted(target, e.Envelope.Payload)
+		a.markRedacted(target, e)
 	}
 	recorded, err := e.Losses()
 	if err != nil {
@@ -69,20 +90,40 @@ func (a *absences) add(e *Entry) error {
 }
 
 // markRedacted explains an absent payload by its redaction, unless the payload was lost first.
-func (a *absences) markRedacted(target uint64, redaction []byte) {
-	i, found := slices.BinarySearchFunc(a.list, target, func(x absence, seq uint64) int { return cmp.Compare(x.sequence, seq) })
+func (a *absences) markRedacted(target uint64, redaction *Entry) {
+	i, found := a.index(target)
 	_, lost := a.losses.Of(target, false)
 	if !found || lost || a.list[i].event == nil {
 		return
 	}
 	a.list[i].event = nil
 	var members map[string]any
-	_ = json.Unmarshal(redaction, &members) // the target has been read from it
+	_ = json.Unmarshal(redaction.Envelope.Payload, &members) // the target has been read from it
 	reason, _ := members["reason"].(string)
-	reasons := a.counts.ErasureReasons
-	if reason != "" && len(reasons) < maxReasons && !slices.Contains(reasons, reason) {
-		a.counts.ErasureReasons = append(reasons, reason)
+	a.erasures = append(a.erasures, erasure{i, redaction.Header.Time, unique.Make(reason)})
+}
+
+// index finds an entry in the list.
+func (a *absences) index(seq uint64) (i int, found bool) {
+	return slices.BinarySearchFunc(a.list, seq, func(x absence, seq uint64) int { return cmp.Compare(x.sequence, seq) })
+}
+
+// erasable returns the event of an absence that isn't redacted.
+func (x absence) erasable() chain.Erasable {
+	e := *x.event
+	e.Sequence = x.sequence
+	e.Time = x.time
+	return e
+}
+
+func (a *absences) causeOf(x absence) cause {
+	if x.event == nil {
+		return redactedCause
 	}
+	if _, lost := a.losses.Explains(x.erasable()); lost {
+		return lostCause
+	}
+	return otherCause
 }
 
 // addAbsent adds an entry that lacks its payload.
@@ -93,6 +134,9 @@ func (a *absences) addAbsent(e *Entry) error {
 	}
 	event.Sequence = 0
 	event.Time = 0
+	if a.events == nil {
+		a.events = make(map[chain.Erasable]*chain.Erasable)
+	}
 	if a.events[event] == nil {
 		a.events[event] = &event
 	}
@@ -104,17 +148,12 @@ func (a *absences) result() Absent {
 	out := a.counts
 	out.Unexplained = []uint64{}
 	for _, x := range a.list {
-		if x.event == nil {
+		switch cause := a.causeOf(x); {
+		case cause == redactedCause:
 			out.Redacted++
-			continue
-		}
-		e := *x.event
-		e.Sequence = x.sequence
-		e.Time = x.time
-		switch _, lost := a.losses.Explains(e); {
-		case lost:
+		case cause == lostCause:
 			out.Lost++
-		case a.expiry.Covers(e):
+		case a.expiry.Covers(x.erasable()):
 			out.Expired++
 		default:
 			out.Unexplained = append(out.Unexplained, x.sequence)

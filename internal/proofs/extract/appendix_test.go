@@ -30,14 +30,14 @@ func TestAppendix(t *testing.T) {
 
 	lines := strings.SplitAfter(text, "\n")
 	first, entry, step, last := lines[0], lines[1], lines[3], lines[4]
-	must(Verify(strings.NewReader(first+entry+strings.Repeat(step, maxSteps)+last), Options{}))
+	must(Verify(strings.NewReader(first+entry+strings.Repeat(step, maxRepeats)+last), Options{}))
 	for name, altered := range map[string]string{
 		"another format":       strings.Replace(text, stepsSuffix, "", 1),
 		"before an entry":      first + step + entry + last,
 		"after the last line":  first + entry + last + step,
 		"no last line":         first + entry + step,
 		"a further member":     strings.Replace(text, `"two"`, `"two","size":1`, 1),
-		"more than is allowed": first + entry + strings.Repeat(step, maxSteps+1) + last,
+		"more than is allowed": first + entry + strings.Repeat(step, maxRepeats+1) + last,
 	} {
 		if _, err := Verify(strings.NewReader(altered), Options{}); !errors.Is(err, ErrFormat) {
 			t.Errorf("%s: %v", name, err)

@@ -179,11 +179,16 @@ func TestCases(t *testing.T) {
 		"format": ErrFormat, "entry": ErrEntry, "proof": chain.ErrProof, "previous": ErrPrevious, "expected": ErrExpected,
 		"quorum": checkpoint.ErrQuorum, "signature": checkpoint.ErrSignature,
 	}
+	says := make(map[string]string)
+	for _, c := range newsCases() {
+		says[c.name] = c.says
+	}
 	var rows []string
 	for _, c := range allCases() {
 		row := struct {
 			Name     string  `json:"name"`
 			Error    string  `json:"error,omitempty"`
+			Says     string  `json:"says,omitempty"`
 			Result   *Result `json:"result,omitempty"`
 			Trust    string  `json:"trust,omitempty"`
 			Extract  string  `json:"extract"`
@@ -191,7 +196,7 @@ func TestCases(t *testing.T) {
 			Bytes    []byte  `json:"bytes,omitempty"`
 			Expect   Expect  `json:"expect,omitzero"`
 			Later    bool    `json:"allow_later_start,omitempty"`
-		}{Name: c.name, Extract: c.extract.String(), Previous: c.previous.String(), Expect: c.opts.Expect, Later: c.opts.AllowLaterStart}
+		}{Name: c.name, Says: says[c.name], Extract: c.extract.String(), Previous: c.previous.String(), Expect: c.opts.Expect, Later: c.opts.AllowLaterStart}
 		opts := c.opts
 		if c.trust != 0 {
 			row.Trust = trustFile(c.trust)

@@ -133,21 +133,27 @@ func (c *census) find(size uint64, count *Count) (tallyEntry, error) {
 	return tallyEntry{}, fmt.Errorf("%w: no tally confirms its count of the workspace %q before entry %d", chain.ErrProof, workspace, size)
 }
 
-// Completeness says how far tallies prove that the extract is complete, after any caveat. It is "" unless they do.
+// Completeness says how far tallies prove that the extract is complete, after any caveats. It is "" unless they do.
 func (r *Result) Completeness() string {
 	if !r.Tallied || !r.Trusted {
 		return ""
 	}
+	caveats, _ := r.caveats()
+	return strings.Join(append(caveats, r.completeSentence()), " ")
+}
+
+// completeSentence is Completeness without the caveats.
+func (r *Result) completeSentence() string {
 	opening := "This extract is complete"
-	if caveat := r.caveat(); caveat != "" {
-		opening = caveat + " Apart from that, this extract is complete"
+	if _, lacks := r.caveats(); lacks {
+		opening = "Apart from that, this extract is complete"
 	}
 	content := plural.Of(len(r.Unexplained), "payload") + " absent without an explanation"
 	if r.met.Kept != "" && r.NoContent.Events == 0 {
 		content = "its content for as long as you expect"
 	}
-	return fmt.Sprintf("%s: it has every event of the workspace %q that the log holds %v, with %s; "+
-		"denials and requests for approval aren't covered.", opening, r.Proven.Workspace, r.Proven, content)
+	return fmt.Sprintf("%s: it has every event of the workspace %q that the log holds %s, with %s; "+
+		"denials and requests for approval aren't covered.", opening, r.Proven.Workspace, r.provenText(), content)
 }
 
 // stillTrusted says on whom a complete extract rests.

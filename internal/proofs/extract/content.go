@@ -3,7 +3,7 @@ package extract
 import (
 	"fmt"
 	"math"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/exonode/exonode/chain/checkpoint"
@@ -70,54 +70,57 @@ func signedAt(by *checkpoint.Judgement, newest int64, now time.Time) time.Time {
 	return time.Unix(0, min(newest, limit.UnixNano()))
 }
 
-// judge sorts the events that lack content without an erasure. early are younger than their period, and unstated have none.
-func (a *absences) judge(periods keptFor, signed time.Time) (early, unstated NoContent) {
+// judge describes the chosen absences. early are the events that lack content within their period, without an erasure.
+func (a *absences) judge(periods keptFor, signed time.Time, chosen func(absence) bool) (f Findings, early NoContent) {
 	for _, x := range a.list {
-		if x.event == nil {
+		if x.event == nil || !chosen(x) {
 			continue
+		}
+		if a.causeOf(x) == lostCause {
+			f.Lost++
 		}
 		age := max(signed.Sub(time.Unix(0, x.time)), 0)
 		switch period, stated := periods.of(x.event.Kind); {
 		case !stated:
-			unstated.add(x, age)
+			f.NoContent.add(x, age)
 		case age < period:
 			early.add(x, age)
 		}
 	}
-	return early, unstated
+	var last int64
+	for _, e := range a.erasures {
+		if !chosen(a.list[e.target]) {
+			continue
+		}
+		f.Redacted++
+		last = max(last, e.time)
+		reason := e.reason.Value()
+		if reason != "" && len(f.ErasureReasons) < maxReasons && !slices.Contains(f.ErasureReasons, reason) {
+			f.ErasureReasons = append(f.ErasureReasons, reason)
+		}
+	}
+	f.LastErasure = timeOrEmpty(last)
+	return f, early
 }
 
-// caveat returns one sentence with everything that the reader doesn't get, although the extract is valid. It may be "".
-func (r *Result) caveat() string {
-	var clauses []string
-	if r.NoContent.Events > 0 {
-		clauses = append(clauses, r.NoContent.describe(""))
+// reasonLines quotes the reasons for some erasures, such as "a new erasure".
+func reasonLines(erasure string, reasons []string) (lines []string) {
+	for _, reason := range reasons {
+		lines = append(lines, fmt.Sprintf("The provider gave this reason for %s (redaction): %.200q.", erasure, reason))
 	}
-	if r.Redacted > 0 {
-		clauses = append(clauses, "the provider has erased the content of "+plural.Of(r.Redacted, "event"))
+	if len(reasons) == maxReasons {
+		lines = append(lines, "The extract may have further reasons, in the entries that record the erasures.")
 	}
-	if r.NoViews {
-		clauses = append(clauses, "someone has removed the events' readable form")
-	}
-	if r.Restored {
-		clauses = append(clauses, restoredWarning)
-	}
-	if len(clauses) == 0 {
-		return ""
-	}
-	text := strings.Join(clauses, "; ")
-	return strings.ToUpper(text[:1]) + text[1:] + "."
+	return lines
 }
 
 // contentLines says why content is absent.
-func (r *Result) contentLines() (lines []string) {
+func (r *Result) contentLines() []string {
+	lines := reasonLines("an erasure", r.ErasureReasons)
+	if r.New != nil {
+		lines = slices.Concat(reasonLines("a new erasure", r.New.ErasureReasons), reasonLines("an earlier erasure", r.Known.ErasureReasons))
+	}
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	for _, reason := range r.ErasureReasons {
-		say("The provider gave this reason for an erasure (redaction): %.200q.", reason)
-	}
-	if len(r.ErasureReasons) == maxReasons {
-		say("The extract may have further reasons, in the entries that record the erasures.")
-	}
 	if r.Expired > 0 {
 		say("The content of %s was erased at the end of its retention period (expired).", plural.Of(r.Expired, "entry"))
 	}

@@ -53,7 +53,7 @@ func contentCases() (all []optionCase) {
 	)
 }
 
-// Whatever a valid extract lacks, its first sentence must name it.
+// Whatever a valid extract lacks, its first sentence must name it, unless the previous extract did.
 func TestFirstSentenceNamesWhatIsMissing(t *testing.T) {
 	for _, c := range allCases() {
 		opts := c.opts
@@ -68,7 +68,10 @@ func TestFirstSentenceNamesWhatIsMissing(t *testing.T) {
 		if err == nil {
 			first, _, _ = strings.Cut(r.Summary()[0], ". ")
 		}
-		if strings.HasPrefix(c.name, "epochs") && !strings.Contains(first, "restored or recovered, so events may have been lost") {
+		if err == nil && c.previous != nil { // the second sentence has the old news
+			first += r.Summary()[1]
+		}
+		if strings.HasPrefix(c.name, "epochs") && !regexp.MustCompile(`recovered \w+ its entr.*may have been lost`).MatchString(first) {
 			t.Errorf("%s: %s", c.name, first)
 		}
 		if err != nil {

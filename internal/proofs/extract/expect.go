@@ -3,6 +3,7 @@ package extract
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -21,6 +22,9 @@ type Expect struct {
 	To   *time.Time `json:"to,omitempty"`
 	// Kept says for how long events must have their content, unless an erasure is recorded: "13 months, debug.*=30 days".
 	Kept string `json:"kept,omitempty"`
+	// Intact refuses a break, an erasure, a loss, or absent content for which Kept has no period. It accepts those that
+	// Options.Previous showed too.
+	Intact bool `json:"intact,omitempty"`
 }
 
 // Span is a period of commit times from which an extract has every entry. Its times sort as texts.
@@ -68,6 +72,19 @@ func (x Expect) Check() error {
 
 // unmet says why a valid extract isn't the expected one, or returns "".
 func (x Expect) unmet(r *Result) string {
+	problem := x.unproven(r)
+	news := strings.Join(r.news().clauses(true), "; ")
+	switch {
+	case problem != "" || !x.Intact || news == "":
+		return problem
+	case r.Previous != nil:
+		return "new since the previous extract: " + news
+	}
+	return news
+}
+
+// unproven is unmet without regard to Intact.
+func (x Expect) unproven(r *Result) string {
 	workspace := r.Selection.Filter["workspace"]
 	complete := x.Complete || x.From != nil || x.To != nil
 	switch {

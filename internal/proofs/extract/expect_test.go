@@ -20,7 +20,11 @@ func allCases() (all []optionCase) {
 		// Allowing a later start must not excuse the other faults.
 		all = append(all, optionCase{c, Options{AllowLaterStart: c.want == "previous"}})
 	}
-	return slices.Concat(all, expectCases(), laterStartCases(), completeCases(), contentCases())
+	all = slices.Concat(all, expectCases(), laterStartCases(), completeCases(), contentCases())
+	for _, c := range newsCases() {
+		all = append(all, c.optionCase)
+	}
+	return all
 }
 
 // timeOf returns the time of entry n, plus some nanoseconds.

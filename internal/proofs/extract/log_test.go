@@ -36,8 +36,9 @@ type testLog struct {
 	epoch uint64
 	// signed is the time of cosignatures, in Unix seconds.
 	signed uint64
-	// complete is for the next extract.
+	// complete and appendix are for the next extract.
 	complete *Complete
+	appendix *Appendix
 }
 
 func (l *testLog) ReadTile(level int, index uint64, _ int) ([]byte, error) {
@@ -117,13 +118,19 @@ func shop(id byte, amount int) *testLog {
 
 const origin = "example.com/log"
 
-// originOf returns the origin for which the keys with a seed sign. From firstEpoch on, the seed is an epoch.
+// originOf returns the origin for which the keys with a seed sign. From firstEpoch on, it ends with the epoch of seedOf.
 func originOf(seed byte) string {
-	if seed < firstEpoch {
+	switch {
+	case seed < firstEpoch:
 		return origin
+	case seed < 100:
+		return fmt.Sprint(origin, "/", seed)
 	}
-	return fmt.Sprint(origin, "/", seed)
+	return fmt.Sprintf("%s/%d%04d", origin, seed/100, seed%100)
 }
+
+// seedOf returns the seed of an epoch's keys: 11 for epoch 11, and 201 for epoch 20001.
+func seedOf(epoch uint64) byte { return byte(max(1, epoch/10000*100+epoch%100)) }
 
 func signers(seed byte) []*checkpoint.Signer {
 	key := func(n byte) ed25519.PrivateKey { return ed25519.NewKeyFromSeed(bytes.Repeat([]byte{n}, 32)) }
@@ -137,7 +144,7 @@ func trustFile(seed byte) string {
 }
 
 func (l *testLog) note(size uint64) *checkpoint.Note {
-	seed := max(1, byte(l.epoch))
+	seed := seedOf(l.epoch)
 	n := &checkpoint.Note{Checkpoint: checkpoint.Checkpoint{Origin: originOf(seed), Size: size, Root: must(chain.RootAt(size, l.tiles()))}}
 	for _, s := range signers(seed) {
 		n.Add(must(s.Sign(&n.Checkpoint, max(l.signed, 1))))
@@ -152,7 +159,10 @@ type file []string
 // a sequence with letters: "3a" lacks its payload, "3w" withholds it, and "8x" is an explanation.
 func (l *testLog) extract(s Selection, size, previous uint64, picks string) file {
 	var out strings.Builder
-	w := must(NewCompleteWriter(&out, Info{Chain: l.id, Selection: s}, l.complete, FromTiles(l.tiles())))
+	w := must(NewCompleteWriter(&out, Info{Chain: l.id, Selection: s, WithSteps: l.appendix != nil}, l.complete, FromTiles(l.tiles())))
+	if l.appendix != nil {
+		w.Appendix = *l.appendix
+	}
 	for pick := range strings.FieldsSeq(picks) {
 		var seq int
 		must(fmt.Sscanf(pick, "%d", &seq))

@@ -26,6 +26,9 @@ type comparison struct {
 	entry     *Entry     // the next entry of old; nil at its end
 	selection *Selection // of the new extract
 	result    Continued
+	// history and absent describe the previous extract.
+	history *history
+	absent  absences
 	// missing counts the entries that have disappeared, from first on.
 	missing, first uint64
 	// begun is set after the new extract's first entry.
@@ -39,14 +42,28 @@ func compare(previous io.Reader, s *Selection) (*comparison, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the previous extract: %w", err)
 	}
-	c := &comparison{old: old, selection: s}
+	c := &comparison{old: old, selection: s, history: newHistory()}
 	return c, c.read()
 }
 
-func (c *comparison) read() (err error) {
-	if c.entry, err = c.old.next(); err != nil {
+func (c *comparison) read() error {
+	if err := c.advance(); err != nil {
 		return fmt.Errorf("the previous extract: %w", err)
 	}
+	return nil
+}
+
+// advance takes the previous extract's next entry, or its end.
+func (c *comparison) advance() (err error) {
+	if c.entry, err = c.old.next(); err != nil {
+		return err
+	}
+	if c.entry == nil {
+		c.history.end(c.old.End)
+		return c.history.checkClaims()
+	}
+	c.history.add(&c.entry.Header)
+	_ = c.absent.add(c.entry) // a malformed sweep or loss explains nothing
 	return nil
 }
 
@@ -103,8 +120,8 @@ func (c *comparison) isNextPeriod() bool {
 	return false
 }
 
-// finish takes the new extract, once it is verified. mayStartLater is set if the caller has agreed to its start.
-func (c *comparison) finish(r *Reader, mayStartLater bool) (*Continued, error) {
+// finish takes the new extract and its history, once it is verified. mayStartLater is set if the caller has agreed to its start.
+func (c *comparison) finish(r *Reader, h *history, mayStartLater bool) (*Continued, error) {
 	if err := c.reach(math.MaxUint64); err != nil {
 		return nil, err
 	}
@@ -118,7 +135,7 @@ func (c *comparison) finish(r *Reader, mayStartLater bool) (*Continued, error) {
 	problem := ""
 	switch {
 	case c.old.Chain != r.Chain:
-		problem = fmt.Sprintf("it is of chain %v, and the previous one of chain %v", r.Chain, c.old.Chain)
+		problem = fmt.Sprintf("it is of another ledger, with chain %v instead of %v, and %s", r.Chain, c.old.Chain, h.start())
 	case is.Size < was.Size:
 		problem = fmt.Sprintf("its log has %d entries, and the previous one had %d: the files are swapped, or the log has shrunk", is.Size, was.Size)
 	case proved.Size != was.Size:
@@ -141,8 +158,8 @@ func (c *comparison) finish(r *Reader, mayStartLater bool) (*Continued, error) {
 		c.result.Size = was.Size
 		return &c.result, nil
 	}
-	if otherEpoch(was.Origin, is.Origin) {
-		problem += "; the two are from different epochs: " + restoredWarning
+	if c.old.Chain == r.Chain && otherEpoch(was.Origin, is.Origin) {
+		problem += "; the two are from different epochs: " + h.change(c.history.current)
 	}
 	return nil, fmt.Errorf("%w: %s", kind, problem)
 }

@@ -40,6 +40,8 @@ type End struct {
 	// Previous is a valid consistency proof, or nil.
 	Previous *Consistency
 	Appendix
+
+	genesis *chain.Header // of Appendix.Genesis, which is valid
 }
 
 // ExporterError is the line with which an exporter ends an extract that it can't finish.
@@ -99,16 +101,17 @@ func NewReader(in io.Reader) (*Reader, error) {
 // checkTimeFilters checks that a filter's times have the form that [Claim] gives them.
 func checkTimeFilters(filter map[string]string) error {
 	for _, name := range TimeFilters {
-		value, ok := filter[name]
-		if !ok {
-			continue
-		}
-		t, _ := time.Parse(time.RFC3339, value) // an invalid time fails the comparison
-		if view.Time(t.UnixNano()) != value {
+		if value, ok := filter[name]; ok && !isTime(value) {
 			return fmt.Errorf("%w: its filter %s is %q, which no exporter writes", ErrFormat, name, value)
 		}
 	}
 	return nil
+}
+
+// isTime reports whether a text has the form of view.Time.
+func isTime(text string) bool {
+	t, _ := time.Parse(time.RFC3339, text) // an invalid time fails the comparison
+	return view.Time(t.UnixNano()) == text
 }
 
 // Entries yields the entries. An error ends the sequence.
@@ -235,6 +238,11 @@ func (r *Reader) finish(line []byte) error {
 	}
 	if p := l.Previous; p != nil {
 		if err := chain.VerifyConsistency(p.Size, c.Size, p.Root, c.Root, p.Proof); err != nil {
+			return err
+		}
+	}
+	if end.Genesis != nil {
+		if end.genesis, err = end.Genesis.verify(r.Chain, c); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package extract
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -50,6 +51,26 @@ func follow(trust *checkpoint.Policy, steps []string) (Keys, error) {
 	return k, nil
 }
 
+// checkSigners follows the extract's steps from a trust file, which may be nil, and verifies its checkpoint with the result.
+func (t *review) checkSigners(trust *checkpoint.Policy) (err error) {
+	r := &t.result
+	if r.Keys, err = follow(trust, r.End.Steps); err != nil || trust == nil {
+		return err
+	}
+	r.By, err = r.Followed.VerifyPast(r.End.Note, t.newest)
+	if errors.Is(err, checkpoint.ErrQuorum) {
+		return fmt.Errorf("%w; %s", err, t.history.adviceOnTrust(trust, r.Origin))
+	}
+	if err != nil {
+		return err
+	}
+	if r.By.Retired != nil {
+		r.Keys.Retired = view.Time(r.By.Retired.Time)
+	}
+	r.Trusted = true
+	return nil
+}
+
 // continues returns an error unless k begins with all steps that the previous extract leads through. If one could be left out
 // now, its retired keys would count again next time.
 func (k *Keys) continues(trust *checkpoint.Policy, previous []string) error {
@@ -65,6 +86,14 @@ func (k *Keys) continues(trust *checkpoint.Policy, previous []string) error {
 		"made with retired keys, so don't update your trust file from it", ErrPrevious)
 }
 
+// retiredLines returns the warning with which a verdict begins if only retired keys have signed.
+func (r *Result) retiredLines() []string {
+	if r.By.Retired == nil {
+		return nil
+	}
+	return []string{r.By.Retired.Warning()}
+}
+
 // keyLines returns what a summary says about changed keys.
 func (k *Keys) keyLines() []string {
 	if k.Changes == 0 {
@@ -72,5 +101,5 @@ func (k *Keys) keyLines() []string {
 	}
 	return []string{fmt.Sprintf("The keys have changed since your trust file, in %s that the previous keys have signed, the last at %s. "+
 		"Your file still trusts the retired keys, until you update it from this extract with `exonode trust follow --file`.",
-		plural.Of(k.Changes, "step"), k.Changed)}
+		plural.Of(k.Changes, "step"), toSecond(k.Changed))}
 }

@@ -24,11 +24,10 @@ func (s *Selection) String() string {
 // Summary says in plain sentences what the extract proves, and what it doesn't.
 func (r *Result) Summary() (lines []string) {
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	if r.By.Retired != nil {
-		say("%s", r.By.Retired.Warning())
-	}
-	if caveat := r.caveat(); caveat != "" && r.Completeness() == "" {
-		say("%s", caveat)
+	lines = r.retiredLines()
+	if r.Previous != nil || r.Completeness() == "" { // otherwise, they share a line
+		caveats, _ := r.caveats()
+		lines = append(lines, caveats...)
 	}
 	if r.Unbroken != nil && r.met.To != nil {
 		say("No entry of the period that you expect is missing.")
@@ -65,6 +64,7 @@ func (r *Result) Summary() (lines []string) {
 	if r.Selection.Partial {
 		say("The exporter may not read every entry that could match.")
 	}
+	lines = append(lines, r.breakLines()...)
 	lines = append(lines, r.contentLines()...)
 	lines = append(lines, r.keyLines()...)
 	if r.Withheld > 0 {
@@ -75,7 +75,7 @@ func (r *Result) Summary() (lines []string) {
 		say("The log has only grown since the previous extract. But this one leaves out %s of that one, which could not be compared. "+
 			"That it starts later is only the exporter's claim: unless you asked for that, someone may have removed entries.",
 			plural.Of(p.Earlier, "entry"))
-	case p != nil && r.Restored:
+	case p != nil && r.New.Restored:
 		say("No entry of the previous extract has disappeared. Events that were recorded after it may have been lost.")
 	case p != nil:
 		say("The log has only grown since the previous extract, and no entry of that extract has disappeared.")
@@ -94,16 +94,18 @@ func (s *Selection) claimsPeriod() bool {
 func (r *Result) completeness() string {
 	u := r.Unbroken
 	switch period := r.Selection.claimsPeriod(); {
+	case r.Tallied && r.Trusted && r.Previous != nil:
+		return r.completeSentence()
 	case r.Tallied && r.Trusted:
 		return r.Completeness()
 	case r.Tallied:
 		return "This extract agrees with its own tallies, but only a trust file can show that nothing was left out."
 	case period && r.Proven != nil:
-		return fmt.Sprintf("The period that this extract claims is not proven complete. It has every entry only %v: others may have been left out.", r.Proven)
+		return fmt.Sprintf("The period that this extract claims is not proven complete. It has every entry only %s: others may have been left out.", r.provenText())
 	case period:
 		return "No part of this extract's period is proven complete: matching entries may have been left out."
 	case r.Proven != nil:
-		return fmt.Sprintf("Entries %d to %d are an unbroken range, %v. This check shows nothing about entries outside it.", u.First, u.Last, r.Proven)
+		return fmt.Sprintf("Entries %d to %d are an unbroken range, %s. This check shows nothing about entries outside it.", u.First, u.Last, r.provenText())
 	case u != nil:
 		return fmt.Sprintf("Entries %d to %d are an unbroken range. This check shows nothing about entries outside it.", u.First, u.Last)
 	}

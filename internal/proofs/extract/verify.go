@@ -1,7 +1,6 @@
 package extract
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -48,10 +47,17 @@ type Result struct {
 	NoContent NoContent `json:"no_content,omitzero"`
 	// Restored is set if a new epoch is known to have begun since the extract's start, or since the previous extract.
 	Restored bool `json:"restored,omitempty"`
+	// Breaks describes those epochs, oldest first.
+	Breaks []Break `json:"breaks,omitempty"`
+	// If Proven starts with the log, Began is the time of entry 0. If that is unknown, BeganBy is the time of the oldest known entry.
+	Began   string `json:"began,omitempty"`
+	BeganBy string `json:"began_by,omitempty"`
 	// NoViews is set if the entries of a complete extract lack their readable form.
 	NoViews bool `json:"no_views,omitempty"`
-	// Previous is set if Options.Previous is.
+	// Previous, New and Known are set if Options.Previous is. Known has the findings that it showed too, and New the others.
 	Previous *Continued `json:"previous"`
+	New      *Findings  `json:"new,omitempty"`
+	Known    *Findings  `json:"known,omitempty"`
 
 	End *End                 `json:"-"`
 	By  checkpoint.Judgement `json:"-"`
@@ -84,8 +90,7 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 			return nil, err
 		}
 	}
-	t := review{result: Result{Info: r.Info}}
-	t.absent.events = make(map[chain.Erasable]*chain.Erasable)
+	t := review{result: Result{Info: r.Info}, history: newHistory()}
 	if r.complete != nil {
 		t.census = &census{Complete: r.complete, selection: &r.Selection}
 	}
@@ -111,20 +116,21 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 		return nil, err
 	}
 	out := &t.result
-	if err := out.checkSigners(opts.Trust, t.newest); err != nil {
+	if err := t.checkSigners(opts.Trust); err != nil {
 		return nil, err
 	}
 	if previous != nil {
 		mayStartLater := opts.AllowLaterStart || opts.Expect.From != nil
-		if out.Previous, err = previous.finish(r, mayStartLater); err != nil {
+		if out.Previous, err = previous.finish(r, t.history, mayStartLater); err != nil {
 			return nil, err
 		}
 		if err := out.continues(opts.Trust, previous.old.End.Steps); err != nil {
 			return nil, err
 		}
-		out.Restored = out.Restored || otherEpoch(previous.old.End.Note.Checkpoint.Origin, out.Origin)
 	}
-	out.early, out.NoContent = t.absent.judge(periods, signedAt(&out.By, t.newest, time.Now()))
+	if err := t.addFindings(previous, periods, signedAt(&out.By, t.newest, time.Now())); err != nil {
+		return nil, err
+	}
 	if problem := opts.Expect.unmet(out); problem != "" {
 		return nil, fmt.Errorf("%w: %s", ErrExpected, problem)
 	}
@@ -132,31 +138,12 @@ func Verify(in io.Reader, opts Options) (*Result, error) {
 	return out, nil
 }
 
-// checkSigners follows the extract's steps from a trust file, and verifies its checkpoint with the result. newest is the
-// latest time of its entries.
-func (r *Result) checkSigners(trust *checkpoint.Policy, newest int64) (err error) {
-	if r.Keys, err = follow(trust, r.End.Steps); err != nil || trust == nil {
-		return err
-	}
-	r.By, err = r.Followed.VerifyPast(r.End.Note, newest)
-	if errors.Is(err, checkpoint.ErrQuorum) {
-		return fmt.Errorf("%w; %s", err, adviceOnTrust(trust, r.Origin))
-	}
-	if err != nil {
-		return err
-	}
-	if r.By.Retired != nil {
-		r.Keys.Retired = view.Time(r.By.Retired.Time)
-	}
-	r.Trusted = true
-	return nil
-}
-
 // review compares the entries with the exporter's claims.
 type review struct {
-	result Result
-	absent absences
-	census *census // nil unless the extract claims to be complete
+	result  Result
+	absent  absences
+	history *history
+	census  *census // nil unless the extract claims to be complete
 	// selected spans the unmarked entries in the selection's range, and count is their number.
 	selected Range
 	count    uint64
@@ -177,6 +164,7 @@ func (t *review) add(e *Entry) error {
 		t.firstEpoch = new(e.Header.Epoch)
 	}
 	t.newest = max(t.newest, e.Header.Time)
+	t.history.add(&e.Header)
 	if len(e.Gap) > 0 {
 		t.tail = seq
 	}
@@ -211,8 +199,11 @@ func (t *review) finish(end *End, views bool) (err error) {
 	out.Size = c.Size
 	out.Root = c.Root
 	out.End = end
-	out.Restored = t.restored(c.Origin)
 	out.Absent = t.absent.result()
+	t.history.end(end)
+	if err := t.history.checkClaims(); err != nil {
+		return err
+	}
 	if len(s.Filter) == 0 && !s.Partial && t.count != s.To-s.From {
 		return fmt.Errorf("%w: it claims to have all of the entries %d to %d, but lacks %d", ErrEntry, s.From, s.To-1, s.To-s.From-t.count)
 	}

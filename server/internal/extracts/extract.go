@@ -372,6 +372,9 @@ func (x *extraction) finish(ctx context.Context) error {
 		return err
 	}
 	if x.info.WithSteps {
+		if err := x.addHistory(ctx); err != nil {
+			return err
+		}
 		if x.out.Steps, err = x.steps(ctx); err != nil {
 			return err
 		}

@@ -62,6 +62,24 @@ func TestExtractHasOnlyVisibleMatches(t *testing.T) {
 	}
 }
 
+// The test's genesis has no tokens, so its header would confirm a guess of the first policy.
+func TestGuessableGenesisIsWithheld(t *testing.T) {
+	node := guardedtest.NewNode(t)
+	for access, want := range map[*guardedtest.Access]bool{guardedtest.With("shop", gates.Reader): false, guardedtest.With("", gates.Auditor): true} {
+		w, err := serve(t, node, access, "workspace=shop&steps")
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := extract.Verify(w.Body, extract.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := r.End.Genesis != nil; got != want {
+			t.Errorf("the extract has the genesis: %t, want %t", got, want)
+		}
+	}
+}
+
 func TestRefusalsWriteNothing(t *testing.T) {
 	node := guardedtest.NewNode(t)
 	node.Append("clinic", "visit.ended", `{}`)

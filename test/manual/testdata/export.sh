@@ -11,7 +11,6 @@ run '--out whole.jsonl'
 says 'This extract is complete'
 refund june --workspace acme
 run '--out june.jsonl'
-run '--file june.jsonl'
 says 'has only grown'
 run curl
 exonode verify --file july.jsonl --previous june.jsonl

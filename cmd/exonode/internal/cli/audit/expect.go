@@ -14,7 +14,7 @@ import (
 // expectFlags say what the person who verifies has asked for.
 type expectFlags struct {
 	workspace, from, to string
-	complete            bool
+	complete, intact    bool
 	kept                []string
 }
 
@@ -28,7 +28,7 @@ func (f *expectFlags) register(cmd *cobra.Command) {
 
 // read returns the expectation. trustFile is the value of --trust.
 func (f *expectFlags) read(trustFile string) (x extract.Expect, err error) {
-	x = extract.Expect{Workspace: f.workspace, Complete: f.complete, Kept: strings.Join(f.kept, ",")}
+	x = extract.Expect{Workspace: f.workspace, Complete: f.complete, Intact: f.intact, Kept: strings.Join(f.kept, ",")}
 	if slices.Contains(f.kept, "") {
 		return x, cli.Usagef("--expect-kept is empty: give it a period, or omit it")
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/proofs/origins"
 )
 
 // checkpointView is the JSON output for a checkpoint.
@@ -229,7 +230,7 @@ func verifyReceipt(b []byte, policy *checkpoint.Policy) (*provedView, error) {
 	}
 	p, err := r.Verify(policy)
 	if err != nil {
-		return nil, err
+		return nil, origins.Explain(err, policy, r.Note.Checkpoint.Origin)
 	}
 	c := &r.Note.Checkpoint
 	e := view.New(&chain.Entry{Header: p.Header, Hash: p.Hash, Envelope: p.Envelope})

@@ -62,6 +62,11 @@ An exporter can also remove events' content. State for how long it must be kept,
 --expect-kept "13 months" --expect-kept "debug.*=30 days". An event's age runs from its
 commit to the extract's checkpoint. A recorded erasure passes, and the output counts it.
 
+With --previous, the first sentence says what is new. With --expect-intact, the command
+fails on such news: a restore, a recovery, an erasure, a loss, or absent content for which
+--expect-kept has no period. To accept it, pass this extract as the next --previous.
+Without --previous, everything is new.
+
 A long run shows its progress on standard error. Without a terminal, it prints a line now
 and then, except with -o json.
 
@@ -160,6 +165,7 @@ link.`,
 	cmd.Flags().BoolVar(&laterStart, "allow-later-start", false, "accept an extract that claims to start after entries of --previous, and lacks them")
 	cmd.Flags().StringVar(&expect.workspace, "expect-workspace", "", "fail unless the extract is of this `workspace`")
 	cmd.Flags().StringArrayVar(&expect.kept, "expect-kept", nil, "fail if an event younger than this `period` lacks its content without a recorded erasure; repeat it as KIND=PERIOD for some kinds")
+	cmd.Flags().BoolVar(&expect.intact, "expect-intact", false, "fail on a restore, recovery, erasure or loss, unless --previous showed it too")
 	expect.register(cmd)
 	return cmd
 }
