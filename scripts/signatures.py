@@ -7,7 +7,6 @@ import contextlib
 import copy
 import hashlib
 import re
-import time
 from typing import Any, NamedTuple, Optional, Union
 
 from primitives import (Bad, base64_bytes, derive_key, ed25519_verify, encoded, json_object, need, need_secret, some,
@@ -240,13 +239,6 @@ class Retired(NamedTuple):
 
     def voters(self) -> list[list[Key]]:
         return [[key] for key in self.keys if key.type == COSIGNER]
-
-    def date(self) -> str:
-        return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(self.time // 10**9))
-
-    def warning(self) -> str:
-        return ("Only retired keys have signed this: they stopped being enough by %s. Rely on it only if you already had it "
-                "before those keys could have been stolen." % self.date())
 
 
 def read_retired(items: list[str]) -> Retired:

@@ -6,6 +6,7 @@
     verify.py --receipt RECEIPT --trust TRUST           verify that an entry is in a log, without the log
     verify.py EXTRACT --trust TRUST [--previous OLD]    verify chosen entries, and compare them with an earlier extract
     verify.py EXTRACT --trust TRUST --expect-...        also verify that it has what you asked for; see --help
+    verify.py EXTRACT --trust TRUST --follow NEW        also update the trust file to the keys that the extract's steps prove
 
 This program follows docs/FORMAT.md section by section. It shares no code with
 Exonode. It needs Python 3.9 and two files in the same directory: signatures.py verifies the signatures of checkpoints
@@ -42,6 +43,7 @@ import hashlib
 import io
 import itertools
 import json
+import os
 import re
 import sys
 import time
@@ -51,7 +53,7 @@ from typing import Any, BinaryIO, Callable, NamedTuple, Optional
 
 from primitives import (AsWritten, Bad, Table, base64_bytes, blob, cbor, derive_key, encoded, is_map, json_object, need,
                         no_constant, several, some, text, uint, utf8)
-from signatures import Clients, Fields, Note, Policy, Voters, event_digest, event_of
+from signatures import Clients, Fields, Note, Policy, Step, Voters, event_digest, event_of
 
 
 # --- Sections 2 and 3: headers and envelopes. The tables have three items per key: the field's name, A if it is
@@ -731,7 +733,11 @@ def next_names(export: Export, sequence: int, digest: bytes) -> bool:
 # --- Section 11: checkpoints. A note is verified against the policy first, and then against the chain.
 
 def verify_checkpoint(note: Note, policy: Policy, chain: Chain) -> None:
-    policy.judge(note)
+    covered = chain.headers[:note.size]
+    signers, retired = policy.at_time_of(note, time_of_header(covered[-1] if covered else None))
+    if retired:
+        print(retired_warning(timestamp(retired.time)))
+    signers.judge(note)
     need(note.size <= len(chain.leaves), "the checkpoint covers %d entries, but the export has %d; make a new export",
          note.size, len(chain.leaves))
     need(tree_root(chain.leaves[: note.size]) == note.root,
@@ -783,8 +789,23 @@ def mismatch(policy: Policy, origin: str) -> str:
     return "the trust file is from another epoch: the log was restored in between, or replaced by another ledger"
 
 
-def verify_receipt(data: bytes, policy: Policy, chain: Optional[Chain]) -> tuple[bytes, Fields, Fields]:
-    """Returns the encoded header, its fields with all names, and the envelope's. The Python client calls it."""
+def retired_warning(retired: str) -> str:
+    """Returns the start of a verdict if only keys that were retired at a TIME have signed."""
+    return ("Only retired keys have signed this: they stopped being enough by %sZ. Rely on it only if you already had it before "
+            "those keys could have been stolen." % retired[:19])
+
+
+def time_of_header(encoded_header: Optional[bytes]) -> int:
+    """Returns an entry's time. An unknown one is too late for all retired keys."""
+    with contextlib.suppress(Bad):
+        return int(decode_header(encoded_header or b"")["time"])
+    return 2**63
+
+
+def verify_receipt(data: bytes, policy: Policy, chain: Optional[Chain]) -> tuple[bytes, Fields, Fields, Optional[int]]:
+    """Returns the encoded header, its fields with all names, and the envelope's. The Python client calls it.
+
+    If only retired keys have signed, the last value is the time of their step."""
     need(len(data) <= 8 << 20, "the receipt has %d bytes; the limit is 8,388,608", len(data))
     match = some(re.match(RECEIPT, data), "this is not a receipt")
     extra, index = match[1] and match[1].decode(), int(match[2])
@@ -792,7 +813,10 @@ def verify_receipt(data: bytes, policy: Policy, chain: Optional[Chain]) -> tuple
     encoded_header, plain, named = fields("extra", base64_bytes(extra), EXTRA).values() if extra else (None, None, None)
     note = Note(data[match.end():])
     try:
-        policy.judge(note)
+        signers, retired = policy.at_time_of(note, time_of_header(encoded_header))
+        if retired:
+            print(retired_warning(timestamp(retired.time)))
+        signers.judge(note)
     except Bad as bad:
         raise Bad("; ".join(filter(None, [str(bad), mismatch(policy, note.origin)])))
     with entry(index):
@@ -815,7 +839,7 @@ def verify_receipt(data: bytes, policy: Policy, chain: Optional[Chain]) -> tuple
              "; the receipt has no payload" if not envelope else ", and its payload is valid"))
     if names_unknown(header, envelope):
         print("receipt: it has no subject or actor; erasable ones would be with the event's payload")
-    return encoded_header, header, envelope
+    return encoded_header, header, envelope, retired.time if retired else None
 
 
 # --- Section 15: extracts. The numbers are those of its steps.
@@ -1206,7 +1230,7 @@ class Extract:
         self.sweeps: list[tuple[int, Fields]] = []
         need(lines[-1].startswith('{"size":'), "the extract is truncated, or data follows its last line")  # 10
         body = lines[1:-1]
-        self.steps: list[str] = [json.loads(text) for text, in self.take_last(body, "step", EXTRACT_STEP, 10000)]
+        self.steps = [Step(json.loads(text)) for text, in self.take_last(body, "step", EXTRACT_STEP, 10000)]
         self.history.claims = [json.loads(claim) for claim, _, _ in self.take_last(body, "break", EXTRACT_BREAK, 10000)]
         geneses = self.take_last(body, "genesis", EXTRACT_GENESIS, 1)
         for line in body:
@@ -1476,19 +1500,43 @@ def check_expected(result: Fields, expect: Expect) -> None:
          UNMET + "it is proven complete only %s", span_text(span))
 
 
-def check_signatures(extract: Extract, policy: Policy) -> list[int]:
-    """Returns the times of the trusted cosignatures."""
+def take_steps(extract: Extract, policy: Policy) -> tuple[Policy, list[Step]]:
+    """Returns the trust file after an extract's steps, and the steps that led there."""
+    taken = []
+    for step in extract.steps:
+        followed = policy.follow(step)
+        if followed is not policy:
+            taken.append(step)
+        policy = followed
+    return policy, taken
+
+
+def check_signatures(extract: Extract, old: Optional[Extract], policy: Policy) -> tuple[Policy, list[int], Fields]:
+    """Returns the followed trust file, the times of the trusted cosignatures, and the result's members about keys."""
+    followed, taken = take_steps(extract, policy)
     try:
-        return policy.judge(extract.note)
+        signers, retired = followed.at_time_of(extract.note, extract.newest)
+        cosigned = signers.judge(extract.note)
     except Bad as bad:
         raise Bad("%s; %s" % (bad, advice_on_trust(extract, policy)))
+    before = [step.text for step in take_steps(old, policy)[1]] if old else []
+    need([step.text for step in taken[:len(before)]] == before,  # 22
+         "the extract lacks a change of keys that the previous one proves; either it was exported without --steps, "
+         "or it was made with retired keys, so don't update your trust file from it")
+    members: Fields = {}
+    if changes := followed.retired[len(policy.retired):]:
+        members.update(key_changes=len(changes), keys_changed=timestamp(changes[-1].time))
+    if retired:
+        members["keys_retired"] = timestamp(retired.time)
+    return followed, cosigned, members
 
 
 def advice_on_trust(extract: Extract, policy: Policy) -> str:
     origin = extract.note.origin
     trusted = trusted_epoch(policy, origin)
     if not mismatch(policy, origin):
-        advice = "if the cluster's keys or nodes have changed, use the trust file from the time of this extract"
+        advice = ("if the cluster's keys or nodes have changed, ask for an extract from `exonode export --steps`, "
+                  "or use the trust file from the time of this one")
         return advice if origin.startswith("exonode/") else advice + "; otherwise, this may be another ledger with the same name"
     if trusted is None:
         return ("the trust file is for another ledger, and %s; if the provider has replaced its ledger, events may have been lost or "
@@ -1530,17 +1578,17 @@ def sort_findings(result: Fields, new: Extract, old: Extract, expect: Expect, si
 
 
 def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optional[str],
-                   expect: Expect = Expect(), allow_later_start: bool = False) -> Fields:
-    """Returns what the extract proves."""
+                   expect: Expect = Expect(), allow_later_start: bool = False) -> tuple[Fields, Optional[Policy]]:
+    """Returns what the extract proves, and the trust file after its steps."""
     new = Extract(lines)
-    cosigned = check_signatures(new, policy) if policy else []  # 15
     old = None if previous is None else read_previous(previous)
+    followed, cosigned, keys = check_signatures(new, old, policy) if policy else (None, [], {})  # 15
     selected, fates = new.selected, list(new.fates.values())
     unbroken = (selected and selected[-1] - selected[0] + 1 == len(selected) and "partial" not in new.selection
                 and new.filter.keys() <= {"time_from", "time_to"})
     result = {
         "chain": new.chain, "selection": new.selection, "origin": new.note.origin, "size": new.size, "root": new.note.root.hex(),
-        "trusted": policy is not None, "entries": len(new.entries), "explanations": len(new.explanations),
+        "trusted": policy is not None, **keys, "entries": len(new.entries), "explanations": len(new.explanations),
         "unbroken": {"first": selected[0], "last": selected[-1]} if unbroken else None,
         "proven": unbroken_span(new) if unbroken else None,
         **{fate: fates.count(fate) for fate in ("redacted", "expired", "lost")}, "withheld": new.withheld,
@@ -1564,7 +1612,7 @@ def verify_extract(lines: list[str], policy: Optional[Policy], previous: Optiona
         sort_findings(result, new, old, expect, signed)
     if expect.intact:
         check_intact(result)
-    return result
+    return result, followed
 
 
 def read_previous(previous: str) -> Extract:
@@ -1698,6 +1746,8 @@ def completeness(result: Fields, expect: Expect) -> str:
 
 
 def describe_extract(result: Fields, expect: Expect = Expect()) -> Iterator[str]:
+    if "keys_retired" in result:
+        yield retired_warning(result["keys_retired"])
     yield from caveats(result, expect)
     if result["unbroken"] and expect.end:
         yield "proved: no entry of the period that you expect is missing"
@@ -1728,6 +1778,9 @@ def describe_extract(result: Fields, expect: Expect = Expect()) -> Iterator[str]
             yield ("not compared: its other %(earlier)d entries. That this extract starts later is only the exporter's claim: "
                    "unless you asked for that, someone may have removed entries" % previous)
     yield from break_lines(result)
+    if "key_changes" in result:
+        yield ("keys: they have changed in %s that the previous keys have signed, the last at %s. Your trust file still trusts "
+               "the retired keys, until you update it with --follow" % (number_of(result["key_changes"], "step"), result["keys_changed"]))
     for fate in ("redacted", "expired", "lost"):
         if result[fate]:
             yield "%s: %d payloads" % (fate, result[fate])
@@ -1762,6 +1815,17 @@ def signed_text(file: BinaryIO) -> bytes:
 def read_text(path: str) -> bytes:
     with open(path, "rb") as file:
         return signed_text(file)
+
+
+def write_trust_file(path: str, policy: Policy) -> None:
+    """Replaces a file at once, since it may be the user's only trust file."""
+    data = policy.text().encode("utf-8", "surrogateescape")
+    Policy(data)  # refuses a file that has grown too large
+    with open(path + ".new", "wb") as file:
+        file.write(data)
+        file.flush()
+        os.fsync(file.fileno())
+    os.replace(path + ".new", path)
 
 
 def read_input(path: str) -> tuple[Optional[list[str]], bytes]:
@@ -1839,6 +1903,7 @@ def main() -> int:
                         help="fail if a younger event lacks its content without a recorded erasure; may be repeated")
     parser.add_argument("--expect-intact", action="store_true",
                         help="fail on a restore, recovery, erasure or loss, unless --previous showed it too")
+    parser.add_argument("--follow", metavar="FILE", help="if the extract verifies, write the trust file that its steps lead to")
     parser.add_argument("--json", action="store_true", help="print what the extract proves as JSON")
     parser.add_argument("--trust", metavar="FILE", help="the trust file (`exonode trust export`)")
     parser.add_argument("--policy", help=argparse.SUPPRESS)  # the former name of --trust
@@ -1854,6 +1919,8 @@ def main() -> int:
     expect = Expect(args.expect_workspace or "", args.expect_complete, args.expect_from or "", args.expect_to or "", kept, args.expect_intact)
     if any(expect) and not args.policy:
         parser.error("the --expect flags need --trust: without a trust file, nothing is proven")
+    if args.follow is not None and not (args.follow and args.policy):
+        parser.error("give --follow the file to write, and --trust the one to start from")
     if expect.end and expect.end <= expect.start:
         parser.error("the expected period must end after its start; the end is exclusive")
     if args.previous == "" or args.allow_later_start and not args.previous:
@@ -1867,14 +1934,16 @@ def main() -> int:
             if args.checkpoint or args.receipt:
                 parser.error("an extract has its own checkpoint: omit --checkpoint and --receipt")
             with contextlib.redirect_stdout(io.StringIO()) as signers:
-                result = verify_extract(lines, Policy(read_text(args.policy)) if args.policy else None,
-                                        args.previous, expect, args.allow_later_start)
+                result, followed = verify_extract(lines, Policy(read_text(args.policy)) if args.policy else None,
+                                                  args.previous, expect, args.allow_later_start)
+            if args.follow and followed:
+                write_trust_file(args.follow, followed)
             print(json.dumps(result) if args.json else "\n".join([*describe_extract(result, expect), signers.getvalue() + UNCHECKED]))
             return 0
-        if args.previous or args.json or any(expect) or args.policy and not (args.checkpoint or args.receipt):
+        if args.previous or args.json or args.follow or any(expect) or args.policy and not (args.checkpoint or args.receipt):
             need(not args.export or data.startswith((b"exonode-export/", b'{"format":"exonode-export/', b"c2sp.org/")),
                  "the file is not an extract")
-            parser.error("--previous, --json and the --expect flags are for an extract, and so is --trust without --checkpoint or --receipt")
+            parser.error("--previous, --follow, --json and the --expect flags are for an extract, and so is --trust without --checkpoint or --receipt")
         if not args.policy and (args.checkpoint or args.receipt):
             parser.error("use --trust with --checkpoint or --receipt")
         if args.policy:

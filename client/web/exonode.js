@@ -55,11 +55,17 @@
  * @property {string} contentType
  * @property {string | null} decision  The gate's decision, or null if the event has no gate.
  * @property {Uint8Array | null} payload  Null if the receipt has no envelope.
+ * @property {string} [keysRetired]  If only retired keys have signed, the time of their step.
+ * @property {string} [warning]  A sentence that says so. Show it to the user.
  * @property {string} json  The whole entry as GET /v1/entries/SEQUENCE writes it, without "beside".
  *
  * @typedef {object} Extract  What an extract proves. docs/FORMAT.md defines the members.
  * @property {string[]} summary  The same in plain sentences. Show these to the user.
  * @property {boolean} trusted  False if there was no policy. Anyone could then have made up the extract.
+ * @property {string} [trust]  The policy after the extract's steps. Keep it in place of the one that you passed.
+ * @property {number} [key_changes]  How many of those steps have changed keys.
+ * @property {string} [keys_changed]  The time of the last one.
+ * @property {string} [keys_retired]  If only retired keys have signed, the time of their step.
  * @property {string} chain  In hexadecimal.
  * @property {{from: number, to: number, filter?: Record<string, string>, partial?: true}} selection  The exporter's claim.
  * @property {number} entries

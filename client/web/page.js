@@ -57,7 +57,8 @@ function verify() {
 		return;
 	}
 	const unnamed = r.namesUnknown ? "(none in the receipt)" : "";
-	show(`Genuine: entry ${r.sequence} of ${r.origin}`, "ok", [
+	const opening = r.warning ? `${r.warning}\nBy those keys, it is genuine` : "Genuine";
+	show(`${opening}: entry ${r.sequence} of ${r.origin}`, "ok", [
 		["kind", r.kind], ["time", r.time], ["source", r.source], ["id", r.id], ["subject", r.subject || unnamed],
 		["actor, as the sender claims", r.actor || unnamed], ["principal", r.principal],
 		["decision", r.decision ?? "none (no gate)"], ["hash", r.hash], ["payload", payload(r.payload)],

@@ -32,6 +32,9 @@ export interface Receipt extends Checkpoint {
 	decision: string | null;
 	/** The exact bytes, or null if the receipt has none, as after an erasure. */
 	payload: Uint8Array | null;
+	/** If only retired keys have signed, when they were retired. Show `warning` to the user then. */
+	keysRetired?: string;
+	warning?: string;
 }
 
 /** The start of a new epoch, at which events may have been lost. Its times are in RFC 3339. */
@@ -73,6 +76,13 @@ export interface Extract extends Checkpoint, Findings {
 	/** If `proven` begins with the log, the time of its first entry. If that is unknown, the time of the oldest known entry. */
 	began?: string;
 	began_by?: string;
+	/** The trust file after the extract's steps. Keep it in place of the one that you passed, so that retired keys stop counting. */
+	trust: string;
+	/** How many of those steps have changed keys, and the time of the last one. */
+	key_changes?: number;
+	keys_changed?: string;
+	/** If only retired keys have signed, when they were retired. The summary then begins with a warning. */
+	keys_retired?: string;
 	/** The number of entries. */
 	entries: number;
 	/** What the provider claims to have selected. */

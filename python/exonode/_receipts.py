@@ -38,6 +38,8 @@ class Receipt:
     """Who the sender says did it."""
     names_unknown: bool = False
     """Whether the entry may have an erasable subject or actor that the receipt lacks."""
+    keys_retired: datetime | None = None
+    """Set if only retired keys have signed. Rely on the receipt only if you had it before those could have been stolen."""
 
 
 def verify_receipt(receipt: Document, policy: Document) -> Receipt:
@@ -47,17 +49,21 @@ def verify_receipt(receipt: Document, policy: Document) -> Receipt:
     """
     verify = verifier()
     try:
-        encoded, header, envelope = verify.verify_receipt(_content(receipt, "receipt"),
-                                                          verify.Policy(_content(policy, "policy")), None)
+        encoded, header, envelope, retired = verify.verify_receipt(_content(receipt, "receipt"),
+                                                                   verify.Policy(_content(policy, "policy")), None)
     except verify.Bad as bad:
         error = InvalidReceipt(str(bad))
         error.sequence = bad.entry
         raise error from None
     return Receipt(
         hash=verify.header_hash(encoded).hex(), causes=tuple(header["causes"] or ()),
-        time=datetime(1970, 1, 1, tzinfo=timezone.utc) + timedelta(microseconds=header["time"] // 1000),
+        time=_time(header["time"]), keys_retired=None if retired is None else _time(retired),
         payload=envelope.get("payload"), actor=verify.actor_of(header) or None, names_unknown=verify.names_unknown(header, envelope),
         **{name: header[name] for name in ("sequence", "workspace", "source", "id", "kind", "subject", "principal")})
+
+
+def _time(nanoseconds: int) -> datetime:
+    return datetime(1970, 1, 1, tzinfo=timezone.utc) + timedelta(microseconds=nanoseconds // 1000)
 
 
 def _content(document: Document, what: str) -> bytes:

@@ -57,6 +57,9 @@ func verifyExtract(args []js.Value) (_ map[string]any, err error) {
 	}{r, r.Summary(), r.Completeness()})
 	out["json"] = string(text)
 	out["cosigned"] = verified(r.End.Note, &r.By)["cosigned"]
+	if r.Trusted {
+		out["trust"] = r.Followed.String()
+	}
 	return out, err
 }
 

@@ -222,6 +222,10 @@ func verifyReceipt(args []js.Value) (map[string]any, error) {
 	} {
 		out[name] = value
 	}
+	if retired := p.By.Retired; retired != nil {
+		out["keysRetired"] = view.Time(retired.Time)
+		out["warning"] = retired.Warning()
+	}
 	if h.Verdict != nil {
 		out["decision"] = h.Verdict.Decision.String()
 	}

@@ -18,7 +18,7 @@ func TestAppendix(t *testing.T) {
 		err := w.Close(l.note(600), nil)
 		return out.String(), err
 	}
-	steps := []string{"one\n— <signed>\n", "two"}
+	steps := []string{string(generation(1).step(2, 0, 100).Bytes()), string(generation(2).step(3, 100, 200).Bytes())}
 	text := must(write(Info{WithSteps: true, ErasableNames: true}, steps...))
 	r := must(Verify(strings.NewReader(text), Options{}))
 	if !r.WithSteps || !slices.Equal(r.End.Steps, steps) {
@@ -36,7 +36,7 @@ func TestAppendix(t *testing.T) {
 		"before an entry":      first + step + entry + last,
 		"after the last line":  first + entry + last + step,
 		"no last line":         first + entry + step,
-		"a further member":     strings.Replace(text, `"two"`, `"two","size":1`, 1),
+		"a further member":     first + entry + strings.Replace(step, `"}`, `","size":1}`, 1) + last,
 		"more than is allowed": first + entry + strings.Repeat(step, maxRepeats+1) + last,
 	} {
 		if _, err := Verify(strings.NewReader(altered), Options{}); !errors.Is(err, ErrFormat) {

@@ -177,7 +177,7 @@ func summary(r *Result) string {
 func TestCases(t *testing.T) {
 	codes := map[string]error{
 		"format": ErrFormat, "entry": ErrEntry, "proof": chain.ErrProof, "previous": ErrPrevious, "expected": ErrExpected,
-		"quorum": checkpoint.ErrQuorum, "signature": checkpoint.ErrSignature,
+		"quorum": checkpoint.ErrQuorum, "signature": checkpoint.ErrSignature, "step": checkpoint.ErrStep,
 	}
 	says := make(map[string]string)
 	for _, c := range newsCases() {
@@ -198,6 +198,9 @@ func TestCases(t *testing.T) {
 			Later    bool    `json:"allow_later_start,omitempty"`
 		}{Name: c.name, Says: says[c.name], Extract: c.extract.String(), Previous: c.previous.String(), Expect: c.opts.Expect, Later: c.opts.AllowLaterStart}
 		opts := c.opts
+		if opts.Trust != nil {
+			row.Trust = opts.Trust.String()
+		}
 		if c.trust != 0 {
 			row.Trust = trustFile(c.trust)
 			opts.Trust = must(checkpoint.ParsePolicy([]byte(row.Trust)))
@@ -212,7 +215,7 @@ func TestCases(t *testing.T) {
 				t.Errorf("%s: %v, want %s", c.name, err, c.want)
 			}
 			t.Logf("%s: %v", c.name, err)
-		} else if got := summary(row.Result); got != c.want || row.Result.Trusted != (c.trust != 0) {
+		} else if got := summary(row.Result); got != c.want || row.Result.Trusted != (opts.Trust != nil) {
 			t.Errorf("%s: %s, trusted %t, want %s", c.name, got, row.Result.Trusted, c.want)
 		}
 		if !utf8.ValidString(row.Extract) {

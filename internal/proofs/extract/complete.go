@@ -2,6 +2,7 @@ package extract
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/exonode/exonode/chain"
@@ -139,7 +140,7 @@ func (r *Result) Completeness() string {
 		return ""
 	}
 	caveats, _ := r.caveats()
-	return strings.Join(append(caveats, r.completeSentence()), " ")
+	return strings.Join(slices.Concat(r.retiredLines(), caveats, []string{r.completeSentence()}), " ")
 }
 
 // completeSentence is Completeness without the caveats.

@@ -39,6 +39,8 @@ type testLog struct {
 	// complete and appendix are for the next extract.
 	complete *Complete
 	appendix *Appendix
+	// signers, unless nil, sign checkpoints in place of the epoch's keys.
+	signers []*checkpoint.Signer
 }
 
 func (l *testLog) ReadTile(level int, index uint64, _ int) ([]byte, error) {
@@ -146,7 +148,11 @@ func trustFile(seed byte) string {
 func (l *testLog) note(size uint64) *checkpoint.Note {
 	seed := seedOf(l.epoch)
 	n := &checkpoint.Note{Checkpoint: checkpoint.Checkpoint{Origin: originOf(seed), Size: size, Root: must(chain.RootAt(size, l.tiles()))}}
-	for _, s := range signers(seed) {
+	by := l.signers
+	if by == nil {
+		by = signers(seed)
+	}
+	for _, s := range by {
 		n.Add(must(s.Sign(&n.Checkpoint, max(l.signed, 1))))
 	}
 	return n

@@ -70,7 +70,9 @@ const valid = ""
 
 var intact = Expect{Intact: true}
 
-func newsCases() []newsCase { return slices.Concat(breakCases(), erasureCases(), ledgerCases()) }
+func newsCases() []newsCase {
+	return slices.Concat(breakCases(), erasureCases(), ledgerCases(), stepCases())
+}
 
 func breakCases() (t newsTable) {
 	l := ledgerFrom(1, 10000)
@@ -235,7 +237,10 @@ func TestFirstLineSaysWhatIsNew(t *testing.T) {
 		opts := optionsWith(c.previous)
 		opts.Expect = c.opts.Expect
 		opts.AllowLaterStart = c.opts.AllowLaterStart
-		opts.Trust = must(checkpoint.ParsePolicy([]byte(trustFile(c.trust))))
+		opts.Trust = c.opts.Trust
+		if c.trust != 0 {
+			opts.Trust = must(checkpoint.ParsePolicy([]byte(trustFile(c.trust))))
+		}
 		r, err := Verify(strings.NewReader(c.extract.String()), opts)
 		first := fmt.Sprint(err)
 		if err == nil {

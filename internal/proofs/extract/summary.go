@@ -24,10 +24,9 @@ func (s *Selection) String() string {
 // Summary says in plain sentences what the extract proves, and what it doesn't.
 func (r *Result) Summary() (lines []string) {
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	lines = r.retiredLines()
 	if r.Previous != nil || r.Completeness() == "" { // otherwise, they share a line
 		caveats, _ := r.caveats()
-		lines = append(lines, caveats...)
+		lines = slices.Concat(r.retiredLines(), caveats)
 	}
 	if r.Unbroken != nil && r.met.To != nil {
 		say("No entry of the period that you expect is missing.")
