@@ -246,6 +246,7 @@ def read_retired(items: list[str]) -> Retired:
     need(len(numbers) == 3, "policy: a line of retired keys lacks its size, time or threshold")
     retired = Retired(numbers[0], numbers[1], numbers[2], [read_key(vkey) for vkey in items[3:]])
     need(len({key.name for key in retired.log()}) == 1, "policy: a line of retired keys must have the keys of one log")
+    need(len({keys[0].name for keys in retired.voters()}) == len(retired.voters()), "policy: a retired voter is listed twice")
     need(1 <= retired.threshold <= len(retired.voters()), "policy: a line of retired keys has a wrong threshold")
     return retired
 

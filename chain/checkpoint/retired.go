@@ -68,6 +68,13 @@ func parseRetired(items []string) (Retired, error) {
 	if len(log) == 0 || slices.ContainsFunc(log, func(k Key) bool { return k.Name != log[0].Name }) {
 		return Retired{}, formatError("retired keys: want the keys of one log")
 	}
+	names := make(map[string]bool)
+	for _, keys := range voters {
+		names[keys[0].Name] = true
+	}
+	if len(names) < len(voters) {
+		return Retired{}, formatError("retired keys: a voter is listed twice")
+	}
 	if numbers[2] < 1 || numbers[2] > uint64(len(voters)) {
 		return Retired{}, formatError("retired keys: threshold %d, want 1 to %d", numbers[2], len(voters))
 	}

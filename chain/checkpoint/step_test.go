@@ -286,6 +286,7 @@ func TestMalformedRetiredKeys(t *testing.T) {
 		"5 6 0 " + log + " " + voter,
 		"5 6 2 " + log + " " + voter,
 		"5 6 1 " + voter,
+		"5 6 2 " + log + " " + voter + " " + voter,
 		"5 6 1 " + log + " " + voter[:30],
 		"5 6 1 " + log + " " + otherLog.String() + " " + voter,
 	} {
