@@ -98,7 +98,7 @@ func newStory(t *testing.T, p plot) *story {
 	s.events = &events{story: s}
 	s.operator = p.operator(s)
 	s.parts = []part{
-		s.cluster, s.certificates, s.staff, s.events,
+		s.cluster, s.certificates, &customer{story: s}, s.staff, s.events,
 		&jobs{story: s}, s.services, s.wires,
 		&rotations{story: s}, s.turnover, &refunds{story: s}, &replacements{story: s}, &backup{story: s},
 		s.operator, s.amendments,
