@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
@@ -147,6 +148,8 @@ type cluster struct {
 	over atomic.Bool
 	// forbidsForks is set if a node that stops as forked fails the run at once.
 	forbidsForks bool
+	// firstTrust is the trust file that checkSteps follows, or nil.
+	firstTrust atomic.Pointer[checkpoint.Policy]
 
 	mu       sync.Mutex // guards the fields below
 	machines []*machine

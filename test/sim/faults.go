@@ -201,6 +201,7 @@ func (c *cluster) tell(f fault, ms []*machine, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	timeline.Info(text, "on", "faults", "kind", f.kind)
 	c.rec.Fault(history.Fault{Kind: f.kind, Text: text, Nodes: names})
+	c.keepTrust()
 }
 
 func names(ms []*machine) string {

@@ -32,6 +32,7 @@ func (c *cluster) end(load *load) *history.Final {
 		return nil
 	}
 	c.finalise(size)
+	c.checkSteps()
 	c.checkArchive(size)
 	dirs := make(map[*machine]string)
 	expired := make(map[*machine]*chain.Expiry)
