@@ -83,7 +83,7 @@ func (s *Service) stepOfConfirmation(ctx context.Context, view *fsm.View, note *
 		return nil, false
 	}
 	s.written.stepFailedAt = time.Time{}
-	s.cfg.Log.Warn("confirming a change of keys without a step; customers may need a new trust file", "error", err)
+	s.cfg.Log.Warn("confirming a change of keys without a step; older trust files may fail until all voters have signed one", "error", err)
 	return nil, true
 }
 

@@ -85,7 +85,16 @@ func (s *Service) makeStep(ctx context.Context, view *fsm.View, note *checkpoint
 	if !hasLogSignature(step) || !signedByQuorum(step, now) || len(before) > 0 && !signedByQuorum(step, before) {
 		return nil, false, fmt.Errorf("too few voters signed it: %w", refusals)
 	}
+	// Older trust files may need the old voter's signature on the first step. Waiting loses nothing if all voters keep their keys.
+	if after == 0 && errors.Is(refusals, errOldVoter) && keepTheirKeys(before, now) {
+		return nil, false, refusals
+	}
 	return step, whole, nil
+}
+
+// keepTheirKeys reports whether all previous voters are among the current ones, with the same keys.
+func keepTheirKeys(before, now []Voter) bool {
+	return !slices.ContainsFunc(before, func(v Voter) bool { return !slices.Contains(cosigners(now), v.cosigner()) })
 }
 
 func hasLogSignature(step *checkpoint.Step) bool {

@@ -156,8 +156,9 @@ func TestStepsAfterUpgrade(t *testing.T) {
 		c.rotateKeys("n1")
 		hasStep := func() bool { return len(c.steps("n1")) > 0 }
 		c.get("n2").old.Store(false)
+		c.rotate()
 		if c.reaches(time.Minute, hasStep) {
-			t.Fatal("the overdue step didn't wait for n3, without which the first file has no quorum")
+			t.Fatal("the first step didn't wait for n3, without which the first file has no quorum")
 		}
 		c.get("n3").old.Store(false)
 		if !c.reaches(time.Minute, hasStep) || !c.leads(first) {
