@@ -51,6 +51,9 @@ type Request struct {
 	Teams []TeamNeed `json:"teams,omitempty"`
 	// Stuck is set if too few people can give the missing approvals at the moment, as after a departure.
 	Stuck bool `json:"stuck,omitempty"`
+	// Veto is the pending request that would veto this one, or 0. VetoBy is the judge who has asked for it.
+	Veto   uint64 `json:"veto,omitempty"`
+	VetoBy string `json:"veto_by,omitempty"`
 	// Facts are the payload's fields that the policy read, as JSON texts. Unknown ones are "".
 	Facts map[string]string `json:"facts,omitempty"`
 	// Summary is the command, or the amount and other fields, if the caller may see the event. A long one is
@@ -94,7 +97,7 @@ func requestFrom(p *exonodev1.Request) Request {
 		Kind: p.GetKind(), Subject: p.GetSubject(), Digest: p.GetDigest(), Gate: p.GetGate(), Actor: p.GetActor(), OnBehalfOf: p.GetOnBehalfOf(),
 		Opened: unix(p.GetOpenedUnixNano()), Expires: unix(p.GetExpiresUnixNano()), Commits: unix(p.GetCommitsUnixNano()),
 		Missing: int(p.GetMissing()), MissingBranches: p.GetMissingBranches(), Roles: p.GetRoles(), Facts: p.GetFacts(),
-		Summary: p.GetSummary(), Stuck: p.GetStuck(),
+		Summary: p.GetSummary(), Stuck: p.GetStuck(), Veto: p.GetVeto(), VetoBy: p.GetVetoBy(),
 	}
 	for _, t := range p.GetTeams() {
 		r.Teams = append(r.Teams, TeamNeed{Teams: t.GetTeams(), Missing: int(t.GetMissing()), Who: t.GetWho(), SignsIn: t.GetSignsIn()})

@@ -30,6 +30,15 @@ func IsVeto(workspace, kind string) bool {
 // stays returns the vetoes that are waiting for approval, by the request that each of them stays.
 func (d docket) stays() map[string]uint64 { return d.pendingOf(catalog.KindGovernanceVeto) }
 
+// PendingVeto returns the pending request that would veto another one.
+func (d docket) PendingVeto(request uint64) (Request, bool) {
+	veto, pending := d.stays()[strconv.FormatUint(request, 10)]
+	if !pending {
+		return Request{}, false
+	}
+	return d.Request(veto)
+}
+
 // mayVeto returns an error unless an entry's principal may veto.
 func mayVeto(s *State, f *Fact) error {
 	if !s.judges(f.Principal, catalog.KindGovernanceVeto) {

@@ -158,6 +158,10 @@ func RequestToProto(state gates.State, r *gates.Request) *exonodev1.Request {
 			Sequence: a.Sequence, Principal: a.Principal, Branch: string(a.Branch), KeyId: a.Key, Void: !state.ApprovalCounts(r, &a),
 		})
 	}
+	if veto, pending := state.PendingVeto(r.Sequence); pending {
+		out.Veto = veto.Sequence
+		out.VetoBy = veto.Actor
+	}
 	switch err := state.Granted(r.Sequence); {
 	case err == nil:
 		out.State = "ready"

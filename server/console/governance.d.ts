@@ -34,6 +34,9 @@ declare namespace v1 {
 		lacks?: string;
 		/** Too few people can give the missing approvals. */
 		stuck?: boolean;
+		/** The pending request that would veto this one. */
+		veto?: string;
+		vetoBy?: string;
 		summary?: string;
 		awaitsCaller?: boolean;
 		facts?: Record<string, string>;

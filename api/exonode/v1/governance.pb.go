@@ -79,7 +79,11 @@ type Request struct {
 	// and says so. It contains user input, including control characters.
 	Summary string `protobuf:"bytes,24,opt,name=summary,proto3" json:"summary,omitempty"`
 	// Set if too few people can give the missing approvals at the moment, as after a departure.
-	Stuck         bool `protobuf:"varint,25,opt,name=stuck,proto3" json:"stuck,omitempty"`
+	Stuck bool `protobuf:"varint,25,opt,name=stuck,proto3" json:"stuck,omitempty"`
+	// The pending request that would veto this one, or 0. It is set in every state.
+	Veto uint64 `protobuf:"varint,26,opt,name=veto,proto3" json:"veto,omitempty"`
+	// The judge who has asked for that veto.
+	VetoBy        string `protobuf:"bytes,27,opt,name=veto_by,json=vetoBy,proto3" json:"veto_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -287,6 +291,20 @@ func (x *Request) GetStuck() bool {
 		return x.Stuck
 	}
 	return false
+}
+
+func (x *Request) GetVeto() uint64 {
+	if x != nil {
+		return x.Veto
+	}
+	return 0
+}
+
+func (x *Request) GetVetoBy() string {
+	if x != nil {
+		return x.VetoBy
+	}
+	return ""
 }
 
 // TeamNeed is a number of approvals that a request still needs from some teams.
@@ -2612,7 +2630,7 @@ var File_exonode_v1_governance_proto protoreflect.FileDescriptor
 const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\n" +
 	"\x1bexonode/v1/governance.proto\x12\n" +
-	"exonode.v1\x1a\x18exonode/v1/exonode.proto\"\xc1\x06\n" +
+	"exonode.v1\x1a\x18exonode/v1/exonode.proto\"\xee\x06\n" +
 	"\aRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1c\n" +
 	"\tworkspace\x18\x02 \x01(\tR\tworkspace\x12\x16\n" +
@@ -2640,7 +2658,9 @@ const file_exonode_v1_governance_proto_rawDesc = "" +
 	"\x05lacks\x18\x16 \x01(\tR\x05lacks\x12#\n" +
 	"\rawaits_caller\x18\x17 \x01(\bR\fawaitsCaller\x12\x18\n" +
 	"\asummary\x18\x18 \x01(\tR\asummary\x12\x14\n" +
-	"\x05stuck\x18\x19 \x01(\bR\x05stuck\x1a8\n" +
+	"\x05stuck\x18\x19 \x01(\bR\x05stuck\x12\x12\n" +
+	"\x04veto\x18\x1a \x01(\x04R\x04veto\x12\x17\n" +
+	"\aveto_by\x18\x1b \x01(\tR\x06vetoBy\x1a8\n" +
 	"\n" +
 	"FactsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

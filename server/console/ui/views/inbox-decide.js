@@ -43,6 +43,7 @@ export function decisionForm(sequence, signal) {
 							},
 							hasRole("judge") &&
 								r.kind !== "governance.veto" &&
+								!r.veto &&
 								r.state !== "stayed" && { verb: "Veto", needsReason: true, run: (reason) => veto(sequence, reason) },
 							mine && { verb: "Withdraw", run: withdraw },
 						],

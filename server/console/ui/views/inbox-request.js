@@ -374,18 +374,18 @@ function attributes(e) {
 function standing({ request: r, held, findings = [], conditions = [], deciders = [], waitSeconds }) {
 	const others = deciders.filter((name) => !isMe(name));
 	const can = [...(r.awaitsCaller ? ["you"] : []), ...others.slice(0, 10), ...(others.length > 10 ? [`${others.length - 10} others`] : [])];
-	const blocker = docket.requests.find((o) => o.workspace === "system" && o.subject === r.sequence);
+	const blocker = r.veto ?? docket.requests.find((o) => o.workspace === "system" && o.subject === r.sequence)?.sequence;
 	const states = {
 		open: blocker && [
-			h("a", { href: `#inbox/${blocker.sequence}` }, `Request ${blocker.sequence}`),
-			" would veto this one or delete its event.",
+			h("a", { href: `#inbox/${blocker}` }, `Request ${blocker}`),
+			r.vetoBy ? ` by ${r.vetoBy} would veto this one.` : " would veto this one or delete its event.",
 		],
 		ready: "Approved. It commits now.",
 		over: "It can no longer take effect: it expired, or circumstances changed.",
 		waiting: ["Approved. It commits after ", time(r.commitsUnixNano ?? "0"), ", unless it is rejected or vetoed."],
 		stayed: [
 			"Blocked until ",
-			h("a", { href: `#inbox/${blocker?.sequence ?? ""}` }, "another request"),
+			h("a", { href: `#inbox/${blocker ?? ""}` }, "another request"),
 			" is decided, which would veto it or delete its event.",
 		],
 	};

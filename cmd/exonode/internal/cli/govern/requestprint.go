@@ -47,6 +47,9 @@ func (v *requestView) print(p *cli.Page) {
 		state += " (" + wording.Names(v.deciders) + ")"
 	}
 	p.Field("state", state)
+	if v.Veto != 0 {
+		p.Field("veto", fmt.Sprintf("by %s, pending as request %d: this request can't take effect until that is decided", v.VetoBy, v.Veto))
+	}
 	for _, given := range v.Approvals {
 		cli.PrintApproval(p, given)
 	}
