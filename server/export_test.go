@@ -1,7 +1,9 @@
 package server
 
 import (
+	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/exonode/exonode/server/internal/search"
 )
@@ -15,6 +17,9 @@ func HasNeed(path string) bool {
 	_, ok := needs[path]
 	return ok
 }
+
+// Needed returns the keys of needs.
+func Needed() []string { return slices.Sorted(maps.Keys(needs)) }
 
 // Public reports whether a route needs no identification.
 func Public(pattern string) bool {

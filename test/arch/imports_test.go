@@ -117,7 +117,7 @@ var may = map[string][]string{
 	"internal/storage/losses":         {"internal/storage/lastcopy"},
 	"internal/records/erasurereport":  {"api", "internal/records/about", "internal/search/spelling"},
 	"internal/records/calls":          {"api", "fsm"},
-	"internal/nodeapi":                {"api", "fsm", "internal/seek", "internal/runout", "internal/undelivered"},
+	"internal/nodeapi":                {"api", "fsm", "gates/explain", "internal/seek", "internal/runout", "internal/undelivered"},
 	"internal/runout":                 {"gates", "internal/wording", "internal/storage/diskspace"},
 	"internal/undelivered":            {"api", "node/shared"},
 	"internal/proofs/verifier":        {"api", "fsm", "internal/proofs/extract", "internal/files/outfile"},
@@ -164,6 +164,9 @@ var may = map[string][]string{
 	"api":                       {"internal/wording", "chain", "internal/storage/diskspace", "internal/plaintext"},
 	"internal/records/about":    {"chain", "catalog"},
 	"gates":                     {"internal/records/about", "internal/records/codec", "internal/records/seqlist", "internal/tally", "internal/files/yamldoc"},
+	"gates/policyfile":          {"internal/operations"},
+	"gates/explain":             {"gates/policyfile"},
+	"internal/operations":       {"gates", "internal/wording"},
 	"chain":                     {"internal/proofs/eddsa", "internal/proofs/lanes", "internal/helpers/ordered", "internal/helpers/plural"},
 	"catalog":                   nil,
 

@@ -1,0 +1,122 @@
+package operations
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+)
+
+// Gap is a promise of approval that a policy doesn't keep.
+type Gap struct {
+	// Name is the kind that the policy names.
+	Name    string `json:"name"`
+	Problem string `json:"problem"`
+	Remedy  string `json:"remedy"`
+}
+
+// Gaps returns the gaps that follow from a policy alone.
+func Gaps(p *gates.Policy) (gaps []Gap) {
+	add := func(g Gap, found bool) {
+		if found && !slices.Contains(gaps, g) {
+			gaps = append(gaps, g)
+		}
+	}
+	for i := range p.Protect {
+		add(ProtectGap(p, &p.Protect[i]))
+	}
+	for _, a := range p.Approvals {
+		add(SelectorGap(p, a.Workspace, a.Kind))
+	}
+	for _, o := range p.Overrides {
+		if o.AtLeast == chain.Escalate {
+			add(SelectorGap(p, o.Workspace, o.Kind))
+		}
+	}
+	for _, name := range Selected(p) {
+		add(Gap{
+			Name:    name,
+			Problem: fmt.Sprintf("the item for %s takes effect with the next amendment; until then, one operator can %s", name, Named(name).Action),
+			Remedy:  "Run `exonode policy show > policy.yaml`, and amend the policy with that file.",
+		}, !Guards(p, name))
+	}
+	return gaps
+}
+
+// ProtectGap reports whether an item of the protect list names one of the cluster's own changes, but never applies to it.
+func ProtectGap(p *gates.Policy, x *gates.Protection) (Gap, bool) {
+	workspace, kind := x.Selects()
+	o := Named(kind)
+	act := gates.ActOf(catalog.SystemWorkspace, kind)
+	ofNodes := act.Kind != "" && strings.HasPrefix(kind, "cluster.")
+	ofCluster := o.Name != "" || ofNodes || catalog.Reserved(kind)
+	switch {
+	case workspace == "" && ofNodesFamily(kind):
+		return never(kind, "a family selects none of the cluster's own changes", "Name each operation in full. "+forApplications), true
+	case workspace == Workspace && o.Way == Guarded && !slices.Contains(Selected(p), kind):
+		return withWorkspace(x.What, kind), true
+	case workspace == "" && (!ofCluster || o.Way == Guarded):
+		return Gap{}, false
+	case workspace != "" && workspace != catalog.SystemWorkspace && !catalog.Reserved(kind):
+		return Gap{}, false
+	case x.Matches(catalog.SystemWorkspace, kind):
+		return Gap{}, false
+	case o.Way == Immediate:
+		return immediate(o), true
+	case o.Way == Vital:
+		return never(kind, "protect can't select amendments and vetoes", "Name the kind under approvals instead."), true
+	case act.JudgedAs != "":
+		return never(kind, "the policy treats it as "+act.JudgedAs, "Name that kind instead."), true
+	case o.Name != "" && x.Deny != "" && o.Way == Act:
+		return never(kind, "protect can't deny this change", "Write an override with at_least: deny instead."), true
+	case o.Name != "":
+		return withWorkspace(x.What, kind), true
+	}
+	return never(x.What, "of the cluster's own events, protect selects only the operations that `exonode policy explain --help` lists, by their full names", "Remove the item."), true
+}
+
+// SelectorGap is ProtectGap for an approval, or for an override that escalates.
+func SelectorGap(p *gates.Policy, workspace, kind string) (Gap, bool) {
+	o := Named(kind)
+	switch {
+	case workspace != "" && workspace != catalog.SystemWorkspace:
+		return Gap{}, false
+	case o.Way == Immediate:
+		return immediate(o), true
+	case o.Way == Guarded && (workspace != "" || !slices.Contains(Selected(p), kind)):
+		return never(kind, "only an item of protect makes this operation wait", "Name the kind under protect, without a workspace."), true
+	}
+	return Gap{}, false
+}
+
+func ofNodesFamily(kinds string) bool {
+	return strings.HasPrefix(kinds, "cluster.") && strings.HasSuffix(kinds, "*")
+}
+
+const forApplications = "If the item is for an application's events, name their workspace."
+
+func withWorkspace(what, kind string) Gap {
+	gap := never(what, "the cluster's own changes are named without a workspace", "Write "+kind+" instead.")
+	gap.Name = kind
+	return gap
+}
+
+func immediate(o Operation) Gap {
+	remedy := "Remove the item."
+	if !catalog.Reserved(o.Name) {
+		remedy += " " + forApplications
+	}
+	return never(o.Name, Immediacy(o), remedy)
+}
+
+func never(name, why, remedy string) Gap {
+	return Gap{Name: name, Problem: fmt.Sprintf("the item for %s never applies: %s", name, why), Remedy: remedy}
+}
+
+// Immediacy says that an Immediate operation never waits, and why.
+func Immediacy(o Operation) string {
+	return fmt.Sprintf("no policy can require approval to %s, since %s", o.Action, o.Reason)
+}

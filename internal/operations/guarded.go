@@ -1,0 +1,72 @@
+package operations
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/gates"
+)
+
+// The workspace and source of the calls with which nodes ask for Guarded operations. Workspace system can't have
+// permits.
+const (
+	Workspace = "exonode"
+	Source    = "exonode:api"
+)
+
+// MarkKind is the item of a policy's kinds whose facts list the Guarded operations that wait for approval. Earlier
+// releases wrote no such item, so their policies keep their meaning. They accept it, and decide nothing by it.
+const MarkKind = "exonode.operations"
+
+// Selected returns the names of the Guarded operations that a policy's protect list selects, sorted.
+func Selected(p *gates.Policy) (names []string) {
+	for _, x := range p.Protect { // sorted by What
+		if Named(x.What).Way == Guarded {
+			names = append(names, x.What)
+		}
+	}
+	return slices.Compact(names)
+}
+
+// Mark gives effect to a new policy's items for Guarded operations. It changes no other policy.
+func Mark(p *gates.Policy) {
+	p.Kinds = slices.DeleteFunc(slices.Clone(p.Kinds), isMark)
+	if names := Selected(p); names != nil {
+		p.Kinds = append(p.Kinds, gates.DeclaredKind{Name: MarkKind, Facts: names})
+		slices.SortFunc(p.Kinds, func(a, b gates.DeclaredKind) int { return strings.Compare(a.Name, b.Name) })
+	}
+}
+
+func isMark(k gates.DeclaredKind) bool { return k.Name == MarkKind }
+
+// Guards reports whether nodes must get a permit for an operation under a policy.
+func Guards(p *gates.Policy, name string) bool {
+	i := slices.IndexFunc(p.Kinds, isMark)
+	return i >= 0 && slices.Contains(p.Kinds[i].Facts, name) && slices.Contains(Selected(p), name)
+}
+
+// Evaluated returns the event that a policy evaluates in place of e. It differs from e only for a Guarded operation in
+// workspace system.
+func Evaluated(p *gates.Policy, e gates.Event) gates.Event {
+	if e.Workspace != catalog.SystemWorkspace || Named(e.Kind).Way != Guarded {
+		return e
+	}
+	if Guards(p, e.Kind) {
+		e.Workspace = Workspace
+		e.Source = Source
+	} else {
+		e.Principal = "node:" // a node writes the entry in its own name
+	}
+	return e
+}
+
+// MayAsk reports whether a principal has the role that a permit for a Guarded operation requires.
+func MayAsk(s gates.State, principal, name string) bool {
+	return s.Holds(principal, gates.Submitter, Workspace, name, Source)
+}
+
+// GrantCommand returns the command that lets an operator ask for Guarded operations.
+func GrantCommand(principal string) string {
+	return "exonode grant add " + principal + " submitter --scope workspace=" + Workspace
+}
