@@ -128,6 +128,8 @@ func neverWaits(gate, workspace, kind string) error {
 	switch {
 	case kind == catalog.KindChainEmergency || gate == catalog.GateChainEmergency:
 		return errors.New("an emergency never waits for approval: to forbid emergencies, write an override with at_least: deny")
+	case kind == catalog.KindClusterPromote && (workspace == "" || workspace == catalog.SystemWorkspace):
+		return fmt.Errorf("nodes submit %s by themselves, and it never waits for approval: to approve the promotions of standbys, name it under protect", kind)
 	case ChangesVoters(kind) && !act && (workspace == "" || workspace == catalog.SystemWorkspace):
 		return fmt.Errorf("nodes submit %s by themselves, and it never waits for approval", kind)
 	}

@@ -267,6 +267,7 @@ func newOperator(p backgroundParts, purger *purge.Purge) *operator {
 		planner:     p.planner,
 		reader:      p.reader,
 		pipeline:    p.pipeline,
+		acts:        p.acts,
 		access:      p.access,
 		tokens:      p.tokens.use,
 		upkeep:      p.upkeep,

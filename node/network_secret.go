@@ -11,12 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/node/rotation"
 	"github.com/exonode/exonode/transport"
@@ -114,6 +112,13 @@ func (k *secretKeeper) current() transport.Secret {
 	return k.inForce
 }
 
+// known returns the state of rotations.
+func (k *secretKeeper) known() rotation.State {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.state
+}
+
 const replaceClusterFile = "replace the cluster file with the one that `exonode cluster rotate-secret` or `exonode restore` wrote"
 
 // update changes the state, and returns the result. It stores the state before the node uses or reports it.
@@ -143,6 +148,14 @@ func (k *secretKeeper) update(change func(rotation.State) (rotation.State, error
 	k.net.trans.SetSecret(inForce)
 	k.net.log.Warn("the cluster's secret was rotated", "generation", next.Generation, "hint", replaceClusterFile)
 	return next, k.net.gossip.SetKey(inForce.GossipKey())
+}
+
+// rotate stores a new secret on this node. From then on, the members get it from there.
+func (k *secretKeeper) rotate(current, next transport.Secret) (rotation.State, error) {
+	end := k.end()
+	return k.update(func(s rotation.State) (rotation.State, error) {
+		return s.Rotate(k.net.cfg.Cluster.Secret, current, next, end)
+	})
 }
 
 // merge adds another member's state to this node's, and returns the result.
@@ -259,47 +272,4 @@ func (k *secretKeeper) guard(h transport.Handler) transport.Handler {
 		}
 		return h(ctx, from, request)
 	}
-}
-
-// RotateSecret implements server.Maintenance. It requires the current secret, since the new one admits nodes:
-// the operator's role alone must not give access to the whole chain.
-func (m *maintenance) RotateSecret(ctx context.Context, caller nodeapi.Caller, current, next nodeapi.Secret) (missing []string, err error) {
-	from, errCurrent := transport.ParseSecret(string(current))
-	to, errNext := transport.ParseSecret(string(next))
-	if errCurrent != nil || errNext != nil {
-		return nil, &api.Error{Code: api.BadField, Message: "current and next must be secrets, as in a cluster file"}
-	}
-	const retry = "start enough nodes for a quorum, and repeat the request with the same secrets"
-	k := m.net.secret
-	if _, quorum := k.sync(ctx, true); !quorum {
-		return nil, &api.Error{Code: api.Precondition, Message: "the secret was not rotated: this node can't reach a quorum of the voters", Hint: retry}
-	}
-	// This node, too, may have missed a removal.
-	if _, err := m.reader.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable}); err != nil {
-		return nil, &api.Error{Code: api.Precondition, Message: "the secret was not rotated: this node has no leader, or is catching up", Hint: "retry"}
-	}
-	end := k.end()
-	state, err := k.update(func(s rotation.State) (rotation.State, error) { return s.Rotate(m.cfg.Cluster.Secret, from, to, end) })
-	if errors.Is(err, rotation.ErrNotCurrent) || errors.Is(err, rotation.ErrUsed) {
-		return nil, &api.Error{Code: api.BadField, Message: err.Error(), Hint: "pass the newest cluster file with --cluster, and a new name with --out"}
-	}
-	if err != nil {
-		return nil, err
-	}
-	m.access.RecordOperationAlways(caller, rotation.MethodRotate, fmt.Sprint("generation ", state.Generation))
-	if err := k.record(state); err != nil {
-		return nil, err
-	}
-	missing, quorum := k.sync(ctx, false)
-	if !quorum {
-		wait.Wake(k.doubt, struct{}{})
-		return nil, &api.Error{Code: api.Precondition, Message: "the rotation has begun, but no quorum of the voters has stored it yet", Hint: retry}
-	}
-	k.awaitRecord(ctx)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !k.inForce.Equal(to) {
-		return nil, &api.Error{Code: api.Precondition, Message: "another rotation took place at the same time, and replaced this one", Hint: "use the cluster file of that rotation"}
-	}
-	return missing, nil
 }

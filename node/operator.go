@@ -39,6 +39,7 @@ type operator struct {
 	planner     *planner
 	reader      *reader
 	pipeline    *pipeline.Pipeline
+	acts        *acts.Acts
 	access      *access.Access
 	tokens      *tokenuse.Tracker
 	upkeep      *upkeep

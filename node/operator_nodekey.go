@@ -10,6 +10,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -37,6 +39,7 @@ func (m *maintenance) rotateOwnKeys(_ context.Context, n int) (p keyProgress, er
 	if m.cfg.Checkpoints.Off {
 		err = errors.New("it makes no checkpoints, so it can't confirm new keys")
 	} else {
+		//exonode:exempt the member that asks has passed the gate
 		err = m.checkpoints.RotateOwnKeys(n)
 	}
 	if err != nil {
@@ -56,13 +59,31 @@ func (m *maintenance) RotateNodeKey(ctx context.Context, caller nodeapi.Caller, 
 	ctx, cancel := context.WithTimeout(ctx, patience(ctx))
 	defer cancel()
 	// Without a quorum, the new keys could not be recorded.
-	if _, err := m.pipeline.ReadIndex(ctx); err != nil {
+	if _, err := m.reader.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable}); err != nil {
 		return notRotated("no leader responded")
 	}
 	p, err := m.keysOf(ctx, nodeID)
 	if err != nil {
 		return notRotated(err.Error())
 	}
+	known, _ := m.store.view().Node(nodeID)
+	name := m.net.nameOf(nodeID)
+	clearance, err := m.acts.Clear(ctx, caller, acts.Intent{
+		Name: operations.NodeKeys, Subject: name,
+		Arguments: map[string]any{
+			"action": "replace the identity and cosigning keys of " + name,
+			"name":   name, "node_id": nodeID, "rotation": p.Rotations + 1, "cosign_key": known.CosignKey,
+		},
+		Result: map[string]string{"cosign_proof": ""}, // the node's own entry has the new keys
+	})
+	if err != nil {
+		return err
+	}
+	return m.acts.Report(ctx, clearance, m.replaceKeys(ctx, caller, nodeID, p))
+}
+
+// replaceKeys has a member, whose progress is p, make its next rotation. It waits until that is done.
+func (m *maintenance) replaceKeys(ctx context.Context, caller nodeapi.Caller, nodeID string, p keyProgress) error {
 	n := p.Rotations + 1
 	for p.Rotations < n || p.Rotations == n && !p.Settled {
 		if !wait.For(ctx, askKeysEvery) {

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/cluster/standby"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/operations"
 )
 
 // Status implements nodeapi.Operator.
@@ -149,6 +150,9 @@ func (n *network) describe(m *nodeapi.Member) {
 func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	o.askMembers(ctx, status)
 	status.Upkeep = o.upkeep.lists(ctx)
+	if status.Upkeep != nil {
+		status.Upkeep.Enforcement = operations.Assess(o.store.view().Gates(), o.upkeep.doubtfulMembers())
+	}
 }
 
 // askMembers takes at most askFor.

@@ -10,7 +10,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/internal/cluster/standby"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/operations"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/pipeline"
 )
 
@@ -24,8 +26,31 @@ const promoteFor = 15 * time.Second
 
 // Promote implements nodeapi.Promoter.
 func (o *operator) Promote(ctx context.Context, caller nodeapi.Caller, nodeID string) error {
+	if err := o.checkLeaderGuards(ctx); err != nil {
+		return err
+	}
 	_, err := o.promote(ctx, caller, nodeID)
 	return err
+}
+
+// checkLeaderGuards returns an error if the policy protects promotions, but the leader is too old to enforce that.
+func (o *operator) checkLeaderGuards(ctx context.Context) error {
+	policy := o.store.view().Gates().Policy()
+	leader := o.members.Leader()
+	if policy == nil || leader == "" || !operations.Guards(policy, operations.Promotion) {
+		return nil
+	}
+	answer, err := o.upkeep.askNode(ctx, leader, struct{}{})
+	if !answered(err) {
+		return &api.Error{Code: api.NoLeader, Message: "the leader doesn't say whether it enforces the policy: " + err.Error(), Hint: "retry", RetryAfterMillis: 500}
+	}
+	if !answer.GuardsOperations {
+		return &api.Error{
+			Code: api.Precondition, Message: "the policy protects promotions, but the leader is too old to ask for approval",
+			Hint: "upgrade the leader, or run `exonode cluster transfer` with a newer node",
+		}
+	}
+	return nil
 }
 
 // promote makes a standby a voter on behalf of a caller. It runs on the leader.
@@ -56,17 +81,34 @@ func (p *planner) promote(ctx context.Context, caller nodeapi.Caller, nodeID str
 			Hint: "wait until `exonode status` shows that it has caught up",
 		}
 	}
+	known, _ := p.store.view().Node(nodeID)
+	name := p.net.nameOf(nodeID)
+	clearance, err := p.acts.Clear(ctx, caller, acts.Intent{
+		Name: operations.Promotion, Subject: name,
+		Arguments: map[string]any{
+			"action": "make the standby " + name + " a voter",
+			"name":   name, "node_id": nodeID, "server_id": string(server.ID), "peer_addr": known.PeerAddr,
+		},
+	})
+	if err != nil {
+		return none, err
+	}
+	return none, p.acts.Report(ctx, clearance, p.giveVote(ctx, caller, nodeID))
+}
+
+// giveVote has the plan promote a standby, and waits until that is done.
+func (p *planner) giveVote(ctx context.Context, caller nodeapi.Caller, nodeID string) error {
 	defer p.ask(nodeID, func() { p.promotions[nodeID] = caller })()
 	waiting, cancel := context.WithTimeout(ctx, min(patience(ctx), promoteFor))
 	defer cancel()
-	err = p.until(waiting, nodeID, func() bool { return p.members.Voter(nodeID) })
+	err := p.until(waiting, nodeID, func() bool { return p.members.Voter(nodeID) })
 	if errors.Is(err, context.DeadlineExceeded) {
-		return none, &api.Error{
+		return &api.Error{
 			Code: api.Precondition, Message: "the standby can't become a voter yet",
 			Hint: "it must have checked the chain's verdicts, checkpoints must become final, and no voter may have just failed; run `exonode status`, and retry",
 		}
 	}
-	return none, apiError(err)
+	return apiError(err)
 }
 
 // recordPromoter records who has asked for a standby's promotion, since cluster.promote names only the leader.

@@ -16,7 +16,7 @@ import (
 
 // ownNode returns what this node reports about itself.
 func (u *upkeep) ownNode() runout.Node {
-	node := runout.Node{Name: u.cfg.Name}
+	node := runout.Node{Name: u.cfg.Name, GuardsOperations: true}
 	node.Rotations, _ = u.checkpoints.OwnKeys()
 	dates := u.cfg.Files.Dates()
 	fromFiles := slices.ContainsFunc(dates, func(d reread.Dated) bool { return d.Serves })
@@ -56,23 +56,27 @@ func (u *upkeep) askNodes(ctx context.Context, maxAge time.Duration) {
 	defer cancel()
 	others := u.members.Others()
 	answers := make([]runout.Node, len(others))
+	failures := make([]error, len(others))
 	var wg sync.WaitGroup
 	for i, id := range others {
-		wg.Go(func() {
-			var err error
-			if answers[i], err = u.askNode(ctx, id, struct{}{}); err != nil {
-				answers[i] = earlier[id]
-			}
-		})
+		wg.Go(func() { answers[i], failures[i] = u.askNode(ctx, id, struct{}{}) })
 	}
 	wg.Wait()
 	reported := make(map[string]runout.Node)
+	guards := make(map[string]bool)
 	for i, id := range others {
 		reported[id] = answers[i]
+		if failures[i] != nil {
+			reported[id] = earlier[id]
+		}
+		if answered(failures[i]) {
+			guards[id] = answers[i].GuardsOperations
+		}
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.reported = reported
+	u.guards = guards
 }
 
 // nodes returns what is known of each member, sorted by name.

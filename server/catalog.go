@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/operations"
 	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/server/internal/query"
 	"github.com/exonode/exonode/server/internal/unguarded"
@@ -23,7 +24,7 @@ import (
 func (s *service) ListKinds(ctx context.Context, req *exonodev1.ListKindsRequest) (*exonodev1.ListKindsResponse, error) {
 	resp := &exonodev1.ListKindsResponse{Partial: s.node.Limited(ctx)}
 	state := s.node.View().Gates()
-	kinds := state.Kinds()
+	kinds := slices.DeleteFunc(state.Kinds(), func(k catalog.Kind) bool { return k.Name == operations.MarkKind })
 	// If the prefix is a kind that only a pattern covers, list it too.
 	if k, ok := state.Kind(req.GetPrefix()); ok {
 		if i, listed := slices.BinarySearchFunc(kinds, k, func(a, b catalog.Kind) int { return strings.Compare(a.Name, b.Name) }); !listed {

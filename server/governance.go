@@ -245,6 +245,9 @@ func (s *service) Authorize(ctx context.Context, req *exonodev1.AuthorizeRequest
 	if a.Source == "" {
 		return nil, &api.Error{Code: api.BadField, Field: "source", Message: "source is required", Hint: "use the source of the event that will report the operation"}
 	}
+	if err := checkCallSource(a.Workspace, a.Source); err != nil {
+		return nil, err
+	}
 	if len(a.Call) > maxCall {
 		return nil, &api.Error{Code: api.BadField, Field: "call", Message: fmt.Sprintf("call has %d bytes", len(a.Call)), Hint: fmt.Sprintf("use at most %d", maxCall)}
 	}

@@ -1392,7 +1392,7 @@ paths:
       operationId: rotateNodeKey
       tags: [maintenance]
       summary: Replace a member's identity and cosigning keys
-      description: Requires an operator without a scope.
+      description: Requires an operator without a scope. If the code is `escalated`, repeat the call once its request is approved.
       requestBody:
         required: true
         content:
@@ -1415,7 +1415,7 @@ paths:
       operationId: rotateSecret
       tags: [maintenance]
       summary: Replace the cluster's secret
-      description: Requires an operator without a scope, and a quorum. If `current` isn't the cluster's secret, the status is 400.
+      description: Requires an operator without a scope, and a quorum. If `current` isn't the cluster's secret, the status is 400. If the code is `escalated`, repeat the call once its request is approved, with any `next`.
       requestBody:
         required: true
         content:
@@ -1431,6 +1431,7 @@ paths:
         "401": {$ref: '#/components/responses/Unauthenticated'}
         "403": {$ref: '#/components/responses/Forbidden'}
         "404": {$ref: '#/components/responses/NotFound'}
+        "409": {$ref: '#/components/responses/Conflict'}
         "412": {$ref: '#/components/responses/PreconditionFailed'}
         "429": {$ref: '#/components/responses/Busy'}
         5XX: {$ref: '#/components/responses/Unavailable'}
@@ -2562,6 +2563,27 @@ components:
         periods: {type: object, additionalProperties: {type: string}, description: "The retention periods in words, by what they select."}
         built_in: {type: object, additionalProperties: true, description: "The built-in policy of its environment, in the same form."}
         gates: {type: array, items: {$ref: '#/components/schemas/Gate'}}
+        operations: {type: array, items: {$ref: '#/components/schemas/Operation'}}
+        gaps: {type: array, items: {$ref: '#/components/schemas/PolicyGap'}}
+    Operation:
+      type: object
+      description: What the policy makes of an operation of the API that changes something.
+      required: [action]
+      properties:
+        action: {type: string}
+        name: {type: string, description: The kind by which a policy protects it.}
+        reason: {type: string, description: Why no policy can protect it.}
+        cases: {type: array, items: {$ref: '#/components/schemas/Case'}}
+        guarded: {type: boolean, description: The operator repeats the call once it is approved.}
+        doubt: {type: string, description: Why some members may not enforce the cases.}
+    PolicyGap:
+      type: object
+      description: An item of the policy that doesn't do what it says.
+      required: [name, problem, remedy]
+      properties:
+        name: {type: string, description: The kind that the item names.}
+        problem: {type: string}
+        remedy: {type: string}
     Gate:
       type: object
       required: [name, purpose, scores, kinds]
@@ -2644,6 +2666,7 @@ components:
         ok: {type: boolean}
         problems: {type: array, items: {$ref: '#/components/schemas/PolicyProblem'}}
         doubts: {type: array, description: Parts that are valid but may be mistakes., items: {$ref: '#/components/schemas/PolicyProblem'}}
+        notes: {type: array, description: "What one person can do alone, and what leaves no entry.", items: {type: string}}
         canonical: {type: string, description: The policy for the RPC `Amend`.}
         hash: {$ref: '#/components/schemas/Hash'}
         from_revision: {$ref: '#/components/schemas/Count', description: The revision of the policy in force.}

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/operations"
 	"github.com/exonode/exonode/server/internal/query"
 	"github.com/exonode/exonode/server/internal/staleness"
 )
@@ -88,6 +89,9 @@ func callOf(c *api.Call) (call nodeapi.Call, err error) {
 	if c.Source == "" {
 		return call, &api.Error{Code: api.BadField, Field: "source", Message: "source is required", Hint: "name the program that makes the call"}
 	}
+	if err := checkCallSource(c.Workspace, c.Source); err != nil {
+		return call, err
+	}
 	if n := len(c.Arguments) + len(c.Context); n > api.MaxArguments {
 		return call, &api.Error{
 			Code: api.TooLarge, Field: "arguments", Message: fmt.Sprintf("arguments and context have %d bytes, the limit is %d", n, api.MaxArguments),
@@ -99,6 +103,17 @@ func callOf(c *api.Call) (call nodeapi.Call, err error) {
 		ID: c.ID, Attempt: cmp.Or(c.Attempt, rand.Text()), Workspace: cmp.Or(c.Workspace, api.DefaultWorkspace), Source: c.Source, Kind: c.Kind, Subject: c.Subject,
 		Session: c.Session, Arguments: c.Arguments, Context: c.Context, TTL: ttl,
 	}, err
+}
+
+// checkCallSource keeps callers from writing what approvers would take for a node's description of an operation.
+func checkCallSource(workspace, source string) error {
+	if workspace != operations.Workspace || source != operations.Source {
+		return nil
+	}
+	return &api.Error{
+		Code: api.BadField, Field: "source", Hint: "use another source",
+		Message: fmt.Sprintf("in workspace %s, only nodes ask for permits with the source %s", workspace, source),
+	}
 }
 
 // calls returns the node, if that guards calls.

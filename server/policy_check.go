@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/operations"
 	"github.com/exonode/exonode/server/internal/query"
 )
 
@@ -62,6 +63,7 @@ func (s *service) readCandidate(r *http.Request, q *query.Params) (c candidate, 
 		if err != nil {
 			return c, &api.Error{Code: api.BadField, Field: "policy", Message: err.Error(), Hint: "to send a policy file, leave out the parameter canonical"}
 		}
+		operations.Mark(&p) // as an amendment would
 		c.policy = &p
 		return c, nil
 	}
@@ -108,6 +110,8 @@ type checkJSON struct {
 	OK       bool                 `json:"ok"`
 	Problems []policyfile.Problem `json:"problems,omitempty"`
 	Doubts   []policyfile.Problem `json:"doubts,omitempty"`
+	// Notes say what one person can do alone, and what leaves no entry.
+	Notes []string `json:"notes,omitempty"`
 	// Canonical is a string, since the policy's hash depends on its exact bytes.
 	Canonical    string                  `json:"canonical,omitempty"`
 	Hash         chain.Hash              `json:"hash,omitzero"`
@@ -127,6 +131,7 @@ func (s *service) postPolicyCheck(r *http.Request) (any, error) {
 		res.Canonical = string(canonical)
 		res.Hash = chain.PolicyHash(canonical)
 		res.Doubts = append(res.Doubts, policyfile.DeletionGaps(c.policy)...)
+		res.Notes = policyfile.Notes(c.policy)
 		res.Differences = policyfile.Compare(c.now.Policy(), c.policy)
 		if len(res.Differences) > 0 && c.now.SplitsCounts() {
 			res.Differences = append(res.Differences, policyfile.SplitCounts(c.policy)...)

@@ -15,6 +15,8 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/explain"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/operations"
 	"github.com/exonode/exonode/server/internal/query"
 	"github.com/exonode/exonode/server/internal/unguarded"
 	"github.com/exonode/exonode/server/internal/visibility"
@@ -45,6 +47,10 @@ type policyJSON struct {
 	Gates    []explain.Gate  `json:"gates"`
 	// Periods has the retention periods in words, by what they select.
 	Periods map[string]string `json:"periods,omitempty"`
+	// Operations says what becomes of each operation of the API that changes something.
+	Operations []explain.Operation `json:"operations,omitempty"`
+	// Gaps are the items that don't do what they say. Only for the policy in force do they depend on the members.
+	Gaps []operations.Gap `json:"gaps,omitempty"`
 }
 
 // getPolicy describes the policy in force, or an earlier one, with today's kinds and roles.
@@ -90,7 +96,16 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 	if s.node.Visibility(ctx).Governs() && !s.node.Limited(ctx) { // other callers may not list who has a role
 		state = now.Supposing(state)
 	}
-	return policyJSON{p.Revision, p.Sequence, since, p.Hash, string(document), p.Document, builtIn.Encode(), explain.Gates(state, api.DefaultWorkspace, s.node.Now().UnixNano()), periodsInWords(policy)}, nil
+	enforcement := operations.Enforcement{Gaps: operations.Gaps(policy)}
+	if node, ok := s.cfg.Node.(nodeapi.Enforcer); ok && p.Hash == now.PolicyHash() {
+		enforcement = node.Enforcement(ctx)
+	}
+	time := s.node.Now().UnixNano()
+	return policyJSON{
+		Revision: p.Revision, Sequence: p.Sequence, Time: since, Hash: p.Hash, Document: string(document), Policy: p.Document, BuiltIn: builtIn.Encode(),
+		Gates: explain.Gates(state, api.DefaultWorkspace, time), Periods: periodsInWords(policy),
+		Operations: explain.Operations(state, enforcement.Doubt, time), Gaps: enforcement.Gaps,
+	}, nil
 }
 
 // verdictJSON is the response of GET /v1/entries/{sequence}/verdict.

@@ -112,6 +112,7 @@ const (
 	CodeRehearsal      Code = "rehearsal"
 	CodeClusterOpen    Code = "cluster_open"
 	CodeTokensUnused   Code = "tokens_unused"
+	CodePolicyGap      Code = "policy_gap"
 )
 
 // Senders, and things that run out.
@@ -150,7 +151,7 @@ func Codes() []Code {
 		CodeBackupMissing, CodeBackupOverdue, CodeBackupUnrestorable, CodeBackupOtherLedger, CodeBackupNotDeleted, CodeBackupAtRisk,
 		CodeForwardFailing, CodeForwardLagging, CodeForwardTooLarge, CodeForwardSkipped, CodeForwardFraming, CodeForwardDiffers, CodeForwardUnknown,
 		CodeFileUnusable, CodeSourceUnreadable, CodeWebhookFailing,
-		CodeAddressSilent, CodeAPIUnreachable, CodeRehearsal, CodeClusterOpen, CodeTokensUnused,
+		CodeAddressSilent, CodeAPIUnreachable, CodeRehearsal, CodeClusterOpen, CodeTokensUnused, CodePolicyGap,
 		CodeEventsRefused, CodeEventsSlowed, CodeRunningOut,
 		CodeLeaderFlapping, CodeSlowCommits, CodeSlowDisk, CodeLedgerReplaced, CodeChainShrunk,
 		CodeScrubOverdue, CodeCertificateExpiring, CodeMixedBuilds,

@@ -35,6 +35,7 @@ var rules = []func(*cluster) []Problem{
 	compression,
 	runningOut,
 	undelivered,
+	policyGaps,
 	joining,
 	strangers,
 	unreachable,

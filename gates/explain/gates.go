@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/operations"
 )
 
 // Gate is a gate under a policy.
@@ -30,6 +31,9 @@ type GatedKind struct {
 func Gates(s gates.State, other string, time int64) (list []Gate) {
 	kinds := make(map[string][]GatedKind)
 	for _, k := range s.Kinds() {
+		if k.Name == operations.MarkKind {
+			continue
+		}
 		e := gates.Event{Workspace: WorkspaceOf(k.Name), Kind: k.Name, Time: time}
 		cases := Kind(s, e, other)
 		gate := s.GateIn(cmp.Or(e.Workspace, other), k.Name)

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/operations"
 )
 
 // Placeholder returns grants for gates.Sketch that keep a state from being open if its principals aren't known.
@@ -23,7 +24,8 @@ func Placeholder() []gates.Grant {
 
 // WorkspaceOf returns workspace system for the kinds of the cluster's own changes, and otherwise "".
 func WorkspaceOf(kind string) string {
-	if catalog.Reserved(kind) || gates.ActOf(catalog.SystemWorkspace, kind).By&gates.Caller != 0 {
+	ofCaller := gates.ActOf(catalog.SystemWorkspace, kind).By&gates.Caller != 0
+	if catalog.Reserved(kind) || ofCaller || operations.Named(kind).Name != "" {
 		return catalog.SystemWorkspace
 	}
 	return ""
@@ -42,7 +44,15 @@ type Case struct {
 
 // Kind explains the events of a kind: the items that may apply, and what becomes of the others. If e has no
 // workspace, other stands for the workspaces that the policy doesn't name.
-func Kind(s gates.State, e gates.Event, other string) (cases []Case) {
+func Kind(s gates.State, e gates.Event, other string) []Case {
+	cases := casesOf(s, operations.Evaluated(s.Policy(), e), other)
+	for i := range cases {
+		cases[i].Why = append(cases[i].Why, Remarks(s.Policy(), e, cases[i])...)
+	}
+	return cases
+}
+
+func casesOf(s gates.State, e gates.Event, other string) (cases []Case) {
 	p := s.Policy()
 	always := false
 	in := func(workspace string) gates.Event {

@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/operations"
 )
 
 // This file reads, writes, compares and describes the sections protect, teams and kinds.
@@ -54,6 +55,7 @@ func (r *reader) protection(document item, p *gates.Policy) {
 	p.Protect = merge(r, document, "protect", nil, gates.CompareProtections, func(n *yaml.Node, path string) (gates.Protection, bool) {
 		return r.protect(n, path, p), false
 	})
+	operations.Mark(p)
 }
 
 // named reads a mapping whose keys are names.
@@ -126,13 +128,21 @@ func (r *reader) protect(n *yaml.Node, path string, p *gates.Policy) gates.Prote
 		r.problem(n, path, "%v", err)
 	} else if m.values["ttl"] != nil && x.TTL == 0 {
 		r.problem(n, path+".ttl", "want at least 1s")
-	} else if workspace, kind := x.Selects(); x.Deny != "" && (workspace == catalog.SystemWorkspace || gates.ActOf(catalog.SystemWorkspace, kind).Proposed()) {
+	} else if workspace, kind := x.Selects(); x.Deny != "" && selectsAct(workspace, kind) {
 		r.problem(n, path+".deny", "can't deny the cluster's own changes: write `overrides: [{kind: %s, at_least: deny}]`", kind)
 	} else if m.values["by"] != nil && x.By == nil {
 		r.problem(n, path+".by", "want a team; without by, every approver and team member may approve")
 	}
 	r.selects(n, path, Selected(&x))
 	return x
+}
+
+// selectsAct reports whether an item is for entries of workspace system. Guarded operations have their calls elsewhere.
+func selectsAct(workspace, kind string) bool {
+	if workspace == catalog.SystemWorkspace {
+		return true
+	}
+	return gates.ActOf(catalog.SystemWorkspace, kind).Proposed() && operations.Named(kind).Way != operations.Guarded
 }
 
 // checked reads a text that check accepts, and joins its lines.
@@ -212,13 +222,16 @@ func (v *values) protection(p *gates.Policy) {
 		if x.TTL != 0 {
 			v.add(protectPath(x)+".ttl", FormatDuration(x.TTL))
 		}
+		if operations.Named(x.What).Way == operations.Guarded && !operations.Guards(p, x.What) {
+			v.add(protectPath(x)+".dormant", "until the next amendment")
+		}
 	}
 	v.section++
 	for _, t := range p.Teams {
 		v.add("teams."+t.Name, "["+joined(t.Members)+"]")
 	}
 	v.section++
-	for _, k := range p.Kinds {
+	for _, k := range ownKinds(p) {
 		text, _ := yaml.Marshal(writeKind(k)) // scalars always encode
 		v.add("kinds."+k.Name, strings.TrimSpace(string(text)))
 	}
@@ -252,7 +265,7 @@ func writeProtection(root *mapping, p *gates.Policy) {
 	for _, t := range p.Teams {
 		teams.add(t.Name, flow(t.Members))
 	}
-	for _, k := range p.Kinds {
+	for _, k := range ownKinds(p) {
 		kinds.add(k.Name, writeKind(k))
 	}
 	for i, n := range []*yaml.Node{list, (*yaml.Node)(teams), (*yaml.Node)(kinds)} {
@@ -260,6 +273,11 @@ func writeProtection(root *mapping, p *gates.Policy) {
 			root.add([]string{"protect", "teams", "kinds"}[i], n)
 		}
 	}
+}
+
+// ownKinds returns the kinds that a policy's author has written.
+func ownKinds(p *gates.Policy) []gates.DeclaredKind {
+	return slices.DeleteFunc(slices.Clone(p.Kinds), func(k gates.DeclaredKind) bool { return k.Name == operations.MarkKind })
 }
 
 func writeKind(k gates.DeclaredKind) *yaml.Node {

@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/operations"
 )
 
 // doubtProtection warns about items of the protect list that never apply, or that may not do what
@@ -17,7 +18,7 @@ import (
 func (r *reader) doubtProtection(p *gates.Policy) {
 	for i := range p.Protect {
 		x := &p.Protect[i]
-		for _, text := range []string{r.doubtWhat(p, x), doubtIf(p, x), doubtResults(p, x), doubtBy(p, x)} {
+		for _, text := range []string{r.doubtWhat(p, x), doubtIf(p, x), doubtResults(p, x), doubtBy(p, x), doubtDenial(p, x)} {
 			if text != "" {
 				r.doubtOf(protectPath(x), text)
 			}
@@ -38,11 +39,14 @@ func (r *reader) doubtProtection(p *gates.Policy) {
 func (r *reader) doubtWhat(p *gates.Policy, x *gates.Protection) string {
 	workspace, kind := x.Selects()
 	known := r.knownKinds(p)
+	gap, found := operations.ProtectGap(p, x)
+	guarded := operations.Named(kind).Way == operations.Guarded
 	switch {
+	case found:
+		return gapText(gap)
 	case catalog.Reserved(kind) || workspace == catalog.SystemWorkspace:
-		if !x.Matches(catalog.SystemWorkspace, kind) {
-			return "never applies: of the cluster's own events, protect selects only changes that pass a gate, by their full name and without a workspace, such as catalog.retire. For amendments and vetoes, use approvals"
-		}
+	case guarded && workspace != "":
+		return fmt.Sprintf("applies only to events that clients submit: to protect the operation, write %s without a workspace", kind)
 	case strings.HasSuffix(kind, "*"):
 		matches := func(name string) bool { return x.Matches(workspace, name) }
 		if p.UnknownKinds == gates.RefuseUnknown && !r.exists(p, kind) && !slices.ContainsFunc(append(known, p.Declared()...), matches) {
@@ -52,13 +56,25 @@ func (r *reader) doubtWhat(p *gates.Policy, x *gates.Protection) string {
 		return "never applies: the policy denies these events, even with approval"
 	case gates.OnlyClients(workspace, kind):
 		return fmt.Sprintf("the cluster's own %s events are in workspace %s: leave the workspace out to include them", kind, catalog.SystemWorkspace)
-	case r.exists(p, kind):
+	case guarded, r.exists(p, kind):
 	default:
 		if meant := gates.Misspelt(kind, known); meant != "" {
 			return fmt.Sprintf("applies only to a new kind %s, and not to %s. If you mean the new kind, list it under kinds", kind, meant)
 		}
 	}
 	return ""
+}
+
+func gapText(g operations.Gap) string { return g.Problem + ". " + strings.TrimSuffix(g.Remedy, ".") }
+
+// doubtSelector warns about an approval or override that asks for an approval which an operation never waits for. It
+// reports whether it did.
+func (r *reader) doubtSelector(p *gates.Policy, name string, o *gates.Override) bool {
+	gap, found := operations.SelectorGap(p, o.Workspace, o.Kind)
+	if found {
+		r.doubtOf(name, gapText(gap))
+	}
+	return found
 }
 
 // gate returns the gate of a kind, which is empty if there is none.
@@ -76,6 +92,9 @@ func doubtIf(p *gates.Policy, x *gates.Protection) string {
 	if c.Never() {
 		return "never applies: no values meet the condition " + x.If + ", unless a field is a list"
 	}
+	if o := operations.Named(x.What); o.Way == operations.Guarded {
+		return doubtArguments(o, c)
+	}
 	_, name := x.Selects()
 	kind, builtIn := catalog.Lookup(name)
 	declared, _ := p.Kind(name)
@@ -91,6 +110,26 @@ func doubtIf(p *gates.Policy, x *gates.Protection) string {
 			return fmt.Sprintf("%s reads a field %s inside the payload. For the payload's own field, write %s", fact, top, rest)
 		case builtIn:
 			return fmt.Sprintf("the built-in %s has no field %s, so all events without it need approval", name, top)
+		}
+	}
+	return ""
+}
+
+// doubtDenial warns about a wildcard that may deny a protected rotation or promotion.
+func doubtDenial(p *gates.Policy, x *gates.Protection) string {
+	for _, name := range operations.Selected(p) {
+		if x.Deny != "" && strings.HasSuffix(x.What, "*") && x.Matches(operations.Workspace, name) {
+			return fmt.Sprintf("also denies %s, unless its condition is false for that operation: name a workspace other than %s", name, operations.Workspace)
+		}
+	}
+	return ""
+}
+
+// doubtArguments warns about a condition that reads something other than an operation's arguments.
+func doubtArguments(o operations.Operation, c *facts.Condition) string {
+	for _, name := range c.Reads() {
+		if !slices.Contains(o.Arguments, name) {
+			return fmt.Sprintf("%s has no argument %s, so the item may always apply: its arguments are %s", o.Name, name, joined(o.Arguments))
 		}
 	}
 	return ""

@@ -6,6 +6,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/operations"
 )
 
 // Futile returns an *Error if next adds a protect item for a change that only the cluster's leader makes, such as a
@@ -17,8 +18,10 @@ func Futile(now, next *gates.Policy) error {
 	for _, x := range next.Protect {
 		workspace, kind := x.Selects()
 		act := gates.ActOf(catalog.SystemWorkspace, kind)
-		if workspace != "" && workspace != catalog.SystemWorkspace || act.Gate == "" || act.By != gates.Leader ||
-			now != nil && slices.ContainsFunc(now.Protect, func(old gates.Protection) bool { return gates.CompareProtections(old, x) == 0 }) {
+		ofClients := workspace != "" && workspace != catalog.SystemWorkspace
+		ofLeader := act.Gate != "" && act.By == gates.Leader && kind != operations.Promotion
+		inForce := now != nil && slices.ContainsFunc(now.Protect, func(old gates.Protection) bool { return gates.CompareProtections(old, x) == 0 })
+		if ofClients || !ofLeader || inForce {
 			continue
 		}
 		problems = append(problems, Problem{Path: protectPath(&x), Text: fmt.Sprintf(

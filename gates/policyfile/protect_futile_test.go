@@ -8,6 +8,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/operations"
 )
 
 // An item for a gated act of the cluster applies, gets a note, or is refused.
@@ -17,7 +18,8 @@ func TestNoItemIsIgnoredInSilence(t *testing.T) {
 		if act.Gate == "" || err != nil {
 			continue
 		}
-		applies, refused := p.Protect[0].Matches(catalog.SystemWorkspace, act.Kind), policyfile.Futile(nil, &p)
+		applies := p.Protect[0].Matches(catalog.SystemWorkspace, act.Kind) || operations.Guards(&p, act.Kind)
+		refused := policyfile.Futile(nil, &p)
 		if applies && refused != nil || !applies && refused == nil && !strings.Contains(fmt.Sprint(doubts), "never applies") {
 			t.Errorf("%s: applies: %t, notes: %v, refusal: %v", act.Kind, applies, doubts, refused)
 		}

@@ -134,6 +134,9 @@ func (r *reader) together(p *gates.Policy) {
 				continue
 			}
 		}
+		if o.AtLeast == chain.Escalate && r.doubtSelector(p, name, o) {
+			continue
+		}
 		r.doubtKind(p, name, o)
 		r.doubtClients(name, o)
 	}
@@ -143,6 +146,9 @@ func (r *reader) together(p *gates.Policy) {
 		name := approvalPath(a)
 		if err := p.CheckApproval(a); err != nil {
 			r.problemOf(name, err)
+			continue
+		}
+		if r.doubtSelector(p, name, &o) {
 			continue
 		}
 		r.doubtGate(p, a)

@@ -23,10 +23,9 @@ var waysToDelete = []struct{ kind, action string }{
 // how to change that. It doesn't repeat what Check has warned of.
 func DeletionGaps(p *gates.Policy) []Problem {
 	var actions, overrides []string
-	selfApproved := p.Separation == gates.NoSeparation || p.Separation == ""
 	for _, way := range waysToDelete {
 		decision := decisionOn(p, way.kind)
-		waitsForOthers := decision == chain.Escalate && !selfApproved
+		waitsForOthers := decision == chain.Escalate && !selfApproved(p)
 		if waitsForOthers || decision == chain.Deny || alwaysProtects(p, way.kind) {
 			continue
 		}
@@ -42,7 +41,7 @@ func DeletionGaps(p *gates.Policy) []Problem {
 		return nil
 	}
 	var remedies []string
-	if selfApproved {
+	if selfApproved(p) {
 		remedies = append(remedies, "set separation: dynamic")
 	}
 	if len(overrides) > 0 {
@@ -50,6 +49,11 @@ func DeletionGaps(p *gates.Policy) []Problem {
 	}
 	return []Problem{{Text: "one person alone can " + strings.Join(actions, ", ") + ", and so delete payloads for good. " +
 		"To require a second person, " + strings.Join(remedies, ", and ")}}
+}
+
+// selfApproved reports whether requesters may approve their own requests.
+func selfApproved(p *gates.Policy) bool {
+	return p.Separation == gates.NoSeparation || p.Separation == ""
 }
 
 // decisionOn returns what a policy's thresholds, overrides and approvals decide about an act.

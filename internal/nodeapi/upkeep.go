@@ -7,6 +7,7 @@ import (
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/operations"
 	"github.com/exonode/exonode/internal/runout"
 	"github.com/exonode/exonode/internal/undelivered"
 )
@@ -26,15 +27,22 @@ type Upkeeper interface {
 	RevokeExpired(ctx context.Context, caller Caller, id string) (uint64, error)
 }
 
+// Enforcer is a node that knows how far its cluster enforces the policy in force.
+type Enforcer interface {
+	// Enforcement asks the members, if the policy protects a guarded operation. It is safe for concurrent use.
+	Enforcement(context.Context) operations.Enforcement
+}
+
 // Upkeep has the lists of its message in exonode.proto.
 type Upkeep struct {
 	RunningOut  []runout.Item
 	Undelivered []undelivered.Report
+	Enforcement operations.Enforcement
 }
 
 // Nameless returns the lists for a caller who may not list tokens.
 func (u *Upkeep) Nameless() *Upkeep {
-	return &Upkeep{runout.Nameless(u.RunningOut), undelivered.Nameless(u.Undelivered)}
+	return &Upkeep{runout.Nameless(u.RunningOut), undelivered.Nameless(u.Undelivered), u.Enforcement}
 }
 
 // upkeepToProto returns u as a message, and nil for nil.
@@ -42,7 +50,10 @@ func upkeepToProto(u *Upkeep) *exonodev1.Upkeep {
 	if u == nil {
 		return nil
 	}
-	out := new(exonodev1.Upkeep)
+	out := &exonodev1.Upkeep{Enforcement: &exonodev1.Enforcement{Doubt: u.Enforcement.Doubt}}
+	for _, g := range u.Enforcement.Gaps {
+		out.Enforcement.Gaps = append(out.Enforcement.Gaps, &exonodev1.PolicyGap{Name: g.Name, Problem: g.Problem, Remedy: g.Remedy})
+	}
 	for _, i := range u.RunningOut {
 		out.RunningOut = append(out.RunningOut, &exonodev1.RunningOut{
 			What: string(i.What), Warning: i.Warning, Subject: validText(i.Subject), Principal: i.Principal, Node: validText(i.Node),

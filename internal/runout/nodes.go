@@ -13,6 +13,8 @@ type Node struct {
 	Certificates []Certificate `json:",omitempty"`
 	// Rotations counts the rotations of its keys.
 	Rotations int `json:",omitempty"`
+	// GuardsOperations is false from builds up to 0.4.0, which rotate and promote without a permit.
+	GuardsOperations bool `json:",omitempty"`
 }
 
 // Certificate is a certificate that a node relies on.

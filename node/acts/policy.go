@@ -7,6 +7,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/operations"
 	"github.com/exonode/exonode/internal/records/calls"
 	"github.com/exonode/exonode/node/pipeline"
 )
@@ -23,6 +24,7 @@ func (a *Acts) Amend(ctx context.Context, caller nodeapi.Caller, m nodeapi.Amend
 		return 0, &api.Error{Code: api.BadField, Field: "policy", Message: err.Error(), Hint: "run `exonode policy check FILE -o json` to convert the document to its canonical form"}
 	}
 	p.KindsWait = true // older clients don't know this field
+	operations.Mark(&p)
 	state := view.Gates()
 	act := nodeapi.Act{ID: m.ID}
 	if m.Supersede {

@@ -60,18 +60,26 @@ func (s State) InForce(file transport.Secret) (transport.Secret, error) {
 // Rotate returns the state in which next replaces current, on a node that was started with the secret file.
 // end is the end of the cluster's chain. Repeating a rotation changes nothing.
 func (s State) Rotate(file, current, next transport.Secret, end Position) (State, error) {
+	if done, err := s.Check(file, current, next); done || err != nil {
+		return s, err
+	}
+	return Merge(s, State{Generation: s.Generation + 1, Secret: next.Reveal(), Retired: []string{current.Fingerprint()}, After: end})
+}
+
+// Check returns the error that Rotate would. done is set if next has already replaced current.
+func (s State) Check(file, current, next transport.Secret) (done bool, err error) {
 	inForce, err := s.InForce(file)
 	switch {
 	case err != nil:
-		return s, err
+		return false, err
 	case next.Equal(current), slices.Contains(s.Retired, next.Fingerprint()):
-		return s, ErrUsed
+		return false, ErrUsed
 	case next.Equal(inForce) && slices.Contains(s.Retired, current.Fingerprint()):
-		return s, nil
+		return true, nil
 	case !current.Equal(inForce):
-		return s, ErrNotCurrent
+		return false, ErrNotCurrent
 	}
-	return Merge(s, State{Generation: s.Generation + 1, Secret: next.Reveal(), Retired: []string{current.Fingerprint()}, After: end})
+	return false, nil
 }
 
 // Merge combines two states. It is commutative, associative and idempotent. Of two concurrent rotations, one

@@ -113,7 +113,7 @@ var may = map[string][]string{
 	"node/tokenuse":                   {"node/shared", "internal/nodeapi"},
 	"node/webhook":                    {"catalog", "node/shared", "chain", "internal/helpers/backoff", "internal/network/httpanswer", "internal/network/outbound", "internal/reread", "internal/wording"},
 	"server":                          {serverPart + "ingest", serverPart + "deletion", serverPart + "extracts", "api/health", "internal/records/erasurereport", "internal/intake", "internal/storage/losses", "internal/nodeapi", "internal/network/conns", "internal/network/framed", "internal/network/httpgzip", "internal/helpers/latency", "internal/helpers/logdedup", "internal/search/spelling", "internal/wording"},
-	"internal/records/forecast":       {"internal/storage/losses", "internal/seek"},
+	"internal/records/forecast":       {"internal/storage/losses", "internal/seek", "gates/policyfile"},
 	"internal/storage/losses":         {"internal/storage/lastcopy"},
 	"internal/records/erasurereport":  {"api", "internal/records/about", "internal/search/spelling"},
 	"internal/records/calls":          {"api", "fsm"},

@@ -114,7 +114,7 @@ func TestActsStayInTheirRows(t *testing.T) {
 	files := make([][]string, len(names))
 	eachFile(t, []string{"."}, func(path string, source []byte, _ *ast.File) {
 		for i, name := range names {
-			if containsAny(source, name...) {
+			if containsAny(source, name...) && path != "internal/operations/table.go" { // that table names every act of a caller
 				files[i] = append(files[i], path)
 			}
 		}

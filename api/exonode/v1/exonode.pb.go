@@ -3940,7 +3940,9 @@ type Upkeep struct {
 	// The items that run out soon, or have run out. Warnings come first.
 	RunningOut []*RunningOut `protobuf:"bytes,1,rep,name=running_out,json=runningOut,proto3" json:"running_out,omitempty"`
 	// The senders whose events were refused or slowed down in the last week, the latest first.
-	Undelivered   []*Undelivered `protobuf:"bytes,2,rep,name=undelivered,proto3" json:"undelivered,omitempty"`
+	Undelivered []*Undelivered `protobuf:"bytes,2,rep,name=undelivered,proto3" json:"undelivered,omitempty"`
+	// How far the cluster enforces its policy. Nodes up to release 0.4.0 leave it out.
+	Enforcement   *Enforcement `protobuf:"bytes,3,opt,name=enforcement,proto3" json:"enforcement,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3989,6 +3991,132 @@ func (x *Upkeep) GetUndelivered() []*Undelivered {
 	return nil
 }
 
+func (x *Upkeep) GetEnforcement() *Enforcement {
+	if x != nil {
+		return x.Enforcement
+	}
+	return nil
+}
+
+// Enforcement says how far a cluster keeps the promises of its policy.
+type Enforcement struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why rotations and promotions may not wait for approval, whatever the policy says. It is empty if every member enforces that.
+	Doubt string `protobuf:"bytes,1,opt,name=doubt,proto3" json:"doubt,omitempty"`
+	// The items of the policy in force that don't do what they say.
+	Gaps          []*PolicyGap `protobuf:"bytes,2,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Enforcement) Reset() {
+	*x = Enforcement{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Enforcement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Enforcement) ProtoMessage() {}
+
+func (x *Enforcement) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Enforcement.ProtoReflect.Descriptor instead.
+func (*Enforcement) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *Enforcement) GetDoubt() string {
+	if x != nil {
+		return x.Doubt
+	}
+	return ""
+}
+
+func (x *Enforcement) GetGaps() []*PolicyGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+// PolicyGap is a promise of approval that is not kept.
+type PolicyGap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The kind that the policy names.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// What is wrong, for people. The wording may change.
+	Problem string `protobuf:"bytes,2,opt,name=problem,proto3" json:"problem,omitempty"`
+	// What to do about it.
+	Remedy        string `protobuf:"bytes,3,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PolicyGap) Reset() {
+	*x = PolicyGap{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolicyGap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolicyGap) ProtoMessage() {}
+
+func (x *PolicyGap) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolicyGap.ProtoReflect.Descriptor instead.
+func (*PolicyGap) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *PolicyGap) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PolicyGap) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *PolicyGap) GetRemedy() string {
+	if x != nil {
+		return x.Remedy
+	}
+	return ""
+}
+
 // RunningOut is something with an end. It has either a date, or a remaining amount.
 type RunningOut struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4018,7 +4146,7 @@ type RunningOut struct {
 
 func (x *RunningOut) Reset() {
 	*x = RunningOut{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4030,7 +4158,7 @@ func (x *RunningOut) String() string {
 func (*RunningOut) ProtoMessage() {}
 
 func (x *RunningOut) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4043,7 +4171,7 @@ func (x *RunningOut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunningOut.ProtoReflect.Descriptor instead.
 func (*RunningOut) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RunningOut) GetWhat() string {
@@ -4145,7 +4273,7 @@ type Undelivered struct {
 
 func (x *Undelivered) Reset() {
 	*x = Undelivered{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4157,7 +4285,7 @@ func (x *Undelivered) String() string {
 func (*Undelivered) ProtoMessage() {}
 
 func (x *Undelivered) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4170,7 +4298,7 @@ func (x *Undelivered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undelivered.ProtoReflect.Descriptor instead.
 func (*Undelivered) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Undelivered) GetPrincipal() string {
@@ -4258,7 +4386,7 @@ type OpenRecovery struct {
 
 func (x *OpenRecovery) Reset() {
 	*x = OpenRecovery{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4270,7 +4398,7 @@ func (x *OpenRecovery) String() string {
 func (*OpenRecovery) ProtoMessage() {}
 
 func (x *OpenRecovery) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4283,7 +4411,7 @@ func (x *OpenRecovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRecovery.ProtoReflect.Descriptor instead.
 func (*OpenRecovery) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *OpenRecovery) GetSequence() uint64 {
@@ -4320,7 +4448,7 @@ type WorkspaceLoad struct {
 
 func (x *WorkspaceLoad) Reset() {
 	*x = WorkspaceLoad{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4332,7 +4460,7 @@ func (x *WorkspaceLoad) String() string {
 func (*WorkspaceLoad) ProtoMessage() {}
 
 func (x *WorkspaceLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4345,7 +4473,7 @@ func (x *WorkspaceLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkspaceLoad.ProtoReflect.Descriptor instead.
 func (*WorkspaceLoad) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *WorkspaceLoad) GetWorkspace() string {
@@ -4393,7 +4521,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4405,7 +4533,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4418,7 +4546,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Backup) GetLocation() string {
@@ -4515,7 +4643,7 @@ type BackupSeries struct {
 
 func (x *BackupSeries) Reset() {
 	*x = BackupSeries{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4527,7 +4655,7 @@ func (x *BackupSeries) String() string {
 func (*BackupSeries) ProtoMessage() {}
 
 func (x *BackupSeries) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4540,7 +4668,7 @@ func (x *BackupSeries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSeries.ProtoReflect.Descriptor instead.
 func (*BackupSeries) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *BackupSeries) GetId() string {
@@ -4586,7 +4714,7 @@ type TimeJump struct {
 
 func (x *TimeJump) Reset() {
 	*x = TimeJump{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4598,7 +4726,7 @@ func (x *TimeJump) String() string {
 func (*TimeJump) ProtoMessage() {}
 
 func (x *TimeJump) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4611,7 +4739,7 @@ func (x *TimeJump) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeJump.ProtoReflect.Descriptor instead.
 func (*TimeJump) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TimeJump) GetSequence() uint64 {
@@ -4656,7 +4784,7 @@ type UnreadableSource struct {
 
 func (x *UnreadableSource) Reset() {
 	*x = UnreadableSource{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4668,7 +4796,7 @@ func (x *UnreadableSource) String() string {
 func (*UnreadableSource) ProtoMessage() {}
 
 func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4681,7 +4809,7 @@ func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableSource.ProtoReflect.Descriptor instead.
 func (*UnreadableSource) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *UnreadableSource) GetWorkspace() string {
@@ -4743,7 +4871,7 @@ type WebhookFailure struct {
 
 func (x *WebhookFailure) Reset() {
 	*x = WebhookFailure{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4755,7 +4883,7 @@ func (x *WebhookFailure) String() string {
 func (*WebhookFailure) ProtoMessage() {}
 
 func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4768,7 +4896,7 @@ func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookFailure.ProtoReflect.Descriptor instead.
 func (*WebhookFailure) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *WebhookFailure) GetOrigin() string {
@@ -4865,7 +4993,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4877,7 +5005,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4890,7 +5018,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *StorageStatus) GetAt() *timestamppb.Timestamp {
@@ -5097,7 +5225,7 @@ type NodeRefusal struct {
 
 func (x *NodeRefusal) Reset() {
 	*x = NodeRefusal{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5109,7 +5237,7 @@ func (x *NodeRefusal) String() string {
 func (*NodeRefusal) ProtoMessage() {}
 
 func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5122,7 +5250,7 @@ func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRefusal.ProtoReflect.Descriptor instead.
 func (*NodeRefusal) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *NodeRefusal) GetNodeId() string {
@@ -5167,7 +5295,7 @@ type NodeBar struct {
 
 func (x *NodeBar) Reset() {
 	*x = NodeBar{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5179,7 +5307,7 @@ func (x *NodeBar) String() string {
 func (*NodeBar) ProtoMessage() {}
 
 func (x *NodeBar) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5192,7 +5320,7 @@ func (x *NodeBar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBar.ProtoReflect.Descriptor instead.
 func (*NodeBar) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *NodeBar) GetAccuser() string {
@@ -5250,7 +5378,7 @@ type ChainSplit struct {
 
 func (x *ChainSplit) Reset() {
 	*x = ChainSplit{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5262,7 +5390,7 @@ func (x *ChainSplit) String() string {
 func (*ChainSplit) ProtoMessage() {}
 
 func (x *ChainSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5275,7 +5403,7 @@ func (x *ChainSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChainSplit.ProtoReflect.Descriptor instead.
 func (*ChainSplit) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ChainSplit) GetSequence() uint64 {
@@ -5305,7 +5433,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5317,7 +5445,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5330,7 +5458,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LogPosition) GetTerm() uint64 {
@@ -5364,7 +5492,7 @@ type NodeCopy struct {
 
 func (x *NodeCopy) Reset() {
 	*x = NodeCopy{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5376,7 +5504,7 @@ func (x *NodeCopy) String() string {
 func (*NodeCopy) ProtoMessage() {}
 
 func (x *NodeCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5389,7 +5517,7 @@ func (x *NodeCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCopy.ProtoReflect.Descriptor instead.
 func (*NodeCopy) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *NodeCopy) GetNodeId() string {
@@ -5445,7 +5573,7 @@ type DiskUsage struct {
 
 func (x *DiskUsage) Reset() {
 	*x = DiskUsage{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5457,7 +5585,7 @@ func (x *DiskUsage) String() string {
 func (*DiskUsage) ProtoMessage() {}
 
 func (x *DiskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5470,7 +5598,7 @@ func (x *DiskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsage.ProtoReflect.Descriptor instead.
 func (*DiskUsage) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *DiskUsage) GetPlain() *Tier {
@@ -5542,7 +5670,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5554,7 +5682,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5567,7 +5695,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Tier) GetEntries() uint64 {
@@ -5598,7 +5726,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5610,7 +5738,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5623,7 +5751,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Growth) GetBytesPerDay() int64 {
@@ -5659,7 +5787,7 @@ type ArchiveStatus struct {
 
 func (x *ArchiveStatus) Reset() {
 	*x = ArchiveStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5671,7 +5799,7 @@ func (x *ArchiveStatus) String() string {
 func (*ArchiveStatus) ProtoMessage() {}
 
 func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5684,7 +5812,7 @@ func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveStatus.ProtoReflect.Descriptor instead.
 func (*ArchiveStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ArchiveStatus) GetLocation() string {
@@ -5739,7 +5867,7 @@ type RefillArchiveRequest struct {
 
 func (x *RefillArchiveRequest) Reset() {
 	*x = RefillArchiveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5751,7 +5879,7 @@ func (x *RefillArchiveRequest) String() string {
 func (*RefillArchiveRequest) ProtoMessage() {}
 
 func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5764,7 +5892,7 @@ func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveRequest.ProtoReflect.Descriptor instead.
 func (*RefillArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RefillArchiveRequest) GetRestoreErased() bool {
@@ -5810,7 +5938,7 @@ type RefillArchiveResponse struct {
 
 func (x *RefillArchiveResponse) Reset() {
 	*x = RefillArchiveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5822,7 +5950,7 @@ func (x *RefillArchiveResponse) String() string {
 func (*RefillArchiveResponse) ProtoMessage() {}
 
 func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5835,7 +5963,7 @@ func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveResponse.ProtoReflect.Descriptor instead.
 func (*RefillArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RefillArchiveResponse) GetEntries() uint64 {
@@ -5878,7 +6006,7 @@ type ArchiveFault struct {
 
 func (x *ArchiveFault) Reset() {
 	*x = ArchiveFault{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5890,7 +6018,7 @@ func (x *ArchiveFault) String() string {
 func (*ArchiveFault) ProtoMessage() {}
 
 func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5903,7 +6031,7 @@ func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveFault.ProtoReflect.Descriptor instead.
 func (*ArchiveFault) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ArchiveFault) GetFirst() uint64 {
@@ -5956,7 +6084,7 @@ type ArchiveProblem struct {
 
 func (x *ArchiveProblem) Reset() {
 	*x = ArchiveProblem{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5968,7 +6096,7 @@ func (x *ArchiveProblem) String() string {
 func (*ArchiveProblem) ProtoMessage() {}
 
 func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5981,7 +6109,7 @@ func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
 func (*ArchiveProblem) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ArchiveProblem) GetKind() string {
@@ -6036,7 +6164,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6048,7 +6176,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6061,7 +6189,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Destination) GetName() string {
@@ -6183,7 +6311,7 @@ type Joiner struct {
 
 func (x *Joiner) Reset() {
 	*x = Joiner{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6195,7 +6323,7 @@ func (x *Joiner) String() string {
 func (*Joiner) ProtoMessage() {}
 
 func (x *Joiner) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6208,7 +6336,7 @@ func (x *Joiner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Joiner.ProtoReflect.Descriptor instead.
 func (*Joiner) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Joiner) GetNodeId() string {
@@ -6266,7 +6394,7 @@ type BlockingLoss struct {
 
 func (x *BlockingLoss) Reset() {
 	*x = BlockingLoss{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6278,7 +6406,7 @@ func (x *BlockingLoss) String() string {
 func (*BlockingLoss) ProtoMessage() {}
 
 func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6291,7 +6419,7 @@ func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockingLoss.ProtoReflect.Descriptor instead.
 func (*BlockingLoss) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *BlockingLoss) GetDescription() string {
@@ -6321,7 +6449,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6333,7 +6461,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6346,7 +6474,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -6387,7 +6515,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6399,7 +6527,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6412,7 +6540,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -6477,7 +6605,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6489,7 +6617,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6502,7 +6630,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -6572,7 +6700,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6584,7 +6712,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6597,7 +6725,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Member) GetNodeId() string {
@@ -6767,7 +6895,7 @@ type StandbyLag struct {
 
 func (x *StandbyLag) Reset() {
 	*x = StandbyLag{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6779,7 +6907,7 @@ func (x *StandbyLag) String() string {
 func (*StandbyLag) ProtoMessage() {}
 
 func (x *StandbyLag) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6792,7 +6920,7 @@ func (x *StandbyLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyLag.ProtoReflect.Descriptor instead.
 func (*StandbyLag) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *StandbyLag) GetEntries() uint64 {
@@ -6818,7 +6946,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6830,7 +6958,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6843,7 +6971,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -6857,7 +6985,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6869,7 +6997,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6882,7 +7010,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -6903,7 +7031,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6915,7 +7043,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6928,7 +7056,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -6947,7 +7075,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6959,7 +7087,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6972,7 +7100,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -6986,7 +7114,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6998,7 +7126,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7011,7 +7139,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -7030,7 +7158,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7042,7 +7170,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7055,7 +7183,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -7069,7 +7197,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7081,7 +7209,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7094,7 +7222,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -7113,7 +7241,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7125,7 +7253,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7138,7 +7266,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
 }
 
 // PromoteRequest asks to make a standby a voter.
@@ -7152,7 +7280,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7164,7 +7292,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7177,7 +7305,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PromoteRequest) GetNodeId() string {
@@ -7196,7 +7324,7 @@ type PromoteResponse struct {
 
 func (x *PromoteResponse) Reset() {
 	*x = PromoteResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7208,7 +7336,7 @@ func (x *PromoteResponse) String() string {
 func (*PromoteResponse) ProtoMessage() {}
 
 func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7221,7 +7349,7 @@ func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteResponse.ProtoReflect.Descriptor instead.
 func (*PromoteResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -7233,7 +7361,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7245,7 +7373,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7258,7 +7386,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -7272,7 +7400,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7284,7 +7412,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7297,7 +7425,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -7318,7 +7446,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7330,7 +7458,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7343,7 +7471,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -7365,7 +7493,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7377,7 +7505,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7390,7 +7518,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -7423,7 +7551,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7435,7 +7563,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7448,7 +7576,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Kind) GetName() string {
@@ -7511,7 +7639,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7523,7 +7651,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7536,7 +7664,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -7559,7 +7687,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7571,7 +7699,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7584,7 +7712,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{87}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -7613,7 +7741,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7625,7 +7753,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7638,7 +7766,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{88}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -7659,7 +7787,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7671,7 +7799,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7684,7 +7812,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{89}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -7707,7 +7835,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7719,7 +7847,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7732,7 +7860,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{90}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -7760,7 +7888,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7772,7 +7900,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7785,7 +7913,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{91}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -8106,11 +8234,19 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x04time\x18* \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x1aE\n" +
 	"\x17IncompatibleBuildsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"|\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb7\x01\n" +
 	"\x06Upkeep\x127\n" +
 	"\vrunning_out\x18\x01 \x03(\v2\x16.exonode.v1.RunningOutR\n" +
 	"runningOut\x129\n" +
-	"\vundelivered\x18\x02 \x03(\v2\x17.exonode.v1.UndeliveredR\vundelivered\"\x98\x02\n" +
+	"\vundelivered\x18\x02 \x03(\v2\x17.exonode.v1.UndeliveredR\vundelivered\x129\n" +
+	"\venforcement\x18\x03 \x01(\v2\x17.exonode.v1.EnforcementR\venforcement\"N\n" +
+	"\vEnforcement\x12\x14\n" +
+	"\x05doubt\x18\x01 \x01(\tR\x05doubt\x12)\n" +
+	"\x04gaps\x18\x02 \x03(\v2\x15.exonode.v1.PolicyGapR\x04gaps\"Q\n" +
+	"\tPolicyGap\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x16\n" +
+	"\x06remedy\x18\x03 \x01(\tR\x06remedy\"\x98\x02\n" +
 	"\n" +
 	"RunningOut\x12\x12\n" +
 	"\x04what\x18\x01 \x01(\tR\x04what\x12\x18\n" +
@@ -8473,7 +8609,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 96)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -8520,68 +8656,70 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*StatusRequest)(nil),               // 42: exonode.v1.StatusRequest
 	(*StatusResponse)(nil),              // 43: exonode.v1.StatusResponse
 	(*Upkeep)(nil),                      // 44: exonode.v1.Upkeep
-	(*RunningOut)(nil),                  // 45: exonode.v1.RunningOut
-	(*Undelivered)(nil),                 // 46: exonode.v1.Undelivered
-	(*OpenRecovery)(nil),                // 47: exonode.v1.OpenRecovery
-	(*WorkspaceLoad)(nil),               // 48: exonode.v1.WorkspaceLoad
-	(*Backup)(nil),                      // 49: exonode.v1.Backup
-	(*BackupSeries)(nil),                // 50: exonode.v1.BackupSeries
-	(*TimeJump)(nil),                    // 51: exonode.v1.TimeJump
-	(*UnreadableSource)(nil),            // 52: exonode.v1.UnreadableSource
-	(*WebhookFailure)(nil),              // 53: exonode.v1.WebhookFailure
-	(*StorageStatus)(nil),               // 54: exonode.v1.StorageStatus
-	(*NodeRefusal)(nil),                 // 55: exonode.v1.NodeRefusal
-	(*NodeBar)(nil),                     // 56: exonode.v1.NodeBar
-	(*ChainSplit)(nil),                  // 57: exonode.v1.ChainSplit
-	(*LogPosition)(nil),                 // 58: exonode.v1.LogPosition
-	(*NodeCopy)(nil),                    // 59: exonode.v1.NodeCopy
-	(*DiskUsage)(nil),                   // 60: exonode.v1.DiskUsage
-	(*Tier)(nil),                        // 61: exonode.v1.Tier
-	(*Growth)(nil),                      // 62: exonode.v1.Growth
-	(*ArchiveStatus)(nil),               // 63: exonode.v1.ArchiveStatus
-	(*RefillArchiveRequest)(nil),        // 64: exonode.v1.RefillArchiveRequest
-	(*RefillArchiveResponse)(nil),       // 65: exonode.v1.RefillArchiveResponse
-	(*ArchiveFault)(nil),                // 66: exonode.v1.ArchiveFault
-	(*ArchiveProblem)(nil),              // 67: exonode.v1.ArchiveProblem
-	(*Destination)(nil),                 // 68: exonode.v1.Destination
-	(*Joiner)(nil),                      // 69: exonode.v1.Joiner
-	(*BlockingLoss)(nil),                // 70: exonode.v1.BlockingLoss
-	(*ForgottenToken)(nil),              // 71: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 72: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 73: exonode.v1.Progress
-	(*Member)(nil),                      // 74: exonode.v1.Member
-	(*StandbyLag)(nil),                  // 75: exonode.v1.StandbyLag
-	(*MembersRequest)(nil),              // 76: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 77: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 78: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 79: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 80: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 81: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 82: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 83: exonode.v1.TransferResponse
-	(*PromoteRequest)(nil),              // 84: exonode.v1.PromoteRequest
-	(*PromoteResponse)(nil),             // 85: exonode.v1.PromoteResponse
-	(*RotateLogKeyRequest)(nil),         // 86: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 87: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 88: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 89: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 90: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 91: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 92: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 93: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 94: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 95: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 96: exonode.v1.RetireKindResponse
-	nil,                                 // 97: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 98: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 99: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 100: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 101: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 102: google.protobuf.Duration
+	(*Enforcement)(nil),                 // 45: exonode.v1.Enforcement
+	(*PolicyGap)(nil),                   // 46: exonode.v1.PolicyGap
+	(*RunningOut)(nil),                  // 47: exonode.v1.RunningOut
+	(*Undelivered)(nil),                 // 48: exonode.v1.Undelivered
+	(*OpenRecovery)(nil),                // 49: exonode.v1.OpenRecovery
+	(*WorkspaceLoad)(nil),               // 50: exonode.v1.WorkspaceLoad
+	(*Backup)(nil),                      // 51: exonode.v1.Backup
+	(*BackupSeries)(nil),                // 52: exonode.v1.BackupSeries
+	(*TimeJump)(nil),                    // 53: exonode.v1.TimeJump
+	(*UnreadableSource)(nil),            // 54: exonode.v1.UnreadableSource
+	(*WebhookFailure)(nil),              // 55: exonode.v1.WebhookFailure
+	(*StorageStatus)(nil),               // 56: exonode.v1.StorageStatus
+	(*NodeRefusal)(nil),                 // 57: exonode.v1.NodeRefusal
+	(*NodeBar)(nil),                     // 58: exonode.v1.NodeBar
+	(*ChainSplit)(nil),                  // 59: exonode.v1.ChainSplit
+	(*LogPosition)(nil),                 // 60: exonode.v1.LogPosition
+	(*NodeCopy)(nil),                    // 61: exonode.v1.NodeCopy
+	(*DiskUsage)(nil),                   // 62: exonode.v1.DiskUsage
+	(*Tier)(nil),                        // 63: exonode.v1.Tier
+	(*Growth)(nil),                      // 64: exonode.v1.Growth
+	(*ArchiveStatus)(nil),               // 65: exonode.v1.ArchiveStatus
+	(*RefillArchiveRequest)(nil),        // 66: exonode.v1.RefillArchiveRequest
+	(*RefillArchiveResponse)(nil),       // 67: exonode.v1.RefillArchiveResponse
+	(*ArchiveFault)(nil),                // 68: exonode.v1.ArchiveFault
+	(*ArchiveProblem)(nil),              // 69: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 70: exonode.v1.Destination
+	(*Joiner)(nil),                      // 71: exonode.v1.Joiner
+	(*BlockingLoss)(nil),                // 72: exonode.v1.BlockingLoss
+	(*ForgottenToken)(nil),              // 73: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 74: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 75: exonode.v1.Progress
+	(*Member)(nil),                      // 76: exonode.v1.Member
+	(*StandbyLag)(nil),                  // 77: exonode.v1.StandbyLag
+	(*MembersRequest)(nil),              // 78: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 79: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 80: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 81: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 82: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 83: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 84: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 85: exonode.v1.TransferResponse
+	(*PromoteRequest)(nil),              // 86: exonode.v1.PromoteRequest
+	(*PromoteResponse)(nil),             // 87: exonode.v1.PromoteResponse
+	(*RotateLogKeyRequest)(nil),         // 88: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 89: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 90: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 91: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 92: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 93: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 94: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 95: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 96: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 97: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 98: exonode.v1.RetireKindResponse
+	nil,                                 // 99: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 100: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 101: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 102: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 103: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 104: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	97,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	99,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -8593,7 +8731,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	101, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	103, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -8607,17 +8745,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	101, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	101, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	101, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	101, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	103, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	103, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	103, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	103, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	102, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	104, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -8625,128 +8763,130 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	73,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	101, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	74,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	72,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	102, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	71,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	52,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
-	68,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
-	54,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
-	53,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
-	51,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	98,  // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	69,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
-	70,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
-	49,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
-	48,  // 60: exonode.v1.StatusResponse.busiest_workspaces:type_name -> exonode.v1.WorkspaceLoad
-	47,  // 61: exonode.v1.StatusResponse.recoveries:type_name -> exonode.v1.OpenRecovery
+	75,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	103, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	76,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	74,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	104, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	73,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	54,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
+	70,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	56,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
+	55,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
+	53,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
+	100, // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	71,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
+	72,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
+	51,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
+	50,  // 60: exonode.v1.StatusResponse.busiest_workspaces:type_name -> exonode.v1.WorkspaceLoad
+	49,  // 61: exonode.v1.StatusResponse.recoveries:type_name -> exonode.v1.OpenRecovery
 	44,  // 62: exonode.v1.StatusResponse.upkeep:type_name -> exonode.v1.Upkeep
-	101, // 63: exonode.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
-	45,  // 64: exonode.v1.Upkeep.running_out:type_name -> exonode.v1.RunningOut
-	46,  // 65: exonode.v1.Upkeep.undelivered:type_name -> exonode.v1.Undelivered
-	101, // 66: exonode.v1.RunningOut.expires:type_name -> google.protobuf.Timestamp
-	101, // 67: exonode.v1.Undelivered.first:type_name -> google.protobuf.Timestamp
-	101, // 68: exonode.v1.Undelivered.last:type_name -> google.protobuf.Timestamp
-	101, // 69: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
-	102, // 70: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
-	102, // 71: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
-	50,  // 72: exonode.v1.Backup.series:type_name -> exonode.v1.BackupSeries
-	101, // 73: exonode.v1.BackupSeries.due:type_name -> google.protobuf.Timestamp
-	101, // 74: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	101, // 75: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	102, // 76: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	101, // 77: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	101, // 78: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	73,  // 79: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	101, // 80: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	101, // 81: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	101, // 82: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	102, // 83: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	60,  // 84: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	59,  // 85: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
-	55,  // 86: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
-	56,  // 87: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
-	101, // 88: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
-	57,  // 89: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
-	58,  // 90: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
-	61,  // 91: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	61,  // 92: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	61,  // 93: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	62,  // 94: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	63,  // 95: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	67,  // 96: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	66,  // 97: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
-	17,  // 98: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
-	66,  // 99: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
-	102, // 100: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	101, // 101: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	99,  // 102: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	100, // 103: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 104: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	102, // 105: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	54,  // 106: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	102, // 107: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
-	75,  // 108: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
-	74,  // 109: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	54,  // 110: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	90,  // 111: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	90,  // 112: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 113: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 114: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 115: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 116: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 117: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 118: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 119: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 120: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 121: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 122: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 123: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 124: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 125: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 126: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	76,  // 127: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	78,  // 128: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	80,  // 129: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	82,  // 130: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	84,  // 131: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
-	86,  // 132: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	88,  // 133: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	64,  // 134: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	91,  // 135: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	93,  // 136: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	95,  // 137: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 138: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 139: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 140: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 141: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 142: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 143: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 144: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 145: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 146: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 147: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 148: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 149: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 150: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	77,  // 151: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	79,  // 152: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	81,  // 153: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	83,  // 154: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	85,  // 155: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
-	87,  // 156: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	89,  // 157: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	65,  // 158: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	92,  // 159: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	94,  // 160: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	96,  // 161: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	138, // [138:162] is the sub-list for method output_type
-	114, // [114:138] is the sub-list for method input_type
-	114, // [114:114] is the sub-list for extension type_name
-	114, // [114:114] is the sub-list for extension extendee
-	0,   // [0:114] is the sub-list for field type_name
+	103, // 63: exonode.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
+	47,  // 64: exonode.v1.Upkeep.running_out:type_name -> exonode.v1.RunningOut
+	48,  // 65: exonode.v1.Upkeep.undelivered:type_name -> exonode.v1.Undelivered
+	45,  // 66: exonode.v1.Upkeep.enforcement:type_name -> exonode.v1.Enforcement
+	46,  // 67: exonode.v1.Enforcement.gaps:type_name -> exonode.v1.PolicyGap
+	103, // 68: exonode.v1.RunningOut.expires:type_name -> google.protobuf.Timestamp
+	103, // 69: exonode.v1.Undelivered.first:type_name -> google.protobuf.Timestamp
+	103, // 70: exonode.v1.Undelivered.last:type_name -> google.protobuf.Timestamp
+	103, // 71: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
+	104, // 72: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
+	104, // 73: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
+	52,  // 74: exonode.v1.Backup.series:type_name -> exonode.v1.BackupSeries
+	103, // 75: exonode.v1.BackupSeries.due:type_name -> google.protobuf.Timestamp
+	103, // 76: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	103, // 77: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	104, // 78: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	103, // 79: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	103, // 80: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	75,  // 81: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	103, // 82: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	103, // 83: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	103, // 84: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	104, // 85: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	62,  // 86: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	61,  // 87: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
+	57,  // 88: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
+	58,  // 89: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
+	103, // 90: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
+	59,  // 91: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
+	60,  // 92: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
+	63,  // 93: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	63,  // 94: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	63,  // 95: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	64,  // 96: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	65,  // 97: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	69,  // 98: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	68,  // 99: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	17,  // 100: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
+	68,  // 101: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
+	104, // 102: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	103, // 103: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	101, // 104: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	102, // 105: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 106: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	104, // 107: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	56,  // 108: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	104, // 109: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
+	77,  // 110: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
+	76,  // 111: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	56,  // 112: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	92,  // 113: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	92,  // 114: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 115: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 116: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 117: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 118: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 119: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 120: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 121: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 122: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 123: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 124: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 125: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 126: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 127: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 128: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	78,  // 129: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	80,  // 130: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	82,  // 131: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	84,  // 132: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	86,  // 133: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
+	88,  // 134: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	90,  // 135: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	66,  // 136: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	93,  // 137: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	95,  // 138: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	97,  // 139: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 140: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 141: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 142: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 143: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 144: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 145: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 146: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 147: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 148: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 149: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 150: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 151: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 152: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	79,  // 153: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	81,  // 154: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	83,  // 155: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	85,  // 156: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	87,  // 157: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
+	89,  // 158: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	91,  // 159: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	67,  // 160: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	94,  // 161: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	96,  // 162: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	98,  // 163: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	140, // [140:164] is the sub-list for method output_type
+	116, // [116:140] is the sub-list for method input_type
+	116, // [116:116] is the sub-list for extension type_name
+	116, // [116:116] is the sub-list for extension extendee
+	0,   // [0:116] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -8769,7 +8909,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   96,
+			NumMessages:   98,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -16,6 +16,8 @@ type nodeResult struct {
 	Node    string `json:"node"`
 	Name    string `json:"name"`
 	Problem string `json:"problem,omitempty"`
+	// Request is set if the node's operation waits for approval.
+	Request uint64 `json:"request,omitempty"`
 
 	err error
 }

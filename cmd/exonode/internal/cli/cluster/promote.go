@@ -19,7 +19,10 @@ func promoteCommand(a *cli.App) *cobra.Command {
 that node, and it may lead. A voter can't become a standby again without joining anew.
 If the voters have --archive, first give it to the standby too.
 
-The command needs a leader. If the first site is lost, use "exonode cluster recover" instead.`,
+The command needs a leader. If the first site is lost, use "exonode cluster recover" instead.
+
+If the policy protects cluster.promote, the command opens a request. Repeat it once the
+request is approved.`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteOnline(cli.NodeWords),
 		RunE: a.Online(func(ctx context.Context, c *client.Client, args []string) error {

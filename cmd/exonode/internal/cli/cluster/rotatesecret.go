@@ -28,7 +28,10 @@ remove any member that you don't trust.
 You need the operator role and the current cluster file, and the cluster needs a quorum.
 
 If some members are down, the exit status is 4. They get the new secret when they return.
-If the command is interrupted, repeat it with the same --out.`,
+If the command is interrupted, repeat it with the same --out.
+
+If the policy protects cluster.secret.rotate, the command opens a request, and keeps no
+file. Repeat it once the request is approved.`,
 		Example: "  exonode cluster rotate-secret --cluster cluster.json --out cluster-new.json",
 		Args:    cli.NoArgs,
 		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
@@ -57,7 +60,8 @@ func rotateSecret(ctx context.Context, a *cli.App, c *client.Client, file, out s
 		return cli.Misuse(cli.CodeClusterFile, "set --out to a new file", err)
 	}
 	missing, err := c.RotateSecret(ctx, current.Secret.Reveal(), next.Secret.Reveal())
-	if code := api.CodeOf(err); created && (code == api.Unauthorized || code == api.BadField) { // no node has the secret
+	noNodeHasIt := slices.Contains([]api.Code{api.Unauthorized, api.BadField, api.Escalated, api.GateDenied}, api.CodeOf(err))
+	if created && noNodeHasIt {
 		return cmp.Or(os.Remove(out), err)
 	}
 	if err != nil {

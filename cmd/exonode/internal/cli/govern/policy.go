@@ -163,6 +163,8 @@ type checkView struct {
 	Problems  []policyfile.Problem `json:"problems,omitempty"`
 	// Doubts are possible mistakes: kinds that aren't built in, and rules that a cluster may refuse.
 	Doubts []policyfile.Problem `json:"doubts,omitempty"`
+	// Notes say what one person can do alone, and what leaves no entry.
+	Notes []string `json:"notes,omitempty"`
 }
 
 func policyCheckCommand(a *cli.App) *cobra.Command {
@@ -172,6 +174,8 @@ func policyCheckCommand(a *cli.App) *cobra.Command {
 		Long: `Check a policy file without a cluster. The command prints each problem with its line
 number, and exits with status 1 if there are any. It only prints a note for a possible
 mistake, such as an item that never applies, or a way for one person to delete payloads.
+Further notes list the security operations that one person can do alone, and say whether
+reading the ledger leaves an entry.
 
 With -o json, the command prints a valid policy in the canonical form that the API
 accepts. Some checks depend on the cluster, so only "exonode policy amend" can make them.`,
@@ -196,6 +200,7 @@ accepts. Some checks depend on the cluster, so only "exonode policy amend" can m
 				v.Canonical = string(canonical)
 				v.Hash = &hash
 				v.Doubts = append(v.Doubts, policyfile.DeletionGaps(&p)...)
+				v.Notes = policyfile.Notes(&p)
 				for i := range p.Rules {
 					if r := &p.Rules[i]; r.Severity == gates.Critical && !r.Shadow {
 						v.Doubts = append(v.Doubts, policyfile.Problem{Text: fmt.Sprintf("rule %s is critical: a cluster accepts it only after it has run there in shadow mode", r.ID)})
@@ -211,6 +216,9 @@ accepts. Some checks depend on the cluster, so only "exonode policy amend" can m
 				} else if v.OK {
 					out.Printf("good  %s: %s, %s, %s, %s\n", v.File, p.Environment,
 						plural.Of(len(p.Overrides), "override"), plural.Of(len(p.Rules), "rule"), plural.Of(len(p.Approvals), "approval"))
+				}
+				for _, note := range v.Notes { // not on stderr, which stays empty for a policy without mistakes
+					out.Printf("note  %s\n", note)
 				}
 				for _, problem := range v.Problems {
 					out.Printf("%s: %s\n", v.File, cli.Visible(problem.String()))
@@ -290,6 +298,7 @@ command fails. See docs/govern/change-policy.md.`,
 			var split []policyfile.Difference
 			if err == nil {
 				split = splitCounts(ctx, c, next)
+				warnOfGaps(ctx, a, c, next)
 			}
 			cancel()
 			if err != nil {

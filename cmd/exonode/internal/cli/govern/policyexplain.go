@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/gates/explain"
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/internal/operations"
 )
 
 func policyExplainCommand(a *cli.App) *cobra.Command {
@@ -33,7 +34,7 @@ It submits nothing.
 
 With FILE, the command doesn't ask a cluster, so it doesn't know which kinds are
 registered or which roles are granted. It always evaluates rules as if there had been no
-earlier events.`,
+earlier events.` + operationsHelp(),
 		Example: `  exonode policy explain app.deploy policy.yaml
   exonode policy explain payment.send --data '{"amount": 1500}'`,
 		Args:              cobra.RangeArgs(1, 2),
@@ -48,8 +49,11 @@ earlier events.`,
 			return cli.Usagef("--data is not valid JSON")
 		}
 		e.Time = time.Now().UnixNano()
-		answer := func(s gates.State) error {
+		answer := func(s gates.State, doubt func() string) error {
 			v := explanation{Kind: e.Kind}
+			if e.Workspace == catalog.SystemWorkspace && operations.Guards(s.Policy(), e.Kind) {
+				v.Doubt = doubt()
+			}
 			if given {
 				v.one(s, e, []byte(data))
 			} else {
@@ -62,14 +66,14 @@ earlier events.`,
 			if err != nil {
 				return err
 			}
-			return answer(gates.Sketch(p, catalog.Set{}, explain.Placeholder()))
+			return answer(gates.Sketch(p, catalog.Set{}, explain.Placeholder()), func() string { return offlineDoubt })
 		}
 		return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
 			s, err := sketch(ctx, c, e.Kind)
 			if err != nil {
 				return err
 			}
-			return answer(s)
+			return answer(s, func() string { return enforcementDoubt(ctx, c) })
 		})
 	}
 	flags := cmd.Flags()
@@ -169,10 +173,13 @@ func sketch(ctx context.Context, c *client.Client, kind string) (s gates.State, 
 type explanation struct {
 	Kind  string         `json:"kind"`
 	Cases []explain.Case `json:"cases"`
+	// Doubt says why the cluster may not enforce the cases.
+	Doubt string `json:"doubt,omitempty"`
 }
 
 // one explains a given event.
-func (v *explanation) one(s gates.State, e gates.Event, payload []byte) {
+func (v *explanation) one(s gates.State, given gates.Event, payload []byte) {
+	e := operations.Evaluated(s.Policy(), given)
 	e.Workspace = cmp.Or(e.Workspace, api.DefaultWorkspace)
 	e.Facts = s.FactsOf(&e, payload)
 	c := explain.Event(s, e)
@@ -196,10 +203,14 @@ func (v *explanation) one(s gates.State, e gates.Event, payload []byte) {
 	for name, value := range e.Facts.All() {
 		c.Why = append(c.Why, "fact: "+name+" is "+cli.Visible(cmp.Or(value, "unknown")))
 	}
+	c.Why = append(c.Why, explain.Remarks(s.Policy(), given, c)...)
 	v.Cases = []explain.Case{c}
 }
 
 func (v explanation) print(p *cli.Page) {
+	if v.Doubt != "" {
+		p.Printf("%s: the policy is %s. Otherwise:\n", v.Kind, v.Doubt)
+	}
 	asks := 0
 	for _, c := range v.Cases {
 		outcome := map[string]string{

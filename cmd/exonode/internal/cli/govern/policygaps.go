@@ -1,0 +1,46 @@
+package govern
+
+import (
+	"context"
+
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/operations"
+)
+
+// offlineDoubt stands in for enforcementDoubt if the command asks no cluster.
+const offlineDoubt = "not enforced while any node runs release 0.4.0 or older"
+
+// enforcementDoubt says why rotations and promotions may not wait for approval. It is "" if every member enforces that.
+func enforcementDoubt(ctx context.Context, c *client.Client) string {
+	status, answer, err := c.ClusterAnswer(ctx)
+	switch {
+	case err != nil:
+		return "not known to be enforced, since the status is unavailable: " + err.Error()
+	case answer.GetUpkeep().GetEnforcement() == nil: // callers with limited roles don't see it either
+		return "not known to be enforced: the node at " + status.Address + " doesn't say so, and may run release 0.4.0 or older"
+	}
+	return answer.GetUpkeep().GetEnforcement().GetDoubt()
+}
+
+// warnOfGaps warns if the cluster couldn't keep what a new policy says about rotations and promotions.
+func warnOfGaps(ctx context.Context, a *cli.App, c *client.Client, next *gates.Policy) {
+	names := operations.Selected(next)
+	if names == nil {
+		return
+	}
+	doubt := enforcementDoubt(ctx, c)
+	for _, name := range names {
+		if doubt != "" {
+			a.Note("warning: the item for %s is %s", name, doubt)
+		}
+	}
+	s, err := sketch(ctx, c, names[0])
+	if err != nil {
+		return // the status reports the same later
+	}
+	for _, gap := range operations.RequesterGaps(s.Under(next)) {
+		a.Note("warning: %s. %s", gap.Problem, gap.Remedy)
+	}
+}

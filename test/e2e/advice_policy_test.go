@@ -1,0 +1,71 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/api/health"
+	"github.com/exonode/exonode/chaos/lab"
+)
+
+// protectsRotations is a policy under which the operator amends alone, and the approver approves rotations.
+const protectsRotations = `environment: development
+protect:
+  - {what: cluster.peer.keys}
+  - {what: cluster.secret.rotate}
+  - {what: cluster.promote}
+`
+
+// TestAdvicePolicyGap removes an item that never applies. The items that remain must then do what they say.
+func TestAdvicePolicyGap(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Principals: true, Policy: []byte(protectsRotations + "  - {what: auth.suspend}\n")})
+	a := c.advice(health.CodePolicyGap)
+	a.isNotice()
+	a.says("auth.suspend never applies", "Remove the item")
+	file := filepath.Join(t.TempDir(), "policy.yaml")
+	must(t, os.WriteFile(file, []byte(protectsRotations), 0o600))
+	a.exonode("policy", "amend", file, "--reason", "it never applied", "--yes")
+	a.resolved()
+
+	waiting := func(args ...string) string {
+		out, err := a.shell(args...).CombinedOutput()
+		if err == nil {
+			t.Fatalf("exonode %s doesn't wait:\n%s", args, out)
+		}
+		return string(out)
+	}
+	next := filepath.Join(t.TempDir(), "next.json")
+	rotate := []string{"cluster", "rotate-secret", "--cluster", filepath.Join(c.Dir(), "cluster.json"), "--out", next}
+	c.approve(requestsIn(waiting(rotate...))[0])
+	if _, err := os.Stat(next); err == nil {
+		t.Error("a new secret waits in a file")
+	}
+	a.exonode(rotate...)
+
+	requests := requestsIn(waiting("cluster", "rotate-node-key", "n1", "n2"))
+	c.approve(requests[0])
+	c.contains(waiting("cluster", "rotate-node-key", "n1", "n2"), "rotated", "run `exonode cluster rotate-node-key n2`")
+	c.approve(requests[1])
+	a.exonode("cluster", "rotate-node-key", "n2")
+	if open := a.exonode("permit", "list") + a.exonode("request", "list"); strings.Contains(open, "cluster.") {
+		t.Errorf("something is still open:\n%s", open)
+	}
+}
+
+// requestsIn returns the requests that a command's output names.
+func requestsIn(output string) (requests []string) {
+	for _, m := range regexp.MustCompile(`: request (\d+)`).FindAllStringSubmatch(output, -1) {
+		requests = append(requests, m[1])
+	}
+	return slices.Compact(requests)
+}
+
+func (c *cluster) approve(request string) {
+	c.t.Helper()
+	c.as("approver", "request", "approve", request, "--yes", "--key-file", filepath.Join(c.Credentials(), "approver.key"))
+}
