@@ -5,6 +5,7 @@ type CheckedPolicy = {
 	ok: boolean;
 	problems?: PolicyProblem[];
 	doubts?: PolicyProblem[];
+	notes?: string[];
 	canonical: string;
 	from_revision: number;
 	differences?: { path: string; from?: string; to?: string; from_words?: string; to_words?: string }[];
@@ -94,7 +95,12 @@ type DescribedPolicy = {
 	policy: Policy;
 	built_in: Policy;
 	gates: Gate[];
+	/** Nodes up to release 0.4.0 leave out both. */
+	operations?: ApiOperation[];
+	gaps?: { name: string; problem: string; remedy: string }[];
 };
+
+type ApiOperation = { action: string; name?: string; reason?: string; cases?: Case[]; guarded?: boolean; doubt?: string };
 
 type Proposal = { sequence: string; actor: string; workspace: string; gate: string; state: string };
 

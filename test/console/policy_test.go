@@ -60,6 +60,26 @@ func TestPolicy(t *testing.T) {
 	c.amend(p)
 }
 
+// TestPolicyOperations checks that the page doesn't claim more than the cluster enforces.
+func TestPolicyOperations(t *testing.T) {
+	t.Parallel()
+	const policy = "environment: production\nteams: {sre: [ann, bob]}\nprotect: [{what: cluster.peer.keys, by: sre}, {what: cluster.transfer}]"
+	c := start(t, lab.Config{Principals: true, Policy: []byte(policy)})
+	p := c.open("legislator", "policy")
+	p.sees("Policy 1 protects cluster.peer.keys.", "The item for cluster.transfer never applies")
+	p.looks("policy-gaps")
+	p.click("Operations of the cluster")
+	p.sees("rotate a node's keys", "1 approval by sre (ann, bob)", "never waits: it must stop an attacker at once")
+	p.eval(nil, `void (onresize = () => document.querySelector(".operations").scrollIntoView())`)
+	p.looks("policy-operations")
+	p.eval(nil, `onresize = null`)
+	must(t, c.Kill("n3"))
+	p.sees("no answer from n3")
+	p.show("policy/change")
+	p.click("What one person can do alone")
+	p.sees("One person alone can rotate the cluster's secret")
+}
+
 // call sends a request to the second node, and returns the response's status and body.
 func (c *policyCluster) call(who, method, path, contentType, body string) (int, string) {
 	c.t.Helper()

@@ -8,6 +8,7 @@ import { h, patch, prose, visible } from "../dom.js";
 import { entryLink, number, plural } from "../format.js";
 import { hasRole } from "../session.js";
 import { failure, loading, notAllowed, state } from "../states.js";
+import { notes } from "./policy-operations.js";
 
 /** @param {Blob} text */
 function limited(text) {
@@ -115,6 +116,7 @@ export function editor(policy, signal) {
 				...(c.problems ? [mistakes(`This policy has ${plural(c.problems.length, "problem")}`, c.problems, area, true)] : []),
 				...(c.doubts ? [mistakes(plural(c.doubts.length, "possible mistake"), c.doubts, area, false)] : []),
 				...(c.ok ? consequences(c, deletion, current) : []),
+				...(c.notes ? [notes(c.notes)] : []),
 			);
 			const preview = await deletion;
 			current.throwIfAborted();

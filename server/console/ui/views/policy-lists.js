@@ -16,7 +16,7 @@ function period(seconds) {
 }
 
 /** @param {string[]} columns @param {Child[][]} rows */
-function table(columns, rows) {
+export function table(columns, rows) {
 	return h(
 		"table",
 		{ class: "items" },
@@ -85,8 +85,8 @@ export function settings(p, builtIn) {
 	return rows.length > 0 && h("section", null, h("h2", null, "Other settings"), table(["Setting", "Value"], rows));
 }
 
-/** @param {Policy} p */
-export function protection(p) {
+/** @param {Policy} p @param {{name: string}[]} gaps */
+export function protection(p, gaps = []) {
 	const team = (/** @type {string} */ name) => `${name} (${visible(p.teams?.[name]?.join(", ") || "no listed members")})`;
 	return h(
 		"section",
@@ -97,7 +97,7 @@ export function protection(p) {
 			: table(
 					["What", "When", "Needs"],
 					p.protect.map((item) => [
-						code(item.what),
+						[code(item.what), gaps.some((g) => g.name === item.what) && h("div", { class: "alarm" }, "has a problem")],
 						item.description ? [visible(item.description), folded(item.if)] : item.if ? ["if ", code(item.if)] : "always",
 						item.deny
 							? visible(`denied: “${item.deny}”`)

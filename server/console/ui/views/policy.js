@@ -10,6 +10,7 @@ import { unusedKinds } from "../suggest.js";
 import { editor } from "./policy-editor.js";
 import { gatePanel, gateTable } from "./policy-gates.js";
 import { approvals, overrides, protection, retention, rules, settings, split } from "./policy-lists.js";
+import { dependsOnMembers, gaps, operations } from "./policy-operations.js";
 
 /** @type {Show} */
 export function show(root, route, signal) {
@@ -71,12 +72,14 @@ export function show(root, route, signal) {
 				"div",
 				{ class: "sections" },
 				lead(shown, own, revision, waiting),
-				protection(shown.policy),
+				gaps(shown),
+				protection(shown.policy, shown.gaps),
 				retention(shown.policy, shown.periods),
 				approvals(own),
 				rules(own),
 				overrides(own),
 				settings(shown.policy, shown.built_in),
+				operations(shown),
 				h(
 					"details",
 					{ class: "built-in", "data-key": "built-in", open },
@@ -99,7 +102,7 @@ export function show(root, route, signal) {
 	const load = async () => {
 		const wanted = () => `${revision} ${route.query.get("at") ?? ""}`;
 		const key = wanted();
-		if (key !== loaded) {
+		if (key !== loaded || dependsOnMembers(shown)) {
 			const described = await get("/v1/policy", { at: route.query.get("at") ?? "", consistency: "stale" }, signal);
 			if (key !== wanted()) return;
 			[shown, loaded] = [described, key];
@@ -142,7 +145,8 @@ export function show(root, route, signal) {
 /** @param {DescribedPolicy} p @param {Policy} own  What it adds to the built-in one. @param {number} revision  The one in force. @param {HTMLElement[]} waiting */
 function lead(p, own, revision, waiting) {
 	const past = p.revision < revision;
-	const protectedKinds = [...new Set(p.policy.protect?.map((item) => item.what))];
+	const kept = (/** @type {string} */ what) => !p.gaps?.some((g) => g.name === what);
+	const protectedKinds = [...new Set(p.policy.protect?.map((item) => item.what))].filter(kept);
 	const added = own.overrides.length + (own.approvals?.length ?? 0) + (own.rules?.length ?? 0);
 	let title = `${past ? "added" : "adds"} ${added ? plural(added, "rule") : "no rules"} to the built-in ones`;
 	if (protectedKinds.length) {
