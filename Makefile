@@ -285,7 +285,7 @@ fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")
 	scripts/fuzz.sh $(FUZZTIME) $(FUZZ)
 
 ##@ Faults
-.PHONY: sim sim-gate sim-busy sim-disks sim-copies sim-clusters sim-archive sim-names sim-standby sim-replay traps chaos crash damage netns bridges-kill
+.PHONY: sim sim-gate sim-busy sim-disks sim-copies sim-clusters sim-archive sim-names sim-standby sim-operations sim-replay traps chaos crash damage netns bridges-kill
 
 # Each seed runs in a process of its own, with the overlay for replay. CONTRIBUTING.md explains REPLAY, RUNS and BUG.
 SIM = REPLAY=$(REPLAY) TMPDIR=$(MEMDIR) scripts/sim.sh $(1) -seeds=$(SEEDS) -runs=$(RUNS) -bug=$(BUG) $(ARGS)
@@ -316,6 +316,9 @@ sim-names: ## simulate faults with erasable actors and subjects, beside erasures
 
 sim-standby: ## simulate three voters and a distant standby: first its absence alone, then faults of all kinds (SEEDS=1-100)
 	@$(call SIM,TestStandby)
+
+sim-operations: ## simulate rotations and a promotion under a policy that protects everything, with elections between all steps (SEEDS=1-100)
+	@$(call SIM,TestOperations)
 
 # The loop ends with its parent, however that ends.
 sim-replay: SIMS = sim sim-busy sim-disks sim-copies sim-clusters sim-archive sim-names sim-standby

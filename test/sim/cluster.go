@@ -43,6 +43,8 @@ type Config struct {
 	// Names gives events an actor and a subject. Clients then erase actors, and switch the setting erasable_names.
 	// The genesis must have the principals of people.go, and a policy that lets payloads expire.
 	Names bool
+	// People is set if the genesis has the principals of people.go. Names implies it.
+	People bool
 	// Kinds lists the kinds of faults to inject. Default: all.
 	Kinds []string
 	// Bug is planted to show that the checks find it.

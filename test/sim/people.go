@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/server"
 )
 
-// The principals who act in a workload with Config.Names. A policy with conditions needs a chain with principals.
+// The principals who act in a workload with Config.People. A policy with conditions needs a chain with principals.
 const (
 	theSubmitter  = "sven"
 	theApprover   = "anna"
@@ -35,9 +35,11 @@ func as(name string) server.Caller {
 	return server.Caller{Principal: name, Credential: "token:" + id, Token: server.Secret("exo_" + id + "_" + secret)}
 }
 
+func (cfg *Config) hasPeople() bool { return cfg.People || cfg.Names }
+
 // caller returns the caller for a principal's task. In an open chain, one caller does everything.
 func (c *cluster) caller(name string) server.Caller {
-	if !c.cfg.Names {
+	if !c.cfg.hasPeople() {
 		return caller
 	}
 	return as(name)
@@ -46,7 +48,7 @@ func (c *cluster) caller(name string) server.Caller {
 // decide approves or rejects a request. In a chain with principals, the approver signs the decision.
 func (l *life) decide(ctx context.Context, request uint64, approve bool) error {
 	d := server.Decision{Request: request, Approve: approve, Reason: "no"}
-	if l.m.c.cfg.Names {
+	if l.m.c.cfg.hasPeople() {
 		if err := l.sign(ctx, &d); err != nil {
 			return err
 		}

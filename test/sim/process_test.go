@@ -45,6 +45,7 @@ func TestSeedApart(t *testing.T) {
 
 	all := []simulation{
 		seededFaults(flagConfig()), busyCluster(), lostDisks(), copiesOfNodes(), copiesOfClusters(), archiveMistakes(), erasableNames(), distantStandby(),
+		protectedOperations(),
 	}
 	for _, s := range all {
 		if s.target == *apart {
