@@ -1,4 +1,13 @@
-# For `exonode audit code`: changes that need no entry of their own, because of what they are for.
+# For `exonode audit code`. A rotation or promotion must first pass its gate: see docs/decisions/0035-operations.md.
+witness:
+- {call: "(*github.com/exonode/exonode/node/acts.Acts).Clear", permit: true}
+changes:
+- {call: "(*github.com/exonode/exonode/node.maintenance).replaceKeys", permit: true}
+- {call: "(*github.com/exonode/exonode/node/checkpoints.Service).RotateOwnKeys", permit: true}
+- {call: "(*github.com/exonode/exonode/node.secretKeeper).rotate", permit: true}
+- {call: "(*github.com/exonode/exonode/node.planner).giveVote", permit: true}
+
+# These changes need no entry of their own, because of what they are for.
 exempt:
 - in: ./ledger/... ./internal/search/index ./internal/archive
   effect: database
