@@ -37,7 +37,7 @@ func (o *operator) Promote(ctx context.Context, caller nodeapi.Caller, nodeID st
 func (o *operator) checkLeaderGuards(ctx context.Context) error {
 	policy := o.store.view().Gates().Policy()
 	leader := o.members.Leader()
-	if policy == nil || leader == "" || !operations.Guards(policy, operations.Promotion) {
+	if leader == "" || !operations.Guards(policy, operations.Promotion) {
 		return nil
 	}
 	answer, err := o.upkeep.askNode(ctx, leader, struct{}{})

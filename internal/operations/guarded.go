@@ -40,8 +40,11 @@ func Mark(p *gates.Policy) {
 
 func isMark(k gates.DeclaredKind) bool { return k.Name == MarkKind }
 
-// Guards reports whether nodes must get a permit for an operation under a policy.
+// Guards reports whether nodes must get a permit for an operation under a policy, which may be nil.
 func Guards(p *gates.Policy, name string) bool {
+	if p == nil {
+		return false
+	}
 	i := slices.IndexFunc(p.Kinds, isMark)
 	return i >= 0 && slices.Contains(p.Kinds[i].Facts, name) && slices.Contains(Selected(p), name)
 }

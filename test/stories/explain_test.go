@@ -134,7 +134,7 @@ func (w *walk) clusterOperations() {
 	w.try("profile a node, or set its log level", func() error { return w.c.SetLogLevel(ctx, "", "info") })
 	w.try("report a backup", func() error { return w.c.ReportBackup(ctx) })
 	w.try("transfer leadership", func() error { return w.c.Transfer(ctx, id) })
-	t.Await(func() error { return w.c.Transfer(ctx, first.Process().NodeID()) })
+	t.AwaitWhole()
 	w.try("remove a node", func() error { return w.c.Remove(ctx, id) })
 	refuses(t, standby.Ended(), "removed")
 }
