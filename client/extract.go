@@ -30,6 +30,8 @@ type ExtractQuery struct {
 	// Steps asks for the changes of the cluster's keys, and for the log's restores and recoveries. The verifiers of release
 	// 0.4.0 refuse such an extract.
 	Steps bool
+	// Witnessed waits until a quorum of outside witnesses has cosigned the extract's checkpoint.
+	Witnessed bool
 }
 
 // Extract downloads an extract: the matching entries that the caller may read, with their redactions and a proof against
@@ -62,6 +64,9 @@ func (r Reader) extractParameters(q ExtractQuery) url.Values {
 	if q.Steps {
 		query.Set("steps", "true")
 	}
+	if q.Witnessed {
+		query.Set("witnessed", "true")
+	}
 	if r.level != Linearizable {
 		query.Set("consistency", "stale")
 	}
@@ -74,8 +79,9 @@ func (r Reader) extractParameters(q ExtractQuery) url.Values {
 
 // laterParameters says what the parameters do that some nodes with extracts don't know.
 var laterParameters = map[string]string{
-	"complete": "prove that an extract is complete",
-	"steps":    "add steps to an extract",
+	"complete":  "prove that an extract is complete",
+	"steps":     "add steps to an extract",
+	"witnessed": "make an extract wait for outside witnesses",
 }
 
 // openExtract asks one node for an extract. body may be nil. attempt limits only the wait for the response's headers,

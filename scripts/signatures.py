@@ -154,6 +154,7 @@ class Note:
              "the note's text is not a checkpoint")
         need(self.size > 0 or self.root == hashlib.sha256().digest(), "the root of the empty tree is wrong")
         self.signatures = read_signatures(match[5])
+        self.ignored: set[Key] = set()
 
     def signed_by(self, key: Key) -> bool:
         """Reports whether the key signed the note. Any invalid signature of the key is an error."""
@@ -162,7 +163,9 @@ class Note:
             if (name, key_id) != (key.name, key.id):
                 continue
             if key.type == ML_DSA:
-                print("ignored: the ML-DSA-44 signature of %s, which this program can't verify" % name)
+                if key not in self.ignored:
+                    print("ignored: the ML-DSA-44 signature of %s, which this program can't verify" % name)
+                self.ignored.add(key)
                 continue
             message = self.text.encode()
             if key.type == COSIGNER:

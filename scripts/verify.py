@@ -53,7 +53,7 @@ from typing import Any, BinaryIO, Callable, NamedTuple, Optional
 
 from primitives import (AsWritten, Bad, Table, base64_bytes, blob, cbor, derive_key, encoded, is_map, json_object, need,
                         no_constant, several, some, text, uint, utf8)
-from signatures import Clients, Fields, Note, Policy, Step, Voters, event_digest, event_of
+from signatures import CLUSTER, Clients, Fields, Note, Policy, Step, Voters, event_digest, event_of
 
 
 # --- Sections 2 and 3: headers and envelopes. The tables have three items per key: the field's name, A if it is
@@ -1230,6 +1230,8 @@ class Extract:
         self.sweeps: list[tuple[int, Fields]] = []
         need(lines[-1].startswith('{"size":'), "the extract is truncated, or data follows its last line")  # 10
         body = lines[1:-1]
+        step_bytes = sum(len(line.encode()) for line in body if line.startswith('{"step":'))
+        need(step_bytes <= 64 << 20, "the extract's steps have more than 67,108,864 bytes")
         self.steps = [Step(json.loads(text)) for text, in self.take_last(body, "step", EXTRACT_STEP, 10000)]
         self.history.claims = [json.loads(claim) for claim, _, _ in self.take_last(body, "break", EXTRACT_BREAK, 10000)]
         geneses = self.take_last(body, "genesis", EXTRACT_GENESIS, 1)
@@ -1518,7 +1520,9 @@ def check_signatures(extract: Extract, old: Optional[Extract], policy: Policy) -
         signers, retired = followed.at_time_of(extract.note, extract.newest)
         cosigned = signers.judge(extract.note)
     except Bad as bad:
-        raise Bad("%s; %s" % (bad, advice_on_trust(extract, policy)))
+        if mismatch(policy, extract.note.origin):
+            raise Bad("%s (%s)" % (describe_other_log(extract, policy), bad))
+        raise Bad("%s; %s" % (bad, advice_on_trust(extract, followed)))
     before = [step.text for step in take_steps(old, policy)[1]] if old else []
     need([step.text for step in taken[:len(before)]] == before,  # 22
          "the extract lacks a change of keys that the previous one proves; either it was exported without --steps, "
@@ -1532,12 +1536,22 @@ def check_signatures(extract: Extract, old: Optional[Extract], policy: Policy) -
 
 
 def advice_on_trust(extract: Extract, policy: Policy) -> str:
-    origin = extract.note.origin
-    trusted = trusted_epoch(policy, origin)
-    if not mismatch(policy, origin):
-        advice = ("if the cluster's keys or nodes have changed, ask for an extract from `exonode export --steps`, "
-                  "or use the trust file from the time of this one")
-        return advice if origin.startswith("exonode/") else advice + "; otherwise, this may be another ledger with the same name"
+    """Says why the keys of the extract's own log may not have signed."""
+    with contextlib.suppress(Bad):
+        if CLUSTER in policy.named and not policy.lacks(extract.note, CLUSTER):
+            return "your outside witnesses have not cosigned it, so ask for an extract from `exonode export --wait witnessed`"
+    advice = ("if the cluster's keys or nodes have changed, ask for an extract from `exonode export --steps`, "
+              "or use the trust file from the time of this one")
+    if extract.with_steps:
+        advice = ("no steps lead from your trust file to its keys; if they have changed under release 0.4.0, "
+                  "get the trust file from the time of this extract")
+    if extract.note.origin.startswith("exonode/"):
+        return advice
+    return advice + "; otherwise, this may be another ledger with the same name"
+
+
+def describe_other_log(extract: Extract, policy: Policy) -> str:
+    trusted = trusted_epoch(policy, extract.note.origin)
     if trusted is None:
         return ("the trust file is for another ledger, and %s; if the provider has replaced its ledger, events may have been lost or "
                 "changed, so ask what happened before you accept new keys" % extract.history.start_text())
@@ -1629,7 +1643,9 @@ def continued(old: Extract, new: Extract, may_start_later: bool) -> Fields:
         return compare_extracts(old, new, may_start_later)
     except Bad as bad:
         if old.chain == new.chain and other_epoch(old.note.origin, new.note.origin):
-            raise Bad("%s; the two are from different epochs: %s" % (bad, new.history.change_text(old.history.current)))
+            raise Bad("%s; the two are from different epochs: %s; if the provider can't prove that the log has grown, keep the "
+                      "previous one as evidence, and compare later extracts with this one"
+                      % (bad, new.history.change_text(old.history.current)))
         raise
 
 
@@ -1690,7 +1706,7 @@ def nothing_new(result: Fields, expect: Expect) -> str:
     text = "this extract shows no new restore, recovery, erasure or loss since the previous one"
     limits = []
     if earlier := result["previous"]["earlier"]:
-        limits.append("it leaves out %d %s of that one" % (earlier, "entry" if earlier == 1 else "entries"))
+        limits.append("it leaves out %d %s of that one, whose erasure wouldn't show" % (earlier, "entry" if earlier == 1 else "entries"))
     if not result["trusted"]:
         limits.append("without a trust file it proves nothing")
     elif not result["proven"] or claims_period(result) and not expect.end:
@@ -1774,7 +1790,9 @@ def describe_extract(result: Fields, expect: Expect = Expect()) -> Iterator[str]
         how = "still has the entries of" if "restored" in result["new"] else "has only grown since"
         yield "%s: the log %s the previous extract, at size %d" % (proved, how, previous["size"])
         yield "previous extract: %(kept)d of its entries are in this one" % previous
-        if previous["earlier"]:
+        if previous["earlier"] and expect.start:
+            yield "not compared: its other %(earlier)d entries, which are before the start that you expect" % previous
+        elif previous["earlier"]:
             yield ("not compared: its other %(earlier)d entries. That this extract starts later is only the exporter's claim: "
                    "unless you asked for that, someone may have removed entries" % previous)
     yield from break_lines(result)

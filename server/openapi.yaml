@@ -677,6 +677,10 @@ paths:
           in: query
           description: Adds the changes of keys, and the log's restores and recoveries. The format then ends with `+steps`, which 0.4.0 can't verify.
           schema: {type: boolean}
+        - name: witnessed
+          in: query
+          description: Waits until a quorum of outside witnesses has cosigned the checkpoint.
+          schema: {type: boolean}
       responses: &extractResponses
         "200":
           description: |

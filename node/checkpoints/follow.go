@@ -33,9 +33,9 @@ var (
 	ErrOlder = errors.New("the chain is older than the trust file")
 	// ErrBroken: the newest checkpoint in the chain is not final according to the earlier ones.
 	ErrBroken = errors.New("the chain of trust is broken")
-	// ErrNewEpoch: the cluster was recovered after quorum loss. No signer that the policy
+	// ErrNewEpoch: the cluster was restored or recovered. No signer that the policy
 	// trusts vouches for the later entries.
-	ErrNewEpoch = errors.New("a recovery after quorum loss started a new log")
+	ErrNewEpoch = errors.New("a restore, a recovery or a takeover started a new log")
 )
 
 // Followed is the result of Follow.

@@ -20,6 +20,9 @@ const (
 	stepStart    = `{"step":`
 )
 
+// maxRepeatedBytes limits the lines of one sort, which stay in memory. It is enough for a thousand steps with ML-DSA.
+const maxRepeatedBytes = 64 << 20
+
 // Appendix has the lines between the entries and the last line. Only an extract with Info.WithSteps has any.
 type Appendix struct {
 	// Genesis proves when the log began. It may be nil.
@@ -82,7 +85,12 @@ func (r *Reader) readAppendix(line []byte) (a Appendix, last []byte, _ error) {
 
 // readLines decodes the lines with one start, from the current line on. It also returns the line that follows them.
 func readLines[T any](r *Reader, line []byte, start string, limit int) (list []T, next []byte, err error) {
+	size := 0
 	for bytes.HasPrefix(line, []byte(start)) {
+		size += len(line)
+		if size > maxRepeatedBytes {
+			return nil, nil, fmt.Errorf("%w: the lines of one sort up to line %d have more than %d bytes", ErrFormat, r.lines.number, maxRepeatedBytes)
+		}
 		if len(list) == limit {
 			return nil, nil, fmt.Errorf("%w: line %d is one too many of its sort, whose limit is %d", ErrFormat, r.lines.number, limit)
 		}

@@ -186,21 +186,44 @@ func (h *history) change(other uint64) string {
 	return text + "; or this is another ledger: " + h.start()
 }
 
-// adviceOnTrust says why a trust file may not fit a checkpoint.
-func (h *history) adviceOnTrust(trust *checkpoint.Policy, origin string) string {
-	switch fit, epoch := origins.Compare(trust, origin); fit {
+// OtherLogError means that an extract is of another epoch or ledger than the trust file. It wraps checkpoint.ErrQuorum.
+type OtherLogError struct {
+	// Finding says what separates the two.
+	Finding string
+	advice  string
+	err     error
+}
+
+// Error implements error.
+func (e *OtherLogError) Error() string { return fmt.Sprintf("%s; %s (%v)", e.Finding, e.advice, e.err) }
+
+// Unwrap returns the error about the signatures.
+func (e *OtherLogError) Unwrap() error { return e.err }
+
+// explainTrust adds the likely cause to the error of a checkpoint that lacks a trust file's signatures.
+func (t *review) explainTrust(err error, trust *checkpoint.Policy) error {
+	r := &t.result
+	switch fit, epoch := origins.Compare(trust, r.Origin); fit {
 	case origins.OtherLedger:
-		return origins.Mismatch(trust, origin) + ", and " + h.start() +
-			"; if the provider has replaced its ledger, events may have been lost or changed, so ask what happened before you accept new keys"
+		const advice = "if the provider has replaced its ledger, events may have been lost or changed, so ask what happened before you accept new keys"
+		return &OtherLogError{origins.Mismatch(trust, r.Origin) + ", and " + t.history.start(), advice, err}
 	case origins.OtherEpoch:
-		return "the trust file is from another epoch, and going by the unverified extract, " + h.change(epoch) +
-			"; ask the provider what happened, and for the trust file from the time of this extract"
+		const advice = "ask the provider what happened, and for the trust file from the time of this extract"
+		return &OtherLogError{"the trust file is from another epoch, and going by the unverified extract, " + t.history.change(epoch), advice, err}
+	}
+	voters := *trust
+	voters.Quorum = checkpoint.VotersGroup
+	if _, lacks := voters.Verify(r.End.Note); lacks == nil {
+		return fmt.Errorf("%w; your outside witnesses have not cosigned it, so ask for an extract from `exonode export --wait witnessed`", err)
 	}
 	advice := "if the cluster's keys or nodes have changed, ask for an extract from `exonode export --steps`, or use the trust file from the time of this one"
-	if !namesChain(origin) {
+	if r.WithSteps {
+		advice = "no steps lead from your trust file to its keys; if they have changed under release 0.4.0, get the trust file from the time of this extract"
+	}
+	if !namesChain(r.Origin) {
 		advice += "; otherwise, this may be another ledger with the same name"
 	}
-	return advice
+	return fmt.Errorf("%w; %s", err, advice)
 }
 
 // namesChain reports whether an origin has the default form, with the chain's ID.

@@ -69,7 +69,7 @@ func (r *Result) nothingNew() string {
 	const text = "this extract shows no new restore, recovery, erasure or loss since the previous one"
 	var limits []string
 	if r.Previous.Earlier > 0 {
-		limits = append(limits, fmt.Sprintf("it leaves out %s of that one", plural.Of(r.Previous.Earlier, "entry")))
+		limits = append(limits, fmt.Sprintf("it leaves out %s of that one, whose erasure wouldn't show", plural.Of(r.Previous.Earlier, "entry")))
 	}
 	provesPeriod := !r.Selection.claimsPeriod() || r.met.To != nil
 	if !r.Trusted {

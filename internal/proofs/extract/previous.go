@@ -8,6 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 // Continued says how an extract continues the previous one.
@@ -31,6 +32,8 @@ type comparison struct {
 	absent  absences
 	// missing counts the entries that have disappeared, from first on.
 	missing, first uint64
+	// replaced counts the entries whose sequence has another entry in the new extract. That can be so after a restore.
+	replaced uint64
 	// begun is set after the new extract's first entry.
 	begun bool
 	// contradicted is set if an entry of the new extract lies before its claimed start.
@@ -77,7 +80,7 @@ func (c *comparison) before(h *chain.Header) (inLog, byEventTime bool) {
 
 // add takes the new extract's next entry.
 func (c *comparison) add(e *Entry) error {
-	err := c.reach(e.Header.Sequence)
+	err := c.reach(e.Header.Sequence, e.Hash)
 	inLog, byEventTime := c.before(&e.Header)
 	c.begun = true
 	if !e.Explains && (inLog || byEventTime) {
@@ -87,11 +90,13 @@ func (c *comparison) add(e *Entry) error {
 }
 
 // reach reads the previous extract up to an entry of the new one, and counts its entries as kept, earlier or missing.
-func (c *comparison) reach(seq uint64) error {
+func (c *comparison) reach(seq uint64, hash chain.Hash) error {
 	for c.entry != nil && c.entry.Header.Sequence <= seq {
 		h := &c.entry.Header
 		switch inLog, byEventTime := c.before(h); {
 		case c.entry.Explains:
+		case h.Sequence == seq && c.entry.Hash != hash:
+			c.replaced++ // no consistency proof can exist then
 		case h.Sequence == seq:
 			c.result.Kept++
 		case inLog && !c.begun, byEventTime:
@@ -122,7 +127,7 @@ func (c *comparison) isNextPeriod() bool {
 
 // finish takes the new extract and its history, once it is verified. mayStartLater is set if the caller has agreed to its start.
 func (c *comparison) finish(r *Reader, h *history, mayStartLater bool) (*Continued, error) {
-	if err := c.reach(math.MaxUint64); err != nil {
+	if err := c.reach(math.MaxUint64, chain.Hash{}); err != nil {
 		return nil, err
 	}
 	was := &c.old.End.Note.Checkpoint
@@ -160,6 +165,11 @@ func (c *comparison) finish(r *Reader, h *history, mayStartLater bool) (*Continu
 	}
 	if c.old.Chain == r.Chain && otherEpoch(was.Origin, is.Origin) {
 		problem += "; the two are from different epochs: " + h.change(c.history.current)
+		if gone := c.missing + c.replaced; gone > 0 {
+			problem += fmt.Sprintf("; this one lacks %s of the previous one, so keep that as evidence, and compare later extracts with this one", plural.Of(gone, "entry"))
+		} else if kind == ErrPrevious {
+			problem += "; if the provider can't prove that the log has grown, keep the previous one as evidence, and compare later extracts with this one"
+		}
 	}
 	return nil, fmt.Errorf("%w: %s", kind, problem)
 }

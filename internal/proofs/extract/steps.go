@@ -59,7 +59,7 @@ func (t *review) checkSigners(trust *checkpoint.Policy) (err error) {
 	}
 	r.By, err = r.Followed.VerifyPast(r.End.Note, t.newest)
 	if errors.Is(err, checkpoint.ErrQuorum) {
-		return fmt.Errorf("%w; %s", err, t.history.adviceOnTrust(trust, r.Origin))
+		return t.explainTrust(err, r.Followed)
 	}
 	if err != nil {
 		return err

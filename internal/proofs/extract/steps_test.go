@@ -70,6 +70,11 @@ func stepCases() (t newsTable) {
 	today := third.export(l, 600, 0, one, two)
 	may := second.export(l, 150, 0, one)
 
+	witnessed := first.trust()
+	witnessed.Witnesses = append(witnessed.Witnesses, checkpoint.PolicyWitness{Name: "outside", Key: signers(50)[1].Key()})
+	witnessed.Groups = append(witnessed.Groups, checkpoint.PolicyGroup{Name: "both", Threshold: 2, Members: []string{checkpoint.VotersGroup, "outside"}})
+	witnessed.Quorum = "both"
+
 	// postdated is a short log whose entries claim to be recent.
 	postdated := newLog(1)
 	for range 9 {
@@ -87,7 +92,8 @@ func stepCases() (t newsTable) {
 	add("keys that the extract itself retires", first.export(l, 50, 0, one), nil, first.trust(), "2+0", retired)
 	add("stolen keys, and a customer who has seen no step", thief.export(l, 600, 0, stolen), nil, first.trust(), "2+0", "")
 
-	add("no steps for new keys", third.export(l, 600, 0), nil, first.trust(), "quorum", "export --steps")
+	add("no steps for new keys", third.export(l, 600, 0), nil, first.trust(), "quorum", "no steps lead from your trust file")
+	add("no witness for new keys", today, nil, witnessed, "quorum", "export --wait witnessed")
 	add("the last step left out", third.export(l, 600, 0, one), nil, first.trust(), "quorum", "")
 	add("the first step left out", third.export(l, 600, 0, two), nil, first.trust(), "step", "step at size 100 is missing")
 	add("a step that the wrong keys have signed", thief.export(l, 600, 0, thief.step(thief, 0, 100)), nil, first.trust(), "step", "not proven")

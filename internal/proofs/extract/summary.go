@@ -70,6 +70,9 @@ func (r *Result) Summary() (lines []string) {
 		say("The file marks %s as withheld. Anyone can add that mark, and only period reports use it.", plural.Of(r.Withheld, "entry"))
 	}
 	switch p := r.Previous; {
+	case p != nil && p.Earlier > 0 && r.met.From != nil:
+		say("The log has only grown since the previous extract. This one starts later, as you expect, so %s could not be compared.",
+			plural.Of(p.Earlier, "entry"))
 	case p != nil && p.Earlier > 0:
 		say("The log has only grown since the previous extract. But this one leaves out %s of that one, which could not be compared. "+
 			"That it starts later is only the exporter's claim: unless you asked for that, someone may have removed entries.",

@@ -45,6 +45,8 @@ type extraction struct {
 	keep []uint64
 	// nameless is the part of keep that takeNameless has yet to look at.
 	nameless []uint64
+	// witnessed is set if outside witnesses must have cosigned the checkpoint.
+	witnessed bool
 	// oldCaller is set if the caller's verifier predates erasable names.
 	oldCaller bool
 	// awaited is set while a complete extract lacks its tallies. complete and tallyEntries are set afterwards.
@@ -107,13 +109,14 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 	usersOnly := q.Bool("user_events")
 	complete := q.Bool("complete")
 	x.info.WithSteps = q.Bool("steps")
+	x.witnessed = q.Bool("witnessed")
 	consistency := q.Consistency()
 	from, to := q.Sequences()
 	x.previous = q.Uint("previous_size", math.MaxInt64)
 	if err := q.Done(); err != nil {
 		return err
 	}
-	flags := map[string]bool{"user_events": usersOnly, "complete": complete, "steps": x.info.WithSteps}
+	flags := map[string]bool{"user_events": usersOnly, "complete": complete, "steps": x.info.WithSteps, "witnessed": x.witnessed}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if given.Get(name) == "" && !flags[name] { // an unset variable must not hand over everything
 			q.Fail(name, "is empty", "give it a value, or omit it")
@@ -211,7 +214,7 @@ func (x *extraction) cover(ctx context.Context, size uint64) (err error) {
 	if size <= x.final.Size {
 		return nil
 	}
-	if x.final, err = x.Reader.FinalCheckpoint(ctx, size, false); err != nil {
+	if x.final, err = x.Reader.FinalCheckpoint(ctx, size, x.witnessed); err != nil {
 		return err
 	}
 	_, err = x.Reader.Await(ctx, nodeapi.Consistency{Level: nodeapi.Session, Sequence: x.final.Size - 1})

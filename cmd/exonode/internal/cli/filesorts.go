@@ -58,7 +58,7 @@ var accepted = map[string][]fileSort{
 	"--tls-ca": {sortCertificate}, "--tls-cert": {sortCertificate}, "--client-cert": {sortCertificate},
 	"--checkpoint": {sortCheckpoint}, "cluster recover --checkpoint": {sortCheckpoint, sortReceipt},
 	"--file": {sortExport}, "submit --file": {sortEvents, sortExport, sortExtract}, "backup --after": {sortBackup},
-	"verify --file": {sortExport, sortExtract}, "--previous": {sortExtract},
+	"verify --file": {sortExport, sortExtract}, "trust follow --file": {sortExport, sortExtract}, "--previous": {sortExtract},
 	"--data-dir": {sortDataDir, sortDirectory}, "--data": {sortPayload},
 	"--config": {"a file of settings in YAML"}, "--schema": {"a JSON Schema"},
 	"--hooks": {"a hooks file"}, "--forward": {"a file of destinations"},

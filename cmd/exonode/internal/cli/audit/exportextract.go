@@ -29,20 +29,30 @@ type extractFlags struct {
 	always   bool
 	complete bool
 	steps    bool
+	wait     string
 }
 
 func (f *extractFlags) register(cmd *cobra.Command) {
 	f.filter.Register(cmd, true)
 	cmd.Flags().BoolVar(&f.always, "extract", false, "write an extract even without a filter")
 	cmd.Flags().BoolVar(&f.complete, "complete", false, "prove that the extract has every event of its --workspace; may wait a minute")
-	cmd.Flags().BoolVar(&f.steps, "steps", false, "add the changes of keys, and the log's restores, to an extract; 0.4.0 can't verify it")
+	cmd.Flags().BoolVar(&f.steps, "steps", false, "add the changes of keys, and the log's restores, to an extract; 0.4.0 can't verify it (default: as in --previous)")
+	cmd.Flags().StringVar(&f.wait, "wait", cli.WaitFinal, "wait until an extract's checkpoint has this `state`: final, or witnessed (also cosigned by a quorum of outside witnesses)")
+	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions([]string{cli.WaitFinal, cli.WaitWitnessed}, cobra.ShellCompDirectiveNoFileComp))
 	cmd.Flags().StringVar(&f.previous, "previous", "", "the previous extract `file`; the new one proves that the log has only grown")
 }
 
 // wanted reports whether the command line asks for an extract. It refuses the flags that extracts don't support.
 func (f *extractFlags) wanted(cmd *cobra.Command, format string) (bool, error) {
 	flags := cmd.Flags()
-	if !f.always && !f.complete && !f.steps && !flags.Changed("previous") && cli.FilterText(flags) == "" {
+	if f.wait != cli.WaitFinal && f.wait != cli.WaitWitnessed {
+		return false, cli.Usagef("--wait is %q: want %s or %s", f.wait, cli.WaitFinal, cli.WaitWitnessed)
+	}
+	asked := f.always || f.complete || f.steps || flags.Changed("previous") || cli.FilterText(flags) != ""
+	if !asked && f.wait != cli.WaitFinal {
+		return false, cli.Usagef("--wait is for an extract: add a filter, or --extract")
+	}
+	if !asked {
 		return false, nil
 	}
 	const why = "filters, --previous, --steps and --extract write an extract, which "
@@ -61,7 +71,7 @@ func (f *extractFlags) wanted(cmd *cobra.Command, format string) (bool, error) {
 func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string, result exportResult) (err error) {
 	ctx := cmd.Context()
 	began := time.Now()
-	q := client.ExtractQuery{From: result.From, To: result.To, Complete: f.complete, Steps: f.steps}
+	q := client.ExtractQuery{From: result.From, To: result.To, Complete: f.complete, Steps: f.steps, Witnessed: f.wait == cli.WaitWitnessed}
 	if q.Filter, err = f.filter.Selection(cmd, began); err != nil {
 		return err
 	}
@@ -78,6 +88,9 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 		was, err := continueFrom(previous, &q)
 		if err != nil {
 			return cli.Misuse(cli.CodeFile, "", fmt.Errorf("--previous %s: %w", f.previous, err))
+		}
+		if cmd.Flags().Changed("steps") {
+			q.Steps = f.steps
 		}
 		if err := keepsFilters(cmd, was.Filter, extract.Claim(api.Selection(q.Filter, 0, 0))); err != nil {
 			return err

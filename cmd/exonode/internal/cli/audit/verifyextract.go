@@ -51,7 +51,9 @@ func verifyExtract(ctx context.Context, a *cli.App, file *cli.ExtractError, opts
 		v.Summary = []string{"Don't rely on this extract: it failed the check below."}
 		v.Bad.Part = "extract"
 		v.Bad.Problem = err.Error()
-		switch {
+		switch other, isOther := errors.AsType[*extract.OtherLogError](err); {
+		case isOther:
+			v.Summary = []string{"Don't rely on this extract: " + cli.Visible(other.Finding) + "."}
 		case errors.Is(err, extract.ErrExpected):
 			v.Summary = []string{"Don't rely on this file: " + cli.Visible(err.Error()) + "."}
 			v.Bad.Part = "expected"
