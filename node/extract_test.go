@@ -70,7 +70,9 @@ func TestExtractWhileChainChanges(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%v\n%s", err, text)
 			}
-			if got := fmt.Sprint(r.Entries, r.Explanations, r.Absent); got != want {
+			a := r.Absent
+			got := fmt.Sprintf("%d %d {%d %d %d %d %v %v}", r.Entries, r.Explanations, a.Redacted, a.Expired, a.Lost, a.Withheld, a.Unexplained, a.ErasureReasons)
+			if got != want {
 				t.Errorf("%s got %s, want %s", who, got, want)
 			}
 		}
