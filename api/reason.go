@@ -31,6 +31,10 @@ const EventSealed Reason = "event_sealed"
 // Error.Sequence is the first entry after that loss.
 const EntryLost Reason = "entry_lost"
 
+// EpochLost is a reason of Precondition: the ledger is older than the position's epoch, but never had it. A restore or
+// recovery went back to before that epoch. Without this reason or Error.Sequence, the position may be another ledger's.
+const EpochLost Reason = "epoch_lost"
+
 // NodeStale is a reason of NoLeader, NotReady, BehindSession, NotFinal and UnknownOutcome: the node has been unable to
 // get the cluster's newest entries for some seconds, so it has ended a wait. Continue at another node.
 const NodeStale Reason = "node_stale"

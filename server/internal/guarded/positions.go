@@ -73,6 +73,7 @@ func (g *Reader) CheckPosition(ctx context.Context, field string, p Position) er
 		last, err = header(same - 1)
 		if last.Epoch != p.Epoch {
 			same = 0 // this chain never had that epoch
+			changed.Reason = api.EpochLost
 		}
 	}
 	if err != nil || p.Size <= same {
