@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/intake"
 )
 
 // This file applies Config.WorkspaceRate. docs/decisions/0031-turns.md explains why senders are treated differently.
@@ -164,9 +165,12 @@ func (r *rates) accountsOf(ctx context.Context, events []chain.Event, now time.T
 	return accounts
 }
 
-// countsTowardsRate is false for the event of an emergency. It is also false if the caller may not submit the event, or
-// one customer could use up another's rate.
+// countsTowardsRate is false for the event of an emergency, and for a probe, which never becomes an entry. It is also false
+// if the caller may not submit the event, or one customer could use up another's rate.
 func countsTowardsRate(view *fsm.View, p *fsm.Proposal) bool {
+	if slices.Contains(p.Causes, intake.ProbeCause) {
+		return false
+	}
 	p.SetDefaults()
 	e := gates.Event{Workspace: workspaceOf(&p.Event), Kind: p.Kind, Source: p.Source, Subject: p.Subject}
 	allowed := view.Gates().Open() || view.Gates().Submits(p.Principal, e)

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/intake"
 	"github.com/exonode/exonode/test/sim"
 )
 
@@ -129,6 +130,26 @@ func TestStreamsAboveTheRate(t *testing.T) {
 		_, err := c.Append(t.Context(), eventsOf("busy", 1)[0])
 		if took := time.Since(asked); err != nil || took > 100*time.Millisecond {
 			t.Errorf("another workspace's batch and a separate call have taken %v: %v", took, err)
+		}
+	})
+}
+
+func TestProbesDontUseTheRate(t *testing.T) {
+	t.Parallel()
+	sim.Test(t, func(t *sim.T) {
+		c := clientOf(t, startWithRate(t))
+		probes := eventsOf("import", 10*workspaceRate)
+		for i := range probes {
+			probes[i].Causes = []uint64{intake.ProbeCause}
+		}
+		began := time.Now()
+		for _, result := range c.AppendBatch(t.Context(), probes) {
+			if api.CodeOf(result.Err) != api.BadField {
+				t.Fatalf("a probe got %+v", result)
+			}
+		}
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the probes have taken %v", took)
 		}
 	})
 }
