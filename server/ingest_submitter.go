@@ -84,9 +84,10 @@ func (s *service) submitAll(ctx context.Context, events []chain.Event) (acks []A
 			continue
 		}
 		noteFullQueue(ctx, err, events)
-		if api.CodeOf(err) == api.QueueFull && len(acks) > 0 {
-			return nil, &api.Error{Code: api.QueueFull, Message: "the node's queue is full", Hint: "retry after the given delay, which adds only the missing records", RetryAfterMillis: api.AsError(err).RetryAfterMillis}
-		} else if err != nil {
+		if err != nil && len(acks) > 0 {
+			return nil, nodeapi.AfterWrites(err)
+		}
+		if err != nil {
 			return nil, err
 		}
 		more, err := sub.wait(ctx)

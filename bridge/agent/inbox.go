@@ -79,7 +79,7 @@ func refusal(err error) *api.Error {
 	switch {
 	case errors.Is(err, outbox.ErrFull):
 		return &api.Error{
-			Code: api.QueueFull, Message: "the relay's queue is full, and the event was not stored",
+			Code: api.QueueFull, Message: "the relay's queue is full; the event was not stored",
 			Hint: "retry; if the cluster is down for long, raise --max-bytes", RetryAfterMillis: 1000,
 		}
 	case errors.Is(err, outbox.ErrTooLarge):

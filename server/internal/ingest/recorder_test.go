@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,6 +24,8 @@ import (
 type submitter struct {
 	refusedKind string
 	refusal     api.Code
+	// later is the error of each call but the first.
+	later error
 
 	kinds    []string
 	rated    []bool // per call of Submit
@@ -31,6 +34,9 @@ type submitter struct {
 
 func (s *submitter) Submit(_ context.Context, events []chain.Event, rated bool) ([]nodeapi.Ack, error) {
 	s.rated = append(s.rated, rated)
+	if len(s.rated) > 1 && s.later != nil {
+		return nil, s.later
+	}
 	acks := make([]nodeapi.Ack, len(events))
 	for i, ev := range events {
 		s.kinds = append(s.kinds, ev.Kind)
@@ -115,6 +121,22 @@ func TestLogsCountTowardsTheRateOnce(t *testing.T) {
 	}
 	if !slices.Equal(s.rated, []bool{true, false}) {
 		t.Errorf("submitted %v with the rate %v; want the rate only for the first round", s.kinds, s.rated)
+	}
+}
+
+func TestFailureOfALaterRoundClaimsNothing(t *testing.T) {
+	m, err := mapping.New(mapping.Spec{Kind: "order.placed", IDFrom: ".id"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hook := ingest.Hook{Mapping: m, Workspace: "shop", Source: "till"}
+	for code, want := range map[api.Code]api.Code{api.QueueFull: api.QueueFull, api.NotReady: api.UnknownOutcome} {
+		later := &api.Error{Code: code, Message: "busy; nothing in this request was written"}
+		s := &submitter{refusedKind: "order.placed", refusal: api.PayloadInvalid, later: later}
+		_, err := recorderOf(t, s).Deliver(t.Context(), hook, http.Header{}, []byte(`{"id":1}`))
+		if api.CodeOf(err) != want || strings.Contains(err.Error(), "nothing") {
+			t.Errorf("%s: got %v", code, err)
+		}
 	}
 }
 

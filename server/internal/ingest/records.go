@@ -118,6 +118,9 @@ func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*int
 	for first := true; len(r.events) > 0; first = false {
 		sent := r
 		acks, err := s.Submitter.Submit(ctx, sent.events, rated)
+		if err != nil && !first {
+			return nil, nodeapi.AfterWrites(err)
+		}
 		if err != nil {
 			return nil, err
 		}
