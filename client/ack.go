@@ -3,6 +3,7 @@ package client
 import (
 	"fmt"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 )
 
@@ -26,6 +27,8 @@ type Ack struct {
 type Result struct {
 	Ack Ack
 	Err error
+	// History is the one that answered. It is zero if that is unknown, as at a relay.
+	History api.History
 }
 
 // Head is the chain's newest entry as reported by a node, with the Merkle root over all headers.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/resend"
 )
 
 // Append submits one event, and returns once a quorum has it on disk. It fills in an empty ID with
@@ -76,9 +77,11 @@ func (c *Client) AppendBatch(ctx context.Context, events []chain.Event) []Result
 	results := make([]Result, len(events))
 	calls := make([]*call, len(events))
 	pushed := make([]*call, 0, len(events))
+	guard := resend.GuardOf(ctx)
 	for i, ev := range events {
 		calls[i], results[i].Err = c.prepare(ctx, &ev)
 		if calls[i] != nil {
+			calls[i].guard = guard
 			pushed = append(pushed, calls[i])
 		}
 	}
@@ -88,7 +91,7 @@ func (c *Client) AppendBatch(ctx context.Context, events []chain.Event) []Result
 	l.push(pushed...)
 	for i, k := range calls {
 		if k != nil {
-			results[i].Ack, results[i].Err = c.await(ctx, l, k)
+			results[i] = c.awaitResult(ctx, l, k)
 		}
 		c.answered(events[i].Kind, results[i].Ack, results[i].Err)
 	}
@@ -142,23 +145,28 @@ func (c *Client) recycle(k *call) {
 // await waits for a pushed call, recycles it, and verifies its acknowledgement if it has an event. After
 // errAboveRate, the caller still owns the call.
 func (c *Client) await(ctx context.Context, l *lane, k *call) (Ack, error) {
+	result := c.awaitResult(ctx, l, k)
+	return result.Ack, result.Err
+}
+
+// awaitResult is await for callers that need the history too.
+func (c *Client) awaitResult(ctx context.Context, l *lane, k *call) Result {
 	select {
 	case <-k.done:
 	case <-ctx.Done():
 		if e := l.drop(k, ctx.Err()); e != nil {
-			return Ack{Key: e.Key}, e
+			return Result{Ack: Ack{Key: e.Key}, Err: e}
 		}
 		<-k.done
 	}
 	if errors.Is(k.err, errAboveRate) {
-		return Ack{}, k.err
+		return Result{Err: k.err}
 	}
-	ack := k.ack
-	err := k.err
+	result := Result{Ack: k.ack, Err: k.err, History: k.history}
 	event := k.event
 	c.recycle(k)
-	if err == nil && event != nil {
-		err = c.verifyAck(ctx, event, ack)
+	if result.Err == nil && event != nil {
+		result.Err = c.verifyAck(ctx, event, result.Ack)
 	}
-	return ack, err
+	return result
 }

@@ -43,11 +43,11 @@ func (d *Durable) undelivered() {
 	if !d.c.audited {
 		return
 	}
-	for item, err := range d.q.Items(0) {
+	for item, err := range d.q.Items(d.lastID() - uint64(d.Len())) {
 		if err != nil {
 			return
 		}
-		if p := d.parcel(item); p.err == nil {
+		if p := d.decode(d.number.item(item.ID), item.Data); p.err == nil {
 			d.c.note(auditrun.Note{Kind: p.event.Kind, Settled: 1})
 		}
 	}

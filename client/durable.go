@@ -18,6 +18,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/durable"
 	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/resend"
+	"github.com/exonode/exonode/internal/resend/kept"
 	"github.com/exonode/exonode/outbox"
 )
 
@@ -39,6 +41,15 @@ type DurableOptions struct {
 	// Delivered is called for each committed event, in order, on the Durable's goroutine. It must
 	// not block.
 	Delivered func(Ack)
+	// Keep is how long a delivered event is kept, to send it again if a takeover or a restore loses it.
+	// It stays longer during an outage. The default is 15 minutes. A negative value keeps none, and
+	// deletes those that are kept.
+	Keep time.Duration
+	// KeepBytes limits the kept events' size on disk. The default is 1 GiB.
+	KeepBytes int64
+	// Restored, if not nil, is called once the queue has caught up with a new epoch. Delivered isn't
+	// called for restored events. It must not block.
+	Restored func(Restored)
 }
 
 // DeadLetter is an event that can't be delivered as it is. It is invalid, conflicts with another
@@ -56,6 +67,9 @@ type DeadLetter struct {
 // If the cluster refuses an event, it becomes a DeadLetter and doesn't delay the others. If the
 // caller isn't authorized at all, the events stay in the queue.
 //
+// The queue keeps the events that it has delivered last. When the ledger begins a new epoch, it sends
+// those that the ledger lacks, before newer ones. An event whose cause is lost becomes a DeadLetter.
+//
 // The queue numbers its events, and each number is in the chain: in the extension chain.OutboxItem of
 // the event's entry, or of an outbox.skip entry that says why there is none. A missing number is a
 // lost event.
@@ -63,17 +77,31 @@ type Durable struct {
 	c      *Client
 	lane   *lane
 	q      *outbox.Queue
+	kept   *kept.Folder
 	dir    string
 	number numbering
 	opt    DurableOptions
 	cancel context.CancelFunc
-	ended  chan struct{} // closed when run returns
+	ended  chan struct{} // closed when all goroutines have returned
 
-	mu       sync.Mutex // guards the fields below
-	settled  uint64     // events that left the queue
-	progress chan struct{}
-	err      error // why run ended
-	last     error // why the last delivery failed; nil after a success
+	// newEpoch holds a token if run must catch up, and unreleased if items were settled since the last release.
+	newEpoch, unreleased chan struct{}
+	foreign              sync.Map // the histories of which the log has warned
+
+	// run owns these. guard is the history with which the queue has caught up. It is nil while nothing is kept.
+	guard    *api.History
+	doubt    doubt
+	restored Restored
+
+	mu   sync.Mutex // guards the fields below
+	done uint64     // the ID of the last item that left the queue
+	// confirmed is the history that answered that item.
+	confirmed api.History
+	// unchecked is set until the first check of the ledger's history has ended, and behind while it lacks kept events.
+	unchecked, behind bool
+	progress          chan struct{}
+	err               error // why run ended
+	last              error // why the last delivery failed; nil after a success
 }
 
 // Durable opens the queue in a directory, and starts to deliver its events. It creates the
@@ -83,30 +111,72 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 	if opt.Window <= 0 {
 		opt.Window = 1024
 	}
+	if opt.KeepBytes < 0 {
+		return nil, errors.New("client: KeepBytes must not be negative")
+	}
 	q, err := outbox.Open(dir, outbox.Options{MaxBytes: opt.MaxBytes})
 	if err != nil {
 		return nil, fmt.Errorf("client: open the durable queue: %w", err)
 	}
-	number, err := openNumbering(dir, q, newID(c.cfg.Rand))
-	if err != nil {
+	d := &Durable{
+		c: c, q: q, dir: dir, opt: opt, ended: make(chan struct{}), progress: make(chan struct{}),
+		newEpoch: make(chan struct{}, 1), unreleased: make(chan struct{}, 1),
+	}
+	if err := d.load(); err != nil {
 		return nil, errors.Join(fmt.Errorf("client: open the durable queue: %w", err), q.Close())
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
 	r := c.roads.own("")
-	d := &Durable{
-		c: c, lane: r.pick(), q: q, dir: dir, number: number, opt: opt,
-		cancel: cancel, ended: make(chan struct{}), progress: make(chan struct{}),
-	}
+	d.lane = r.pick()
+	d.cancel = cancel
 	if d.opt.DeadLetter == nil {
 		d.opt.DeadLetter = d.storeDead
 	}
 	go func() {
 		defer close(d.ended)
 		defer c.roads.leave(r)
+		var helpers sync.WaitGroup
+		helpers.Go(func() { d.watchHistory(ctx) })
+		helpers.Go(func() { d.keepReleasing(ctx) })
 		err := d.run(ctx)
 		d.update(func() { d.err = err })
+		cancel()
+		helpers.Wait()
 	}()
 	return d, nil
+}
+
+// load reads the files beside the queue's own.
+func (d *Durable) load() (err error) {
+	if d.number, err = openNumbering(d.dir, d.q, newID(d.c.cfg.Rand)); err != nil {
+		return err
+	}
+	bounds := kept.Bounds{
+		Age:   cmp.Or(d.opt.Keep, resend.DefaultKeep),
+		Bytes: cmp.Or(d.opt.KeepBytes, resend.DefaultKeepBytes),
+		Spare: cmp.Or(d.opt.MaxBytes, defaultQueueBytes),
+	}
+	if d.kept, err = kept.Open(filepath.Join(d.dir, keptFolder), bounds, d.c.log); err != nil {
+		return err
+	}
+	if err := d.skipKept(); err != nil {
+		return err
+	}
+	d.done = d.lastID() - uint64(d.q.Len())
+	if len(d.kept.Histories()) > 0 {
+		d.guard = new(api.History) // no node has this one, so the queue catches up before it sends
+		d.unchecked = true
+	}
+	return d.readDoubt()
+}
+
+// defaultQueueBytes is the default of outbox.Options.MaxBytes.
+const defaultQueueBytes = 256 << 20
+
+// lastID returns the ID of the newest item.
+func (d *Durable) lastID() uint64 {
+	id, _ := d.q.Append() // also after an error
+	return id
 }
 
 // Enqueue adds events, and returns their keys once all of them are synced to disk. It fills in
@@ -136,14 +206,22 @@ func (d *Durable) Enqueue(events ...chain.Event) (_ []chain.Key, err error) {
 		keys[i] = ev.Key()
 	}
 	// This is the commit point.
-	if _, err := d.q.Append(items...); err != nil {
+	_, err = d.q.Append(items...)
+	if errors.Is(err, outbox.ErrFull) && d.q.Len() > d.Len() && d.release() == nil { // delivered items took up room
+		_, err = d.q.Append(items...)
+	}
+	if err != nil {
 		return keys, fmt.Errorf("client: %w", err)
 	}
 	return keys, nil
 }
 
 // Len returns the number of queued events.
-func (d *Durable) Len() int { return d.q.Len() }
+func (d *Durable) Len() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return int(d.lastID() - d.done)
+}
 
 // LastError returns why delivery is failing, or nil if it isn't.
 func (d *Durable) LastError() error {
@@ -153,20 +231,21 @@ func (d *Durable) LastError() error {
 }
 
 // Flush waits until all events that are in the queue now are delivered or have become dead letters.
+// It also waits while the queue catches up with a new epoch.
 func (d *Durable) Flush(ctx context.Context) error {
 	ctx, stop := d.c.hurried(ctx)
 	defer stop()
-	d.mu.Lock()
-	target := d.settled + uint64(d.q.Len())
-	d.mu.Unlock()
+	target := d.lastID()
 	for {
 		d.mu.Lock()
-		done := d.settled >= target
+		behind := d.behind
+		done := d.done >= target && !behind
+		unchecked := d.unchecked
 		err := d.err
 		last := d.last
 		progress := d.progress
 		d.mu.Unlock()
-		if done {
+		if done && (!unchecked || err != nil || ctx.Err() != nil) {
 			return nil
 		}
 		if err != nil {
@@ -175,11 +254,18 @@ func (d *Durable) Flush(ctx context.Context) error {
 		select {
 		case <-progress:
 		case <-ctx.Done():
+			if done {
+				return nil
+			}
+			state := plural.Of(d.Len(), "event") + " still queued"
+			if behind {
+				state += ", and a new epoch may lack delivered ones"
+			}
 			last = cmp.Or(last, d.lane.trouble())
 			if last != nil {
-				return fmt.Errorf("client: %s still queued: %w; last failure: %w", plural.Of(d.q.Len(), "event"), ctx.Err(), last)
+				return fmt.Errorf("client: %s: %w; last failure: %w", state, ctx.Err(), last)
 			}
-			return fmt.Errorf("client: %s still queued: %w", plural.Of(d.q.Len(), "event"), ctx.Err())
+			return fmt.Errorf("client: %s: %w", state, ctx.Err())
 		}
 	}
 }
@@ -190,37 +276,71 @@ func (d *Durable) Close() error {
 	d.cancel()
 	<-d.ended
 	d.undelivered()
-	return d.q.Close()
+	err := d.release()
+	d.kept.Close()
+	if errors.Is(err, outbox.ErrClosed) || errors.Is(err, outbox.ErrBroken) { // closed before, or LastError has it
+		err = nil
+	}
+	return errors.Join(err, d.q.Close())
 }
 
 // parcel is a queued item that is being delivered.
 type parcel struct {
 	id    uint64
 	item  chain.Item
+	data  []byte
 	event chain.Event // as it was enqueued
 	// numbered reports whether the event is sent with its item in an extension.
 	numbered bool
 	call     *call
 	err      *api.Error // set if the item isn't an event
+	// lostCause is set if the call is only a probe.
+	lostCause *api.Error
+	// history is the one that answered, and skip the sequence of the item's outbox.skip, or 0.
+	history api.History
+	skip    uint64
 }
 
 // run delivers events until ctx ends or the queue fails.
 func (d *Durable) run(ctx context.Context) error {
 	pace := pacer{rand: d.c.cfg.Rand}
+	var err error
 	for {
-		err := d.deliver(ctx, &pace)
+		err = d.attempt(ctx, &pace, err)
 		if ctx.Err() != nil {
 			return ErrClosed
+		}
+		if isNewHistory(err) {
+			_ = sleep(ctx, pace.next()) // an address may alternate between two histories
+			continue
 		}
 		if errors.Is(err, outbox.ErrBroken) || errors.Is(err, outbox.ErrClosed) {
 			return err
 		}
 		d.update(func() { d.last = err })
-		d.c.log.Warn("failed to deliver queued events; will retry", "dir", d.dir, "error", err, "waiting", d.q.Len())
+		d.c.log.Warn("failed to deliver queued events; will retry", "dir", d.dir, "error", err, "waiting", d.Len())
 		if sleep(ctx, max(pace.next(), retryAfter(err))) != nil {
 			return ErrClosed
 		}
 	}
+}
+
+// attempt delivers until an error occurs. If the previous attempt has met a new history, it catches up first.
+func (d *Durable) attempt(ctx context.Context, pace *pacer, previous error) error {
+	d.mu.Lock()
+	behind := d.behind
+	d.mu.Unlock()
+	if behind || isNewHistory(previous) {
+		if err := d.catchUp(ctx, previous); err != nil {
+			return err
+		}
+	}
+	return d.deliver(ctx, pace)
+}
+
+// isNewHistory reports whether the queue must catch up before it delivers again.
+func isNewHistory(err error) bool {
+	return errors.Is(err, errBehind) || wraps[*resend.Changed](err)
 }
 
 // update changes the fields that mu guards, and wakes Flush.
@@ -236,14 +356,10 @@ func (d *Durable) update(change func()) {
 // order, so the first item without an acknowledgement is then at the front again.
 func (d *Durable) deliver(ctx context.Context, pace *pacer) error {
 	var window []parcel
-	defer func() {
-		for _, p := range window {
-			if p.call != nil {
-				d.lane.drop(p.call, ErrClosed)
-			}
-		}
-	}()
-	last := uint64(0)
+	defer func() { d.abandon(window) }()
+	d.mu.Lock()
+	last := d.done
+	d.mu.Unlock()
 	for {
 		for item, err := range d.q.Items(last) {
 			if err != nil {
@@ -252,19 +368,22 @@ func (d *Durable) deliver(ctx context.Context, pace *pacer) error {
 			if len(window) >= d.opt.Window {
 				break
 			}
-			p := d.parcel(item)
+			p := d.decode(d.number.item(item.ID), item.Data)
+			p.id = item.ID
+			var shared *uint64
+			if item.ID <= d.doubt.last {
+				shared = &d.doubt.shared
+			}
+			d.post(&p, shared)
 			last = item.ID
 			window = append(window, p)
-			if p.call != nil {
-				d.lane.push(p.call)
-			}
 		}
 		var ready <-chan struct{}
 		if len(window) < d.opt.Window {
 			ready = d.q.Ready(last)
 		}
 		if len(window) > 0 && window[0].call == nil {
-			if err := d.settle(ctx, window[0], Ack{}, window[0].err); err != nil {
+			if err := d.settle(ctx, &window[0], Ack{}, window[0].err); err != nil {
 				return err
 			}
 			window = window[1:]
@@ -274,16 +393,19 @@ func (d *Durable) deliver(ctx context.Context, pace *pacer) error {
 		if len(window) > 0 {
 			done = window[0].call.done
 		}
+		if len(done) == 0 {
+			d.kept.Flush()
+		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
+		case <-d.newEpoch:
+			return errBehind
 		case <-ready:
 		case <-done:
-			p := window[0]
+			p := &window[0]
 			window = window[1:]
-			ack := p.call.ack
-			err := p.call.err
-			d.c.recycle(p.call)
+			ack, err := d.answered(p)
 			if err := d.settle(ctx, p, ack, err); err != nil {
 				return err
 			}
@@ -292,66 +414,142 @@ func (d *Durable) deliver(ctx context.Context, pace *pacer) error {
 	}
 }
 
-// parcel makes a call for an item.
-func (d *Durable) parcel(item outbox.Item) parcel {
-	p := parcel{id: item.ID, item: d.number.item(item.ID)}
+// abandon drops the calls of a window.
+func (d *Durable) abandon(window []parcel) {
+	for _, p := range window {
+		if p.call != nil {
+			d.lane.drop(p.call, ErrClosed)
+		}
+	}
+}
+
+// decode returns an item's parcel, without a call.
+func (d *Durable) decode(item chain.Item, data []byte) parcel {
+	p := parcel{item: item, data: data}
 	m := new(exonodev1.Event)
-	if err := proto.Unmarshal(item.Data, m); err != nil {
-		p.err = &api.Error{Code: api.Malformed, Message: fmt.Sprintf("item %d in the durable queue is not an event: %v", item.ID, err)}
+	if err := proto.Unmarshal(data, m); err != nil {
+		p.err = &api.Error{Code: api.Malformed, Message: fmt.Sprintf("item %d in the durable queue is not an event: %v", item.Number, err)}
 		return p
 	}
 	var err error
 	if p.event, err = api.EventFromProto(m); err != nil {
 		p.err = api.AsError(err)
-		return p
 	}
-	k := d.c.newCall(p.event.Key())
+	return p
+}
+
+// post sends a parcel. If shared is set, and the event has a cause from there on, it only sends a probe.
+func (d *Durable) post(p *parcel, shared *uint64) {
+	if p.err != nil {
+		return
+	}
 	var sent chain.Event
 	sent, p.numbered = numbered(p.event, p.item)
+	if shared != nil && resend.LosesCause(&sent, *shared) {
+		p.lostCause = resend.LostCause(*shared)
+		sent = resend.Probe(sent)
+	}
+	k := d.c.newCall(p.event.Key())
+	k.guard = d.guard
+	var err error
 	if k.frame, k.memory, err = appendFrame(k.memory, &sent); err != nil {
-		p.err = &api.Error{Code: api.Malformed, Message: fmt.Sprintf("item %d in the durable queue can't be sent: %v", item.ID, err)}
-		return p
+		p.err = &api.Error{Code: api.Malformed, Message: fmt.Sprintf("item %d in the durable queue can't be sent: %v", p.item.Number, err)}
+		return
 	}
 	p.call = k
-	return p
+	d.lane.push(k)
+}
+
+// answerOf waits for the answer to a parcel.
+func (d *Durable) answerOf(ctx context.Context, p *parcel) (Ack, error) {
+	if p.call == nil {
+		return Ack{}, p.err
+	}
+	select {
+	case <-p.call.done:
+		return d.answered(p)
+	case <-ctx.Done():
+		return Ack{}, ctx.Err()
+	}
+}
+
+// answered takes the answer from a parcel's call, whose done has been received.
+func (d *Durable) answered(p *parcel) (Ack, error) {
+	ack := p.call.ack
+	err := p.call.err
+	p.history = p.call.history
+	d.c.recycle(p.call)
+	p.call = nil
+	if d.guard == nil && d.kept.Keeps() && p.history != (api.History{}) {
+		d.guard = new(p.history)
+	}
+	if p.lostCause != nil && !wraps[*IncompleteError](err) && !resend.Recorded(err) {
+		return Ack{}, p.lostCause
+	}
+	return ack, err
 }
 
 // settle removes an item from the queue after it was delivered or became a dead letter. After an
 // error the item stays.
-func (d *Durable) settle(ctx context.Context, p parcel, ack Ack, err error) error {
+func (d *Durable) settle(ctx context.Context, p *parcel, ack Ack, err error) error {
 	var refused *api.Error
 	switch {
 	case err == nil:
 	case wraps[*IncompleteError](err):
 		return err
 	case api.CodeOf(err) == api.Queued: // by a relay, which delivers it
+	case p.lostCause != nil && resend.Recorded(err): // the answer to a probe
+		ack = Ack{Key: p.event.Key(), Sequence: api.AsError(err).Sequence, Duplicate: true}
 	case errors.As(err, &refused):
-		d.c.log.Warn("queued event refused; storing it as a dead letter", "source", p.event.Source, "id", p.event.ID, "code", string(refused.Code))
-		if err := d.opt.DeadLetter(DeadLetter{Event: p.event, Err: refused}); err != nil {
-			return fmt.Errorf("store a refused event as a dead letter: %w", err)
+		if err := d.setAside(p, refused); err != nil {
+			return err
 		}
 	default:
 		return err
 	}
-	if err := d.account(ctx, &p, ack, refused); err != nil {
+	if err := d.accountAndKeep(ctx, p, ack, refused); err != nil {
 		return err
 	}
 	// The event is in the chain or is a dead letter. After a crash before this line, the event is
 	// delivered again: the cluster answers that it is a duplicate, or refuses it again.
-	if err := d.q.Ack(p.id); err != nil {
+	if err := d.settled(p.id, p.history); err != nil {
 		return err
 	}
-	d.update(func() {
-		d.settled++
-		d.last = nil
-	})
 	if err == nil && d.opt.Delivered != nil {
 		d.opt.Delivered(ack)
 	}
-	if refused != nil && d.opt.Refused != nil {
-		d.opt.Refused(DeadLetter{Event: p.event, Err: refused})
+	if refused != nil {
+		d.tellRefused(p, refused)
 	}
 	return nil
+}
+
+// accountAndKeep makes sure that an entry has a parcel's number, and then keeps the parcel.
+func (d *Durable) accountAndKeep(ctx context.Context, p *parcel, ack Ack, refused *api.Error) error {
+	if err := d.account(ctx, p, ack, refused); err != nil {
+		return err
+	}
+	sequence := ack.Sequence
+	if refused != nil {
+		sequence = refused.Sequence
+	}
+	d.keep(p, sequence, refused)
+	return nil
+}
+
+// setAside stores a refused event as a dead letter.
+func (d *Durable) setAside(p *parcel, refused *api.Error) error {
+	d.c.log.Warn("queued event refused; storing it as a dead letter", "source", p.event.Source, "id", p.event.ID, "code", string(refused.Code))
+	if err := d.opt.DeadLetter(DeadLetter{Event: p.event, Err: refused}); err != nil {
+		return fmt.Errorf("store a refused event as a dead letter: %w", err)
+	}
+	return nil
+}
+
+func (d *Durable) tellRefused(p *parcel, refused *api.Error) {
+	if d.opt.Refused != nil {
+		d.opt.Refused(DeadLetter{Event: p.event, Err: refused})
+	}
 }
 
 // deadFile is the default file for refused events.

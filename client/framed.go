@@ -83,6 +83,9 @@ func (c *Client) upgrade(ctx context.Context, ep *endpoint) (*framedStream, erro
 	if err != nil || !c.ownHTTP.direct(req) {
 		return nil, errNoUpgrade
 	}
+	if err := c.detector.rests.check(req.URL.Host); err != nil {
+		return nil, errNoUpgrade // a call says why
+	}
 	if err := c.authorizeRequest(req); err != nil {
 		return nil, connect.NewError(connect.CodeUnauthenticated, err)
 	}

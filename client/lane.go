@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/network/framed"
+	"github.com/exonode/exonode/internal/resend"
 )
 
 // call is an event that is being submitted. Its Append owns it until it is pushed. The lane owns it
@@ -26,11 +27,15 @@ type call struct {
 	since time.Time
 	// lastTry, unless zero, is shortly before the caller stops waiting; see tooLate.
 	lastTry time.Time
+	// guard, unless nil, is the only history to which the event may be sent; see streamGuard.
+	guard *api.History
 
 	// done receives one value once ack and err are set.
 	done chan struct{}
 	ack  Ack
 	err  error
+	// history is the one that answered, if that is known.
+	history api.History
 
 	// lane.mu guards the fields below.
 
@@ -55,6 +60,8 @@ type lane struct {
 	wake chan struct{}
 	// packed is the number of events in the last message. The sender owns it.
 	packed int
+	// guards are the histories that the last message's calls expect. The sender owns them.
+	guards []api.History
 
 	mu sync.Mutex // guards the fields below
 	// queue holds the calls to send, inflight those that were sent, in order. again holds the calls
@@ -171,6 +178,10 @@ func (l *lane) run() {
 			l.awaitRate(ctx, err)
 			continue
 		}
+		if changed, ok := errors.AsType[*resend.Changed](err); ok {
+			l.turnAway(changed)
+			continue
+		}
 		l.c.noteSilence(err)
 		served := l.answered() != before
 		if served {
@@ -253,6 +264,7 @@ func (l *lane) take(buf []byte) ([]byte, int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := 0
+	l.guards = l.guards[:0]
 	if l.hold {
 		return buf, 0
 	}
@@ -271,6 +283,9 @@ func (l *lane) take(buf []byte) ([]byte, int) {
 		l.queue.pop()
 		k.flying = true
 		l.inflight.push(k)
+		if k.guard != nil && !slices.Contains(l.guards, *k.guard) {
+			l.guards = append(l.guards, *k.guard)
+		}
 		buf = append(buf, k.frame...)
 		n++
 	}
@@ -473,7 +488,7 @@ func retryAfter(err error) time.Duration {
 // neverSent reports that nothing was sent to a node: no connection was made, a probe failed, or a proxy refused the request.
 func neverSent(err error) bool {
 	if proxy := proxyError(err); proxy != nil {
-		return proxy.Status < 500
+		return proxy.stopped()
 	}
 	return netOp(err) == "dial" || misplaced(err) || wraps[probeError](err)
 }

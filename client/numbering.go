@@ -145,11 +145,10 @@ func (d *Durable) account(ctx context.Context, p *parcel, ack Ack, refused *api.
 // carries reports whether an entry has an item's number. If the entry can't be read, one more
 // outbox.skip does no harm.
 func (d *Durable) carries(ctx context.Context, seq uint64, item chain.Item) bool {
-	if me, err := d.c.At(Session).WhoAmI(ctx); err == nil && !me.Open && !slices.ContainsFunc(me.Grants, Grant.reads) {
+	if me, err := d.c.At(Stale).WhoAmI(ctx); err == nil && !me.Open && !slices.ContainsFunc(me.Grants, Grant.reads) {
 		return false // the chain would record the attempt as refused
 	}
-	d.c.observe(seq + 1)
-	e, err := d.c.At(Session).Get(ctx, seq)
+	e, err := d.c.At(Linearizable).Get(ctx, seq) // a session may have seen entries that a new epoch lacks
 	return err == nil && slices.Contains(chain.OutboxItems(e.Header.Extensions), item)
 }
 
@@ -169,12 +168,19 @@ func (d *Durable) explain(ctx context.Context, p *parcel, s skip) error {
 	if p.event.Workspace != "system" { // only nodes write there
 		ev.Workspace = p.event.Workspace
 	}
-	for _, x := range p.event.Extensions {
+	ev.Extensions = itemsOf(&p.event)
+	ev, _ = numbered(ev, p.item)
+	ack, err := d.c.Append(ctx, ev)
+	p.skip = ack.Sequence
+	return err
+}
+
+// itemsOf returns the extension with an event's numbers in earlier queues, if it has any.
+func itemsOf(ev *chain.Event) []chain.Extension {
+	for _, x := range ev.Extensions {
 		if x.Name == chain.OutboxItem {
-			ev.Extensions = []chain.Extension{x}
+			return []chain.Extension{x}
 		}
 	}
-	ev, _ = numbered(ev, p.item)
-	_, err = d.c.Append(ctx, ev)
-	return err
+	return nil
 }

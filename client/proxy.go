@@ -17,17 +17,20 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/network/framed"
+	"github.com/exonode/exonode/internal/network/httpanswer"
 )
 
 // ProxyError reports that a proxy answered instead of a node. The client retries if the status is 408, 429 or above
-// 499. A request that is too large for the proxy fails with the code api.TooLarge instead.
+// 499, and follows Retry-After for up to a minute. A request that is too large for the proxy fails with the code
+// api.TooLarge instead.
 type ProxyError struct {
 	// Status is the HTTP status, or 0 if the proxy of Config.Proxy can't be reached.
 	Status int
 	// Detail is the target of a redirect, the title of a page, or the reason for status 0. It may be "".
 	Detail string
 
-	overdue bool // Config.ProxyWait is over
+	overdue  bool // Config.ProxyWait is over
+	withheld bool // this repeats an earlier answer, and the request wasn't sent
 }
 
 // Error implements error.
@@ -65,6 +68,14 @@ func (e *ProxyError) final() bool {
 	return e.overdue
 }
 
+// stopped reports that no node has seen the request. After a success or a timeout, the proxy may have passed it on.
+func (e *ProxyError) stopped() bool {
+	const clientClosedRequest = 499 // nginx and Traefik
+	timedOut := e.Status == http.StatusRequestTimeout || e.Status == clientClosedRequest
+	refused := e.Status >= 300 && e.Status < 500 && !timedOut
+	return e.Status == 0 || e.withheld || refused
+}
+
 // proxyDetector turns every response that isn't a node's into an error. So the client follows no redirect either.
 type proxyDetector struct {
 	next http.RoundTripper
@@ -73,10 +84,18 @@ type proxyDetector struct {
 	reached      atomic.Bool               // a node has answered
 	relayed      atomic.Bool               // the last answer of a node evidently came through a proxy
 	firstFailure atomic.Pointer[time.Time] // when a proxy first answered in place of a node
+	rests        proxyRests
 }
 
 // RoundTrip implements http.RoundTripper.
 func (s *proxyDetector) RoundTrip(r *http.Request) (*http.Response, error) {
+	if err := s.rests.check(r.URL.Host); err != nil {
+		if r.Body != nil {
+			_ = r.Body.Close() // as http.RoundTripper requires
+		}
+		s.noteFailure(err)
+		return nil, err
+	}
 	res, err := s.next.RoundTrip(r)
 	if netOp(err) == "proxyconnect" {
 		err = &ProxyError{Detail: Attempt{Err: err}.Brief()}
@@ -88,6 +107,7 @@ func (s *proxyDetector) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := foreignAnswer(r, res); err != nil {
 		_ = res.Body.Close() // it was only read
 		s.noteFailure(err)
+		s.rests.begin(r.URL.Host, proxyError(err), httpanswer.RetryAfter(res.Header.Get("Retry-After"), time.Now()))
 		return nil, err
 	}
 	s.reached.Store(true)

@@ -89,6 +89,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 	tried := make([]Attempt, 0, n)
 	limits := attemptLimits{}
 	var unknown error // of an attempt that may have taken effect; it is the result if all later attempts fail too
+	open := false     // a write may have taken effect without an answer
 	for failures := 0; ; {
 		ep := endpoints[at%n]
 		used := c.credential()
@@ -114,6 +115,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 		if api.CodeOf(err) == api.UnknownOutcome {
 			unknown = err
 		}
+		open = open || m != repeatable && mayHaveWritten(err)
 		tried = appendAttempt(tried, ep.address, err)
 		if c.renewed(ctx, used, err, misdirected(tried, n), false) {
 			tried = tried[:0]
@@ -132,7 +134,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 			return zero, &UnreachableError{Tried: tried}
 		}
 		if ctx.Err() != nil {
-			return zero, cmp.Or(unknown, gaveUp(ctx, tried))
+			return zero, cmp.Or(unknown, gaveUp(ctx, tried, open))
 		}
 		c.log.Debug("call failed; will retry", "address", ep.address, "error", err)
 		failures++
@@ -145,7 +147,7 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 				pause *= 2 // leave time for a full attempt: without an answer, the caller couldn't know that nothing was done
 			}
 			if sleep(ctx, pause) != nil {
-				return zero, cmp.Or(unknown, gaveUp(ctx, tried))
+				return zero, cmp.Or(unknown, gaveUp(ctx, tried, open))
 			}
 			c.redial()
 		}
@@ -211,9 +213,17 @@ func attempt[T any](ctx context.Context, others bool, limit time.Duration, ep *e
 	return out, fromConnect(err)
 }
 
+// mayHaveWritten reports whether a failed attempt may have had an effect.
+func mayHaveWritten(err error) bool {
+	if e, ok := errors.AsType[*api.Error](err); ok {
+		return !didNothing(e) && e.Code != api.Unauthorized
+	}
+	return !neverSent(err)
+}
+
 // gaveUp returns the error for a call whose time is over: the last useful answer of a node, or an
-// UnreachableError.
-func gaveUp(ctx context.Context, tried []Attempt) error {
+// UnreachableError. If an attempt is open, the error doesn't repeat a node's claim that nothing was written.
+func gaveUp(ctx context.Context, tried []Attempt, open bool) error {
 	cause := context.Cause(ctx)
 	if errors.Is(cause, ErrClosed) {
 		return ErrClosed
@@ -223,6 +233,11 @@ func gaveUp(ctx context.Context, tried []Attempt) error {
 		// Prefer an error that says more than that the deadline passed.
 		if e, ok := errors.AsType[*api.Error](t.Err); ok && (said == nil || said.Code == api.DeadlineExceeded) {
 			said = e
+		}
+	}
+	if said != nil && open && didNothing(said) {
+		said = &api.Error{
+			Code: api.UnknownOutcome, Message: fmt.Sprintf("the last attempt got %s, but an earlier one may have taken effect", said.Code), Hint: said.Hint,
 		}
 	}
 	if said != nil {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,6 +79,7 @@ func (l *lane) pack(msg *rawRequest, ep *endpoint) {
 // send is the sending half of session. It begins with msg.
 func (l *lane) send(ctx context.Context, stream appendStream, ep *endpoint, msg *rawRequest, used *Credential) error {
 	pace := pacer{rand: l.c.cfg.Rand}
+	guard := streamGuard{ep: ep, stream: stream}
 	replaced := false
 	next := func() {
 		replaced = l.c.credential() != used
@@ -88,6 +90,9 @@ func (l *lane) send(ctx context.Context, stream appendStream, ep *endpoint, msg 
 	}
 	for ; ; next() {
 		if len(msg.bytes) > 0 {
+			if err := guard.check(ctx, l.guards); err != nil {
+				return err
+			}
 			if err := stream.Send(msg); err != nil {
 				return err
 			}
@@ -130,6 +135,7 @@ func (l *lane) receive(ctx context.Context, stream appendStream, ep *endpoint) e
 		settled, err = l.answer(settled[:0], acks, ep)
 		history.count(ctx, settled, stream.History())
 		for _, k := range settled {
+			k.history = cmp.Or(stream.History(), history.waiting.History)
 			k.done <- struct{}{}
 		}
 		if err != nil {

@@ -32,6 +32,9 @@ type Config struct {
 	// Dir is the directory of the queue. MaxBytes limits its size; 0 is 256 MiB.
 	Dir      string
 	MaxBytes int64
+	// Keep and KeepBytes bound the delivered events that are kept, as in client.DurableOptions.
+	Keep      time.Duration
+	KeepBytes int64
 	// Listener is the socket; see Listen. Run closes it.
 	Listener net.Listener
 	// Wait is how long a program waits for the cluster's answer before its event counts as queued.
@@ -49,7 +52,7 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	inbox := &inbox{wait: cfg.Wait, log: cfg.Log, waiting: make(map[chain.Key][]chan server.Ack)}
 	queue, err := cfg.Client.Durable(cfg.Dir, client.DurableOptions{
-		MaxBytes: cfg.MaxBytes, Delivered: inbox.delivered, Refused: inbox.refused,
+		MaxBytes: cfg.MaxBytes, Keep: cfg.Keep, KeepBytes: cfg.KeepBytes, Delivered: inbox.delivered, Refused: inbox.refused,
 	})
 	if err != nil {
 		return fmt.Errorf("relay: %w", err)

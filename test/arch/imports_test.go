@@ -77,7 +77,7 @@ var may = map[string][]string{
 	"client/clienttest":   {"client", "node/single"},
 	"client/credentials":  {"internal/network/renew"},
 	"client/web/wasm":     {"internal/proofs/extract"},
-	"client":              {"catalog", "outbox", "internal/auditrun", "internal/helpers/backoff", "internal/proofs/extract", "internal/network/framed", "internal/network/outbound"},
+	"client":              {"catalog", "outbox", "internal/auditrun", "internal/helpers/backoff", "internal/proofs/extract", "internal/network/framed", "internal/network/httpanswer", "internal/network/outbound", "internal/resend/kept"},
 
 	// A node, and its parts
 	"node/single": {"node"},
@@ -160,6 +160,8 @@ var may = map[string][]string{
 	"internal/proofs/origins":   {"chain"},
 	"internal/tally":            {"chain"},
 	"internal/network/framed":   {"api"},
+	"internal/resend/kept":      {"internal/resend", "internal/durable", "internal/helpers/hostinfo"},
+	"internal/resend":           {"api"},
 	"internal/intake/logtime":   {"api"},
 	"api":                       {"internal/wording", "chain", "internal/storage/diskspace", "internal/plaintext"},
 	"internal/records/about":    {"chain", "catalog"},

@@ -12,13 +12,14 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/secretdir"
 	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/resend"
 	"github.com/exonode/exonode/outbox"
 )
 
 func relayCommand(a *cli.App) *cobra.Command {
 	var data, listen, level, format string
-	var wait time.Duration
-	var maxBytes int64
+	var wait, keep time.Duration
+	var maxBytes, keepBytes int64
 	cmd := &cobra.Command{
 		Use:     "relay",
 		Aliases: []string{"agent"},
@@ -34,8 +35,11 @@ accepts events. To read entries, use the address of a node.
 If the cluster answers within --wait, the program gets that answer. Otherwise, it gets the
 code "queued" (HTTP status 202). The event is then on disk and will be delivered, but it
 is not in the chain yet. If the cluster later refuses the event, the relay writes it to
-dead.jsonl in --data-dir. If another chain or epoch begins to acknowledge the events, as
-after a restore, the relay logs a warning and continues.
+dead.jsonl in --data-dir.
+
+The relay keeps delivered events for --keep, and for as long as an outage lasts. After a
+takeover or a restore, it sends those that the ledger has lost, and logs their number.
+To discard them, stop the relay, and delete the folder "kept" in --data-dir.
 
 The user and the group that run the relay can use the socket. All events are recorded
 under the relay's own principal. You can replace the relay's token or certificate while it
@@ -55,6 +59,12 @@ runs, and no queued event is lost.`,
 			if wait < 0 || maxBytes <= 0 {
 				return cli.Usagef("--wait must not be negative, and --max-bytes must be positive")
 			}
+			if keep < 0 || keepBytes <= 0 {
+				return cli.Usagef("--keep must not be negative, and --keep-bytes must be positive")
+			}
+			if keep == 0 {
+				keep = -1 // agent.Config takes 0 for the default
+			}
 			a.Files.OnChange(reread.LogTo(log))
 			cfg := client.Config{Addresses: a.Addrs, Source: cli.DefaultSource(), Logger: log}
 			if level == "info" {
@@ -66,14 +76,16 @@ runs, and no queued event is lost.`,
 				return err
 			}
 			defer c.Close()
-			if err := secretdir.Make(data, "lock", "queue.id*", "*.seg", "dead.jsonl*"); err != nil {
+			if err := secretdir.Make(data, "lock", "queue.id*", "*.seg", "dead.jsonl*", "kept", "doubts*"); err != nil {
 				return cli.Failf(cli.CodeFile, "", "create the queue's directory: %w", err)
 			}
 			l, err := agent.Listen(listen)
 			if err != nil {
 				return cli.Misuse(cli.CodeAddressInUse, "", err)
 			}
-			err = agent.Run(cmd.Context(), agent.Config{Client: c, Dir: data, MaxBytes: maxBytes, Listener: l, Wait: wait, Log: log})
+			err = agent.Run(cmd.Context(), agent.Config{
+				Client: c, Dir: data, MaxBytes: maxBytes, Keep: keep, KeepBytes: keepBytes, Listener: l, Wait: wait, Log: log,
+			})
 			if errors.Is(err, outbox.ErrLocked) {
 				return cli.Failf(cli.CodeDataInUse, "stop the other relay, or use another directory", "%w", err)
 			}
@@ -85,6 +97,8 @@ runs, and no queued event is lost.`,
 	flags.StringVar(&listen, "listen", "", "`socket` for programs, as unix:PATH")
 	flags.DurationVar(&wait, "wait", 2*time.Second, "how long programs wait for the cluster's answer")
 	flags.Int64Var(&maxBytes, "max-bytes", 256<<20, "maximum `size` of the queue in bytes; when it is full, programs get the code \"queue_full\"")
+	flags.DurationVar(&keep, "keep", resend.DefaultKeep, "how long to keep delivered events, to send them again after a takeover or restore; 0 keeps none")
+	flags.Int64Var(&keepBytes, "keep-bytes", resend.DefaultKeepBytes, "maximum `size` of the kept events in bytes")
 	flags.StringVar(&level, "log-level", "info", "`level`: debug, info, warn or error")
 	flags.StringVar(&format, "log-format", "text", "`format` of the log: text or json")
 	cli.MarkSettings(flags)

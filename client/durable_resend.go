@@ -1,0 +1,210 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/resend"
+	"github.com/exonode/exonode/internal/resend/kept"
+)
+
+// This file sends kept items again once the ledger has begun a new epoch.
+
+// Restored reports that a durable sender has caught up with a new epoch, after a takeover or a restore.
+type Restored struct {
+	History api.History
+	// Events counts the events that the ledger had lost, and has recorded again.
+	Events int
+	// SetAside counts the delivered events that it can't record as they are, or that need approval again.
+	SetAside int
+}
+
+// continues implements resend.Continues.
+func (r Reader) continues(ctx context.Context, epoch, size uint64) (api.History, error) {
+	head, err := r.Continues(ctx, Position{Epoch: epoch, Next: size})
+	return api.History{Chain: head.Chain, Epoch: head.Epoch}, err
+}
+
+// errBehind ends a delivery because the ledger has begun a new epoch.
+var errBehind = errors.New("the ledger has begun a new epoch")
+
+// watchHistory checks the ledger's history until ctx ends. An idle queue has no other way to learn of a new epoch.
+func (d *Durable) watchHistory(ctx context.Context) {
+	for {
+		d.checkHistory(ctx)
+		if sleep(ctx, resend.CheckEvery) != nil {
+			return
+		}
+	}
+}
+
+func (d *Durable) checkHistory(ctx context.Context) {
+	defer d.update(func() { d.unchecked = false })
+	histories := d.kept.Histories()
+	if len(histories) == 0 {
+		return
+	}
+	survey, err := resend.Ask(ctx, d.c.At(Linearizable).continues, histories)
+	if err != nil {
+		return // a delivery reports an outage
+	}
+	if len(survey.Earlier) == 0 {
+		d.warnOfForeign(survey)
+		d.kept.Trim(survey.Current)
+		return
+	}
+	d.update(func() {
+		if !slices.Contains(d.kept.Histories(), survey.Earlier[0].History) { // run has caught up meanwhile
+			return
+		}
+		d.behind = true
+		select {
+		case d.newEpoch <- struct{}{}:
+		default:
+		}
+	})
+}
+
+// warnOfForeign logs each history whose events the ledger doesn't get, once.
+func (d *Durable) warnOfForeign(survey resend.Survey) {
+	for _, h := range survey.Foreign {
+		if _, warned := d.foreign.LoadOrStore(h, true); !warned {
+			d.c.log.Warn("delivered events are not sent again, since the ledger doesn't follow the history that acknowledged them",
+				"dir", d.dir, "acknowledged_by", h.String(), "ledger", survey.Current.String())
+		}
+	}
+}
+
+// catchUp sends a ledger what it lacks. It asks the node that has turned events away, if cause names one.
+func (d *Durable) catchUp(ctx context.Context, cause error) error {
+	reader := d.c.At(Linearizable)
+	if changed, ok := errors.AsType[*resend.Changed](cause); ok {
+		reader.only, _ = d.c.endpointAt(changed.Address) // without it, any address will do
+	}
+	survey, err := resend.Ask(ctx, reader.continues, d.kept.Histories())
+	if err != nil {
+		return fmt.Errorf("compare the ledger with the delivered events: %w", err)
+	}
+	d.warnOfForeign(survey)
+	d.guard = &survey.Current
+	for _, earlier := range survey.Earlier {
+		d.update(func() { d.behind = true })
+		if err := d.doubtWaiting(earlier.Shared); err != nil {
+			return err
+		}
+		for _, file := range d.kept.Files(earlier.History) {
+			if err := d.resendFile(ctx, file, earlier.Shared); err != nil {
+				return err
+			}
+		}
+	}
+	if len(survey.Earlier) > 0 {
+		d.report(survey.Current)
+	}
+	d.update(func() {
+		d.behind = false
+		d.last = nil
+		select {
+		case <-d.newEpoch: // another catching up would interrupt the deliveries
+		default:
+		}
+	})
+	return nil
+}
+
+func (d *Durable) report(current api.History) {
+	report := d.restored
+	report.History = current
+	d.restored = Restored{}
+	d.c.log.Warn("caught up with a new epoch", "dir", d.dir, "history", current.String(), "restored", report.Events, "set_aside", report.SetAside)
+	if d.opt.Restored != nil {
+		d.opt.Restored(report)
+	}
+}
+
+// resendFile deals with a file's records from a sequence on. After a failure or a crash, it does so once more.
+func (d *Durable) resendFile(ctx context.Context, file kept.File, shared uint64) error {
+	records, others, err := d.kept.Read(file, shared)
+	if err != nil {
+		return err
+	}
+	for window := range slices.Chunk(records, d.opt.Window) {
+		if err := d.resendWindow(ctx, window, shared); err != nil {
+			return err
+		}
+	}
+	d.kept.Sync()
+	if !others {
+		d.kept.Remove(file)
+		return nil
+	}
+	return d.kept.Adopt(file, shared, *d.guard)
+}
+
+func (d *Durable) resendWindow(ctx context.Context, records []kept.Record, shared uint64) error {
+	window := make([]parcel, len(records))
+	defer d.abandon(window)
+	for i, r := range records {
+		window[i] = d.decode(r.Item, r.Data)
+		if r.Refused == "" {
+			d.post(&window[i], &shared)
+		}
+	}
+	for i, r := range records {
+		if err := d.settleAgain(ctx, &window[i], r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// settleAgain waits for the answer to a resent item, and keeps the item anew.
+func (d *Durable) settleAgain(ctx context.Context, p *parcel, r kept.Record) error {
+	if r.Refused != "" {
+		p.history = *d.guard
+		return d.accountAndKeep(ctx, p, Ack{}, &api.Error{Code: r.Refused})
+	}
+	ack, err := d.answerOf(ctx, p)
+	if len(p.event.ClientSignature) > 0 && p.lostCause == nil {
+		err = d.probeSigned(ctx, p, err)
+	}
+	refused, isRefusal := errors.AsType[*api.Error](err)
+	switch {
+	case wraps[*IncompleteError](err), err != nil && !isRefusal:
+		return err
+	case api.CodeOf(err) == api.Queued: // a relay keeps it from here on
+		return nil
+	case resend.Recorded(err) && r.Explained:
+		return d.account(ctx, p, Ack{Sequence: refused.Sequence, Duplicate: true}, nil)
+	case resend.Recorded(err):
+		return nil
+	case isRefusal:
+		if err := d.setAside(p, refused); err != nil {
+			return err
+		}
+		d.restored.SetAside++
+		defer d.tellRefused(p, refused)
+	case !ack.Duplicate:
+		d.restored.Events++
+	case !r.Explained: // its entry has its number
+		d.keep(p, ack.Sequence, nil)
+		return nil
+	}
+	return d.accountAndKeep(ctx, p, ack, refused)
+}
+
+// probeSigned replaces the refusal of a signed event if the ledger has its ID. A node checks the signature first.
+func (d *Durable) probeSigned(ctx context.Context, p *parcel, err error) error {
+	refusal, ok := errors.AsType[*api.Error](err)
+	if !ok || wraps[*IncompleteError](err) || refusal.HasSequence || refusal.Code == api.Queued {
+		return err
+	}
+	_, answer := d.c.Append(ctx, resend.Probe(p.event))
+	if resend.Recorded(answer) || wraps[*IncompleteError](answer) {
+		return answer
+	}
+	return err
+}

@@ -1,0 +1,42 @@
+package kept
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/api"
+)
+
+// File describes a file of records. Its name has all fields but the size, so one rename changes them together.
+type File struct {
+	History api.History
+
+	number uint64
+	// limit voids the records from this sequence on: they belong to an earlier history, and have been dealt with.
+	limit uint64
+	// until is the time after which the file gets no more records.
+	until time.Time
+	size  int64
+}
+
+const nameFormat = "%012d %s %d %d %d kept"
+
+func (f *File) name() string {
+	name := fmt.Sprintf(nameFormat, f.number, f.History.Chain.String(), f.History.Epoch, f.limit, f.until.Unix())
+	return strings.ReplaceAll(name, " ", ".")
+}
+
+func parseName(name string) (File, bool) {
+	var f File
+	var id string
+	var until int64
+	if _, err := fmt.Sscanf(strings.ReplaceAll(name, ".", " "), nameFormat, &f.number, &id, &f.History.Epoch, &f.limit, &until); err != nil {
+		return File{}, false
+	}
+	if err := f.History.Chain.UnmarshalText([]byte(id)); err != nil {
+		return File{}, false
+	}
+	f.until = time.Unix(until, 0)
+	return f, f.name() == name
+}

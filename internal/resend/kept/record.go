@@ -1,0 +1,95 @@
+package kept
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+)
+
+// Record is an item that has left a durable queue.
+type Record struct {
+	Item chain.Item
+	// Sequence is that of the newest entry about the item: its own, or its outbox.skip.
+	Sequence uint64
+	// Explained is set if the item has an outbox.skip.
+	Explained bool
+	// Refused is the code of a final refusal, or "". Data then has no payload.
+	Refused api.Code
+	// Data is the encoded event.
+	Data []byte
+}
+
+// A file is a series of records, with integers in little-endian order:
+//
+//	size      4 bytes, of all that follows the checksum
+//	checksum  4 bytes, CRC-32 of the same
+//	sequence  8 bytes
+//	number    8 bytes
+//	explained 1 byte
+//	queue     1 byte of length, and text
+//	refused   1 byte of length, and text
+//	data      the rest
+const (
+	frameSize = 8
+	fixedSize = 17
+)
+
+func appendRecord(b []byte, r *Record) []byte {
+	start := len(b)
+	b = binary.LittleEndian.AppendUint64(b, 0) // the frame
+	b = binary.LittleEndian.AppendUint64(b, r.Sequence)
+	b = binary.LittleEndian.AppendUint64(b, r.Item.Number)
+	explained := byte(0)
+	if r.Explained {
+		explained = 1
+	}
+	b = append(b, explained)
+	b = appendText(b, r.Item.Queue)
+	b = appendText(b, string(r.Refused))
+	b = append(b, r.Data...)
+	body := b[start+frameSize:]
+	binary.LittleEndian.PutUint32(b[start:], uint32(len(body)))
+	binary.LittleEndian.PutUint32(b[start+4:], crc32.ChecksumIEEE(body))
+	return b
+}
+
+func appendText(b []byte, text string) []byte {
+	text = text[:min(len(text), 255)]
+	b = append(b, byte(len(text)))
+	return append(b, text...)
+}
+
+// parseRecords returns the records before the first torn or damaged one, and the number of bytes from there on.
+func parseRecords(b []byte) (records []Record, unread int) {
+	for len(b) >= frameSize {
+		size := uint64(binary.LittleEndian.Uint32(b))
+		if size < fixedSize || size > uint64(len(b)-frameSize) {
+			break
+		}
+		body := b[frameSize : frameSize+size]
+		if crc32.ChecksumIEEE(body) != binary.LittleEndian.Uint32(b[4:]) {
+			break
+		}
+		queue, rest := cutText(body[fixedSize:])
+		refused, data := cutText(rest)
+		records = append(records, Record{
+			Item:      chain.Item{Queue: queue, Number: binary.LittleEndian.Uint64(body[8:])},
+			Sequence:  binary.LittleEndian.Uint64(body),
+			Explained: body[16] == 1,
+			Refused:   api.Code(refused),
+			Data:      data,
+		})
+		b = b[frameSize+size:]
+	}
+	return records, len(b)
+}
+
+func cutText(b []byte) (text string, rest []byte) {
+	if len(b) == 0 {
+		return "", nil
+	}
+	end := min(1+int(b[0]), len(b))
+	return string(b[1:end]), b[end:]
+}
