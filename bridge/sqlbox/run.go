@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/resend"
 )
 
 const (
@@ -23,9 +24,44 @@ const (
 	patience = 2 * time.Second
 )
 
-// Client submits events. *client.Client implements it.
+// Client submits events. *client.Client implements it. Delivered events are kept only if it also has
+// that type's methods Continues and On, and passes its context on.
 type Client interface {
 	AppendBatch(ctx context.Context, events []chain.Event) []client.Result
+}
+
+// Run is [Sender.Run] with the default options.
+func Run(ctx context.Context, db *sql.DB, c Client) {
+	(&Sender{DB: db, Client: c}).Run(ctx)
+}
+
+// Deliver is [Sender.Deliver] with the default options. In a loop, prefer one Sender, which checks
+// and trims the kept events less often.
+func Deliver(ctx context.Context, db *sql.DB, c Client) (int, error) {
+	return (&Sender{DB: db, Client: c}).Deliver(ctx)
+}
+
+// Sender delivers a database's events. It keeps the last ones in a second table. When the ledger begins
+// a new epoch, it sends those that the ledger lacks, before newer ones. If one of them can't be recorded as
+// it is, it returns to the outbox as a refused event.
+//
+// A Sender is not safe for concurrent use, but any number of them can share a database.
+type Sender struct {
+	DB     *sql.DB
+	Client Client
+	// Keep is how long a delivered event is kept. It stays longer during an outage. The default is
+	// 15 minutes. A negative value keeps none, and deletes those that are kept.
+	Keep time.Duration
+	// KeepBytes limits the size of the kept events. The default is 1 GiB.
+	KeepBytes int64
+	// Restored, if not nil, is called once the Sender has caught up with a new epoch.
+	Restored func(client.Restored)
+
+	keeps bool // the second table can be used
+	// guard is the history with which the Sender has caught up. It is nil while nothing is kept.
+	guard                         *api.History
+	restored                      client.Restored // since the last report
+	nextLook, nextCheck, nextTrim time.Time
 }
 
 // Run delivers events until ctx ends. After an error, such as a locked database, it logs the error with
@@ -33,9 +69,9 @@ type Client interface {
 //
 // Any number of processes can run it. They may deliver the same rows, which the cluster recognises by
 // the events' IDs.
-func Run(ctx context.Context, db *sql.DB, c Client) {
+func (s *Sender) Run(ctx context.Context) {
 	for {
-		n, err := Deliver(ctx, db, c)
+		n, err := s.Deliver(ctx)
 		wait := time.Duration(0)
 		switch {
 		case ctx.Err() != nil:
@@ -54,44 +90,129 @@ func Run(ctx context.Context, db *sql.DB, c Client) {
 	}
 }
 
-// Deliver delivers the oldest events once, and returns how many left the table or were refused. It
-// remembers nothing between calls: transactions commit in any order, so a new row may be older than a
-// delivered one.
-func Deliver(ctx context.Context, db *sql.DB, c Client) (int, error) {
-	rows, err := pending(ctx, db, batch)
+// Deliver delivers the oldest events once, and returns how many left the table, were refused or were
+// sent again. It remembers no position: transactions commit in any order, so a new row may be older
+// than a delivered one.
+func (s *Sender) Deliver(ctx context.Context) (n int, err error) {
+	if s.KeepBytes < 0 {
+		return 0, errors.New("sqlbox: KeepBytes must not be negative")
+	}
+	defer func() {
+		if err != nil {
+			s.keeps = false // the table may be gone
+		}
+	}()
+	if err := s.prepare(ctx); err != nil {
+		return 0, err
+	}
+	if s.keeps && !time.Now().Before(s.nextCheck) {
+		if n, err = s.check(ctx, nil); err != nil {
+			return n, err
+		}
+		s.nextCheck = time.Now().Add(resend.CheckEvery)
+	}
+	delivered, err := s.deliverWaiting(ctx)
+	n += delivered
+	changed, ok := errors.AsType[*resend.Changed](err)
+	if !ok {
+		return n, err
+	}
+	resent, err := s.check(ctx, changed)
+	n += resent
+	if err != nil {
+		return n, err
+	}
+	delivered, err = s.deliverWaiting(ctx)
+	return n + delivered, err
+}
+
+// deliverWaiting delivers the oldest rows of the outbox.
+func (s *Sender) deliverWaiting(ctx context.Context) (int, error) {
+	rows, err := query(ctx, s.DB, "SELECT id, event FROM exonode_outbox WHERE refused IS NULL ORDER BY id LIMIT $1", batch)
 	if err != nil {
 		return 0, fmt.Errorf("read exonode_outbox, which sqlbox.Schema creates: %w", err)
 	}
 	if len(rows) == 0 {
 		return 0, nil
 	}
-	var done []outcome
-	events := make([]chain.Event, 0, len(rows))
-	sent := make([]row, 0, len(rows))
-	for _, r := range rows {
-		event, err := api.EventFromJSON([]byte(r.text))
-		if err != nil { // somebody else wrote the row
-			done = append(done, outcome{r.id, "not an event: " + err.Error()})
-			continue
-		}
-		events = append(events, event)
-		sent = append(sent, r)
+	guarded := ctx
+	if s.keeps && s.guard != nil {
+		guarded = resend.Guard(ctx, *s.guard)
 	}
-	var failed error
-	for i, result := range c.AppendBatch(ctx, events) {
-		switch {
-		case result.Err == nil:
-			done = append(done, outcome{id: sent[i].id})
-		case refused(result.Err):
-			done = append(done, outcome{sent[i].id, result.Err.Error()})
-		default:
-			failed = cmp.Or(failed, result.Err)
-		}
-	}
-	if err := settle(ctx, db, done); err != nil {
+	done, failed := s.send(guarded, parse(rows, nil))
+	if err := s.settle(ctx, done); err != nil {
 		return 0, err
 	}
-	return len(done), failed
+	if failed != nil || !s.keeps {
+		return len(done), failed
+	}
+	answered := done[len(done)-1].History
+	if s.guard == nil && answered != (api.History{}) {
+		s.guard = &answered
+	}
+	return len(done), s.trim(ctx, answered)
+}
+
+type row struct{ id, text string }
+
+// parcel is a row's event, and what became of it.
+type parcel struct {
+	row
+	event chain.Event
+	// again is set while the Sender catches up. With lostCause, only a probe is sent.
+	again     bool
+	lostCause *api.Error
+	client.Result
+}
+
+// parse decodes rows. If shared is set, the ledger has lost the entries from there on.
+func parse(rows []row, shared *uint64) []parcel {
+	parcels := make([]parcel, len(rows))
+	for i, r := range rows {
+		p := parcel{row: r, again: shared != nil}
+		var err error
+		if p.event, err = api.EventFromJSON([]byte(r.text)); err != nil { // somebody else wrote the row
+			p.Err = fmt.Errorf("not an event: %w", err)
+		} else if p.again && resend.LosesCause(&p.event, *shared) {
+			p.lostCause = resend.LostCause(*shared)
+		}
+		parcels[i] = p
+	}
+	return parcels
+}
+
+// send submits parcels. It returns those that were recorded or refused, and the first failure of the others.
+func (s *Sender) send(ctx context.Context, parcels []parcel) (done []parcel, failed error) {
+	events := make([]chain.Event, 0, len(parcels))
+	sent := make([]parcel, 0, len(parcels))
+	for _, p := range parcels {
+		switch {
+		case p.Err != nil:
+			done = append(done, p)
+			continue
+		case p.lostCause != nil:
+			events = append(events, resend.Probe(p.event))
+		default:
+			events = append(events, p.event)
+		}
+		sent = append(sent, p)
+	}
+	for i, result := range s.Client.AppendBatch(ctx, events) {
+		p := sent[i]
+		p.Result = result
+		if p.again && p.lostCause == nil {
+			s.probeSigned(ctx, &p)
+		}
+		if p.Err != nil && !refused(p.Err) {
+			failed = cmp.Or(failed, p.Err)
+			continue
+		}
+		if p.lostCause != nil && !resend.Recorded(p.Err) {
+			p.Err = p.lostCause
+		}
+		done = append(done, p)
+	}
+	return done, failed
 }
 
 // refused reports whether an error is a refusal of the event. Otherwise, the event's outcome is unknown.
@@ -102,23 +223,20 @@ func refused(err error) bool {
 	return errors.As(err, new(*api.Error)) || errors.As(err, new(*chain.FieldError))
 }
 
-// outcome is what became of a row's event. refused is empty if the event is in the chain.
-type outcome struct{ id, refused string }
-
-// settle removes the rows of delivered events, and marks those of refused ones. After a crash before
-// the commit, the events are delivered again, and the cluster recognises them.
-func settle(ctx context.Context, db *sql.DB, done []outcome) error {
-	tx, err := db.BeginTx(ctx, nil)
+// settle moves the rows of delivered events out of the outbox, and marks those of refused ones. After a crash
+// before the commit, the events are delivered again, and the cluster recognises them.
+func (s *Sender) settle(ctx context.Context, done []parcel) error {
+	tx, err := s.DB.BeginTx(ctx, nil)
 	if err != nil {
 		return err
 	}
 	defer tx.Rollback() // has no effect after Commit
-	for _, o := range done {
-		if o.refused == "" {
-			_, err = tx.ExecContext(ctx, "DELETE FROM exonode_outbox WHERE id = $1", o.id)
+	for _, p := range done {
+		if p.Err == nil {
+			err = s.remove(ctx, tx, p)
 		} else {
-			slog.WarnContext(ctx, "an event from the database was refused; its row stays in exonode_outbox", "row", o.id, "error", o.refused)
-			_, err = tx.ExecContext(ctx, "UPDATE exonode_outbox SET refused = $1 WHERE id = $2", o.refused, o.id)
+			slog.WarnContext(ctx, "an event from the database was refused; its row stays in exonode_outbox", "row", p.id, "error", p.Err.Error())
+			_, err = tx.ExecContext(ctx, "UPDATE exonode_outbox SET refused = $1 WHERE id = $2", p.Err.Error(), p.id)
 		}
 		if err != nil {
 			return err
@@ -127,11 +245,28 @@ func settle(ctx context.Context, db *sql.DB, done []outcome) error {
 	return tx.Commit()
 }
 
-type row struct{ id, text string }
+// remove deletes a delivered event's row, and keeps the event.
+func (s *Sender) remove(ctx context.Context, tx *sql.Tx, p parcel) error {
+	if _, err := tx.ExecContext(ctx, "DELETE FROM exonode_outbox WHERE id = $1", p.id); err != nil {
+		return err
+	}
+	if !s.keeps || p.History == (api.History{}) {
+		return nil
+	}
+	// Another process may have other defaults, and would give the event another key.
+	p.event.Workspace = p.Ack.Key.Workspace
+	p.event.Source = p.Ack.Key.Source
+	p.event.ID = p.Ack.Key.ID
+	text, err := api.EventToJSON(&p.event)
+	if err != nil {
+		return err
+	}
+	return keep(ctx, tx, row{p.id, string(text)}, p.History, p.Ack.Sequence)
+}
 
-// pending returns the oldest rows that weren't refused.
-func pending(ctx context.Context, db *sql.DB, limit int) ([]row, error) {
-	found, err := db.QueryContext(ctx, "SELECT id, event FROM exonode_outbox WHERE refused IS NULL ORDER BY id LIMIT $1", limit)
+// query returns rows that have an ID and an event.
+func query(ctx context.Context, db *sql.DB, text string, args ...any) ([]row, error) {
+	found, err := db.QueryContext(ctx, text, args...)
 	if err != nil {
 		return nil, err
 	}

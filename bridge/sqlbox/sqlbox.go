@@ -14,6 +14,9 @@
 //
 // Each event is in the chain once, whatever crashes. A row leaves the table once a quorum has its
 // event on disk. If the cluster refuses an event, its row stays, and the column refused says why.
+//
+// Delivered events stay in a second table for 15 minutes, and are sent again if a takeover or a
+// restore loses them. [Sender] has the options.
 package sqlbox
 
 import (

@@ -1,0 +1,106 @@
+package sqlbox
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/resend"
+)
+
+// This file has the statements for the table of delivered events. Any number of processes may repeat each of them.
+
+// KeptSchema creates the table in which a [Sender] keeps delivered events. A Sender runs it itself if it may.
+// The column delivered_at has Unix milliseconds.
+const KeptSchema = `CREATE TABLE IF NOT EXISTS exonode_outbox_kept (
+	id TEXT PRIMARY KEY,
+	event TEXT NOT NULL,
+	size BIGINT NOT NULL,
+	history TEXT NOT NULL,
+	sequence BIGINT NOT NULL,
+	delivered_at BIGINT NOT NULL
+);
+CREATE INDEX IF NOT EXISTS exonode_outbox_kept_history ON exonode_outbox_kept (history, delivered_at)`
+
+// tryKept returns an error unless the table exists, and its user has all rights that a Sender needs.
+func tryKept(ctx context.Context, db *sql.DB) error {
+	for _, statement := range []string{
+		"INSERT INTO exonode_outbox_kept SELECT * FROM exonode_outbox_kept WHERE 1 = 0",
+		"UPDATE exonode_outbox_kept SET size = 0 WHERE 1 = 0",
+		"DELETE FROM exonode_outbox_kept WHERE 1 = 0",
+	} {
+		if _, err := db.ExecContext(ctx, statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// createKept creates the table if it is missing, and then does as tryKept.
+func createKept(ctx context.Context, db *sql.DB) error {
+	if tryKept(ctx, db) == nil {
+		return nil
+	}
+	var failure error
+	for statement := range strings.SplitSeq(KeptSchema, ";") {
+		if _, err := db.ExecContext(ctx, statement); err != nil && failure == nil {
+			failure = err // another process may be creating it
+		}
+	}
+	err := tryKept(ctx, db)
+	if err != nil && failure != nil {
+		return fmt.Errorf("%w (%w)", err, failure)
+	}
+	return err
+}
+
+// keep stores an event with its place in a history.
+func keep(ctx context.Context, tx *sql.Tx, r row, h api.History, sequence uint64) error {
+	_, err := tx.ExecContext(ctx, `INSERT INTO exonode_outbox_kept (id, event, size, history, sequence, delivered_at) VALUES ($1, $2, $3, $4, $5, $6)
+		ON CONFLICT (id) DO UPDATE SET history = excluded.history, sequence = excluded.sequence, delivered_at = excluded.delivered_at`,
+		r.id, r.text, len(r.text), h.Header(), int64(sequence), time.Now().UnixMilli())
+	return err
+}
+
+// keptHistories returns the histories of the kept events. It steps through the index, and so doesn't read every row.
+func keptHistories(ctx context.Context, db *sql.DB) ([]api.History, error) {
+	var all []api.History
+	var name sql.NullString
+	for {
+		err := db.QueryRowContext(ctx, "SELECT min(history) FROM exonode_outbox_kept WHERE history > $1", name.String).Scan(&name)
+		if err != nil || !name.Valid {
+			return all, err
+		}
+		all = append(all, api.HistoryFromHeader(name.String))
+	}
+}
+
+// keptBeyond returns the oldest events that the ledger may have lost.
+func keptBeyond(ctx context.Context, db *sql.DB, earlier resend.Earlier) ([]row, error) {
+	return query(ctx, db, "SELECT id, event FROM exonode_outbox_kept WHERE history = $1 AND sequence >= $2 ORDER BY id LIMIT $3",
+		earlier.History.Header(), int64(earlier.Shared), batch)
+}
+
+// adopt notes that the current history has an earlier one's first entries too.
+func adopt(ctx context.Context, db *sql.DB, earlier resend.Earlier, current api.History) error {
+	_, err := db.ExecContext(ctx, "UPDATE exonode_outbox_kept SET history = $1 WHERE history = $2 AND sequence < $3",
+		current.Header(), earlier.History.Header(), int64(earlier.Shared))
+	return err
+}
+
+// trim deletes the events beyond the bounds. Only those of the confirmed history expire after age.
+func trim(ctx context.Context, db *sql.DB, confirmed api.History, age time.Duration, bytes int64) error {
+	now := time.Now()
+	_, err := db.ExecContext(ctx, "DELETE FROM exonode_outbox_kept WHERE history = $1 AND delivered_at < $2 OR delivered_at < $3",
+		confirmed.Header(), now.Add(-age).UnixMilli(), now.Add(-max(age, resend.Unconfirmed)).UnixMilli())
+	if err != nil {
+		return err
+	}
+	_, err = db.ExecContext(ctx, `DELETE FROM exonode_outbox_kept WHERE id <= (
+		SELECT id FROM (SELECT id, sum(size) OVER (ORDER BY id DESC) AS total FROM exonode_outbox_kept) totals
+		WHERE total > CAST($1 AS BIGINT) ORDER BY id DESC LIMIT 1)`, bytes)
+	return err
+}
