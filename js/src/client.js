@@ -93,19 +93,20 @@ export class Client {
 		return encodeEvent({ ...options, kind, data, time: options.time ?? new Date() }, this).text;
 	}
 
-	/** @template Key @param {api.Outbox<Key>} outbox @param {api.CallOptions} options */
+	/** @template Key @param {api.Outbox<Key>} outbox @param {api.DrainOnceOptions} options */
 	async drain(outbox, options = {}) {
-		checkNames(options, callOptions);
+		checkNames(options, ["onRestored", ...callOptions]);
 		/** @type {ExonodeError[]} */
 		const postponed = [];
-		const delivered = await new Drainer(outbox, this.#writer, this.#workspace).drain(options, (error) => postponed.push(error));
+		const drainer = new Drainer(outbox, this.#transport, this.#writer, this.#workspace);
+		const delivered = await drainer.drain(options, (error) => postponed.push(error));
 		return { delivered, postponed };
 	}
 
 	/** @template Key @param {api.Outbox<Key>} outbox @param {api.DrainOptions} options */
 	async keepDraining(outbox, options = {}) {
-		checkNames(options, ["intervalMs", "onError", ...callOptions]);
-		await new Drainer(outbox, this.#writer, this.#workspace).keepDraining(options);
+		checkNames(options, ["intervalMs", "onError", "onRestored", ...callOptions]);
+		await new Drainer(outbox, this.#transport, this.#writer, this.#workspace).keepDraining(options);
 	}
 
 	/** @param {number} sequence @param {api.CallOptions} options */

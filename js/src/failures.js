@@ -55,8 +55,26 @@ export function failureOf({ status, headers }, body) {
 	const error = fromNode ? errorOf(problem) : foreignFailure(status, body);
 	// A gateway's error can look like a node's, with a code of its own.
 	const failure = status >= 500 && error instanceof Refused ? new Unavailable(error.message) : error;
-	failure.retryAfterMs ||= 1000 * Number(headers["retry-after"]) || 0;
+	failure.retryAfterMs ||= retryAfterMs(headers["retry-after"] ?? "");
 	return failure;
+}
+
+/**
+ * A maintenance page may ask for hours, although the nodes return sooner. So this is at most a minute.
+ * @param {string} header  Seconds, or a date.
+ */
+function retryAfterMs(header) {
+	const asked = /^\d+$/.test(header) ? 1000 * Number(header) : Date.parse(header) - Date.now();
+	return asked > 0 ? Math.min(asked, 60_000) : 0;
+}
+
+/**
+ * Reports whether an attempt that failed in this way has certainly written nothing.
+ * @param {Unavailable} error
+ */
+export function wroteNothing(error) {
+	const { syscall } = Object(error.cause);
+	return ["no_leader", "not_ready", "queue_full"].includes(error.code) || ["connect", "getaddrinfo"].includes(syscall);
 }
 
 /**

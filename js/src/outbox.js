@@ -3,12 +3,16 @@
 
 /** @import * as api from "../types/index.js" */
 /** @import { Encoded } from "./events.js" */
-/** @import { Writer } from "./writer.js" */
+/** @import { Transport } from "./transport.js" */
+/** @import { Guard, Writer } from "./writer.js" */
 
 import { EncodingError, ExonodeError, Queued } from "./errors.js";
 import { notify, warn } from "./failures.js";
+import { OtherHistory } from "./history.js";
 import { decodeObject } from "./json.js";
+import { keptTables } from "./kept.js";
 import { checkDuration } from "./options.js";
+import { Resender, warnOfRestored } from "./resend.js";
 import { abortable, backoff, pause } from "./waiting.js";
 import { outside } from "./workspaces.js";
 
@@ -23,18 +27,27 @@ export class Drainer {
 	#outbox;
 	#writer;
 	#workspace;
+	/** It is undefined for a user's own outbox. */
+	#resender;
 	/** @type {Map<string, number>} The workspaces above their rate, and until when they rest. */
 	#resting = new Map();
 	/** @type {Set<string>} The rows that the last delivery has removed or postponed. */
 	#settled = new Set();
+	/** How many deliveries in a row have met another history. */
+	#changes = 0;
 
-	/** @param {api.Outbox<Key>} outbox @param {Writer} writer @param {string | undefined} workspace  The client's limit. */
-	constructor(outbox, writer, workspace) {
+	/**
+	 * @param {api.Outbox<Key>} outbox @param {Transport} transport @param {Writer} writer
+	 * @param {string | undefined} workspace  The client's limit.
+	 */
+	constructor(outbox, transport, writer, workspace) {
 		const complete = [outbox?.due, outbox?.remove, outbox?.postpone].every((method) => typeof method === "function");
 		if (!complete) throw new TypeError("an outbox needs the methods due, remove and postpone");
 		this.#outbox = outbox;
 		this.#writer = writer;
 		this.#workspace = workspace;
+		const kept = keptTables.get(outbox);
+		this.#resender = kept && new Resender(kept, outbox, transport, writer, workspace);
 	}
 
 	/** @param {api.DrainOptions} options */
@@ -56,13 +69,15 @@ export class Drainer {
 
 	/**
 	 * Delivers rows until none is due, and returns their number.
-	 * @param {api.CallOptions} options @param {(error: ExonodeError) => unknown} onPostponed
+	 * @param {api.DrainOnceOptions} options @param {(error: ExonodeError) => unknown} onPostponed
 	 */
-	async drain(options, onPostponed) {
+	async drain({ onRestored = warnOfRestored, ...options }, onPostponed) {
+		const report = (/** @type {api.Restored} */ restored) => notify(onRestored, restored);
 		let delivered = 0;
 		this.#settled.clear();
 		for (;;) {
 			options.signal?.throwIfAborted();
+			const guard = await this.#resender?.prepare(options, onPostponed, report);
 			const resting = this.#stillResting();
 			const rows = await abortable(this.#outbox.due(rowsPerRead, resting), options.signal);
 			if (rows.length === 0 && resting.length === 0) return delivered;
@@ -72,7 +87,7 @@ export class Drainer {
 			const all = rows.map((row) => ({ key: row.key, text: row.event, ...this.#inspect(row.event) }));
 			const events = all.filter((event) => !this.#resting.has(event.workspace)); // an outbox may ignore that list
 			if (events.length === 0) await pause(restingPollMs, options.signal);
-			else delivered += await this.#deliver(events, options, onPostponed);
+			else delivered += await this.#deliver(events, options, onPostponed, guard);
 		}
 	}
 
@@ -85,14 +100,21 @@ export class Drainer {
 
 	/**
 	 * @param {(Encoded & {key: Key, fault?: ExonodeError})[]} events @param {api.CallOptions} options
-	 * @param {(error: ExonodeError) => unknown} onPostponed
+	 * @param {(error: ExonodeError) => unknown} onPostponed @param {Guard | undefined} guard
 	 */
-	async #deliver(events, options, onPostponed) {
+	async #deliver(events, options, onPostponed, guard) {
 		const sendable = events.filter((event) => !event.fault);
 		/** @type {Map<string, number>} */
 		const aboveRate = new Map();
-		const { results, failure } = await this.#writer.write(sendable, options, aboveRate);
+		const { results, histories, failure } = await this.#writer.write(sendable, options, { aboveRate, guard });
 		for (const [workspace, waitMs] of aboveRate) this.#resting.set(workspace, performance.now() + Math.max(waitMs, minRestMs));
+		const places = events.flatMap((event) => {
+			const result = results.get(event);
+			const history = histories.get(event);
+			const acknowledged = result && !(result instanceof ExonodeError);
+			return acknowledged && history ? [{ key: String(event.key), history, sequence: result.sequence }] : [];
+		});
+		await abortable(this.#resender?.keep(places), options.signal);
 		// After a crash here, the events are sent again, and the cluster recognises their IDs.
 		const keys = events.filter((event) => isDelivered(results.get(event))).map((event) => event.key);
 		if (keys.length > 0) await abortable(this.#outbox.remove(keys), options.signal);
@@ -103,7 +125,10 @@ export class Drainer {
 			await abortable(this.#outbox.postpone(event.key, result), options.signal);
 			onPostponed(result);
 		}
-		if (failure) throw failure;
+		// After another history, the next round catches up first. A flapping address must not make that a busy loop.
+		if (failure instanceof OtherHistory) await pause(this.#changes++ && backoff(this.#changes, 2000), options.signal);
+		else if (failure) throw failure;
+		else this.#changes = 0;
 		return keys.length;
 	}
 

@@ -3,7 +3,8 @@
 
 /** @import * as api from "../types/index.js" */
 
-import { checkNames } from "./options.js";
+import { createTables, KeptTable, keptTables } from "./kept.js";
+import { checkInteger, checkNames } from "./options.js";
 
 /** A row's workspace. Its member is the last of that name in a text from prepare; the payload may have others. */
 const workspace = `split_part(reverse(split_part(reverse(event), reverse('"workspace":"'), 1)), '"', 1) COLLATE "C"`;
@@ -15,13 +16,16 @@ const restFactor = 4;
 export class PostgresOutbox {
 	#pool;
 	#table;
+	#keeps;
 	/** When due may next let the workspaces take turns. */
 	#nextTurnsAt = 0;
 
-	/** @param {api.Queryable} pool @param {{table?: string | undefined}} options */
+	/** @param {api.Queryable} pool @param {api.PostgresOutboxOptions} options */
 	constructor(pool, options = {}) {
-		checkNames(options, ["table"]);
-		const { table = "audit_outbox" } = options;
+		checkNames(options, ["table", "keepMs", "keepBytes"]);
+		const { table = "audit_outbox", keepMs = 15 * 60_000, keepBytes = 2 ** 30 } = options;
+		checkInteger(keepMs, "keepMs", 0);
+		checkInteger(keepBytes, "keepBytes", 1);
 		if (!/^\w+(\.\w+)?$/.test(table)) throw new TypeError(`the table is "${table}": want NAME or SCHEMA.NAME, of letters, digits and _`);
 		this.#pool = pool;
 		this.#table = table.replace(/\w+/g, '"$&"');
@@ -32,11 +36,15 @@ export class PostgresOutbox {
 	retry_at timestamptz,
 	error text
 )`;
+		const kept = new KeptTable(pool, table, keepMs, keepBytes);
+		keptTables.set(this, kept);
+		this.keptSchema = kept.schema;
+		this.#keeps = keepMs > 0 && kept.nameFits;
 	}
 
 	async create() {
-		// Without the lock, IF NOT EXISTS fails if another process is creating the table.
-		await this.#pool.query(`DO $$ BEGIN PERFORM pg_advisory_xact_lock(hashtext('exonode outbox')); ${this.schema}; END $$`, []);
+		await createTables(this.#pool, this.schema);
+		if (this.#keeps) await keptTables.get(this)?.ready();
 	}
 
 	/** @param {api.Queryable} transaction @param {string} event */

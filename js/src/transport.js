@@ -7,9 +7,9 @@
 import * as http from "node:http";
 import * as https from "node:https";
 import { clearTimeout, setTimeout } from "node:timers";
-import { Unauthorized, Unavailable } from "./errors.js";
+import { Refused, Unauthorized, Unavailable } from "./errors.js";
 import { delayedType, Exchange } from "./exchange.js";
-import { isAboveRate, Misdirected } from "./failures.js";
+import { isAboveRate, Misdirected, wroteNothing } from "./failures.js";
 import { checkDuration } from "./options.js";
 import { abortable, backoff, onAbort, pause, Slots } from "./waiting.js";
 
@@ -30,6 +30,13 @@ import { abortable, backoff, onAbort, pause, Slots } from "./waiting.js";
  * @typedef {(send: Send, node: Address) => Promise<T>} Attempt
  */
 
+/**
+ * @typedef {object} Call  What one call of retry has met so far.
+ * @property {Map<Address, Unavailable>} failures  The last one of each node.
+ * @property {boolean} writes
+ * @property {number} open  The attempts that may have written something: those that run, or got no clear answer.
+ */
+
 /** The release, and the newest rules that its verifier knows. */
 const userAgent = "exonode-js/0.5.0 rules/7";
 
@@ -48,6 +55,8 @@ export class Transport {
 	#secure = new https.Agent({ keepAlive: true, timeout: 30_000 });
 	/** A burst of writes must not open a connection for each. */
 	#writes = new Slots(64);
+	/** @type {Map<Address, {until: number, error: Unavailable}>} The addresses whose proxy has answered with Retry-After. */
+	#resting = new Map();
 
 	/** @param {Settings} settings */
 	constructor(settings) {
@@ -89,14 +98,14 @@ export class Transport {
 	 */
 	async retry(attempt, { signal, timeoutMs = this.timeoutMs }, line) {
 		checkDuration(timeoutMs, "timeoutMs");
-		/** @type {Map<Address, Unavailable>} */
-		const failures = new Map();
-		const call = new AbortController();
-		const forget = onAbort(signal, () => call.abort(signal?.reason));
-		const timer = setTimeout(() => call.abort(this.#unavailable(`the cluster is unavailable after ${timeoutMs} ms`, failures)), timeoutMs);
-		const task = () => this.#rounds(attempt, call.signal, timeoutMs, failures);
+		/** @type {Call} */
+		const call = { failures: new Map(), writes: line !== undefined, open: 0 };
+		const end = new AbortController();
+		const forget = onAbort(signal, () => end.abort(signal?.reason));
+		const timer = setTimeout(() => end.abort(this.#unavailable(`the cluster is unavailable after ${timeoutMs} ms`, call)), timeoutMs);
+		const task = () => this.#rounds(attempt, end.signal, timeoutMs, call);
 		try {
-			return await abortable(line === undefined ? task() : this.#atRate(task, line, call.signal), call.signal);
+			return await abortable(line === undefined ? task() : this.#atRate(task, line, end.signal), end.signal);
 		} finally {
 			clearTimeout(timer);
 			forget();
@@ -121,26 +130,36 @@ export class Transport {
 
 	/**
 	 * @template T
-	 * @param {Attempt<T>} attempt @param {AbortSignal} signal @param {number} timeoutMs @param {Map<Address, Unavailable>} failures
+	 * @param {Attempt<T>} attempt @param {AbortSignal} signal @param {number} timeoutMs @param {Call} call
 	 */
-	async #rounds(attempt, signal, timeoutMs, failures) {
+	async #rounds(attempt, signal, timeoutMs, call) {
 		const first = Math.min(firstSilence, this.nodes.length > 1 ? timeoutMs / 2 : Infinity);
 		for (let round = 0; ; round++) {
 			const silence = Math.min(first * 2 ** round, 60_000);
 			for (const node of [...this.nodes.slice(this.#current), ...this.nodes.slice(0, this.#current)]) {
 				signal.throwIfAborted();
+				const rest = this.#resting.get(node);
+				if (rest && performance.now() < rest.until) {
+					call.failures.set(node, rest.error);
+					continue;
+				}
+				call.open++;
 				try {
 					return await this.#withToken((token) => this.#attempt(attempt, node, token, silence, signal), signal);
 				} catch (error) {
+					const afterOpenAttempt = call.writes && call.open > 1;
+					if (error instanceof Refused && afterOpenAttempt) error.message += `; ${mayBeWritten}`;
 					if (!(error instanceof Unavailable)) throw error;
-					failures.set(node, error);
+					if (wroteNothing(error)) call.open--;
+					call.failures.set(node, error);
+					if (asksToRest(error)) this.#resting.set(node, { until: performance.now() + error.retryAfterMs, error });
 					if (isAboveRate(error)) throw error; // the node works, so other workspaces stay there
 					this.leave(node); // also after an abort, or callers with short deadlines would stay on a frozen node
 				}
 			}
-			const errors = [...failures.values()];
-			const asked = Math.max(...errors.map((error) => error.retryAfterMs));
-			if (errors.every((error) => error instanceof Misdirected)) throw this.#unavailable("no address leads to a node", failures);
+			const errors = [...call.failures.values()];
+			const asked = Math.max(...errors.map((error) => (asksToRest(error) ? 0 : error.retryAfterMs)));
+			if (errors.every((error) => error instanceof Misdirected)) throw this.#unavailable("no address leads to a node", call);
 			await pause(Math.max(backoff(round, 2000), asked), signal);
 		}
 	}
@@ -214,14 +233,32 @@ export class Transport {
 		return node.secure ? this.#secure : this.#plain;
 	}
 
-	/** @param {string} what @param {Map<Address, Unavailable>} failures */
-	#unavailable(what, failures) {
-		const causes = this.nodes.map((node) => `${node.name}: ${failures.get(node)?.message ?? "no answer yet"}`);
+	/** @param {string} what @param {Call} call */
+	#unavailable(what, { failures, writes, open }) {
+		const uncertain = writes && open > 0;
+		const causes = this.nodes.map((node) => {
+			const failure = failures.get(node);
+			const text = failure?.message ?? "no answer yet";
+			// A node's message ends with the outcome, which is only that of one attempt.
+			return `${node.name}: ${uncertain && failure?.code ? text.split(";")[0] : text}`;
+		});
+		if (uncertain) causes.push(mayBeWritten);
 		const errors = [...failures.values()];
 		const cause = errors.find((error) => error.code) ?? errors[0];
 		const error = new Unavailable(`${what}: ${causes.join("; ")}`, { cause });
+		if (uncertain && cause?.code && wroteNothing(cause)) return Object.assign(error, { code: "unknown_outcome" });
 		return Object.assign(error, { code: cause?.code ?? "", reason: cause?.reason ?? "" });
 	}
+}
+
+const mayBeWritten = "an attempt without an answer may have recorded the event";
+
+/**
+ * Reports whether a proxy has asked for a pause. A node's own delay concerns only the call that got it.
+ * @param {Unavailable} error
+ */
+function asksToRest(error) {
+	return error.code === "" && error.retryAfterMs > 0;
 }
 
 /** @param {unknown} error */

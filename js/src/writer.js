@@ -7,7 +7,7 @@
 /** @import { Send, Transport } from "./transport.js" */
 
 import { ExonodeError, Refused, Unavailable } from "./errors.js";
-import { errorOf, isAboveRate, Misdirected, notify, warn } from "./failures.js";
+import { errorOf, isAboveRate, Misdirected, notify, warn, wroteNothing } from "./failures.js";
 import { refusesCredential } from "./transport.js";
 
 /** @typedef {Map<Encoded, api.Ack | ExonodeError>} Results */
@@ -17,7 +17,11 @@ import { refusesCredential } from "./transport.js";
  * @property {Results} results
  * @property {api.CallOptions} options
  * @property {Map<string, number> | undefined} aboveRate  The milliseconds that each such workspace must wait.
+ * @property {Guard | undefined} guard
+ * @property {Map<Encoded, string>} histories  The history that has answered each event, or "".
  */
+
+/** @typedef {(send: Send) => Promise<string>} Guard  Runs before each attempt. It returns the node's history, or throws. */
 
 const batchEvents = 1000;
 /** Stays below the default limit of nginx. */
@@ -42,18 +46,19 @@ export class Writer {
 	 * Returns each event's own result. A failure that concerns no single event, such as an outage, ends the work:
 	 * the remaining events then have no result.
 	 * @param {Encoded[]} events @param {api.CallOptions} options
-	 * @param {Job["aboveRate"]} [aboveRate]  With this, the call doesn't wait for a workspace's rate. It adds the workspace
-	 * here, and leaves its remaining events without a result.
-	 * @returns {Promise<{results: Results, failure?: ExonodeError}>}
+	 * @param {Partial<Pick<Job, "aboveRate" | "guard">>} [draining]  With aboveRate, the call doesn't wait for a workspace's rate.
+	 * It adds the workspace there, and leaves its remaining events without a result.
+	 * @returns {Promise<Pick<Job, "results" | "histories"> & {failure?: ExonodeError}>}
 	 */
-	async write(events, options, aboveRate) {
+	async write(events, options, { aboveRate, guard } = {}) {
 		/** @type {Results} */
 		const results = new Map();
+		const histories = new Map();
 		try {
-			for (const batch of batches(events)) await this.#writeBatch(batch, { results, options, aboveRate });
-			return { results };
+			for (const batch of batches(events)) await this.#writeBatch(batch, { results, options, aboveRate, guard, histories });
+			return { results, histories };
 		} catch (failure) {
-			if (failure instanceof ExonodeError) return { results, failure };
+			if (failure instanceof ExonodeError) return { results, histories, failure };
 			throw failure;
 		}
 	}
@@ -85,26 +90,30 @@ export class Writer {
 	}
 
 	/** @param {Send} send @param {string} address @param {Encoded[]} events @param {Job} job */
-	async #post(send, address, events, { results, aboveRate }) {
+	async #post(send, address, events, { results, aboveRate, guard, histories }) {
 		const body = `[${events.map((event) => event.text).join(",")}]`;
 		const size = Buffer.byteLength(body);
 		// A node may close the connection before the client can read its refusal.
 		if (size > maxBody) throw errorOf({ code: "too_large", message: `the request has ${size} bytes; the limit is ${maxBody}` });
 		const headers = { "content-type": "application/cloudevents-batch+json", ...(aboveRate && { "exonode-partial": "true" }) };
+		const checked = await guard?.(send);
 		const answer = await send({ path: "/v1/events", body, headers });
+		const named = String(answer.headers["exonode-history"] ?? "");
 		/** @type {wire.Result[]} */
 		const said = (await answer.json("results")).results;
 		if (said?.length !== events.length) throw new Misdirected(`it answered ${events.length} events with ${said?.length} results`);
+		/** @type {Unavailable | undefined} It stands for the whole batch, so an unknown outcome comes first. */
 		let transient;
 		let lapsed; // the token ran out on the way to the leader
 		for (const [i, event] of events.entries()) {
 			const result = resultOf(event.id, Object(said[i]));
+			if (guard) histories.set(event, named || checked || "");
 			if (aboveRate && isAboveRate(result)) aboveRate.set(event.workspace, result.retryAfterMs);
-			else if (result instanceof Unavailable) transient = result;
+			else if (result instanceof Unavailable) transient = transient && !wroteNothing(transient) ? transient : result;
 			else if (refusesCredential(result)) lapsed = result;
 			else results.set(event, result);
 		}
-		this.#noteHistory(String(answer.headers["exonode-history"] ?? ""), address);
+		this.#noteHistory(named, address);
 		if (transient) throw transient;
 		if (lapsed) throw lapsed;
 	}

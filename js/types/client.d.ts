@@ -1,7 +1,7 @@
 import type { Entry, Filters, KindFilter, Listing, Matching, Page, Watch } from "./entries.js";
 import type { Unavailable } from "./errors.js";
 import type { Ack, AnyKinds, Event, EventOptions } from "./events.js";
-import type { Drained, Outbox } from "./outbox.js";
+import type { Drained, Outbox, Restored } from "./outbox.js";
 
 /** Each setting defaults to the variable that the `exonode` command reads, such as EXONODE_TOKEN_FILE for `tokenFile`. */
 export interface ClientOptions {
@@ -74,7 +74,12 @@ export interface ExtractOptions<Kind = string> extends Filters<Kind>, CallOption
 	previous?: Uint8Array | string | number | undefined;
 }
 
-export interface DrainOptions extends CallOptions {
+export interface DrainOnceOptions extends CallOptions {
+	/** Is called once a `PostgresOutbox` has caught up with a new epoch, after a takeover or restore. Default: a process warning. */
+	onRestored?: ((report: Restored) => unknown) | undefined;
+}
+
+export interface DrainOptions extends DrainOnceOptions {
 	/** The pause when no event is due. Default: 250. */
 	intervalMs?: number | undefined;
 	/** Gets each refusal, and each failure of the cluster or the database. Default: a process warning. */
@@ -106,7 +111,7 @@ export class Client<Kinds extends object = AnyKinds> {
 	prepare<Kind extends keyof Kinds & string>(kind: Kind, data: Kinds[Kind], options?: EventOptions): string;
 
 	/** Delivers an outbox's events until none is due. It rejects if the cluster or the database fails. */
-	drain<Key>(outbox: Outbox<Key>, options?: CallOptions): Promise<Drained>;
+	drain<Key>(outbox: Outbox<Key>, options?: DrainOnceOptions): Promise<Drained>;
 
 	/** Drains an outbox again and again, through any failure. It resolves once the signal aborts. */
 	keepDraining<Key>(outbox: Outbox<Key>, options?: DrainOptions): Promise<void>;

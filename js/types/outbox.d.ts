@@ -22,6 +22,24 @@ export interface Drained {
 	postponed: ExonodeError[];
 }
 
+export interface Restored {
+	/** The ledger's chain and new epoch, as CHAIN/EPOCH. */
+	history: string;
+	/** The events that the ledger had lost, and has recorded again. */
+	restored: number;
+	/** The events that it can't record as they are. They are in the outbox, and its column `error` says why. */
+	setAside: number;
+}
+
+export interface PostgresOutboxOptions {
+	/** It may include a schema. Default: "audit_outbox". Delivered events are kept in the table with the suffix "_kept". */
+	table?: string | undefined;
+	/** How long to keep a delivered event while the cluster answers. Default: 15 minutes. 0 keeps none, and deletes those that are kept. */
+	keepMs?: number | undefined;
+	/** The most bytes of events to keep. Default: 1 GiB. */
+	keepBytes?: number | undefined;
+}
+
 /** A pool or connection of the package `pg`, or your adapter for another driver. */
 export interface Queryable {
 	query(text: string, values: (string | number)[]): Promise<{ rows: unknown[] }>;
@@ -36,13 +54,17 @@ export interface Backlog {
 	oldestMs: number;
 }
 
-/** An outbox in a table of PostgreSQL. It postpones a refused event by a minute. */
+/**
+ * An outbox in a table of PostgreSQL. It postpones a refused event by a minute. It keeps delivered events in a second table,
+ * and a drain sends them again if a takeover or restore has lost them.
+ */
 export class PostgresOutbox implements Outbox<string> {
-	/** The table's name may include a schema. Default: "audit_outbox". */
-	constructor(pool: Queryable, options?: { table?: string | undefined });
+	constructor(pool: Queryable, options?: PostgresOutboxOptions);
 	/** The statement that creates the table, for your migrations. */
 	readonly schema: string;
-	/** Creates the table if it is missing. Several processes may call this at once. */
+	/** The statements that create the second table. A drain runs them itself if it may. */
+	readonly keptSchema: string;
+	/** Creates the tables if they are missing. Several processes may call this at once. */
 	create(): Promise<void>;
 	/** Saves a text from `Client.prepare`. Pass the connection that has your open transaction, not the pool. */
 	add(transaction: Queryable, event: string): Promise<void>;

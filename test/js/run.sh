@@ -11,7 +11,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 
 work=$(mktemp -d)
 trap 'stop_postgres; rm -rf "$work"' EXIT
-[[ ! ${*:2} =~ outbox|customers|lab|guide ]] || start_postgres
+[[ ! ${*:2} =~ outbox|resend|customers|lab|guide ]] || start_postgres
 cd "$work"
 cp "$here"/*.js "$here"/package*.json .
 npm install --omit=dev "./$(npm pack --silent "$here/../../js")"

@@ -234,3 +234,26 @@ test("a wrong setting is named, without its secret", () => {
 		);
 	}
 });
+
+test("an error says that nothing was written only if no attempt can have written", async (t) => {
+	const refusal = { code: "no_leader", message: "no leader; the event was not written", retry_after_millis: 60_000 };
+	const leaderless = await serve(t, (response) => json(response, 503, refusal));
+	const lossy = await serve(t, (response) => response.destroy());
+	const submit = (/** @type {string[]} */ addr) => node.client({ addr }).submit("doc.edit", 1, { timeoutMs: 3000 });
+	await Promise.all([
+		assert.rejects(submit([leaderless]), { code: "no_leader", message: /not written/ }),
+		assert.rejects(submit([lossy, leaderless]), { code: "unknown_outcome", message: /^(?!.*not written).*may have recorded/ }),
+	]);
+});
+
+test("a proxy's Retry-After holds for all calls, and only for its address", async (t) => {
+	for (const header of ["60", new Date(Date.now() + 3600_000).toUTCString()]) {
+		let requests = 0;
+		const busy = await serve(t, (response) => json(response, 429, { requests: ++requests }, { "retry-after": header }));
+		const log = node.client({ addr: busy });
+		await assert.rejects(log.submit("doc.edit", 1, { timeoutMs: 1500 }), /429/);
+		await assert.rejects(log.count({ timeoutMs: 200 }), /429/);
+		assert.equal(requests, 1);
+		assert.equal((await node.client({ addr: [busy, node.addr] }).submit("doc.edit", 1)).duplicate, false);
+	}
+});

@@ -1,0 +1,192 @@
+// @ts-check
+// The table in which PostgresOutbox keeps delivered events. Any number of processes may use it, and repeat each step.
+
+/** @import * as api from "../types/index.js" */
+
+import { warn } from "./failures.js";
+
+/** @typedef {{key: string, event: string}} Row */
+/** @typedef {{key: string, sequence: number}} Place  Where a history has recorded a row's event. */
+
+/** How long events stay if the ledger that answers can't confirm them. The right one may return. */
+const unconfirmedMs = 7 * 24 * 3600_000;
+/** The pause between two trims, and between two looks for the table. */
+const upkeepMs = 60_000;
+
+/** Turns the parameter from `placesOf` into rows. */
+const places = `(SELECT split_part(p, ':', 1)::bigint AS id, split_part(p, ':', 2)::bigint AS sequence
+	FROM unnest(string_to_array($1, ',')) p) place`;
+
+/** @param {Place[]} list */
+const placesOf = (list) => list.map(({ key, sequence }) => `${key}:${sequence}`).join(",");
+
+/**
+ * Runs statements that create tables. Without the lock, IF NOT EXISTS fails if another process is creating them.
+ * @param {api.Queryable} pool @param {string} schema
+ */
+export async function createTables(pool, schema) {
+	await pool.query(`DO $$ BEGIN PERFORM pg_advisory_xact_lock(hashtext('exonode outbox')); ${schema}; END $$`, []);
+}
+
+export class KeptTable {
+	#pool;
+	#outbox;
+	#table;
+	#keepMs;
+	#keepBytes;
+	#usable = false;
+	#warned = false;
+	#nextLookAt = 0;
+	#nextTrimAt = 0;
+
+	/** @param {api.Queryable} pool @param {string} outbox  Its table's name. @param {number} keepMs @param {number} keepBytes */
+	constructor(pool, outbox, keepMs, keepBytes) {
+		this.#pool = pool;
+		this.#outbox = outbox.replace(/\w+/g, '"$&"');
+		this.#table = `${outbox}_kept`.replace(/\w+/g, '"$&"');
+		this.#keepMs = keepMs;
+		this.#keepBytes = keepBytes;
+		// PostgreSQL cuts names off after 63 bytes.
+		this.nameFits = /\b\w{1,56}$/.test(outbox);
+		this.schema = `CREATE TABLE IF NOT EXISTS ${this.#table} (
+	id bigint PRIMARY KEY,
+	event text NOT NULL,
+	history text NOT NULL,
+	sequence bigint NOT NULL,
+	delivered_at timestamptz NOT NULL DEFAULT now()
+);
+CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.#table} (history, delivered_at)`;
+	}
+
+	/** @param {string} query @param {(string | number)[]} values @returns {Promise<any[]>} */
+	async #rows(query, ...values) {
+		return (await this.#pool.query(query, values)).rows;
+	}
+
+	/** Reports whether events are kept. It creates a missing table, or empties the table if keeping is turned off. */
+	async ready() {
+		if (performance.now() < this.#nextLookAt) return this.#usable;
+		const obstacle = await this.#prepare();
+		this.#nextLookAt = performance.now() + upkeepMs;
+		this.#usable = this.#keepMs > 0 && !obstacle;
+		if (obstacle && !this.#warned) warn(`delivered events are not kept, so a takeover or restore can lose them: ${obstacle}`);
+		this.#warned = Boolean(obstacle);
+		return this.#usable;
+	}
+
+	/** Returns why the table can't be used as the options ask, or "". */
+	async #prepare() {
+		const granted = ["SELECT", "INSERT", "UPDATE", "DELETE"].map((right) => `has_table_privilege(to_regclass($1), '${right}')`);
+		const query = `SELECT (${granted.join(" AND ")})::int AS granted`;
+		const [table] = this.nameFits ? await this.#rows(query, this.#table) : [{ granted: 0 }];
+		if (this.#keepMs === 0) {
+			if (table.granted) await this.#rows(`DELETE FROM ${this.#table}`);
+			return "";
+		}
+		if (!this.nameFits) return "the outbox's table needs a name of at most 56 characters";
+		if (table.granted !== null) return table.granted ? "" : `grant SELECT, INSERT, UPDATE and DELETE on ${this.#table}`;
+		return createTables(this.#pool, this.schema).then(
+			() => "",
+			(error) => `create ${this.#table} with keptSchema (${error})`,
+		);
+	}
+
+	/**
+	 * Copies rows of the outbox, before they are removed there.
+	 * @param {string} history @param {Place[]} list
+	 */
+	async add(history, list) {
+		const query = `INSERT INTO ${this.#table} (id, event, history, sequence)
+			SELECT id, event, $2, place.sequence FROM ${this.#outbox} JOIN ${places} USING (id) ORDER BY id
+			ON CONFLICT (id) DO UPDATE SET event = excluded.event, history = $2, sequence = excluded.sequence, delivered_at = now()`;
+		await this.#rows(query, placesOf(list), history);
+	}
+
+	/** Returns the histories of the kept events. It steps through the index, and so doesn't read every row. @returns {Promise<string[]>} */
+	async histories() {
+		const query = `WITH RECURSIVE step AS (SELECT min(history) AS name FROM ${this.#table}
+			UNION ALL SELECT (SELECT min(history) FROM ${this.#table} WHERE history > name) FROM step WHERE name IS NOT NULL)
+			SELECT name FROM step WHERE name IS NOT NULL`;
+		return (await this.#rows(query)).map((row) => row.name);
+	}
+
+	/**
+	 * Returns the oldest events that a history has recorded from a sequence on.
+	 * @param {string} history @param {number} sequence @param {number} limit @returns {Promise<Row[]>}
+	 */
+	from(history, sequence, limit) {
+		const query = `SELECT id::text AS key, event FROM ${this.#table} WHERE history = $1 AND sequence >= $2::text::bigint ORDER BY id LIMIT $3`;
+		return this.#rows(query, history, String(sequence), limit);
+	}
+
+	/**
+	 * Notes where kept events have been recorded again.
+	 * @param {string} history @param {Place[]} list
+	 */
+	async move(history, list) {
+		const query = `UPDATE ${this.#table} kept SET history = $2, sequence = place.sequence, delivered_at = now()
+			FROM ${places} WHERE kept.id = place.id`;
+		await this.#rows(query, placesOf(list), history);
+	}
+
+	/**
+	 * Notes that the current history has an earlier one's first entries too.
+	 * @param {string} earlier @param {number} shared @param {string} current
+	 */
+	async adopt(earlier, shared, current) {
+		const query = `UPDATE ${this.#table} SET history = $3 WHERE history = $1 AND sequence < $2::text::bigint`;
+		await this.#rows(query, earlier, String(shared), current);
+	}
+
+	/** @param {string} key */
+	async forget(key) {
+		await this.#rows(`DELETE FROM ${this.#table} WHERE id = $1::text::bigint`, key);
+	}
+
+	/**
+	 * Returns an event to the outbox, as a refused one.
+	 * @param {string} key @param {string} error @param {boolean} final  No drainer may send it again.
+	 */
+	async setAside(key, error, final) {
+		const retryAt = final ? "'infinity'" : "now() + interval '1 minute'";
+		const query = `WITH gone AS (DELETE FROM ${this.#table} WHERE id = $1::text::bigint RETURNING event)
+			INSERT INTO ${this.#outbox} (event, retry_at, error) SELECT event, ${retryAt}, $2 FROM gone`;
+		await this.#rows(query, key, error);
+	}
+
+	/**
+	 * Returns the outbox's next rows that may have causes, and that a drainer would send.
+	 * @param {string} after  A key. @param {number} limit @returns {Promise<Row[]>}
+	 */
+	waitingWithCauses(after, limit) {
+		const query = `SELECT id::text AS key, event FROM ${this.#outbox}
+			WHERE id > $1::text::bigint AND event LIKE '%"causes"%' AND retry_at IS DISTINCT FROM 'infinity' ORDER BY id LIMIT $2`;
+		return this.#rows(query, after, limit);
+	}
+
+	/**
+	 * Stops every drainer from sending a row of the outbox.
+	 * @param {string} key @param {string} error
+	 */
+	async hold(key, error) {
+		await this.#rows(`UPDATE ${this.#outbox} SET retry_at = 'infinity', error = $2 WHERE id = $1::text::bigint`, key, error);
+	}
+
+	/**
+	 * Deletes events beyond the bounds, at most once per minute.
+	 * @param {string} confirmed  The history that the ledger has just shown, or "".
+	 */
+	async trim(confirmed) {
+		if (performance.now() < this.#nextTrimAt) return;
+		const older = "delivered_at < now() - $1::text::float8 * interval '1 millisecond'";
+		await this.#rows(`DELETE FROM ${this.#table} WHERE ${older} AND history = $2`, String(this.#keepMs), confirmed);
+		await this.#rows(`DELETE FROM ${this.#table} WHERE ${older}`, String(Math.max(this.#keepMs, unconfirmedMs)));
+		const totals = `SELECT id, sum(octet_length(event)) OVER (ORDER BY id DESC) AS total FROM ${this.#table}`;
+		const newestBeyond = `SELECT id FROM (${totals}) totals WHERE total > $1::text::bigint ORDER BY id DESC LIMIT 1`;
+		await this.#rows(`DELETE FROM ${this.#table} WHERE id <= (${newestBeyond})`, String(this.#keepBytes));
+		this.#nextTrimAt = performance.now() + upkeepMs;
+	}
+}
+
+/** @type {WeakMap<object, KeptTable>} The outboxes that keep events. A user's own outbox doesn't. */
+export const keptTables = new WeakMap();

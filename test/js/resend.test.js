@@ -1,0 +1,154 @@
+// @ts-check
+// Tests what the outbox does when a real node loses its last entries.
+
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { test } from "node:test";
+import { Client, PostgresOutbox } from "exonode";
+import pg from "pg";
+import { json, relay, serve, take, temporary } from "./fake.js";
+
+assert.ok(process.env.TEST_DATABASE_URL, "run make js-test");
+const pool = new pg.Pool({ connectionString: process.env.TEST_DATABASE_URL, allowExitOnIdle: true });
+const binary = String(process.env.EXONODE_BINARY);
+
+/**
+ * Starts a node behind one address. After `lose`, it has only the entries that it had at `snapshot`, in a new epoch.
+ * @param {import("./fake.js").Test} t
+ */
+async function startSite(t) {
+	const cwd = temporary(t);
+	const env = { HOME: cwd };
+	const run = (/** @type {string[]} */ ...args) => execFileSync(binary, args, { cwd, env, stdio: "pipe" });
+	let api = "";
+	let stop = async () => {};
+	const start = async (/** @type {string[]} */ ...flags) => {
+		const ports = ["api", "peer", "gossip"].map((name) => `--${name}-listen=127.0.0.1:0`);
+		const args = ["serve", "--cluster=cluster.json", "--data-dir=data", "--timing=loopback", "--log-format=json", "--advertise=127.0.0.1"];
+		const node = spawn(binary, [...args, ...ports, ...flags], { cwd, env, stdio: ["ignore", "ignore", "pipe"] });
+		const ended = once(node, "exit");
+		stop = async () => {
+			node.kill();
+			await ended;
+		};
+		api = await new Promise((resolve, reject) => {
+			createInterface(node.stderr).on("line", (line) => line.includes('"api"') && resolve(JSON.parse(line).api));
+			ended.then(() => reject(new Error("the node has ended")));
+		});
+		run("ready", "--wait", "--addr", api);
+	};
+	t.after(() => stop());
+	run("init", "--environment=development");
+	await start("--bootstrap-expect=1");
+	const addr = await serve(t, async (response, request, body) => {
+		const answer = await relay(api, request, body).catch(() => undefined);
+		if (answer) response.writeHead(answer.status, answer.headers).end(answer.body);
+		else json(response, 502, {});
+	});
+	const client = new Client({ addr, env: {}, onHistoryChange() {} });
+	return {
+		client,
+		run: (/** @type {string[]} */ ...args) => run(...args, "--addr", api),
+		ids: async () => (await take(client.list({ kind: "doc.edit" }))).map((entry) => entry.id).join(" "),
+		async snapshot() {
+			await stop();
+			cpSync(join(cwd, "data"), join(cwd, "copy"), { recursive: true });
+			await start();
+		},
+		async lose(/** @type {string[]} */ ...flags) {
+			await stop();
+			rmSync(join(cwd, "data"), { recursive: true });
+			cpSync(join(cwd, "copy"), join(cwd, "data"), { recursive: true });
+			run("cluster", "recover", "--data-dir=data", "--reason=test", "--yes");
+			await start(...flags);
+		},
+	};
+}
+
+/** @param {Client} client @param {string} table @param {import("exonode").PostgresOutboxOptions} options */
+async function sender(client, table, options = {}, db = pool) {
+	const outbox = new PostgresOutbox(db, { table, ...options });
+	await pool.query(outbox.schema);
+	return {
+		outbox,
+		add: (/** @type {string} */ id, /** @type {number[]} */ ...causes) => outbox.add(pool, client.prepare("doc.edit", id, { id, causes })),
+		/** Returns the numbers of restored events and of those set aside, for each report. */
+		async drain() {
+			/** @type {number[][]} */
+			const reports = [];
+			await client.drain(outbox, { onRestored: (report) => reports.push([report.restored, report.setAside]) });
+			return reports;
+		},
+	};
+}
+
+/** @param {string} table */
+const count = async (table) => Number((await pool.query(`SELECT count(*) FROM ${table}`)).rows[0].count);
+
+test("lost events come before newer ones, however old they are, unless their causes are lost", async (t) => {
+	const site = await startSite(t);
+	const { outbox, add, drain } = await sender(site.client, "lost");
+	const survives = (await site.client.submit("doc.cause", 1)).sequence;
+	await add("a");
+	await drain();
+	await site.snapshot();
+	const lost = (await site.client.submit("doc.cause", 2)).sequence;
+	await add("b", survives);
+	await add("stale", lost);
+	await add("erased");
+	await drain();
+	await add("waiting", lost);
+	await add("c");
+	await pool.query("UPDATE lost_kept SET delivered_at = delivered_at - interval '1 day'");
+
+	await site.lose("--rehearsal");
+	await assert.rejects(site.client.drain(outbox, { timeoutMs: 500 }), { name: "Unavailable" });
+	await site.lose();
+	site.run("redact", String((await site.client.submit("doc.edit", "erased", { id: "erased" })).sequence), "--reason=test", "--yes");
+	assert.deepEqual(await drain(), [[1, 2]]);
+	assert.equal(await site.ids(), "a erased b c");
+	assert.deepEqual(await drain(), []);
+	assert.equal((await outbox.backlog()).refused, 2);
+	assert.deepEqual(await outbox.due(10), []);
+
+	await (await sender(site.client, "lost")).drain(); // trims at once
+	assert.equal(await count("lost_kept"), 2);
+});
+
+test("another ledger gets nothing, and doesn't let events expire", async (t) => {
+	const [real, other] = await Promise.all([startSite(t), startSite(t)]);
+	const first = await sender(real.client, "strayed");
+	await first.add("a");
+	await first.drain();
+	await pool.query("UPDATE strayed_kept SET delivered_at = delivered_at - interval '1 day'");
+	const second = await sender(other.client, "strayed");
+	await second.add("b");
+	assert.deepEqual(await second.drain(), []);
+	assert.equal(await other.ids(), "b");
+	assert.equal(await count("strayed_kept"), 2);
+});
+
+test("what is kept has bounds, and needs no new rights", async (t) => {
+	const { client, ids } = await startSite(t);
+	const { add, drain } = await sender(client, "bounded");
+	for (const id of ["a", "b", "c"]) await add(id);
+	await drain();
+	await (await sender(client, "bounded", { keepBytes: 2 * client.prepare("doc.edit", "a", { id: "a" }).length })).drain();
+	assert.equal(await count("bounded_kept"), 2);
+
+	await pool.query("CREATE ROLE drainer; GRANT ALL ON bounded TO drainer");
+	const limited = new pg.Pool({ connectionString: process.env.TEST_DATABASE_URL, options: "-c role=drainer", allowExitOnIdle: true });
+	await add("d");
+	const warned = once(process, "warning");
+	await (await sender(client, "bounded", {}, limited)).drain();
+	assert.match(String(await warned), /not kept.*grant/);
+
+	await add("e");
+	await (await sender(client, "bounded", { keepMs: 0 })).drain();
+	assert.equal(await count("bounded_kept"), 0);
+	assert.equal(await ids(), "a b c d e");
+});
