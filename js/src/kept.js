@@ -63,9 +63,13 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 		return (await this.#pool.query(query, values)).rows;
 	}
 
-	/** Reports whether events are kept. It creates a missing table, or empties the table if keeping is turned off. */
+	/** Reports whether events are kept. */
 	async ready() {
-		if (performance.now() < this.#nextLookAt) return this.#usable;
+		return performance.now() < this.#nextLookAt ? this.#usable : this.look();
+	}
+
+	/** Like ready, but always asks the database. It creates a missing table, or empties the table if keeping is turned off. */
+	async look() {
 		const obstacle = await this.#prepare();
 		this.#nextLookAt = performance.now() + upkeepMs;
 		this.#usable = this.#keepMs > 0 && !obstacle;

@@ -44,7 +44,7 @@ export class PostgresOutbox {
 
 	async create() {
 		await createTables(this.#pool, this.schema);
-		if (this.#keeps) await keptTables.get(this)?.ready();
+		if (this.#keeps) await keptTables.get(this)?.look();
 	}
 
 	/** @param {api.Queryable} transaction @param {string} event */

@@ -35,8 +35,6 @@ export class Resender {
 	/** @type {string | undefined} The history that has all kept events. It is "" if the address doesn't say. */
 	#history;
 	#nextCheckAt = 0;
-	/** @type {Set<string>} */
-	#warnings = new Set();
 	/** @type {api.Restored} What has been done since the last report. A failure doesn't reset it. */
 	#report = { history: "", restored: 0, setAside: 0 };
 
@@ -88,7 +86,7 @@ export class Resender {
 	 */
 	async keep(placed) {
 		if (placed.length > 0 && this.#history === "") {
-			this.#warnOnce("delivered events are not kept, so a takeover or restore can lose them: let /exonode.v1.LedgerService/Head pass");
+			warnOnce("delivered events are not kept, so a takeover or restore can lose them: let /exonode.v1.LedgerService/Head pass");
 			return;
 		}
 		for (const history of new Set(placed.map((place) => place.history))) {
@@ -110,7 +108,7 @@ export class Resender {
 		let confirmed = current;
 		for (const { history, shared } of others) {
 			if (shared === undefined) {
-				this.#warnOnce(`events that ${history} has acknowledged are not sent again, since ${current} doesn't follow it`);
+				warnOnce(`some kept events are not sent to ${current}, since another ledger or a later epoch has acknowledged them`);
 				if (sameChain(history, current)) confirmed = ""; // this may be the old site
 				continue;
 			}
@@ -192,12 +190,15 @@ export class Resender {
 		const probe = sequences.some((cause) => Number(cause) >= shared);
 		return { key, id, workspace, probe, text: probe ? JSON.stringify({ ...members, causes: unreachable }) : event };
 	}
+}
 
-	/** @param {string} text */
-	#warnOnce(text) {
-		if (!this.#warnings.has(text)) warn(text);
-		this.#warnings.add(text);
-	}
+/** @type {Set<string>} The warnings of this process. Each call of drain has a new Resender. */
+const warnings = new Set();
+
+/** @param {string} text */
+function warnOnce(text) {
+	if (!warnings.has(text)) warn(text);
+	warnings.add(text);
 }
 
 /**
