@@ -345,7 +345,7 @@ netns: ## test hosts in network namespaces with real multicast (needs root, ipro
 	$(GOTEST) -tags netns -count=1 -timeout 40m $(ARGS) ./test/netns
 
 bridges-kill: ## kill slogbridge and the relay KILLS=100 times, and the leader as well
-	$(INMEM) $(GOTEST) -count=1 -timeout 60m -v ./test/bridges -args -kills=$(KILLS)
+	$(INMEM) $(GOTEST) -count=1 -timeout 60m -v -skip TestTakeover ./test/bridges -args -kills=$(KILLS)
 
 ##@ Planted bugs
 .PHONY: planted sim-planted gaps overlay
@@ -364,7 +364,7 @@ overlay: ## write bin/planted/overlay.json, with which go build -overlay plants 
 	mkdir -p bin/planted && $(GOTEST) -count=1 -run TestOverlay ./test/planted -args -overlay=$(CURDIR)/bin/planted
 
 ##@ Other languages and programs
-.PHONY: keycloak verify-python python-test js-test web-test alerts-test openapi-test java-test agents-test mcp-test interop bridges s3-test integrations
+.PHONY: keycloak verify-python python-test js-test web-test alerts-test openapi-test java-test agents-test mcp-test interop bridges takeovers s3-test integrations
 
 keycloak: build ## test exonode login with Keycloak in its default and strict settings, and its renewals (needs Maven, Java, Node.js and Python)
 	test/signin/keycloak.sh -binary="$(CURDIR)/$(BIN)"
@@ -376,7 +376,7 @@ verify-python: build ## test scripts/verify.py, which follows docs/FORMAT.md, al
 python-test: build ## test the Python client under faults, and its recipes with their frameworks (needs root; installs them with pip)
 	GO=$(GO) test/python/client.sh
 
-JS_PARTS ?= client transport silence outbox customers proofs browser stale lab guide
+JS_PARTS ?= client transport silence outbox resend customers proofs browser stale lab guide
 js-test: build ## test the packed JavaScript package, also under faults, and its guide (needs npm, openssl, PostgreSQL and Chromium; JS_PARTS=client)
 	test/js/run.sh $(BIN) $(JS_PARTS)
 
@@ -405,8 +405,13 @@ mcp-test: build ## test exoguard mcp with the official MCP clients and reference
 interop: ## test with other tools for transparency logs: x/mod, formats, tessera, torchwood, transparency-dev/witness
 	cd test/interop && $(GO) vet . && $(GOTEST) -count=1 .
 
+TRIALS ?= 10
+takeovers: build test/js/node_modules ## destroy a site under each durable sender, TRIALS=10 times with a standby and with a backup (needs PostgreSQL and Node.js)
+	$(INMEM) $(GOTEST) -count=1 -timeout 60m -v -run TestTakeover ./test/bridges -args -trials=$(TRIALS)
+	cd test/sqlbox && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v -run TestTakeover . -args -trials=$(TRIALS)
+
 bridges: bridges-kill ## run bridges-kill, and kill sqlbox with SQLite and PostgreSQL (needs Debian's package postgresql)
-	cd test/sqlbox && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v . -args -kills=$(KILLS)
+	cd test/sqlbox && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v -skip TestTakeover . -args -kills=$(KILLS)
 
 S3_SERVERS ?= minio seaweedfs
 s3-test: build ## test buckets, the archive, backups and forwarding with each of S3_SERVERS, and query the history with DuckDB (needs micromamba)

@@ -50,7 +50,7 @@ race)
 race-long)
 	# Packages that start goroutines, except other modules, the commands, and tests of separate processes.
 	# The Makefile adds audit/source.
-	processes='bridges|console|crash|damage|e2e|gaps|integrations|interop|kills|netns|nightly|planted|python|sqlbox|web'
+	processes='bridges|console|crash|damage|e2e|gaps|integrations|interop|kills|netns|nightly|planted|python|sqlbox|takeover|web'
 	containing 'go func|[.]Go\(|wait[.]Spawn\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' |
 		grep -vE "^./(audit/source|bench/peers|cmd/exonode\$|cmd/exonode/internal/(cli|years)|cmd/exoguard\$|scripts|examples|test/($processes))(/|\$)"
 	printf '%s\n' ./node/internal/access ./node/internal/reads # their callers start the goroutines

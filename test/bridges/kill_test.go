@@ -18,8 +18,11 @@ import (
 	"github.com/exonode/exonode/test/kills"
 )
 
+// children are the programs that the tests start.
+var children = map[string]func(kills.Task, *client.Client) error{"slog": logEvents}
+
 func TestMain(m *testing.M) {
-	kills.Main(m, map[string]func(kills.Task, *client.Client) error{"slog": logEvents})
+	kills.Main(m, children)
 }
 
 // logEvents logs events until it is killed.

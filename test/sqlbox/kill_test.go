@@ -14,7 +14,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	kills.Main(m, map[string]func(kills.Task, *client.Client) error{"sqlbox": changeAccounts})
+	kills.Main(m, map[string]func(kills.Task, *client.Client) error{"sqlbox": changeAccounts, "takeover": acceptInTable})
 }
 
 // changeAccounts commits changes with their events until it is killed.
