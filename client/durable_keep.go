@@ -23,8 +23,8 @@ import (
 const (
 	keptFolder = "kept"
 	doubtsFile = "doubts"
-	// releaseEvery is how long items stay in both places. One sync covers them all.
-	releaseEvery = 250 * time.Millisecond
+	// releaseEvery is how long items stay in both places. One sync covers them all, and more frequent ones slow Enqueue down.
+	releaseEvery = time.Second
 )
 
 // skipKept acknowledges the items that a killed process had delivered and kept, but not yet released.
