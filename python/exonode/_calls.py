@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-import threading
 import time
 from collections.abc import Mapping
 from typing import Any
@@ -12,6 +11,7 @@ from typing import Any
 from . import _json
 from ._errors import Error, Pending, Refused, Unavailable
 from ._events import new_id
+from ._locks import Lock
 from ._settings import log
 from ._transport import Node, Transport, checked, pauses
 
@@ -31,7 +31,7 @@ class Doubts:
     """
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()
+        self._lock = Lock()
         self._attempts: dict[tuple[int, bytes], str] = {}
 
     @staticmethod

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import dataclasses
 import math
-import os
 import re
-import threading
 import time
-import weakref
 from collections.abc import Sequence
 from typing import Callable
 
+from ._locks import Lock
 from ._settings import log
 
 # Seconds between two reports of a change to the same history. Behind a load balancer, two can alternate all the time.
@@ -57,11 +55,10 @@ class Histories:
 
     def __init__(self, on_change: Callable[[HistoryChange], object] | None) -> None:
         self._on_change = on_change or _warn
-        self._lock = threading.Lock()
+        self._lock = Lock()
         self._totals: dict[str, Acknowledged] = {}
         self._reported: dict[str, float] = {}
         self._current = ""
-        _all.add(self)
 
     def totals(self) -> list[Acknowledged]:
         with self._lock:
@@ -91,16 +88,3 @@ class Histories:
 
 def _warn(change: HistoryChange) -> None:
     log.warning("%s", change)
-
-
-_all: weakref.WeakSet[Histories] = weakref.WeakSet()
-
-
-def _replace_locks() -> None:
-    """A thread of the parent may have held a lock during the fork."""
-    for histories in _all:
-        histories._lock = threading.Lock()
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_replace_locks)

@@ -11,12 +11,12 @@ import re
 import socket
 import ssl
 import stat
-import threading
 from collections.abc import Sequence
 from typing import Callable, Generic, NamedTuple, TypeVar, Union
 from urllib.parse import urlsplit
 
 from ._errors import SettingsError
+from ._locks import Lock
 
 File = Union[str, "os.PathLike[str]"]
 T = TypeVar("T")
@@ -101,7 +101,7 @@ class _Followed(Generic[T]):
     """Returns a value from files, and loads it again if they were replaced. A broken replacement is ignored."""
 
     def __init__(self, paths: Sequence[File], load: Callable[[], T]) -> None:
-        self._paths, self._load, self._lock = paths, load, threading.Lock()
+        self._paths, self._load, self._lock = paths, load, Lock()
         self._seen = self._stamps()
         self._value = load()
 
