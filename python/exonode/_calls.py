@@ -21,7 +21,7 @@ _MAX_DOUBTS = 1024
 def report(transport: Transport, permit: int, outcome: str, result: object) -> int:
     said = {"outcome": outcome} if result is None else {"outcome": outcome, "result": _json.encode(result, "result")}
     path, body = f"/v1/permits/{permit:d}/outcome", checked(_json.encode(said))
-    return transport.retry(lambda node, limit: transport.record(node, path, limit, "sequence", body))
+    return transport.write(lambda node, limit: transport.record(node, path, limit, "sequence", body))
 
 
 class Doubts:
@@ -65,8 +65,9 @@ class Call:
 
     def ask(self) -> float | None:
         """Asks once. Returns None if the call may run, or else the seconds to pause before asking again."""
+        asked = 0.0
         try:
-            self._permit = self._transport.retry(self._send)
+            self._permit = self._transport.write(self._send)
             return None
         except Refused:
             self._unanswered = 0
@@ -80,10 +81,11 @@ class Call:
             if not self._pending:
                 raise
             log.warning("%s keeps waiting: %s", self.fields["kind"], error)
+            asked = error.retry_after
         left = self._until - time.monotonic()
         if left <= 0:
             raise self._pending
-        return min(next(self._pauses), left)
+        return min(max(next(self._pauses), asked), left)
 
     def _send(self, node: Node, limit: float) -> int:
         self._unanswered += 1

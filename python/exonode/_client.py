@@ -10,11 +10,11 @@ from collections.abc import Coroutine, Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Callable, Literal, Protocol, TypeVar, overload
 
-from . import _calls, _entries, _events, _extracts, _settings
+from . import _calls, _entries, _events, _extracts, _settings, _writer
 from ._ack import Ack
 from ._entries import Entry, Filter, Listing, Watch
 from ._errors import BatchError, Error, Pending, Unavailable
-from ._events import Event
+from ._events import Encoded, Event
 from ._guard import Guard, Label
 from ._history import Acknowledged, Histories, HistoryChange
 from ._settings import File, variable
@@ -98,20 +98,34 @@ class Client:
         """
         event = Event(kind, data, _events.new_id() if id is None else id, subject, causes, time, attributes, actor,
                       workspace)
-        [result] = _events.submit(self._transport, [event], self.workspace, self.source)
+        encoded = self._encode(event)
+        result = _writer.submit(self._transport, [encoded])[encoded]
         if isinstance(result, Error):
             raise result
         return result
 
     def submit_many(self, events: Iterable[Event]) -> builtins.list[Ack]:
-        """Records any number of events in batches. If some fail, it raises BatchError with all the results."""
-        results = _events.submit(self._transport, [*events], self.workspace, self.source)
+        """Records any number of events in batches. Each fails alone. If some do, it raises BatchError with all the results."""
+        encoded = [self._encode_or_refuse(event) for event in events]
+        sent = _writer.submit(self._transport, [event for event in encoded if isinstance(event, Encoded)])
+        results = [sent[event] if isinstance(event, Encoded) else event for event in encoded]
         if failed := [result for result in results if isinstance(result, Error)]:
-            error = BatchError(f"{len(failed)} of {len(results)} events are not acknowledged; "
-                               f"the first is {failed[0].id}: {failed[0]}")
+            summary = f"{len(failed)} of {len(results)} events are not acknowledged; the first is {failed[0].id}: {failed[0]}"
+            error = BatchError(summary.encode(errors="backslashreplace").decode())  # the ID may be what is wrong
+            error.id = failed[0].id
+            error.in_doubt = any(failure.in_doubt for failure in failed)
             error.results = results
             raise error from failed[0]
         return [result for result in results if isinstance(result, Ack)]
+
+    def _encode(self, event: Event) -> Encoded:
+        return _events.encode(event, self.workspace, self.source)
+
+    def _encode_or_refuse(self, event: Event) -> Encoded | Error:
+        try:
+            return self._encode(event)
+        except Error as error:
+            return error
 
     @overload
     def guard(self, kind: str, *, id: Label = ..., subject: Label = ..., session: Label = ...,
@@ -213,17 +227,19 @@ class Client:
 
     def preview_erasure(self, *, start: int = 0, stop: int | None = None, **filters: Filter) -> dict[str, Any]:
         """Says what erase would do with the entries that match the filters of list."""
-        return self._erasure("/v1/erasure-preview", {"selection": _entries.selection(start, stop, filters)})
+        request = {"selection": _entries.selection(start, stop, filters)}
+        return self._transport.retry(self._erasure("/v1/erasure-preview", request))
 
     def erase(self, reason: str, *, start: int = 0, stop: int | None = None, **filters: Filter) -> dict[str, Any]:
         """Permanently deletes the payloads that match the filters of list. If that needs approval, it raises Pending."""
-        return self._erasure("/v1/erasures", {"selection": _entries.selection(start, stop, filters), "reason": reason})
+        request = {"selection": _entries.selection(start, stop, filters), "reason": reason}
+        return self._transport.write(self._erasure("/v1/erasures", request))
 
     def erasure(self, sequence: int) -> dict[str, Any]:
         """Reports on an erasure, given its sequence or that of its request."""
-        return self._erasure(f"/v1/erasures/{sequence:d}", None)
+        return self._transport.retry(self._erasure(f"/v1/erasures/{sequence:d}", None))
 
-    def _erasure(self, path: str, request: object) -> dict[str, Any]:
+    def _erasure(self, path: str, request: object) -> Callable[[Node, float], dict[str, Any]]:
         body = None if request is None else json.dumps(request).encode()
         # The node reads every entry concerned before it answers, so one attempt may take the whole timeout.
-        return self._transport.retry(lambda node, _: node.json(path, self._transport.timeout, "state", body, fresh=True))
+        return lambda node, _: node.json(path, self._transport.timeout, "state", body, fresh=True)

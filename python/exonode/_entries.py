@@ -278,7 +278,7 @@ class Watch(Iterator[Entry]):
                 self._stream = self._transport.retry(self._open)
             except Unavailable as error:
                 self._tell(error)
-                self._closed.wait(1)
+                self._closed.wait(max(1, error.retry_after))
         self._close_stream()
         raise StopIteration
 

@@ -23,6 +23,9 @@ class Error(Exception):
     id: str | None = None
     """The ID of the event that was submitted."""
     retry_after: float = 0.0
+    """The seconds that a node or a proxy has asked you to wait."""
+    in_doubt: bool = False
+    """An attempt had no clear answer, so it may have been recorded, even if a later one was refused."""
 
     def __str__(self) -> str:
         return super().__str__() + (f" ({self.hint})" if self.hint else "")
@@ -84,7 +87,7 @@ class NotFound(Refused):
 
 
 class BatchError(Error):
-    """Some events of submit_many have no acknowledgement."""
+    """Some events of submit_many have no acknowledgement. id names the first of them."""
 
     results: Sequence[Ack | Error] = ()
     """One result for each event, in order."""
@@ -109,6 +112,11 @@ def refuses_credential(error: object) -> bool:
     """Reports whether a node refused the credential itself. The request had no effect then."""
     reasons = ("credential_missing", "credential_unknown", "credential_expired")
     return isinstance(error, Unauthorized) and error.reason in reasons
+
+
+def is_above_rate(error: object) -> bool:
+    """Reports whether a node has asked to wait, since the event's workspace exceeds its rate."""
+    return isinstance(error, Unavailable) and error.reason == "workspace_rate"
 
 
 def from_json(said: Mapping[str, Any]) -> Error:

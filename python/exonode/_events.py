@@ -1,21 +1,16 @@
-"""Submits events as batches of CloudEvents."""
+"""Encodes events as CloudEvents. Retries compare the result, so a later release must not change it."""
 
 from __future__ import annotations
 
 import base64
-import copy
 import dataclasses
 import uuid
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
 from . import _json
-from ._ack import Ack
-from ._errors import EncodingError, Error, Unavailable, from_json, refuses_credential
-from ._transport import MAX_BODY, Misdirected, Node, Transport, checked
-
-_BATCH_EVENTS, _BATCH_BYTES = 1000, MAX_BODY // 8
+from ._errors import EncodingError
 
 
 def new_id() -> str:
@@ -43,7 +38,33 @@ class Event:
     """Default: the client's."""
 
 
-def encode(event: Event, workspace: str, source: str) -> str:
+@dataclasses.dataclass(frozen=True, eq=False)
+class Encoded:
+    """An event that is ready to send. Two equal events of one call each get a result, so it compares by identity."""
+
+    id: str
+    workspace: str
+    text: str
+
+
+def encode(event: Event, workspace: str, source: str) -> Encoded:
+    """Raises an EncodingError that names the event, whatever is wrong with its fields."""
+    try:
+        text = _text(event, workspace, source)
+        chosen = event.workspace or (event.attributes or {}).get("workspace", workspace)
+        return Encoded(_json.label(event.id, "id"), str(chosen), text)
+    except EncodingError as error:
+        error.id = str(event.id)
+        raise
+    except Exception as cause:  # a field has the wrong type, or a model's own code has failed
+        failure = EncodingError(f"the event can't be encoded: {type(cause).__name__}: {cause}")
+        failure.id = str(event.id)
+        raise failure from cause
+
+
+def _text(event: Event, workspace: str, source: str) -> str:
+    if not isinstance(event.time, (datetime, type(None))):
+        raise EncodingError(f"time has the type {type(event.time).__name__}: want a datetime")
     if event.time is not None and event.time.utcoffset() is None:
         raise EncodingError("time has no time zone: use datetime.now(timezone.utc), or astimezone()")
     members = {"specversion": "1.0", "type": event.kind, "id": _json.label(event.id, "id"), "time": event.time,
@@ -64,65 +85,3 @@ def encode(event: Event, workspace: str, source: str) -> str:
     elif event.data is not None:
         members["data"] = _json.encode(event.data, "data")
     return _json.encode({name: value for name, value in {**members, **attributes}.items() if value is not None})
-
-
-def submit(transport: Transport, events: Sequence[Event], workspace: str, source: str) -> list[Ack | Error]:
-    """Returns a result for each event. If an event can't be encoded, nothing is sent."""
-    texts = [encode(event, workspace, source) for event in events]
-    results: dict[int, Ack | Error] = {}
-
-    def send(node: Node, limit: float) -> None:
-        todo = [i for i in batch if i not in results]
-        body = checked("[%s]" % ",".join(texts[i] for i in todo))
-        response, history = node.write("/v1/events", limit, "results", body, "application/cloudevents-batch+json")
-        answers = response["results"]
-        if len(answers) != len(todo):
-            raise Misdirected(f"it answered {len(todo)} events with {len(answers)} results")
-        transient = lapsed = None
-        for i, said in zip(todo, answers):
-            result = _result(events[i], said)
-            if isinstance(result, Unavailable):
-                transient = result
-            elif isinstance(result, Error) and refuses_credential(result):  # the token ran out on the way to the leader
-                lapsed = result
-            else:
-                results[i] = result
-        sequences = [said["sequence"] for said in answers if "error" not in said]
-        transport.histories.add(history, str(node.address), sequences)
-        if transient:
-            raise transient
-        if lapsed:
-            raise lapsed
-
-    for batch in _batches(texts):
-        try:
-            transport.retry(send)
-        except Error as error:
-            # Without a cluster, each further batch would wait as long.
-            for i in range(batch.start, len(events)) if isinstance(error, Unavailable) else batch:
-                results.setdefault(i, copy.copy(error))
-            if isinstance(error, Unavailable):
-                break
-    for i, result in results.items():
-        if isinstance(result, Error):
-            result.id = _json.label(events[i].id, "id")
-    return [results[i] for i in range(len(events))]
-
-
-def _batches(texts: Sequence[str]) -> Iterator[range]:
-    start = size = 0
-    for i, text in enumerate(texts):
-        length = len(text.encode())
-        if i > start and (i - start == _BATCH_EVENTS or size + length > _BATCH_BYTES):
-            yield range(start, i)
-            start, size = i, 0
-        size += length
-    if texts:
-        yield range(start, len(texts))
-
-
-def _result(event: Event, said: Mapping[str, Any]) -> Ack | Error:
-    if "error" in said:
-        return from_json(said["error"])
-    return Ack(_json.label(event.id, "id"), said["sequence"], said["hash"], _json.parse_time(said["time"]),
-               said.get("duplicate", False), said.get("verdict", {}).get("decision"))

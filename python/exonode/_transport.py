@@ -6,18 +6,22 @@ http.client follows no redirect and uses no proxy, so the token goes only to the
 from __future__ import annotations
 
 import contextlib
+import email.utils
 import http.client
 import os
 import random
+import selectors
 import socket
 import ssl
+import threading
 import time
 import weakref
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Callable, TypeVar
 
 from . import _delayed, _json
-from ._errors import Error, Refused, Unavailable, from_json, refuses_credential
+from ._doubt import Undelivered, doubted, leaves_doubt
+from ._errors import Error, Refused, Unavailable, from_json, is_above_rate, refuses_credential
 from ._history import Histories
 from ._settings import Address, log
 
@@ -29,6 +33,8 @@ _AGENT = "exonode-python/0.5.0 rules/7"  # the release, and the newest rules tha
 _MAX_ANSWER = 64 << 20
 _FIRST_LIMIT = 5.0  # seconds for a node's answer. The limit doubles when all nodes have failed.
 _MAX_IDLE = 8
+_MAX_RETRY_AFTER = 3600.0
+_JSON = {"Content-Type": "application/json"}
 
 # The node or the network failed.
 FAILURES = (OSError, http.client.HTTPException, Unavailable)
@@ -36,6 +42,22 @@ FAILURES = (OSError, http.client.HTTPException, Unavailable)
 
 class Misdirected(http.client.HTTPException):
     """Something other than a node's API answers at the address. Waiting doesn't help."""
+
+
+class _TurnedAway(Undelivered, Misdirected):
+    """Another program has refused the request, or redirected it."""
+
+
+class _Throttled(Undelivered, Unavailable):
+    """A proxy has refused the request with the status 429."""
+
+
+class _NotConnected(Undelivered, http.client.HTTPException):
+    """There was no connection for a POST. The cause says why."""
+
+
+class _ConnectionLost(ConnectionError):
+    """A reused connection broke during a POST. Usually, the node closed it just before, but the request may have arrived."""
 
 
 class _UnixConnection(http.client.HTTPConnection):
@@ -53,6 +75,15 @@ def _close(idle: Idle) -> None:
     with contextlib.suppress(IndexError):
         while True:
             idle.pop()[1].close()
+
+
+def _has_ended(connection: http.client.HTTPConnection) -> bool:
+    """Reports whether the other side has closed an idle connection, which would otherwise have nothing to read."""
+    if not connection.sock:
+        return True
+    with selectors.DefaultSelector() as selector:
+        selector.register(connection.sock, selectors.EVENT_READ)
+        return bool(selector.select(0))
 
 
 class Node:
@@ -75,10 +106,18 @@ class Node:
         """Calls attempt. If the node refuses the token and there is a new one, it calls attempt again."""
         token = self._token(False)
         try:
-            return attempt(self, limit)
+            return self._reconnecting(attempt, limit)
         except Error as error:
             if not refuses_credential(error) or self._token(True) == token:
                 raise
+        return self._reconnecting(attempt, limit)
+
+    def _reconnecting(self, attempt: Callable[[Node, float], T], limit: float) -> T:
+        """Repeats the whole attempt, and not just its request, so that the attempt learns of each one that it has lost."""
+        try:
+            return attempt(self, limit)
+        except _ConnectionLost:
+            self.close()
         return attempt(self, limit)
 
     @contextlib.contextmanager
@@ -132,7 +171,7 @@ class Node:
         return response
 
     def request(self, path: str, limit: float, body: bytes | None = None,
-                media: str = "application/json", fresh: bool = False) -> tuple[http.client.HTTPResponse, bytes]:
+                headers: Mapping[str, str] = _JSON, fresh: bool = False) -> tuple[http.client.HTTPResponse, bytes]:
         """Sends a GET, or a POST if there is a body. Returns the response and its body.
 
         fresh: use a new connection, since the limit leaves no time to find out that an old one is dead.
@@ -145,34 +184,46 @@ class Node:
                 was, connection = self._idle.pop()
             except IndexError:
                 was, connection = None, self._connection()
-            if was not in (None, owner):
+            if was and (was != owner or _has_ended(connection)):
                 connection.close()
                 continue
             try:
+                if body is not None and not was:
+                    self._connect(connection, limit)
                 with self._noticing_silence():
-                    response = self.send(connection, path, limit, body, None if body is None else {"Content-Type": media})
+                    response = self.send(connection, path, limit, body, None if body is None else headers)
                     answer = read(response)
             except BaseException as error:
                 connection.close()
-                if was and isinstance(error, (ConnectionError, ssl.SSLEOFError)):  # it was closed while idle
-                    continue
-                raise
+                if not was or not isinstance(error, (ConnectionError, ssl.SSLEOFError)):
+                    raise
+                if body is not None:
+                    raise _ConnectionLost("the connection broke") from error
+                continue
             if len(self._idle) < _MAX_IDLE:
                 self._idle.append((owner, connection))
             else:
                 connection.close()
             return response, answer
 
-    def json(self, path: str, limit: float, member: str, body: bytes | None = None, media: str = "application/json",
+    def _connect(self, connection: http.client.HTTPConnection, limit: float) -> None:
+        connection.timeout = limit
+        try:
+            with self._noticing_silence():
+                connection.connect()
+        except OSError as error:
+            raise _NotConnected() from error
+
+    def json(self, path: str, limit: float, member: str, body: bytes | None = None,
              parse_float: Callable[[str], Any] = float, fresh: bool = False) -> dict[str, Any]:
         """Returns the answer, which must be a JSON object with the member. Raises the node's error otherwise."""
-        response, answer = self.request(path, limit, body, media, fresh)
+        response, answer = self.request(path, limit, body, fresh=fresh)
         return _expect(response, answer, member, parse_float)
 
     def write(self, path: str, limit: float, member: str, body: bytes,
-              media: str = "application/json") -> tuple[dict[str, Any], str]:
+              headers: Mapping[str, str] = _JSON) -> tuple[dict[str, Any], str]:
         """Is like json, but also returns the history that the node names, or "". Pass that to Histories.add."""
-        response, answer = self.request(path, limit, body, media)
+        response, answer = self.request(path, limit, body, headers)
         return _expect(response, answer, member), response.getheader("Exonode-History", "")
 
 
@@ -208,19 +259,54 @@ def _object(answer: bytes, parse_float: Callable[[str], Any] = float) -> dict[st
 
 def failure(response: http.client.HTTPResponse, answer: bytes) -> Exception:
     """Returns the exception for an answer that isn't the expected one."""
+    error = _classify(response, answer)
+    if isinstance(error, Error):
+        error.retry_after = error.retry_after or _retry_after(response.getheader("Retry-After", ""))
+    return error
+
+
+def _retry_after(header: str) -> float:
+    """Returns the seconds in a header Retry-After, which has either a number or a date."""
+    try:
+        seconds = float(header) if header.strip().isdecimal() else _seconds_until(header)
+    except (OverflowError, ValueError):
+        return 0
+    return max(0, min(seconds, _MAX_RETRY_AFTER))
+
+
+def _seconds_until(date: str) -> float:
+    parts = email.utils.parsedate_tz(date)
+    return email.utils.mktime_tz(parts) - time.time() if parts else 0
+
+
+def _classify(response: http.client.HTTPResponse, answer: bytes) -> Exception:
     status, said = response.status, _object(answer)
     if 300 <= status < 400:
-        return Misdirected(f"it redirects to {response.getheader('Location')!r}, and the client follows no redirect")
+        return _TurnedAway(f"it redirects to {response.getheader('Location')!r}, and the client follows no redirect")
+    transient = status >= 500 or status in (408, 429)
     if isinstance(said.get("code"), str) and "message" in said:
-        return from_json(said)
+        error = from_json(said)
+        if not (transient and isinstance(error, Refused)):  # a gateway's error can look like a node's, with a code of its own
+            return error
+    if status == 413:
+        return from_json({"code": "too_large", "message": "the request is too large for a proxy"})
     if status == 414:
         return from_json({"code": "bad_field", "message": "the filter is too large for a proxy",
                           "hint": "shorten it, or raise the proxy's limit on URLs"})
-    if status >= 500 or status in (408, 429):  # as from a load balancer
-        return http.client.HTTPException(f"HTTP status {status}")
+    if status == 429:
+        return _Throttled("HTTP status 429")
+    if transient:  # as from a load balancer
+        return Unavailable(f"HTTP status {status}")
+    misdirected = _TurnedAway if status in (400, 401, 403, 404, 405) else Misdirected
     if b"HTTPS" in answer[:100]:
-        return Misdirected("it speaks TLS: set tls_ca or EXONODE_TLS_CA, or use https://")
-    return Misdirected(f"its answer is not that of Exonode's API: HTTP status {status}, {answer[:80]!r}")
+        return misdirected("it speaks TLS: set tls_ca or EXONODE_TLS_CA, or use https://")
+    return misdirected(f"its answer is not that of Exonode's API: HTTP status {status}, {answer[:80]!r}")
+
+
+def _cause(error: Exception) -> Exception:
+    if isinstance(error, _NotConnected) and isinstance(error.__cause__, OSError):
+        return error.__cause__
+    return error
 
 
 def _diagnosis(error: Exception) -> tuple[str, bool]:
@@ -237,6 +323,13 @@ def pauses(first: float, longest: float) -> Iterator[float]:
     while True:
         yield first * (1 + random.SystemRandom().random()) / 2  # leaves the program's seeded generator alone
         first = min(2 * first, longest)
+
+
+def _sleep(seconds: float, stop: threading.Event | None) -> None:
+    if stop:
+        stop.wait(seconds)
+    else:
+        time.sleep(max(0, seconds))
 
 
 class Transport:
@@ -260,8 +353,30 @@ class Transport:
         self.histories.add(history, str(node.address), [sequence])
         return sequence
 
-    def retry(self, attempt: Callable[[Node, float], T]) -> T:
-        """Calls attempt with a node and a time limit, until it gets an answer that isn't a transient failure."""
+    def write(self, attempt: Callable[[Node, float], T]) -> T:
+        """Is like retry, for a request that adds an entry. Its error says if one of the attempts may have done so."""
+        in_doubt = False
+
+        def watched(node: Node, limit: float) -> T:
+            nonlocal in_doubt
+            try:
+                return attempt(node, limit)
+            except Exception as error:
+                in_doubt = in_doubt or leaves_doubt(error)
+                raise
+
+        try:
+            return self.retry(watched)
+        except Error as error:
+            if in_doubt:
+                raise doubted(error) from None
+            raise
+
+    def retry(self, attempt: Callable[[Node, float], T], stop: threading.Event | None = None) -> T:
+        """Calls attempt with a node and a time limit, until it gets an answer that isn't a transient failure.
+
+        stop: ends the retries once it is set.
+        """
         deadline, limit, first = time.monotonic() + self.timeout, _FIRST_LIMIT, self._current
         failed: dict[Node, Exception] = {}
         pause, count = pauses(0.05, 2), len(self.nodes)
@@ -270,21 +385,25 @@ class Transport:
                 node, left = self.nodes[(first + i) % count], deadline - time.monotonic()
                 if left <= 0:
                     raise _unavailable(f"the cluster is unavailable after {self.timeout:g} s", failed)
+                if stop and stop.is_set():
+                    raise _unavailable("the request was stopped", failed)
                 try:
                     return node.with_token(attempt, min(limit, left if count == 1 else max(left / 2, 0.05)))
-                except FAILURES as error:
+                except FAILURES as raised:
+                    error = _cause(raised)
                     log.debug("request to %s failed: %s", node.address, error)
                     # The last attempt has little time, and its timeout says less than an earlier failure.
                     if not (node in failed and isinstance(error, socket.timeout)):
                         failed[node] = error
-                    if isinstance(error, Error) and error.reason == "workspace_rate":
+                    if is_above_rate(error):
                         first += i  # the node works, so wait for it
                         break
                     self.leave(node)
             if all(_diagnosis(error)[1] for error in failed.values()):
                 raise _unavailable("no address leads to a node", failed)
             asked = [error.retry_after for error in failed.values() if isinstance(error, Error)]
-            time.sleep(max(0, min(max([next(pause), *asked]), deadline - time.monotonic())))
+            wait = max([next(pause), *asked])
+            _sleep(min(wait, deadline - time.monotonic()), stop)
             limit = min(2 * limit, 60)
 
 
@@ -300,5 +419,7 @@ def checked(body: str) -> bytes:
 
 def _unavailable(what: str, failed: Mapping[Node, Exception]) -> Unavailable:
     error = Unavailable(what + ": " + "; ".join(f"{node.address}: {_diagnosis(e)[0]}" for node, e in failed.items()))
-    error.code = next((e.code for e in failed.values() if isinstance(e, Error)), "")
+    said = [e for e in failed.values() if isinstance(e, Error)]
+    error.code = next((e.code for e in said if e.code), "")
+    error.retry_after = max((e.retry_after for e in said), default=0)
     return error
