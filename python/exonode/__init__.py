@@ -8,17 +8,22 @@ docs/apps/PYTHON.md in Exonode's repository is the guide.
 
 from ._ack import Ack
 from ._client import Client
+from ._draining import Draining
 from ._entries import Entry, Listing, Watch
 from ._errors import (BatchError, Conflict, Denied, EncodingError, Error, InvalidReceipt, NotFound, Pending, Queued,
                       Refused, SettingsError, Taken, Unauthorized, Unavailable)
 from ._events import Event
 from ._history import Acknowledged, HistoryChange
+from ._outbox import Drained, Outbox
+from ._postgres import Backlog, PostgresOutbox
 from ._receipts import Receipt, verify_receipt
+from ._workspaces import workspace_of
 
 __all__ = [
-    "Ack", "Acknowledged", "BatchError", "Client", "Conflict", "Denied", "EncodingError", "Entry", "Error", "Event",
-    "HistoryChange", "InvalidReceipt", "Listing", "NotFound", "Pending", "Queued", "Receipt", "Refused",
-    "SettingsError", "Taken", "Unauthorized", "Unavailable", "Watch", "verify_receipt",
+    "Ack", "Acknowledged", "Backlog", "BatchError", "Client", "Conflict", "Denied", "Drained", "Draining",
+    "EncodingError", "Entry", "Error", "Event", "HistoryChange", "InvalidReceipt", "Listing", "NotFound", "Outbox",
+    "Pending", "PostgresOutbox", "Queued", "Receipt", "Refused", "SettingsError", "Taken", "Unauthorized",
+    "Unavailable", "Watch", "verify_receipt", "workspace_of",
 ]
 
 for _name in __all__:  # tracebacks and pickles then have the public names

@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 import builtins
+import copy
 import json
 import math
+import threading
 import uuid
 from collections.abc import Coroutine, Iterable, Mapping, Sequence
-from datetime import datetime
+from datetime import datetime, timezone
 from typing import TYPE_CHECKING, Any, Callable, Literal, Protocol, TypeVar, overload
 
-from . import _calls, _entries, _events, _extracts, _settings, _writer
+from . import _calls, _entries, _events, _extracts, _settings, _workspaces, _writer
 from ._ack import Ack
+from ._drainer import Drainer
+from ._draining import Draining, reporter
 from ._entries import Entry, Filter, Listing, Watch
-from ._errors import BatchError, Error, Pending, Unavailable
+from ._errors import BatchError, Error, Pending, Unavailable, from_json
 from ._events import Encoded, Event
 from ._guard import Guard, Label
 from ._history import Acknowledged, Histories, HistoryChange
+from ._outbox import Drained, Outbox
 from ._settings import File, variable
 from ._transport import Node, Transport, failure
 
@@ -49,7 +54,7 @@ class Client:
     token, token_file: the caller's token. The client follows replacements of the file.
     tls_ca, client_cert, client_key: PEM files. They enable TLS.
     workspace, source: of events and calls. Default: "default" and "exonode-python". An ID is unique within them.
-        They don't narrow list, watch or erase: pass those the filter workspace.
+        They don't narrow list, watch or erase: for that, call for_workspace.
     timeout: seconds for a request, including its retries. Default: 30.
     parse_float: reads the fractions in entries' data. Pass Decimal to keep them exact.
     on_history_change: is called if acknowledgements begin to come from another chain or epoch, but at most once per
@@ -72,6 +77,33 @@ class Client:
         self.workspace: str = workspace or variable("WORKSPACE") or "default"
         # With the host's name in the source, a restarted container wouldn't find its IDs and requests.
         self.source: str = source or variable("SOURCE") or "exonode-python"
+        self._bound: str | None = None
+
+    def for_workspace(self, workspace: str) -> Client:
+        """Returns a client that can't read or write any other workspace. It is cheap, and shares this client's connections.
+
+        It refuses report and erasure, whose sequences may belong to any workspace.
+        """
+        self._check_workspace(_workspaces.checked(workspace))
+        client = copy.copy(self)
+        client.workspace = client._bound = workspace
+        return client
+
+    def _check_workspace(self, workspace: object) -> None:
+        if self._bound and workspace != self._bound:
+            raise _workspaces.outside(self._bound)
+
+    def _check_unbound(self, method: str) -> None:
+        if self._bound:
+            raise _workspaces.outside(self._bound, f"call {method} on the client that it came from")
+
+    def _within(self, filters: Mapping[str, Filter]) -> dict[str, Filter]:
+        """Returns the filters with a bound client's workspace. Every selection of entries passes through here."""
+        if not self._bound:
+            return dict(filters)
+        if filters.get("workspace") is not None:
+            self._check_workspace(filters["workspace"])
+        return {**filters, "workspace": self._bound}
 
     def close(self) -> None:
         """Closes idle connections. Calling it is optional."""
@@ -119,13 +151,52 @@ class Client:
         return [result for result in results if isinstance(result, Ack)]
 
     def _encode(self, event: Event) -> Encoded:
-        return _events.encode(event, self.workspace, self.source)
+        encoded = _events.encode(event, self.workspace, self.source)
+        try:
+            self._check_workspace(encoded.workspace)
+        except Error as error:
+            error.id = encoded.id
+            raise
+        return encoded
 
     def _encode_or_refuse(self, event: Event) -> Encoded | Error:
         try:
             return self._encode(event)
         except Error as error:
             return error
+
+    def prepare(self, kind: str, data: Any = None, *, id: str | None = None, subject: str | None = None,
+                causes: Sequence[int] = (), time: datetime | None = None,
+                attributes: Mapping[str, Any] | None = None, actor: str | int | uuid.UUID | None = None,
+                workspace: str | None = None) -> str:
+        """Returns an event as a text for an outbox, or raises EncodingError. It takes the arguments of submit, and sends nothing.
+
+        The text has an ID and the current time. If you may prepare one event twice, pass the same id and time.
+        """
+        event = Event(kind, data, _events.new_id() if id is None else id, subject, causes,
+                      datetime.now(timezone.utc) if time is None else time, attributes, actor, workspace)
+        encoded = self._encode(event)
+        _events.check_saveable(event, encoded)
+        return encoded.text
+
+    def drain(self, outbox: Outbox) -> Drained:
+        """Delivers an outbox's events until none is due. If it raises an error, the remaining events stay there."""
+        postponed: builtins.list[Error] = []
+        drainer = Drainer(self._transport, outbox, self._bound, postponed.append)
+        with drainer.connected():
+            return Drained(drainer.drain(), postponed)
+
+    def keep_draining(self, outbox: Outbox, *, interval: float = 0.25,
+                      on_error: Callable[[Exception], object] | None = None) -> Draining:
+        """Starts a thread that drains an outbox, through any outage, until you stop it. Each of your processes may do so.
+
+        interval: seconds between two looks at an empty outbox.
+        on_error: is called in that thread with each failure and refusal. Default: log a warning.
+        """
+        if not 0 < interval < threading.TIMEOUT_MAX:
+            raise ValueError(f"interval is {interval}: want a positive number of seconds")
+        report = reporter(on_error)
+        return Draining(Drainer(self._transport, outbox, self._bound, report), interval, report)
 
     @overload
     def guard(self, kind: str, *, id: Label = ..., subject: Label = ..., session: Label = ...,
@@ -155,6 +226,7 @@ class Client:
         patience = wait if wait is not None else 0 if on_pending else math.inf
         if not patience >= 0 or ttl is not None and not 0 < ttl < math.inf:
             raise ValueError(f"wait is {wait} and ttl is {ttl}: want positive numbers of seconds")
+        self._check_workspace(self.workspace)
         fixed: dict[str, object] = {"kind": kind, "workspace": self.workspace, "source": self.source}
         if ttl:
             fixed["ttl_seconds"] = math.ceil(ttl)
@@ -165,10 +237,16 @@ class Client:
     def report(self, permit: int, outcome: Literal["succeeded", "failed", "unknown", "not-run"],
                result: Mapping[str, Any] | None = None) -> int:
         """Records the outcome of a call that couldn't do so itself, as after a crash. Returns the entry's sequence."""
+        self._check_unbound("report")
         return _calls.report(self._transport, permit, outcome, result)
 
     def get(self, sequence: int) -> Entry:
         """Returns an entry, or raises NotFound."""
+        if self._bound:  # a search gives the same answer for another workspace's entry as for none
+            for entry in self.list(start=sequence, stop=sequence + 1):
+                return entry
+            message = f'the workspace "{self._bound}" has no entry {sequence} that you may read'
+            raise from_json({"code": "not_found", "message": message})
         return _entries.entry(self._transport.retry(
             lambda node, limit: node.json(f"/v1/entries/{sequence:d}", limit, "hash", parse_float=self._parse_float)))
 
@@ -180,6 +258,7 @@ class Client:
         filters: workspace, source, principal, actor, subject, kind, id_prefix, verdict, cause, text, where, person,
             others, time_from, time_to, event_time_from and event_time_to, as in docs/API.md. person also takes a list.
         """
+        filters = self._within(filters)
         parameters: dict[str, Filter] = {"from": start, "to": stop, "reverse": "true" if reverse else None, **filters}
         return Listing(self._transport, self._parse_float, parameters, 0 if stop == 0 else limit)  # to=0 has no end
 
@@ -193,11 +272,14 @@ class Client:
 
         With consistency="stale", the watch stays on a node that is cut off from its cluster.
         """
-        return Watch(self._transport, self._parse_float, {"from": start, **filters},
+        return Watch(self._transport, self._parse_float, {"from": start, **self._within(filters)},
                      None if after is None else str(after).strip(), on_outage)
 
     def receipt(self, sequence: int) -> bytes:
         """Returns an entry's receipt, for verify_receipt. It waits until a final checkpoint covers the entry."""
+        if self._bound:
+            self.get(sequence)
+
         def fetch(node: Node, limit: float) -> bytes:
             response, answer = node.request(f"/v1/entries/{sequence:d}/receipt", limit)
             if response.status != 200 or not answer.startswith(b"c2sp.org/tlog-proof"):
@@ -218,7 +300,7 @@ class Client:
         """
         if self.workspace != "default":  # a client for one customer must not hand over the others' entries
             filters.setdefault("workspace", self.workspace)
-        selection = dict(_entries.selection(start, stop, filters))
+        selection = _entries.selection(start, stop, self._within(filters))
         if complete:
             selection["complete"] = "true"
         if steps:
@@ -227,17 +309,23 @@ class Client:
 
     def preview_erasure(self, *, start: int = 0, stop: int | None = None, **filters: Filter) -> dict[str, Any]:
         """Says what erase would do with the entries that match the filters of list."""
-        request = {"selection": _entries.selection(start, stop, filters)}
+        request = {"selection": self._to_erase(start, stop, filters)}
         return self._transport.retry(self._erasure("/v1/erasure-preview", request))
 
     def erase(self, reason: str, *, start: int = 0, stop: int | None = None, **filters: Filter) -> dict[str, Any]:
         """Permanently deletes the payloads that match the filters of list. If that needs approval, it raises Pending."""
-        request = {"selection": _entries.selection(start, stop, filters), "reason": reason}
+        request = {"selection": self._to_erase(start, stop, filters), "reason": reason}
         return self._transport.write(self._erasure("/v1/erasures", request))
 
     def erasure(self, sequence: int) -> dict[str, Any]:
         """Reports on an erasure, given its sequence or that of its request."""
+        self._check_unbound("erasure")
         return self._transport.retry(self._erasure(f"/v1/erasures/{sequence:d}", None))
+
+    def _to_erase(self, start: int, stop: int | None, filters: Mapping[str, Filter]) -> dict[str, str]:
+        if self._bound and all(value is None for value in filters.values()):
+            raise ValueError(f"there is no filter: to erase the whole workspace, pass workspace={self._bound!r}")
+        return _entries.selection(start, stop, self._within(filters))
 
     def _erasure(self, path: str, request: object) -> Callable[[Node, float], dict[str, Any]]:
         body = None if request is None else json.dumps(request).encode()

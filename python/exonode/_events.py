@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import base64
 import dataclasses
+import re
 import uuid
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
-from . import _json
+from . import _json, _workspaces
 from ._errors import EncodingError
 
 
@@ -60,6 +61,22 @@ def encode(event: Event, workspace: str, source: str) -> Encoded:
         failure = EncodingError(f"the event can't be encoded: {type(cause).__name__}: {cause}")
         failure.id = str(event.id)
         raise failure from cause
+
+
+def check_saveable(event: Event, encoded: Encoded) -> None:
+    """Refuses an event that would be stuck in an outbox, or that the outbox would take for another workspace's."""
+    try:
+        _workspaces.checked(encoded.workspace)
+        if not encoded.id or not event.kind or not isinstance(event.kind, str):
+            raise EncodingError("an event needs a kind and an ID, as texts that aren't empty")
+        if not all(isinstance(cause, int) and not isinstance(cause, bool) and cause >= 0 for cause in event.causes):
+            raise EncodingError(f"causes is {event.causes!r}: want the sequences of entries")
+        for name in event.attributes or ():
+            if not re.fullmatch("[a-z0-9]+", str(name)):
+                raise EncodingError(f"the attribute {name!r} may have only a-z and 0-9 in its name")
+    except EncodingError as error:
+        error.id = encoded.id
+        raise
 
 
 def _text(event: Event, workspace: str, source: str) -> str:

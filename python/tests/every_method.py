@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import tempfile
+import threading
 from pathlib import Path
-from typing import Callable
+from typing import Callable, Sequence
 
 import exonode
 
-LOCAL = {"close", "histories"}  # they send no request
+LOCAL = {"close", "for_workspace", "histories", "prepare"}  # they send no request
 
 ledger = exonode.Client()
 first = ledger.submit("order.place", {"n": 0}, subject="customer/7").sequence
@@ -44,9 +45,32 @@ def erase() -> dict[str, int]:
     return ledger.erase("ticket 12", subject="customer/8")
 
 
+class OneRow:
+    def __init__(self) -> None:
+        self.text = ledger.prepare("order.place")
+        self.removed = threading.Event()
+
+    def due(self, limit: int, resting: Sequence[str]) -> list[tuple[int, str]]:
+        return [] if self.removed.is_set() else [(1, self.text)]
+
+    def remove(self, keys: Sequence[int]) -> None:
+        self.removed.set()
+
+    def postpone(self, key: int, error: exonode.Error) -> None:
+        raise error
+
+
+def keep_draining() -> None:
+    outbox = OneRow()
+    with ledger.keep_draining(outbox):
+        assert outbox.removed.wait(60)
+
+
 CALLS: dict[str, Callable[[], object]] = {
     "submit": lambda: ledger.submit("order.place"),
     "submit_many": lambda: ledger.submit_many(exonode.Event("order.place", {"n": n}) for n in range(3)),
+    "drain": lambda: ledger.drain(OneRow()),
+    "keep_draining": keep_draining,
     "guard": pay,
     "report": report,
     "get": lambda: ledger.get(first),

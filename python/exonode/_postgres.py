@@ -1,0 +1,126 @@
+"""An outbox in PostgreSQL. js/src/postgres.js uses the same table, and the two may drain it at once."""
+
+from __future__ import annotations
+
+import dataclasses
+import inspect
+import re
+import time
+from collections.abc import Sequence
+from datetime import timedelta
+from typing import Any, ContextManager
+
+from ._drivers import Database, error_text, execute_in
+from ._errors import Error, SettingsError
+
+# A row's workspace. Its member is the last of that name in a text from prepare; the payload may have others.
+_WORKSPACE = """split_part(reverse(split_part(reverse(event), reverse('"workspace":"'), 1)), '"', 1) COLLATE "C\""""
+
+# Taking turns reads every row. Beyond _CHEAP seconds, it is followed by a pause that is _REST_FACTOR times as long.
+_CHEAP = 0.025
+_REST_FACTOR = 4
+
+
+@dataclasses.dataclass(frozen=True)
+class Backlog:
+    """The events in an outbox."""
+
+    waiting: int
+    refused: int
+    """Those of them that the cluster has refused. The table's column error says why."""
+    oldest: timedelta
+    """The age of the oldest one, or 0."""
+
+
+class PostgresOutbox:
+    """An outbox in a table of PostgreSQL. Threads and forked workers can share it. It postpones a refused event by a minute.
+
+    database: tells the outbox how to open connections of its own. It is a URL for psycopg, SQLAlchemy's Engine or
+        AsyncEngine, django.db.connection, or a function that returns a new connection.
+    table: the table's name, which may include a schema.
+    """
+
+    def __init__(self, database: Any, *, table: str = "audit_outbox") -> None:
+        if not re.fullmatch(r"\w+(\.\w+)?", table, re.ASCII):
+            raise SettingsError(f"the table is {table!r}: want NAME or SCHEMA.NAME, of letters, digits and _")
+        self._database = Database(database)
+        self._table = re.sub(r"\w+", r'"\g<0>"', table)
+        self._next_turns = 0.0  # when due may next let the workspaces take turns
+        self.schema = f"""CREATE TABLE IF NOT EXISTS {self._table} (
+	id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+	event text NOT NULL,
+	added_at timestamptz NOT NULL DEFAULT now(),
+	retry_at timestamptz,
+	error text
+)"""
+        """The statement that creates the table, for your migrations."""
+
+    def create(self) -> None:
+        """Creates the table if it is missing. Several processes may call this at once."""
+        self._database.create(self.schema)
+
+    def add(self, transaction: Any, event: str) -> None:
+        """Saves a text from Client.prepare. It commits or rolls back with your change.
+
+        transaction: psycopg's connection or cursor, SQLAlchemy's Session or Connection, or django.db.connection.
+        """
+        result = self._insert(transaction, event)
+        if inspect.iscoroutine(result):
+            result.close()
+            raise TypeError(f"{type(transaction).__name__} is asynchronous: use await outbox.add_async(...)")
+
+    async def add_async(self, transaction: Any, event: str) -> None:
+        """Is like add, for the asynchronous connections and sessions of psycopg, SQLAlchemy and asyncpg."""
+        result = self._insert(transaction, event)
+        if inspect.iscoroutine(result):
+            await result
+
+    def _insert(self, transaction: Any, event: str) -> object:
+        if not isinstance(event, str):
+            raise TypeError(f"the event has the type {type(event).__name__}: want a text from prepare")
+        return execute_in(transaction, f"INSERT INTO {self._table} (event) VALUES ($1)", event)
+
+    def backlog(self) -> Backlog:
+        age = "coalesce(extract(epoch FROM now() - min(added_at)), 0)::float8"
+        [(waiting, refused, seconds)] = self._database.query(f"SELECT count(*) AS waiting, count(error) AS refused, {age} FROM {self._table}")
+        return Backlog(waiting, refused, timedelta(seconds=seconds))
+
+    def _held(self) -> ContextManager[None]:
+        return self._database.held()
+
+    def due(self, limit: int, resting: Sequence[str] = ()) -> list[tuple[str, str]]:
+        """See Outbox. It keeps no position, since a transaction with a lower ID may commit later.
+
+        New rows come first: if retrying the refused ones takes over a minute, some of those are always due.
+        """
+        began = time.monotonic()
+        if began < self._next_turns:
+            return self._first("id", limit, resting)
+        try:
+            return self._first(f"row_number() OVER (PARTITION BY {_WORKSPACE} ORDER BY id), id", limit, resting)
+        except Exception:  # a large table may exceed the time limit of statements. Any other error recurs below.
+            pass
+        finally:
+            took = time.monotonic() - began
+            self._next_turns = time.monotonic() + _REST_FACTOR * (took - _CHEAP)
+        return self._first("id", limit, resting)
+
+    def _first(self, order: str, limit: int, resting: Sequence[str]) -> list[tuple[str, str]]:
+        """Returns the first due rows, oldest first. The order chooses among the new rows, and must keep each workspace's own."""
+        wanted = f"""($2::text = '' OR {_WORKSPACE} <> ALL (string_to_array($2::text, '"')))"""
+        rows = self._database.query(f"""
+            WITH fresh AS (SELECT id FROM {self._table} WHERE retry_at IS NULL AND {wanted} ORDER BY {order} LIMIT $1::bigint),
+            refused AS (SELECT id FROM {self._table} WHERE retry_at <= now() AND {wanted} ORDER BY retry_at, id
+                LIMIT $1::bigint - (SELECT count(*) FROM fresh))
+            SELECT id::text AS key, event FROM {self._table}
+            WHERE id = ANY (ARRAY (TABLE fresh UNION ALL TABLE refused)) ORDER BY id""", limit, '"'.join(resting))
+        return [(key, event) for key, event in rows]
+
+    def remove(self, keys: Sequence[str]) -> None:
+        """See Outbox."""
+        self._database.query(f"DELETE FROM {self._table} WHERE id = ANY (string_to_array($1::text, ',')::bigint[])", ",".join(keys))
+
+    def postpone(self, key: str, error: Error) -> None:
+        """See Outbox."""
+        self._database.query(f"""UPDATE {self._table} SET retry_at = now() + interval '1 minute', error = $2::text
+            WHERE id = $1::text::bigint""", key, error_text(error))
