@@ -32,7 +32,9 @@ def doubted(error: Error) -> Error:
     if error.in_doubt or error.code in _DECIDED:
         return error
     error.in_doubt = True
-    error.args = (f"{error.args[0]}; an attempt had no clear answer, so it may have been recorded",)
+    message = error.args[0]
     if isinstance(error, Unavailable):
+        message = error._summary or f"the node answered {error.reason or error.code}"
         error.code = "unknown_outcome"
+    error.args = (f"{message}; an attempt had no clear answer, so it may have been recorded",)
     return error

@@ -45,6 +45,9 @@ class Unavailable(Error):
     A guarded function has not run.
     """
 
+    _summary: str = ""
+    """The message without the nodes' own words, which may say that one attempt has written nothing."""
+
 
 class Pending(Error):
     """People must approve first, and sequence is their request. Repeat the same call later."""

@@ -33,7 +33,7 @@ _AGENT = "exonode-python/0.5.0 rules/7"  # the release, and the newest rules tha
 _MAX_ANSWER = 64 << 20
 _FIRST_LIMIT = 5.0  # seconds for a node's answer. The limit doubles when all nodes have failed.
 _MAX_IDLE = 8
-_MAX_RETRY_AFTER = 3600.0
+_MAX_RETRY_AFTER = 60.0  # a maintenance page may ask for hours, although the nodes return sooner
 _JSON = {"Content-Type": "application/json"}
 
 # The node or the network failed.
@@ -339,6 +339,7 @@ class Transport:
         self.nodes, self.timeout = nodes, timeout
         self.histories = histories
         self._current = 0
+        self._resting: dict[Node, float] = {}  # until when a proxy has asked all calls to wait
         for node in nodes:
             node.share_network(nodes)
 
@@ -352,6 +353,15 @@ class Transport:
         sequence = int(said[member])
         self.histories.add(history, str(node.address), [sequence])
         return sequence
+
+    def _rest(self, node: Node) -> Unavailable | None:
+        """Returns the error for an address whose proxy has asked for a pause, until that is over."""
+        left = self._resting.get(node, 0) - time.monotonic()
+        if left <= 0:
+            return None
+        error = Unavailable("a proxy has asked for a pause, with Retry-After")
+        error.retry_after = left
+        return error
 
     def write(self, attempt: Callable[[Node, float], T]) -> T:
         """Is like retry, for a request that adds an entry. Its error says if one of the attempts may have done so."""
@@ -387,6 +397,9 @@ class Transport:
                     raise _unavailable(f"the cluster is unavailable after {self.timeout:g} s", failed)
                 if stop and stop.is_set():
                     raise _unavailable("the request was stopped", failed)
+                if rest := self._rest(node):
+                    failed[node] = rest
+                    continue
                 try:
                     return node.with_token(attempt, min(limit, left if count == 1 else max(left / 2, 0.05)))
                 except FAILURES as raised:
@@ -395,14 +408,17 @@ class Transport:
                     # The last attempt has little time, and its timeout says less than an earlier failure.
                     if not (node in failed and isinstance(error, socket.timeout)):
                         failed[node] = error
+                    if isinstance(error, Error) and error.retry_after and not error.code:  # a node's own delay concerns one call
+                        self._resting[node] = time.monotonic() + error.retry_after
                     if is_above_rate(error):
                         first += i  # the node works, so wait for it
                         break
                     self.leave(node)
             if all(_diagnosis(error)[1] for error in failed.values()):
                 raise _unavailable("no address leads to a node", failed)
-            asked = [error.retry_after for error in failed.values() if isinstance(error, Error)]
-            wait = max([next(pause), *asked])
+            asked = [error.retry_after for error in failed.values() if isinstance(error, Error) and error.code]
+            first_rested = min(self._resting.get(node, 0) for node in self.nodes) - time.monotonic()
+            wait = max(next(pause), first_rested, *asked)
             _sleep(min(wait, deadline - time.monotonic()), stop)
             limit = min(2 * limit, 60)
 
@@ -417,8 +433,15 @@ def checked(body: str) -> bytes:
     return data
 
 
+def _summary(error: Exception) -> str:
+    if isinstance(error, Error) and error.code:
+        return error.reason or error.code
+    return _diagnosis(error)[0]
+
+
 def _unavailable(what: str, failed: Mapping[Node, Exception]) -> Unavailable:
     error = Unavailable(what + ": " + "; ".join(f"{node.address}: {_diagnosis(e)[0]}" for node, e in failed.items()))
+    error._summary = what + ": " + "; ".join(f"{node.address}: {_summary(e)}" for node, e in failed.items())
     said = [e for e in failed.values() if isinstance(e, Error)]
     error.code = next((e.code for e in said if e.code), "")
     error.retry_after = max((e.retry_after for e in said), default=0)

@@ -133,6 +133,8 @@ class Doubt(Clocked):
                         with self.subTest(name, first=first, then=answer):
                             raised = self.failure(use, self.then(first, answer))
                             self.assertEqual((raised.code, raised.in_doubt), (code, True))
+                            if code == "unknown_outcome":  # a node's message says that nothing was written
+                                self.assertNotIn("the node says", str(raised))
                             self.assertEqual(str(raised).count("may have been recorded"), 1)
 
     def test_clear_refusals_leave_no_doubt(self) -> None:
@@ -158,17 +160,28 @@ class Doubt(Clocked):
 
 class RetryAfter(Clocked):
     def test_a_proxy_sets_the_pause(self) -> None:
-        later = email.utils.formatdate(time.time() + 600, usegmt=True)
+        later = email.utils.formatdate(time.time() + 50, usegmt=True)
         for status, body in ((429, b""), (503, b"<html>"), error(429, "TooManyRequests"), error(503, "no_leader")):
-            for header, least, most in (("7", 7, 7), (later, 300, 600), ("soon", 0, 1), ("-1", 0, 1)):
+            for header, least, most in (("7", 7, 7), (later, 9, 50), ("86400", 60, 60), ("soon", 0, 1), ("-1", 0, 1)):
                 with self.subTest(status=status, body=body, header=header):
                     self.pauses.clear()
                     address, _ = self.serve(in_turn((status, body, {"Retry-After": header})))
                     exonode.Client(address, timeout=1000).submit("a.b")
                     self.assertTrue(least <= self.pauses[0] <= most, self.pauses)
 
+    def test_later_calls_wait_too_but_not_at_other_addresses(self) -> None:
+        proxy, seen = self.serve(lambda _: (503, b"", {"Retry-After": "50"}))
+        node, _ = self.serve(in_turn(*[error(503, "no_leader")] * 2))
+        ledger = exonode.Client(f"{proxy},{node}")
+        ledger.submit("a.b")
+        self.assertLess(sum(self.pauses), 1)
+        alone = exonode.Client(proxy, timeout=4)
+        for _ in range(3):
+            self.assertRaises(exonode.Unavailable, alone.submit, "a.b")
+        self.assertEqual(len(seen), 2)
+
     def test_the_error_passes_it_on(self) -> None:
         uses: dict[str, Use] = {**WRITES, "list": lambda ledger: ledger.list(), "watch": lambda ledger: ledger.watch()}
         for name, use in uses.items():
-            address, seen = self.serve(lambda _: (429, b"", {"Retry-After": "90"}))
-            self.assertEqual((self.failure(use, address).retry_after, len(seen)), (90, 1), name)
+            address, seen = self.serve(lambda _: (429, b"", {"Retry-After": "50"}))
+            self.assertEqual((self.failure(use, address).retry_after, len(seen)), (50, 1), name)
