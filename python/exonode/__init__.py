@@ -14,7 +14,7 @@ from ._errors import (BatchError, Conflict, Denied, EncodingError, Error, Invali
                       Refused, SettingsError, Taken, Unauthorized, Unavailable)
 from ._events import Event
 from ._history import Acknowledged, HistoryChange
-from ._outbox import Drained, Outbox
+from ._outbox import Drained, Outbox, Restored
 from ._postgres import Backlog, PostgresOutbox
 from ._receipts import Receipt, verify_receipt
 from ._workspaces import workspace_of
@@ -22,8 +22,8 @@ from ._workspaces import workspace_of
 __all__ = [
     "Ack", "Acknowledged", "Backlog", "BatchError", "Client", "Conflict", "Denied", "Drained", "Draining",
     "EncodingError", "Entry", "Error", "Event", "HistoryChange", "InvalidReceipt", "Listing", "NotFound", "Outbox",
-    "Pending", "PostgresOutbox", "Queued", "Receipt", "Refused", "SettingsError", "Taken", "Unauthorized",
-    "Unavailable", "Watch", "verify_receipt", "workspace_of",
+    "Pending", "PostgresOutbox", "Queued", "Receipt", "Refused", "Restored", "SettingsError", "Taken",
+    "Unauthorized", "Unavailable", "Watch", "verify_receipt", "workspace_of",
 ]
 
 for _name in __all__:  # tracebacks and pickles then have the public names

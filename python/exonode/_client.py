@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING, Any, Callable, Literal, Protocol, TypeVar, ove
 from . import _calls, _entries, _events, _extracts, _settings, _workspaces, _writer
 from ._ack import Ack
 from ._drainer import Drainer
-from ._draining import Draining, reporter
+from ._draining import Draining
 from ._entries import Entry, Filter, Listing, Watch
 from ._errors import BatchError, Error, Pending, Unavailable, from_json
 from ._events import Encoded, Event
 from ._guard import Guard, Label
 from ._history import Acknowledged, Histories, HistoryChange
-from ._outbox import Drained, Outbox
+from ._outbox import Drained, Handlers, Outbox, Restored, harmless, warn_of_error, warn_of_restored
 from ._settings import File, variable
 from ._transport import Node, Transport, failure
 
@@ -179,24 +179,31 @@ class Client:
         _events.check_saveable(event, encoded)
         return encoded.text
 
-    def drain(self, outbox: Outbox) -> Drained:
-        """Delivers an outbox's events until none is due. If it raises an error, the remaining events stay there."""
+    def drain(self, outbox: Outbox, *, on_restored: Callable[[Restored], object] | None = None) -> Drained:
+        """Delivers an outbox's events until none is due. If it raises an error, the remaining events stay there.
+
+        on_restored: is called once a PostgresOutbox has caught up with a new epoch. Default: log a warning.
+        """
         postponed: builtins.list[Error] = []
-        drainer = Drainer(self._transport, outbox, self._bound, postponed.append)
+        handlers = Handlers(postponed.append, harmless(on_restored or warn_of_restored))
+        drainer = Drainer(self._transport, outbox, self._bound, handlers)
         with drainer.connected():
             return Drained(drainer.drain(), postponed)
 
     def keep_draining(self, outbox: Outbox, *, interval: float = 0.25,
-                      on_error: Callable[[Exception], object] | None = None) -> Draining:
+                      on_error: Callable[[Exception], object] | None = None,
+                      on_restored: Callable[[Restored], object] | None = None) -> Draining:
         """Starts a thread that drains an outbox, through any outage, until you stop it. Each of your processes may do so.
 
         interval: seconds between two looks at an empty outbox.
         on_error: is called in that thread with each failure and refusal. Default: log a warning.
+        on_restored: as for drain.
         """
         if not 0 < interval < threading.TIMEOUT_MAX:
             raise ValueError(f"interval is {interval}: want a positive number of seconds")
-        report = reporter(on_error)
-        return Draining(Drainer(self._transport, outbox, self._bound, report), interval, report)
+        report = harmless(on_error or warn_of_error)
+        handlers = Handlers(report, harmless(on_restored or warn_of_restored))
+        return Draining(Drainer(self._transport, outbox, self._bound, handlers), interval, report)
 
     @overload
     def guard(self, kind: str, *, id: Label = ..., subject: Label = ..., session: Label = ...,

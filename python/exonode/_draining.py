@@ -9,7 +9,6 @@ from typing import Callable
 
 from ._drainer import Drainer
 from ._errors import Error
-from ._settings import log
 from ._transport import pauses
 
 
@@ -61,18 +60,3 @@ class Draining:
 
     async def __aexit__(self, *_: object) -> None:
         await asyncio.to_thread(self.stop)
-
-
-def reporter(on_error: Callable[[Exception], object] | None) -> Callable[[Exception], None]:
-    """Returns a function that calls the user's handler, whose failure must not end the draining."""
-    def report(error: Exception) -> None:
-        try:
-            (on_error or _warn)(error)
-        except Exception:
-            log.exception("on_error failed: %s", error)
-    return report
-
-
-def _warn(error: Exception) -> None:
-    what = f"the event {error.id} stays" if isinstance(error, Error) and error.id else "events stay"
-    log.warning("%s in the outbox: %s", what, error)

@@ -33,6 +33,11 @@ def _in_percent_style(statement: str, values: Sequence[Value]) -> tuple[str, lis
     return _PARAMETER.sub("%s", statement), ordered
 
 
+def quoted(table: str) -> str:
+    """Returns NAME or SCHEMA.NAME for a statement. The names must have only letters, digits and _."""
+    return ".".join(f'"{name}"' for name in table.split("."))
+
+
 def error_text(error: Exception) -> str:
     """Returns an error as a text that PostgreSQL can hold."""
     return f"{type(error).__name__}: {error}".replace("\0", "").encode(errors="backslashreplace").decode()
@@ -110,6 +115,9 @@ class _AsyncEngineConnection:
 
 _Opened = Union[_Connection, _AsyncEngineConnection]
 
+# A fork drops the other threads' variables. Without this reference, a driver's destructor could end the parent's session.
+_open: set[_Opened] = set()
+
 
 def _connect_like(engine: Any) -> _Connection:
     """Connects with an engine's settings, but not from its pool, whose connections a forked child would inherit."""
@@ -181,6 +189,7 @@ class Database:
         with self.held():
             if not self._held.connection:
                 self._held.connection = self._open()
+                _open.add(self._held.connection)
             try:
                 return self._held.connection.query(statement, values)
             except BaseException:
@@ -195,5 +204,6 @@ class Database:
         connection = self._held.connection
         self._held.connection = None
         if connection:
+            _open.discard(connection)
             with contextlib.suppress(Exception):  # it may be broken, and has nothing to commit
                 connection.close()

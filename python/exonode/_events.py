@@ -52,8 +52,7 @@ def encode(event: Event, workspace: str, source: str) -> Encoded:
     """Raises an EncodingError that names the event, whatever is wrong with its fields."""
     try:
         text = _text(event, workspace, source)
-        chosen = event.workspace or (event.attributes or {}).get("workspace", workspace)
-        return Encoded(_json.label(event.id, "id"), str(chosen), text)
+        return Encoded(_json.label(event.id, "id"), str(_workspace(event, workspace)), text)
     except EncodingError as error:
         error.id = str(event.id)
         raise
@@ -66,7 +65,7 @@ def encode(event: Event, workspace: str, source: str) -> Encoded:
 def check_saveable(event: Event, encoded: Encoded) -> None:
     """Refuses an event that would be stuck in an outbox, or that the outbox would take for another workspace's."""
     try:
-        _workspaces.checked(encoded.workspace)
+        _workspaces.checked(_workspace(event, encoded.workspace))
         if not encoded.id or not event.kind or not isinstance(event.kind, str):
             raise EncodingError("an event needs a kind and an ID, as texts that aren't empty")
         if not all(isinstance(cause, int) and not isinstance(cause, bool) and cause >= 0 for cause in event.causes):
@@ -77,6 +76,10 @@ def check_saveable(event: Event, encoded: Encoded) -> None:
     except EncodingError as error:
         error.id = encoded.id
         raise
+
+
+def _workspace(event: Event, default: str) -> object:
+    return _json.simpler(event.workspace or (event.attributes or {}).get("workspace", default))
 
 
 def _text(event: Event, workspace: str, source: str) -> str:

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Sequence
-from typing import Any, Protocol
+from typing import Any, Callable, NamedTuple, Protocol, TypeVar
 
 from ._errors import Error
+from ._settings import log
+
+T = TypeVar("T")
 
 
 class Outbox(Protocol):
@@ -36,3 +39,44 @@ class Drained:
     delivered: int
     postponed: list[Error]
     """Why each postponed event was refused."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Restored:
+    """Says that a PostgresOutbox has caught up with a new epoch, after a takeover or restore."""
+
+    history: str
+    """The ledger's chain and new epoch, as CHAIN/EPOCH."""
+    restored: int
+    """The events that the ledger had lost, and has recorded again."""
+    set_aside: int
+    """The events that it can't record as they are. They are in the outbox, and its column error says why."""
+
+    def __str__(self) -> str:
+        return f"the outbox has caught up with a new epoch, {self.history}: {self.restored} restored, {self.set_aside} set aside"
+
+
+class Handlers(NamedTuple):
+    """Get a drain's reports. They must not raise an exception."""
+
+    on_postponed: Callable[[Error], None]
+    on_restored: Callable[[Restored], None]
+
+
+def harmless(handler: Callable[[T], object]) -> Callable[[T], None]:
+    """Returns a function that calls a user's handler, whose failure must not end the drain."""
+    def call(report: T) -> None:
+        try:
+            handler(report)
+        except Exception:
+            log.exception("a handler failed: %s", report)
+    return call
+
+
+def warn_of_error(error: Exception) -> None:
+    what = f"the event {error.id} stays" if isinstance(error, Error) and error.id else "events stay"
+    log.warning("%s in the outbox: %s", what, error)
+
+
+def warn_of_restored(report: Restored) -> None:
+    log.warning("%s", report)

@@ -10,8 +10,9 @@ from collections.abc import Sequence
 from datetime import timedelta
 from typing import Any, ContextManager
 
-from ._drivers import Database, error_text, execute_in
+from ._drivers import Database, error_text, execute_in, quoted
 from ._errors import Error, SettingsError
+from ._kept import KeptTable
 
 # A row's workspace. Its member is the last of that name in a text from prepare; the payload may have others.
 _WORKSPACE = """split_part(reverse(split_part(reverse(event), reverse('"workspace":"'), 1)), '"', 1) COLLATE "C\""""
@@ -38,13 +39,21 @@ class PostgresOutbox:
     database: tells the outbox how to open connections of its own. It is a URL for psycopg, SQLAlchemy's Engine or
         AsyncEngine, django.db.connection, or a function that returns a new connection.
     table: the table's name, which may include a schema.
+    keep: how long a second table, with the suffix _kept, keeps delivered events while the cluster answers. A drain sends
+        them again if a takeover or restore has lost them. timedelta(0) keeps none, and deletes those that are kept.
+    keep_bytes: the most bytes of events to keep.
     """
 
-    def __init__(self, database: Any, *, table: str = "audit_outbox") -> None:
+    def __init__(self, database: Any, *, table: str = "audit_outbox", keep: timedelta = timedelta(minutes=15),
+                 keep_bytes: int = 1 << 30) -> None:
+        if not isinstance(keep, timedelta) or keep < timedelta(0):
+            raise SettingsError(f"keep is {keep!r}: want a timedelta that isn't negative")
+        if not isinstance(keep_bytes, int) or not 0 < keep_bytes < 1 << 63:
+            raise SettingsError(f"keep_bytes is {keep_bytes!r}: want a positive integer")
         if not re.fullmatch(r"\w+(\.\w+)?", table, re.ASCII):
             raise SettingsError(f"the table is {table!r}: want NAME or SCHEMA.NAME, of letters, digits and _")
         self._database = Database(database)
-        self._table = re.sub(r"\w+", r'"\g<0>"', table)
+        self._table = quoted(table)
         self._next_turns = 0.0  # when due may next let the workspaces take turns
         self.schema = f"""CREATE TABLE IF NOT EXISTS {self._table} (
 	id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
@@ -54,10 +63,15 @@ class PostgresOutbox:
 	error text
 )"""
         """The statement that creates the table, for your migrations."""
+        self._kept = KeptTable(self._database, table, keep, keep_bytes)
+        self.kept_schema = self._kept.schema
+        """The statements that create the second table. A drain runs them itself if it may."""
 
     def create(self) -> None:
-        """Creates the table if it is missing. Several processes may call this at once."""
-        self._database.create(self.schema)
+        """Creates the tables if they are missing. Several processes may call this at once."""
+        with self._database.held():
+            self._database.create(self.schema)
+            self._kept.prepare()
 
     def add(self, transaction: Any, event: str) -> None:
         """Saves a text from Client.prepare. It commits or rolls back with your change.

@@ -12,6 +12,8 @@ from ._errors import EncodingError, Error, Queued
 from ._events import Encoded
 from ._workspaces import outside
 
+ROWS_PER_READ = 500
+
 
 @dataclasses.dataclass(frozen=True, eq=False)
 class Row(Encoded):

@@ -218,17 +218,17 @@ class Node:
              parse_float: Callable[[str], Any] = float, fresh: bool = False) -> dict[str, Any]:
         """Returns the answer, which must be a JSON object with the member. Raises the node's error otherwise."""
         response, answer = self.request(path, limit, body, fresh=fresh)
-        return _expect(response, answer, member, parse_float)
+        return expect(response, answer, member, parse_float)
 
     def write(self, path: str, limit: float, member: str, body: bytes,
               headers: Mapping[str, str] = _JSON) -> tuple[dict[str, Any], str]:
         """Is like json, but also returns the history that the node names, or "". Pass that to Histories.add."""
         response, answer = self.request(path, limit, body, headers)
-        return _expect(response, answer, member), response.getheader("Exonode-History", "")
+        return expect(response, answer, member), response.getheader("Exonode-History", "")
 
 
-def _expect(response: http.client.HTTPResponse, answer: bytes, member: str,
-            parse_float: Callable[[str], Any] = float) -> dict[str, Any]:
+def expect(response: http.client.HTTPResponse, answer: bytes, member: str,
+           parse_float: Callable[[str], Any] = float) -> dict[str, Any]:
     said = _object(answer, parse_float)
     # A batch has its results under any status. An error can have a sequence too.
     if member in said and "code" not in said and (response.status in (200, 201) or member == "results"):
@@ -279,11 +279,22 @@ def _seconds_until(date: str) -> float:
     return email.utils.mktime_tz(parts) - time.time() if parts else 0
 
 
+def _problem(said: dict[str, Any]) -> dict[str, Any]:
+    """Returns the node's error, which an RPC's error has in its details."""
+    try:
+        detail = dict(said["details"][0]["debug"])
+        if "sequence" in detail:  # protobuf's JSON has large numbers as texts
+            detail["sequence"] = int(detail["sequence"])
+    except (KeyError, IndexError, TypeError, ValueError):
+        return said
+    return detail
+
+
 def _classify(response: http.client.HTTPResponse, answer: bytes) -> Exception:
-    status, said = response.status, _object(answer)
+    status, said = response.status, _problem(_object(answer))
     if 300 <= status < 400:
         return _TurnedAway(f"it redirects to {response.getheader('Location')!r}, and the client follows no redirect")
-    transient = status >= 500 or status in (408, 429)
+    transient = status in (408, 429) or status >= 500 and status != 501  # a relay answers 501 to a read
     if isinstance(said.get("code"), str) and "message" in said:
         error = from_json(said)
         if not (transient and isinstance(error, Refused)):  # a gateway's error can look like a node's, with a code of its own
@@ -325,7 +336,7 @@ def pauses(first: float, longest: float) -> Iterator[float]:
         first = min(2 * first, longest)
 
 
-def _sleep(seconds: float, stop: threading.Event | None) -> None:
+def sleep(seconds: float, stop: threading.Event | None) -> None:
     if stop:
         stop.wait(seconds)
     else:
@@ -419,7 +430,7 @@ class Transport:
             asked = [error.retry_after for error in failed.values() if isinstance(error, Error) and error.code]
             first_rested = min(self._resting.get(node, 0) for node in self.nodes) - time.monotonic()
             wait = max(next(pause), first_rested, *asked)
-            _sleep(min(wait, deadline - time.monotonic()), stop)
+            sleep(min(wait, deadline - time.monotonic()), stop)
             limit = min(2 * limit, 60)
 
 

@@ -6,16 +6,17 @@ import copy
 import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, Union
+from typing import Any, Callable, Union
 
 from . import _json
 from ._ack import Ack
 from ._doubt import doubted, leaves_doubt
 from ._errors import Error, Refused, Unavailable, from_json, is_above_rate, refuses_credential
 from ._events import Encoded
-from ._transport import Misdirected, Node, Transport, checked, pauses
+from ._transport import Misdirected, Node, Transport, checked, pauses, sleep
 
 Result = Union[Ack, Error]
+Guard = Callable[[Node, float], str]  # runs before each attempt. It returns the node's history, or raises an error.
 
 _BATCH_EVENTS = 1000
 _BATCH_BYTES = 1_000_000  # stays below the default limit of nginx
@@ -25,11 +26,14 @@ _HEADERS = {"Content-Type": "application/cloudevents-batch+json", "Exonode-Parti
 class Delivery:
     """Sends events, in one or more rounds. It belongs to one thread."""
 
-    def __init__(self, transport: Transport, stop: threading.Event | None = None) -> None:
+    def __init__(self, transport: Transport, stop: threading.Event | None = None, guard: Guard | None = None) -> None:
         self.results: dict[Encoded, Result] = {}
         self.above_rate: dict[str, Error] = {}
         """The workspaces that the last round has left unfinished, with the node's refusals."""
+        self.histories: dict[Encoded, str] = {}
+        """The history that has acknowledged each event, or "" if that is unknown."""
         self._transport = transport
+        self._guard = guard
         self._stop = stop
         self._in_doubt: set[Encoded] = set()
 
@@ -41,6 +45,24 @@ class Delivery:
         self.above_rate = {}
         for batch in _batches(events):
             self._send_batch(batch)
+
+    def finish(self, events: Sequence[Encoded]) -> None:
+        """Makes rounds until each event has a result. So it waits for a workspace's rate only after the others' events."""
+        deadline = time.monotonic() + self._transport.timeout
+        pause = pauses(0.05, 0.5)  # nodes allow a second's events at once, so a longer pause would waste the rate
+        while True:
+            self.send(events)
+            waiting = self.remaining(events)
+            if not waiting:
+                return
+            if len(waiting) < len(events):  # the timeout counts from the last progress
+                deadline = time.monotonic() + self._transport.timeout
+            events = waiting
+            soonest = min(self.above_rate.values(), key=lambda refusal: refusal.retry_after)
+            wait = max(soonest.retry_after, next(pause))
+            if time.monotonic() + wait >= deadline:
+                raise soonest
+            sleep(wait, self._stop)
 
     def remaining(self, events: Sequence[Encoded]) -> list[Encoded]:
         return [event for event in events if event not in self.results]
@@ -79,8 +101,9 @@ class Delivery:
         events = self._sendable(batch)
         if not events:
             return
+        checked_history = self._guard(node, limit) if self._guard else ""
         try:
-            answers = self._post(node, limit, events)
+            answers, history = self._post(node, limit, events)
         except Exception as failure:
             if leaves_doubt(failure):
                 self._in_doubt.update(events)
@@ -90,6 +113,7 @@ class Delivery:
             result = _result(event, said)
             if isinstance(result, Ack):
                 self.results[event] = result
+                self.histories[event] = history or checked_history
             elif is_above_rate(result):
                 self.above_rate[event.workspace] = result
             elif isinstance(result, Unavailable):
@@ -105,7 +129,7 @@ class Delivery:
         if lapsed:
             raise lapsed
 
-    def _post(self, node: Node, limit: float, events: Sequence[Encoded]) -> list[Mapping[str, Any]]:
+    def _post(self, node: Node, limit: float, events: Sequence[Encoded]) -> tuple[list[Mapping[str, Any]], str]:
         body = checked("[%s]" % ",".join(event.text for event in events))
         response, history = node.write("/v1/events", limit, "results", body, _HEADERS)
         answers: list[Mapping[str, Any]] = response["results"]
@@ -113,34 +137,17 @@ class Delivery:
             raise Misdirected(f"it answered {len(events)} events with {len(answers)} results")
         sequences = [said["sequence"] for said in answers if "error" not in said]
         self._transport.histories.add(history, str(node.address), sequences)
-        return answers
+        return answers, history
 
 
 def submit(transport: Transport, events: Sequence[Encoded]) -> dict[Encoded, Result]:
-    """Returns a result for each event. It waits for a workspace's rate only after it has sent the other workspaces' events."""
+    """Returns a result for each event."""
     delivery = Delivery(transport)
-    deadline = time.monotonic() + transport.timeout
-    pause = pauses(0.05, 2)
-    while events:
-        try:
-            delivery.send(events)
-        except Error as error:  # each further batch would fail alike
-            for event in delivery.remaining(events):
-                delivery.fail(event, error)
-            break
-        waiting = delivery.remaining(events)
-        if len(waiting) < len(events):  # the timeout counts from the last progress
-            deadline = time.monotonic() + transport.timeout
-        events = waiting
-        if not events:
-            break
-        asked = min(refusal.retry_after for refusal in delivery.above_rate.values())
-        wait = max(asked, next(pause))
-        if time.monotonic() + wait >= deadline:
-            for event in events:
-                delivery.fail(event, delivery.above_rate[event.workspace])
-            break
-        time.sleep(wait)
+    try:
+        delivery.finish(events)
+    except Error as error:  # each further batch would fail alike
+        for event in delivery.remaining(events):
+            delivery.fail(event, delivery.above_rate.get(event.workspace, error))
     return delivery.results
 
 

@@ -1,0 +1,162 @@
+"""The table in which PostgresOutbox keeps delivered events. js/src/kept.js uses the same one.
+
+Any number of processes may use it at once, and repeat each step.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Mapping
+from datetime import timedelta
+
+from ._drivers import Database, error_text, quoted
+from ._errors import Error
+from ._settings import log
+
+Sequences = Mapping[str, int]  # by the rows' keys
+
+_LONGEST_NAME = 56  # PostgreSQL cuts names off after 63 bytes, and the index's must differ from the table's
+# How long events stay if the ledger that answers can't confirm them. The right one may return.
+_UNCONFIRMED = timedelta(days=7)
+# Seconds between two trims, and between two looks for the table.
+_UPKEEP = 60
+
+# Turns the parameter from _places into rows.
+_PLACES = """(SELECT split_part(p, ':', 1)::bigint AS id, split_part(p, ':', 2)::bigint AS sequence
+    FROM unnest(string_to_array($1::text, ',')) p) place"""
+
+
+def _places(sequences: Sequences) -> str:
+    return ",".join(f"{key}:{sequence}" for key, sequence in sequences.items())
+
+
+def warn_not_kept(advice: str) -> None:
+    log.warning("delivered events are not kept, so a takeover or restore can lose them: %s", advice)
+
+
+class KeptTable:
+    def __init__(self, database: Database, outbox: str, keep: timedelta, keep_bytes: int) -> None:
+        self._database = database
+        self._outbox = quoted(outbox)
+        self._table = quoted(outbox + "_kept")
+        self._name = outbox.rpartition(".")[2]
+        self._keep = keep
+        self._keep_bytes = keep_bytes
+        self.warned: set[str] = set()
+        """The subjects of the drains' warnings. Each call of drain has a new Resender, and must not repeat them."""
+        self._obstacle = ""
+        self._next_look = -math.inf
+        self._next_trim = -math.inf
+        self.schema = f"""CREATE TABLE IF NOT EXISTS {self._table} (
+	id bigint PRIMARY KEY,
+	event text NOT NULL,
+	history text NOT NULL,
+	sequence bigint NOT NULL,
+	delivered_at timestamptz NOT NULL DEFAULT now()
+);
+CREATE INDEX IF NOT EXISTS "{self._name}_kept_history" ON {self._table} (history, delivered_at)"""
+
+    def ready(self) -> bool:
+        """Reports whether events are kept."""
+        if time.monotonic() >= self._next_look:
+            self.prepare()
+        return bool(self._keep) and not self._obstacle
+
+    def prepare(self) -> None:
+        """Creates a missing table, or empties the table if keeping is turned off. It warns if it can't be used."""
+        obstacle = ""
+        if self._keep:
+            obstacle = self._provide()
+        elif self._granted():
+            self._database.query(f"DELETE FROM {self._table}")
+        if obstacle and not self._obstacle:
+            warn_not_kept(obstacle)
+        self._obstacle = obstacle
+        self._next_look = time.monotonic() + _UPKEEP
+
+    def _granted(self) -> bool | None:
+        """Reports whether the table can be read and changed. Returns None if it is missing."""
+        if len(self._name) > _LONGEST_NAME:
+            return False
+        rights = (f"has_table_privilege(to_regclass($1::text), '{right}')" for right in ("SELECT", "INSERT", "UPDATE", "DELETE"))
+        [(granted,)] = self._database.query(f"SELECT {' AND '.join(rights)}", self._table)
+        return None if granted is None else bool(granted)
+
+    def _provide(self) -> str:
+        """Returns what the user must do before the table can be used, or ""."""
+        if len(self._name) > _LONGEST_NAME:
+            return f"give the outbox's table a name of at most {_LONGEST_NAME} characters"
+        granted = self._granted()
+        if granted is not None:
+            return "" if granted else f"grant SELECT, INSERT, UPDATE and DELETE on {self._table}"
+        try:
+            self._database.create(self.schema)
+        except Exception as error:
+            return f"create {self._table} with kept_schema ({error})"
+        return ""
+
+    def add(self, history: str, sequences: Sequences) -> None:
+        """Copies rows of the outbox, before they are removed there."""
+        self._database.query(f"""INSERT INTO {self._table} (id, event, history, sequence)
+            SELECT id, event, $2::text, place.sequence FROM {self._outbox} JOIN {_PLACES} USING (id) ORDER BY id
+            ON CONFLICT (id) DO UPDATE
+            SET event = excluded.event, history = excluded.history, sequence = excluded.sequence, delivered_at = now()""",
+                             _places(sequences), history)
+
+    def histories(self) -> list[str]:
+        """Returns the histories of the kept events. It steps through the index, and so doesn't read every row."""
+        rows = self._database.query(f"""WITH RECURSIVE step AS (SELECT min(history) AS name FROM {self._table}
+            UNION ALL SELECT (SELECT min(history) FROM {self._table} WHERE history > name) FROM step WHERE name IS NOT NULL)
+            SELECT name FROM step WHERE name IS NOT NULL""")
+        return [name for (name,) in rows]
+
+    def since(self, history: str, sequence: int, limit: int) -> list[tuple[str, str]]:
+        """Returns the oldest events that a history has recorded from a sequence on."""
+        rows = self._database.query(f"""SELECT id::text AS key, event FROM {self._table}
+            WHERE history = $1::text AND sequence >= $2::bigint ORDER BY id LIMIT $3::bigint""", history, sequence, limit)
+        return [(key, event) for key, event in rows]
+
+    def move(self, history: str, sequences: Sequences) -> None:
+        """Notes where kept events have been recorded again."""
+        self._database.query(f"""UPDATE {self._table} kept SET history = $2::text, sequence = place.sequence, delivered_at = now()
+            FROM {_PLACES} WHERE kept.id = place.id""", _places(sequences), history)
+
+    def adopt(self, earlier: str, shared: int, current: str) -> None:
+        """Notes that the current history has an earlier one's first entries too."""
+        self._database.query(f"UPDATE {self._table} SET history = $3::text WHERE history = $1::text AND sequence < $2::bigint",
+                             earlier, shared, current)
+
+    def forget(self, key: str) -> None:
+        self._database.query(f"DELETE FROM {self._table} WHERE id = $1::text::bigint", key)
+
+    def set_aside(self, key: str, error: Error, final: bool) -> None:
+        """Returns an event to the outbox, as a refused one. If that is final, no drainer sends it again."""
+        retry_at = "'infinity'" if final else "now() + interval '1 minute'"
+        self._database.query(f"""WITH gone AS (DELETE FROM {self._table} WHERE id = $1::text::bigint RETURNING event)
+            INSERT INTO {self._outbox} (event, retry_at, error) SELECT event, {retry_at}, $2::text FROM gone""",
+                             key, error_text(error))
+
+    def waiting_with_causes(self, after: str, limit: int) -> list[tuple[str, str]]:
+        """Returns the outbox's rows after a key that may have causes, and that a drainer would send."""
+        rows = self._database.query(f"""SELECT id::text AS key, event FROM {self._outbox}
+            WHERE id > $1::text::bigint AND strpos(event, '"causes"') > 0 AND retry_at IS DISTINCT FROM 'infinity'
+            ORDER BY id LIMIT $2::bigint""", after, limit)
+        return [(key, event) for key, event in rows]
+
+    def hold(self, key: str, error: Error) -> None:
+        """Stops every drainer from sending a row of the outbox."""
+        self._database.query(f"UPDATE {self._outbox} SET retry_at = 'infinity', error = $2::text WHERE id = $1::text::bigint",
+                             key, error_text(error))
+
+    def trim(self, confirmed: str) -> None:
+        """Deletes events beyond the bounds, at most once per minute. confirmed is the history that the ledger has just shown, or ""."""
+        if time.monotonic() < self._next_trim:
+            return
+        delete_older = f"DELETE FROM {self._table} WHERE extract(epoch FROM now() - delivered_at) > $1::text::float8"
+        self._database.query(f"{delete_older} AND history = $2::text", str(self._keep.total_seconds()), confirmed)
+        self._database.query(delete_older, str(max(self._keep, _UNCONFIRMED).total_seconds()))
+        totals = f"SELECT id, sum(octet_length(event)) OVER (ORDER BY id DESC) AS total FROM {self._table}"
+        newest_beyond = f"SELECT id FROM ({totals}) totals WHERE total > $1::bigint ORDER BY id DESC LIMIT 1"
+        self._database.query(f"DELETE FROM {self._table} WHERE id <= ({newest_beyond})", self._keep_bytes)
+        self._next_trim = time.monotonic() + _UPKEEP
