@@ -11,7 +11,7 @@ from typing import Any
 from . import _json
 from ._errors import Error, Pending, Refused, Unavailable
 from ._events import new_id
-from ._locks import Lock
+from ._forks import Lock
 from ._settings import log
 from ._transport import Node, Transport, checked, pauses
 

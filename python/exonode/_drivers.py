@@ -16,6 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Callable, TypeVar, Union
 
 from ._errors import SettingsError
+from ._forks import delaying_forks
 
 T = TypeVar("T")
 Value = Union[str, int]
@@ -186,7 +187,7 @@ class Database:
 
     def query(self, statement: str, *values: Value) -> list[Row]:
         """Runs a statement in its own transaction. After a failure, the next one gets a new connection."""
-        with self.held():
+        with delaying_forks(), self.held():
             if not self._held.connection:
                 self._held.connection = self._open()
                 _open.add(self._held.connection)

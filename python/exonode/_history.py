@@ -9,7 +9,7 @@ import time
 from collections.abc import Sequence
 from typing import Callable
 
-from ._locks import Lock
+from ._forks import Lock
 from ._settings import log
 
 # Seconds between two reports of a change to the same history. Behind a load balancer, two can alternate all the time.

@@ -96,7 +96,8 @@ class PostgresOutbox:
 
     def backlog(self) -> Backlog:
         age = "coalesce(extract(epoch FROM now() - min(added_at)), 0)::float8"
-        [(waiting, refused, seconds)] = self._database.query(f"SELECT count(*) AS waiting, count(error) AS refused, {age} FROM {self._table}")
+        query = f"SELECT count(*) AS waiting, count(error) AS refused, {age} FROM {self._table}"
+        [(waiting, refused, seconds)] = self._database.query(query)
         return Backlog(waiting, refused, timedelta(seconds=seconds))
 
     def _held(self) -> ContextManager[None]:

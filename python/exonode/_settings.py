@@ -16,7 +16,7 @@ from typing import Callable, Generic, NamedTuple, TypeVar, Union
 from urllib.parse import urlsplit
 
 from ._errors import SettingsError
-from ._locks import Lock
+from ._forks import Lock
 
 File = Union[str, "os.PathLike[str]"]
 T = TypeVar("T")
