@@ -364,7 +364,7 @@ overlay: ## write bin/planted/overlay.json, with which go build -overlay plants 
 	mkdir -p bin/planted && $(GOTEST) -count=1 -run TestOverlay ./test/planted -args -overlay=$(CURDIR)/bin/planted
 
 ##@ Other languages and programs
-.PHONY: keycloak verify-python python-test js-test web-test alerts-test openapi-test java-test agents-test mcp-test interop bridges takeovers s3-test integrations
+.PHONY: keycloak verify-python python-test python-outbox-test js-test web-test alerts-test openapi-test java-test agents-test mcp-test interop bridges takeovers s3-test integrations
 
 keycloak: build ## test exonode login with Keycloak in its default and strict settings, and its renewals (needs Maven, Java, Node.js and Python)
 	test/signin/keycloak.sh -binary="$(CURDIR)/$(BIN)"
@@ -375,6 +375,10 @@ verify-python: build ## test scripts/verify.py, which follows docs/FORMAT.md, al
 
 python-test: build ## test the Python client under faults, and its recipes with their frameworks (needs root; installs them with pip)
 	GO=$(GO) test/python/client.sh
+
+PYTHON_PARTS ?= outbox drivers resend javascript
+python-outbox-test: build ## test Python's outbox with its drivers, and through restores (needs PostgreSQL and npm; PYTHON_PARTS=resend)
+	test/python/outbox.sh $(BIN) $(PYTHON_PARTS)
 
 JS_PARTS ?= client transport silence outbox resend customers proofs browser stale lab guide
 js-test: build ## test the packed JavaScript package, also under faults, and its guide (needs npm, openssl, PostgreSQL and Chromium; JS_PARTS=client)

@@ -110,6 +110,7 @@ def pay() -> None:
 CALLS: dict[str, Callable[[exonode.Client], object]] = {
     "submit": lambda ledger: ledger.submit("a.b"),
     "submit_many": lambda ledger: ledger.submit_many([exonode.Event("a.b"), exonode.Event("a.b")]),
+    "drain": lambda ledger: ledger.drain(mock.Mock(due=lambda *_: [(1, ledger.prepare("a.b"))])),
     "guard": lambda ledger: ledger.guard("a.b")(pay)(),
     "report": lambda ledger: ledger.report(1, "succeeded"),
     "get": lambda ledger: ledger.get(2),
@@ -137,7 +138,8 @@ class Silence(Case):
 
     def test_the_calls_are_all_methods(self) -> None:
         public = {name for name in vars(exonode.Client) if not name.startswith("_")}
-        self.assertEqual(public, CALLS.keys() | {"watch", "extract", "close", "histories"})
+        others = {"watch", "extract", "keep_draining", "close", "histories", "for_workspace", "prepare"}
+        self.assertEqual(public, CALLS.keys() | others)
 
     def test_only_the_first_attempt_is_lost(self) -> None:
         for name, call in CALLS.items():

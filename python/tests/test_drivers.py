@@ -1,0 +1,234 @@
+"""PostgresOutbox with the real psycopg, SQLAlchemy, Django and asyncpg, in forked workers, and from asyncio."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+import gc
+import multiprocessing
+import os
+import threading
+from collections.abc import Iterator
+from typing import Any, Callable, ContextManager
+from unittest import mock
+
+import asyncpg
+import django
+import django.conf
+import django.db
+import django.db.transaction
+import psycopg
+import psycopg.rows
+import psycopg2
+import psycopg_pool
+import sqlalchemy
+import sqlalchemy.ext.asyncio
+import sqlalchemy.orm
+
+import exonode
+from rig import PATIENCE, Case, Site, await_entries, recorded
+
+Begin = Callable[[], ContextManager[Any]]  # gives a transaction, which an exception rolls back
+
+AWKWARD = "100% of :value, $1 and %s; 'é' \\ \0 😀"
+
+
+class Rollback(Exception):
+    pass
+
+
+class Drivers(Case):
+    site: Site
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.site = Site()
+        cls.addClassCleanup(cls.site.close)
+        django.conf.settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.postgresql"}})
+        django.setup()
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.ledger = exonode.Client(self.site.address, timeout=PATIENCE)
+        django.db.connection.settings_dict.update(NAME=self.database, USER="postgres", HOST=self.db.info.host)
+        self.addCleanup(django.db.connection.close)
+
+    def engine(self, driver: str) -> Any:
+        url = self.url.replace("postgresql:", f"postgresql+{driver}:").replace("localhost:5432", "")
+        if driver in ("asyncpg", "psycopg_async"):
+            return sqlalchemy.ext.asyncio.create_async_engine(url)
+        engine = sqlalchemy.create_engine(url)
+        self.addCleanup(engine.dispose)
+        return engine
+
+    def applications(self) -> dict[str, tuple[Any, Begin]]:
+        """Returns what each kind of application passes to PostgresOutbox, and how it begins a transaction."""
+        @contextlib.contextmanager
+        def with_psycopg2() -> Iterator[Any]:
+            with contextlib.closing(psycopg2.connect(self.url)) as connection, connection:
+                yield connection
+
+        @contextlib.contextmanager
+        def with_cursor() -> Iterator[Any]:
+            with psycopg.connect(self.url) as connection:
+                yield connection.cursor()
+
+        @contextlib.contextmanager
+        def with_django() -> Iterator[Any]:
+            with django.db.transaction.atomic():
+                yield django.db.connection
+
+        new = self.engine("psycopg")
+        old = self.engine("psycopg2")
+        return {
+            "psycopg": (self.url, functools.partial(psycopg.connect, self.url)),
+            "cursor": (lambda: psycopg.connect(self.url, row_factory=psycopg.rows.dict_row), with_cursor),
+            "psycopg2": (lambda: psycopg2.connect(self.url), with_psycopg2),
+            "session": (new, sqlalchemy.orm.sessionmaker(new).begin),
+            "core": (old, old.begin),
+            "django": (django.db.connection, with_django),
+        }
+
+    def log(self, name: str) -> exonode.Client:
+        return self.ledger.for_workspace(f"{self.database}.{name}")
+
+    def check_delivery(self, outbox: exonode.PostgresOutbox, log: exonode.Client) -> None:
+        """Expects one committed event. It adds a row that is no event, so that every statement of a drain runs."""
+        self.db.execute("INSERT INTO audit_outbox (event) VALUES ('{')")
+        self.assertEqual(outbox.backlog().waiting, 2)
+        drained = self.ledger.drain(outbox)
+        self.assertEqual((drained.delivered, len(drained.postponed), outbox.backlog().refused), (1, 1, 1))
+        self.assertEqual([(entry.id, entry.data) for entry in log.list()], [("committed", AWKWARD)])
+        self.assertEqual(len(self.column(f"SELECT id FROM audit_outbox_kept WHERE strpos(event, '{log.workspace}\"') > 0")), 1)
+        self.db.execute("DELETE FROM audit_outbox")
+
+    def test_an_event_commits_and_rolls_back_with_its_transaction(self) -> None:
+        for name, (database, begin) in self.applications().items():
+            with self.subTest(name):
+                log = self.log(name)
+                outbox = exonode.PostgresOutbox(database)
+                outbox.create()
+                with contextlib.suppress(Rollback), begin() as transaction:
+                    outbox.add(transaction, log.prepare("doc.edit", id="rolled back"))
+                    self.assertEqual(self.ledger.drain(outbox).delivered, 0)  # and commits nothing
+                    raise Rollback
+                with begin() as transaction:
+                    outbox.add(transaction, log.prepare("doc.edit", AWKWARD, id="committed"))
+                self.check_delivery(outbox, log)
+
+    def test_asyncio(self) -> None:
+        @contextlib.asynccontextmanager
+        async def with_psycopg() -> Any:
+            async with await psycopg.AsyncConnection.connect(self.url) as connection:
+                yield connection
+
+        @contextlib.asynccontextmanager
+        async def with_asyncpg() -> Any:
+            async with asyncpg.create_pool(host=self.db.info.host, user="postgres", database=self.database, min_size=1) as pool:
+                with self.assertRaisesRegex(TypeError, "has your transaction, not Pool"):
+                    await self.outbox.add_async(pool, "{}")
+                async with pool.acquire() as connection, connection.transaction():
+                    yield connection
+
+        async def run(name: str, database: Any, begin: Any) -> None:
+            log = self.log(name)
+            outbox = exonode.PostgresOutbox(database)
+            outbox.create()
+            with contextlib.suppress(Rollback):
+                async with begin() as transaction:
+                    await outbox.add_async(transaction, log.prepare("doc.edit", id="rolled back"))
+                    raise Rollback
+            async with begin() as transaction:
+                self.assertRaisesRegex(TypeError, "use await outbox.add_async", outbox.add, transaction, "{}")
+                await outbox.add_async(transaction, log.prepare("doc.edit", AWKWARD, id="committed"))
+            await asyncio.to_thread(self.check_delivery, outbox, log)
+            async with self.ledger.keep_draining(outbox):
+                async with begin() as transaction:
+                    await outbox.add_async(transaction, log.prepare("doc.edit"))
+                await asyncio.to_thread(await_entries, log, 2)
+            if hasattr(database, "dispose"):
+                await database.dispose()
+
+        applications = {"psycopg": (self.url, with_psycopg), "asyncpg": (self.url, with_asyncpg)}
+        for driver in ("asyncpg", "psycopg_async"):
+            engine = self.engine(driver)
+            applications["session-" + driver] = (engine, sqlalchemy.ext.asyncio.async_sessionmaker(engine).begin)
+        for name, (database, begin) in applications.items():
+            with self.subTest(name):
+                asyncio.run(run(name, database, begin))
+
+    def test_workers_that_are_forked_while_the_parent_drains(self) -> None:
+        applications = self.applications()
+        applications["asyncpg"] = (self.engine("asyncpg"), functools.partial(psycopg.connect, self.url))
+        for name, (database, begin) in applications.items():
+            log = self.log(name)
+            outbox = exonode.PostgresOutbox(database)
+            outbox.create()
+            errors: list[Exception] = []
+
+            def work(worker: int) -> None:
+                gc.collect()  # must not close the parent's connections
+                parent.stop()
+                with self.ledger.keep_draining(outbox, interval=0.01, on_error=errors.append):
+                    for n in range(20):
+                        with begin() as transaction:
+                            outbox.add(transaction, log.prepare("doc.edit", n))
+                    self.ledger.drain(outbox)
+                assert not errors, errors
+
+            with self.subTest(name), self.ledger.keep_draining(outbox, interval=0.01, on_error=errors.append) as parent:
+                self.add(log, "before")
+                await_entries(log, 1)
+                workers = [multiprocessing.get_context("fork").Process(target=work, args=[n], daemon=True) for n in range(3)]
+                for worker in workers:
+                    worker.start()
+                for worker in workers:
+                    worker.join(PATIENCE)
+                self.assertEqual([worker.exitcode for worker in workers], [0, 0, 0])
+                self.add(log, "after")
+                await_entries(log, 62)
+                self.assertEqual((len(recorded(log)), errors), (62, []))
+
+    def test_a_fork_waits_until_the_driver_has_let_go_of_its_locks(self) -> None:
+        importing = threading.Lock()  # stands for the lock of a module that Django imports when it first connects
+        connecting = threading.Event()
+        forking = threading.Event()
+        os.register_at_fork(before=forking.set)  # runs before the package's own function
+
+        def connect() -> Any:
+            with importing:
+                connecting.set()
+                forking.wait(PATIENCE)
+                return psycopg.connect(self.url)
+
+        with mock.patch("exonode._forks._LONGEST_DELAY", PATIENCE), self.ledger.keep_draining(exonode.PostgresOutbox(connect)):
+            connecting.wait(PATIENCE)
+            child = multiprocessing.get_context("fork").Process(target=lambda: os._exit(importing.locked()))
+            child.start()
+            child.join()
+        self.assertEqual(child.exitcode, 0)
+
+    def test_draining_outlasts_its_connection(self) -> None:
+        databases = {name: database for name, (database, _) in self.applications().items()}
+        for name, database in {**databases, "asyncpg": self.engine("asyncpg")}.items():
+            log = self.log(name)
+            with self.subTest(name), self.ledger.keep_draining(exonode.PostgresOutbox(database), on_error=lambda _: None):
+                self.add(log, "before")
+                await_entries(log, 1)
+                others = "datname = current_database() AND pid <> pg_backend_pid()"
+                self.assertIn(True, self.column(f"SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE {others}"))
+                self.add(log, "after")
+                await_entries(log, 2)
+
+    def test_mistakes_are_named(self) -> None:
+        engine = self.engine("psycopg")
+        pool = psycopg_pool.ConnectionPool(self.url, open=False)
+        for database in (self.db, pool, sqlalchemy.orm.sessionmaker(engine), sqlalchemy.orm.Session(engine), None):
+            self.assertRaisesRegex(TypeError, "want the database's URL", exonode.PostgresOutbox, database)
+        for transaction in (engine, pool, self.url):
+            self.assertRaisesRegex(TypeError, "has your transaction", self.outbox.add, transaction, "{}")
+        self.assertRaisesRegex(TypeError, "a text from prepare", self.outbox.add, self.db, exonode.Event("doc.edit"))
+        for name, value in (("table", 'a"; --'), ("table", "a\n"), ("keep", 900), ("keep_bytes", 0)):
+            self.assertRaisesRegex(exonode.SettingsError, name + " is", exonode.PostgresOutbox, self.url, **{name: value})
+        self.assertEqual(self.outbox.backlog().waiting, 0)

@@ -1,0 +1,159 @@
+"""PostgresOutbox sends again what a new epoch lacks."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import Any
+
+import sqlalchemy.ext.asyncio
+
+import exonode
+import fake
+from rig import Case, await_entries, recorded
+
+
+class Resending(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.site, self.ledger = self.start_site()
+        self.reports: list[exonode.Restored] = []
+
+    def deliver(self, *ids: object, **fields: Any) -> exonode.Drained:
+        """Drains with a new outbox, as after a restart."""
+        self.add(self.ledger, *ids, **fields)
+        return self.ledger.drain(exonode.PostgresOutbox(self.url), on_restored=self.reports.append)
+
+    def counts(self) -> list[tuple[int, int]]:
+        return [(report.restored, report.set_aside) for report in self.reports]
+
+    def kept(self) -> list[str]:
+        return self.column("SELECT event::json->>'id' FROM audit_outbox_kept ORDER BY id")
+
+    def age(self, interval: str) -> None:
+        self.db.execute(f"UPDATE audit_outbox_kept SET delivered_at = delivered_at - interval '{interval}'")
+
+    def test_lost_events_come_first_even_after_a_day_and_a_second_loss(self) -> None:
+        self.deliver(1)
+        self.site.back_up()
+        self.deliver(2, 3)
+        self.age("1 day")
+        self.site.destroy()
+        self.assertRaises(exonode.Unavailable, exonode.Client(self.site.address, timeout=0.2).drain, self.outbox)
+        self.site.restore()
+        self.deliver(4)
+        self.assertEqual((recorded(self.ledger), self.kept()), (["1", "2", "3", "4"], ["2", "3", "4"]))
+        self.site.back_up()
+        self.deliver(5)
+        self.site.restore()
+        self.deliver()
+        self.deliver()
+        self.assertEqual((recorded(self.ledger), self.counts()), (["1", "2", "3", "4", "5"], [(2, 0), (1, 0)]))
+
+    def test_an_idle_drainer_notices(self) -> None:
+        self.site.back_up()
+        self.deliver(1)
+        with self.ledger.keep_draining(self.outbox, on_restored=self.reports.append):
+            self.site.restore()
+            await_entries(self.ledger, 1)
+        self.assertEqual(self.counts(), [(1, 0)])
+
+    def test_events_with_lost_causes_are_set_aside(self) -> None:
+        safe = self.ledger.submit("doc.open").sequence
+        self.site.back_up()
+        for _ in range(20):  # the backup's own entries may survive
+            lost = self.ledger.submit("doc.open").sequence
+        self.deliver("safe", causes=[safe])
+        self.deliver("kept", "known", causes=[safe, lost])
+        self.deliver("taken")
+        self.add(self.ledger, "waiting", causes=[lost])
+        self.site.restore()
+        self.ledger.submit_many(exonode.Event("doc.open") for _ in range(50))  # the sequence now names another entry
+        self.ledger.submit("doc.edit", "added by hand", id="known")
+        # This driver is the strictest about the types of parameters.
+        url = self.url.replace("postgresql:", "postgresql+asyncpg:").replace("localhost:5432", "")
+        outbox = exonode.PostgresOutbox(sqlalchemy.ext.asyncio.create_async_engine(url))
+        drained = self.ledger.drain(outbox, on_restored=self.reports.append)
+        self.assertEqual([(error.id, error.field) for error in drained.postponed], [("waiting", "causes"), ("kept", "causes")])
+        self.assertEqual((recorded(self.ledger), self.counts()), (["known", "safe", "taken"], [(2, 2)]))
+        self.assertEqual(self.column("SELECT retry_at::text FROM audit_outbox"), ["infinity"] * 2)
+        self.assertEqual((self.outbox.backlog().refused, self.deliver()), (2, exonode.Drained(0, [])))
+
+    def test_an_erasure_of_the_new_epoch_stays(self) -> None:
+        self.site.back_up()
+        self.deliver(1, 2)
+        self.site.restore()
+        self.ledger.submit("doc.edit", "personal", id="1")
+        self.site.run("redact", "--kind", "doc.edit", "--reason", "a request", "--yes")
+        self.deliver()
+        self.assertEqual([(e.id, e.redacted) for e in self.ledger.list(kind="doc.edit")], [("1", True), ("2", False)])
+        self.assertEqual((self.kept(), self.counts()), (["2"], [(1, 0)]))
+
+    def test_another_ledger_and_a_rehearsal_get_nothing(self) -> None:
+        self.site.back_up()
+        self.deliver(1)
+        self.age("1 day")
+        _, other = self.start_site()
+        with self.assertLogs("exonode", "WARNING") as logged:
+            other.drain(self.outbox)
+        self.assertIn("are not sent again", logged.output[0])
+        self.site.destroy()
+        self.site.run("restore", "backup", "--data-dir", "voter", "--cluster", "cluster.json")
+        self.site.serve("--rehearsal")
+        self.assertRaises(exonode.Unavailable, exonode.Client(self.site.address, timeout=1).drain, self.outbox)
+        self.assertEqual((recorded(other), recorded(self.ledger), self.kept()), ([], [], ["1"]))
+
+    def test_bounds(self) -> None:
+        self.deliver(1)
+        self.age("2 minutes")
+        self.deliver(2, 3, 4)
+        self.age("14 minutes")
+        self.deliver()
+        self.assertEqual(self.kept(), ["2", "3", "4"])
+        [size] = self.column("SELECT sum(octet_length(event))::int FROM audit_outbox_kept")
+        self.ledger.drain(exonode.PostgresOutbox(self.url, keep_bytes=size - 1))
+        self.assertEqual(self.kept(), ["3", "4"])
+        self.add(self.ledger, 5)
+        self.assertEqual(self.ledger.drain(exonode.PostgresOutbox(self.url, keep=timedelta(0))).delivered, 1)
+        self.assertEqual(self.kept(), [])
+
+    def test_a_table_of_an_earlier_release(self) -> None:
+        self.db.execute("DROP TABLE audit_outbox_kept")
+        self.db.execute(f"CREATE ROLE {self.database} LOGIN; GRANT ALL ON audit_outbox TO {self.database}")
+        self.db.execute("REVOKE CREATE ON SCHEMA public FROM public")
+        limited = self.url.replace("postgres@", self.database + "@")
+        for id, advice in enumerate(("with kept_schema", "grant SELECT")):
+            self.add(self.ledger, f"limited {id}")
+            with self.assertLogs("exonode", "WARNING") as logged:
+                self.assertEqual(self.ledger.drain(exonode.PostgresOutbox(limited)).delivered, 1)
+            self.assertEqual([advice in line for line in logged.output], [True])
+            self.deliver(id)
+        self.assertEqual(self.kept(), ["0", "1"])
+
+
+class Gateways(Case, fake.Case):
+    def test_a_gateway_that_passes_only_events(self) -> None:
+        def script(request: fake.Request) -> object:
+            if request.path != "/v1/events":
+                return 404, b"not found"
+            return (*fake.accept(request), {"Exonode-History": "ab/1"})
+
+        ledger = exonode.Client(self.serve(script)[0])
+        self.add(ledger, 1)
+        with self.assertLogs("exonode", "WARNING") as logged:
+            self.assertEqual(ledger.drain(self.outbox).delivered, 1)
+        self.assertEqual(["Head pass" in line for line in logged.output], [True])
+
+    def test_a_ledger_that_never_had_the_epoch_gets_everything(self) -> None:
+        def script(request: fake.Request) -> object:
+            if request.path == "/v1/events":
+                return fake.accept(request)
+            if request.body["size"] == "0":
+                return 200, {"head": {"chainId": "ab", "epoch": "3"}}
+            detail = fake.error(400, "precondition", reason="epoch_lost")[1]
+            return fake.error(400, "failed_precondition", details=[{"debug": detail}])
+
+        ledger = exonode.Client(self.serve(script)[0])
+        self.db.execute("INSERT INTO audit_outbox_kept VALUES (1, %s, 'ab/2', 0)", [ledger.prepare("doc.edit")])
+        reports: list[exonode.Restored] = []
+        ledger.drain(self.outbox, on_restored=reports.append)
+        self.assertEqual(reports, [exonode.Restored("ab/3", 1, 0)])
