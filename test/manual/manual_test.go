@@ -30,6 +30,7 @@ var runElsewhere = map[string]string{
 	"kinds-by-pattern.md":  "integrations/senders_test.go",
 	"kubernetes.md":        "deploy/helm_test.go",
 	"opentelemetry.md":     "integrations/senders_test.go",
+	"python-postgresql.md": "../python/tests/test_guide.py",
 	"query-history.md":     "s3/history_test.go",
 	"require-approval.md":  "e2e/govern_walk_test.go",
 	"siem.md":              "integrations/siem_test.go",
