@@ -376,9 +376,9 @@ verify-python: build ## test scripts/verify.py, which follows docs/FORMAT.md, al
 python-test: build ## test the Python client under faults, and its recipes with their frameworks (needs root; installs them with pip)
 	GO=$(GO) test/python/client.sh
 
-PYTHON_PARTS ?= outbox drivers resend javascript guide
-python-outbox-test: build ## test Python's outbox with its drivers, through restores, and its guide (needs PostgreSQL and npm; PYTHON_PARTS=resend)
-	test/python/outbox.sh $(BIN) $(PYTHON_PARTS)
+PYTHON_PARTS ?= outbox drivers resend javascript guide trials
+python-outbox-test: build ## test Python's outbox with its drivers, through lost sites, and its guide (needs PostgreSQL and npm; PYTHON_PARTS=resend)
+	GO=$(GO) test/python/outbox.sh $(BIN) $(PYTHON_PARTS)
 
 JS_PARTS ?= client transport silence outbox resend customers proofs browser stale lab guide
 js-test: build ## test the packed JavaScript package, also under faults, and its guide (needs npm, openssl, PostgreSQL and Chromium; JS_PARTS=client)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the Python client outside the checkout, and tests its outbox there: outbox.sh EXONODE PART...
-# A part is NAME for python/tests/test_NAME.py. Needs PostgreSQL, and npm for the part javascript.
+# A part is trials, or NAME for python/tests/test_NAME.py. Needs PostgreSQL, and npm for the part javascript.
 set -euo pipefail
 unset "${!EXONODE_@}" PYTHONPATH
 EXONODE_BINARY=$(realpath "$1")
@@ -20,9 +20,16 @@ venv/bin/pip install --requirement "$CHECKOUT/test/python/outbox-requirements.tx
 
 for part in "${@:2}"; do
 	echo "--- $part"
-	if [ "$part" = javascript ]; then
+	case $part in
+	trials)
+		"${GO:-go}" test -C "$CHECKOUT" -vet=off -count=1 -v -timeout 30m -run '^TestTakeover$' ./test/python \
+			-args -binary="$EXONODE_BINARY" -client="$work/venv/bin/python" -trials="${TRIALS:-10}"
+		;;
+	javascript)
 		cp "$CHECKOUT"/test/js/package*.json .
 		npm install --omit=dev "./$(npm pack --silent "$CHECKOUT/js")"
-	fi
-	venv/bin/python -m unittest --verbose "test_$part"
+		venv/bin/python -m unittest --verbose test_javascript
+		;;
+	*) venv/bin/python -m unittest --verbose "test_$part" ;;
+	esac
 done

@@ -1,0 +1,29 @@
+//go:build unix
+
+package python
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/test/kills"
+	"github.com/exonode/exonode/test/takeover"
+)
+
+// TestTakeover destroys the site while PostgresOutbox delivers events. Each trial has its own table.
+func TestTakeover(t *testing.T) {
+	if *installed == "" || os.Getenv("TEST_DATABASE_URL") == "" {
+		t.Skip("`make python-outbox-test` runs it")
+	}
+	script := filepath.Join(clientDir, "tests/sender.py")
+	takeover.Trials(t, func(t *testing.T) takeover.Sender {
+		table := regexp.MustCompile(`\W`).ReplaceAllString(t.Name(), "_")
+		return func(task kills.Task) *exec.Cmd {
+			return exec.Command(*installed, script, table, strings.Join(task.Addresses, ","), kills.Kind)
+		}
+	})
+}
