@@ -237,16 +237,18 @@ def expect(response: http.client.HTTPResponse, answer: bytes, member: str,
 
 
 def read(response: http.client.HTTPResponse) -> bytes:
+    answer = bytearray()
     with response:
-        answer = response.read(_MAX_ANSWER + 1)
-    if len(answer) > _MAX_ANSWER:
-        raise Misdirected("its answer has more than 64 MiB")
+        while part := response.read(64 << 10):  # Python 3.9 clears a buffer of this size for each call
+            answer += part
+            if len(answer) > _MAX_ANSWER:
+                raise Misdirected("its answer has more than 64 MiB")
     if response.length:
         raise http.client.IncompleteRead(b"", response.length)
     length = response.getheader("Content-Length", "")  # http.client hasn't seen that of a delayed response
     if length.isdecimal() and len(answer) < int(length):
         raise http.client.IncompleteRead(b"", int(length) - len(answer))
-    return answer
+    return bytes(answer)
 
 
 def _object(answer: bytes, parse_float: Callable[[str], Any] = float) -> dict[str, Any]:
