@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/helpers/ordered"
+	"github.com/exonode/exonode/internal/helpers/stall"
 	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/transport"
@@ -151,7 +152,7 @@ type fetcher struct {
 	peers func() []transport.PeerRef
 	// turn selects the peer. It advances if a peer fails, or the caller rejects its entries.
 	turn int
-	// patience, if not 0, limits each call.
+	// patience, if not 0, limits how long each call may make no progress.
 	patience time.Duration
 }
 
@@ -243,7 +244,7 @@ func (a rangeAnswer) appendRecords(records []chain.Record, from, to uint64) ([]c
 func (f *fetcher) call(ctx context.Context, peer transport.PeerRef, request []byte) ([]byte, error) {
 	if f.patience > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, f.patience)
+		ctx, cancel = stall.WithLimit(ctx, f.patience)
 		defer cancel()
 	}
 	reply, _, err := f.trans.Call(ctx, transport.ClassFetch, peer, methodRange, request)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/exonode/exonode/internal/helpers/stall"
 )
 
 // callerKey identifies the connection for a call. There is one per class and peer.
@@ -28,10 +30,14 @@ type caller struct {
 	err   error
 	c     *conn
 	w     *frameWriter
+	// transit says which requests have arrived. arriving is the number of the call whose long answer is being read, or 0.
+	// It belongs to the reader.
+	transit  transit
+	arriving uint64
 
 	mu    sync.Mutex // guards the fields below
 	next  uint64     // number of the last call
-	calls map[uint64]chan result
+	calls map[uint64]*openCall
 	ended bool // no more answers will come
 }
 
@@ -43,13 +49,15 @@ type result struct {
 // Call sends a request to a peer and waits for the answer. If the peer answers with an error, that
 // is a *RemoteError. ErrUnreachable means that nothing was sent, and ErrTooLarge that the request
 // exceeds the limit. After ErrInterrupted or the context's error, the outcome is unknown.
+//
+// If ctx has no deadline, the call fails once it has made no progress for Limits.Call.
 func (t *Transport) Call(ctx context.Context, class Class, to PeerRef, method string, request []byte) ([]byte, Peer, error) {
 	if err := t.checkCall(class, to, method, request); err != nil {
 		return nil, Peer{}, err
 	}
-	if _, ok := ctx.Deadline(); !ok {
+	if _, ok := ctx.Deadline(); !ok && stall.TimerOf(ctx) == nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, t.cfg.Limits.Call)
+		ctx, cancel = stall.WithLimit(ctx, t.cfg.Limits.Call)
 		defer cancel()
 	}
 	k, err := t.caller(ctx, class, to)
@@ -86,7 +94,7 @@ func (t *Transport) caller(ctx context.Context, class Class, to PeerRef) (*calle
 	t.callers.mu.Lock()
 	k := t.callers.m[key]
 	if k == nil || k.failed() {
-		k = &caller{ready: make(chan struct{}), calls: make(map[uint64]chan result)}
+		k = &caller{ready: make(chan struct{}), calls: make(map[uint64]*openCall)}
 		t.callers.m[key] = k
 		if !t.spawn(func() { t.runCaller(key, k, to) }) {
 			delete(t.callers.m, key)
@@ -135,6 +143,7 @@ func (t *Transport) runCaller(key callerKey, k *caller, to PeerRef) {
 	}
 	k.c = c
 	k.w = newFrameWriter(c)
+	c.onRead = k.heardAcceptor
 	close(k.ready)
 	var writing sync.WaitGroup
 	onSilence := func(since time.Time) { t.closeIdle(c.peer.NodeID, since) }
@@ -152,7 +161,7 @@ func (k *caller) call(ctx context.Context, method string, request []byte) ([]byt
 		return nil, fmt.Errorf("transport: %w: %w", ErrUnreachable, errSilent)
 	}
 	defer k.c.activity.end()
-	ch := make(chan result, 1)
+	call := newOpenCall(ctx)
 	k.mu.Lock()
 	if k.ended {
 		k.mu.Unlock()
@@ -160,14 +169,14 @@ func (k *caller) call(ctx context.Context, method string, request []byte) ([]byt
 	}
 	k.next++
 	number := k.next
-	k.calls[number] = ch
+	k.calls[number] = call
 	k.mu.Unlock()
 
-	deadline, _ := ctx.Deadline()
 	f := callFrame{typ: frameRequest, number: number, method: method, payload: request}
+	needsPing := false
 	err := k.w.add(ctx, func(b []byte) []byte {
-		// Send at least one microsecond, since zero means no limit.
-		f.left = max(time.Until(deadline), time.Microsecond)
+		f.left = call.handlerTime(ctx)
+		needsPing = k.transit.queue(call, len(request))
 		return f.append(b)
 	})
 	if err != nil {
@@ -175,13 +184,16 @@ func (k *caller) call(ctx context.Context, method string, request []byte) ([]byt
 		return nil, fmt.Errorf("transport: %w: %w", ErrUnreachable, err)
 	}
 	k.c.stats.sent.Add(1)
+	if needsPing {
+		_ = k.w.add(ctx, k.transit.appendPing) // after an error, the call ends below
+	}
 	select {
-	case r := <-ch:
+	case r := <-call.done:
 		return r.payload, r.err
 	case <-ctx.Done():
 	}
 	if k.take(number) == nil {
-		r := <-ch // the answer arrived at the same moment
+		r := <-call.done // the answer arrived at the same moment
 		return r.payload, r.err
 	}
 	cancelFrame := callFrame{typ: frameCancel, number: number}
@@ -193,9 +205,12 @@ func (k *caller) call(ctx context.Context, method string, request []byte) ([]byt
 func (k *caller) take(number uint64) chan result {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	ch := k.calls[number]
+	call := k.calls[number]
+	if call == nil {
+		return nil
+	}
 	delete(k.calls, number)
-	return ch
+	return call.done
 }
 
 // end fails all waiting calls, and refuses new ones.
@@ -203,8 +218,8 @@ func (k *caller) end() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.ended = true
-	for number, ch := range k.calls {
-		ch <- result{err: fmt.Errorf("transport: call to %s: %w: %w", k.c.peer.NodeID, ErrInterrupted, k.c.err)}
+	for number, call := range k.calls {
+		call.done <- result{err: fmt.Errorf("transport: call to %s: %w: %w", k.c.peer.NodeID, ErrInterrupted, k.c.err)}
 		delete(k.calls, number)
 	}
 }
@@ -212,7 +227,7 @@ func (k *caller) end() {
 // read passes answers to their calls until the connection ends.
 func (k *caller) read(l Limits) error {
 	for {
-		b, err := k.c.readAnswer(l.CallFrame + frameOverhead + maxText)
+		b, err := k.readFrame(l.CallFrame + frameOverhead + maxText)
 		if err != nil {
 			return err
 		}
@@ -230,6 +245,7 @@ func (k *caller) read(l Limits) error {
 				ch <- result{err: &f.failure}
 			}
 		case framePong:
+			k.transit.pongs++
 		default:
 			return fmt.Errorf("%w: frame %d from an acceptor", ErrProtocol, f.typ)
 		}
@@ -266,8 +282,7 @@ func (k *caller) write(l Limits, onSilence func(since time.Time)) error {
 				onSilence(s.since)
 				return errSilent
 			case now.Sub(s.since) >= l.signEvery():
-				ping := callFrame{typ: framePing}
-				k.w.offer(ping.append) // if the queue is full, the next tick tries again
+				k.w.offer(k.transit.appendPing) // if the queue is full, the next tick tries again
 			}
 		}
 	}

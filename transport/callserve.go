@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"time"
 )
 
 // handlerKey identifies a method.
@@ -84,12 +83,8 @@ func (s *callServer) write() error {
 
 func (s *callServer) read(wg *sync.WaitGroup) error {
 	for {
-		if s.c.br.Buffered() == 0 {
-			// The dialer closes idle connections and pings busy ones. This deadline is for a dialer
-			// that is gone.
-			_ = s.c.SetReadDeadline(time.Now().Add(2 * s.t.cfg.Limits.Idle))
-		}
-		b, err := readFrame(s.c.br, s.t.cfg.Limits.CallFrame+frameOverhead)
+		// The dialer closes idle connections and pings busy ones. This limit is for a dialer that is gone.
+		b, err := s.c.readRequest(s.t.cfg.Limits.CallFrame+frameOverhead, 2*s.t.cfg.Limits.Idle)
 		if err != nil {
 			return err
 		}

@@ -121,7 +121,7 @@ type Limits struct {
 	Dial time.Duration
 	// Handshake limits TLS, hello and welcome together: 5 s.
 	Handshake time.Duration
-	// RPC limits an AppendEntries with entries, from the request to the answer, and each write of
+	// RPC limits how long an AppendEntries with entries may make no progress, and each write of
 	// up to 64 KiB: 10 s. InstallSnapshot gets this time per 256 KiB.
 	RPC time.Duration
 	// Beat limits heartbeats, votes and TimeoutNow: 2 s.
@@ -130,7 +130,7 @@ type Limits struct {
 	// connection waits for half as long without a byte, it is replaced, provided that a new one works. Otherwise,
 	// calls fail after three times as long.
 	Ping time.Duration
-	// Call limits a call whose context has no deadline: 30 s.
+	// Call limits how long a call may make no progress, if its context has no deadline: 30 s.
 	Call time.Duration
 	// Idle is the time after which an unused connection is closed: 2 min.
 	Idle time.Duration

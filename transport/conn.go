@@ -29,6 +29,10 @@ type conn struct {
 	stats    *classCounters
 
 	br *bufio.Reader
+	// onRead, if not nil, is called whenever bytes arrive. It belongs to the reader.
+	onRead func()
+	// readPatience is a time.Duration, which is set during readRequest.
+	readPatience atomic.Int64
 	// writing keeps a sign of life out of the middle of another frame. It holds a token during a write.
 	writing  chan struct{}
 	activity *activity
@@ -95,17 +99,25 @@ func (c *conn) write(b []byte) error {
 		}
 		c.stats.bytesOut.Add(uint64(n))
 		b = b[n:]
+		if len(b) > 0 {
+			c.renewReadDeadline() // a dialer is silent while it reads a long answer
+		}
 	}
 	return nil
 }
 
-// countingReader is the source of conn.br. It counts the bytes read.
+// countingReader is the source of conn.br. It counts the bytes read, and reports the progress.
 type countingReader struct{ c *conn }
 
 func (r countingReader) Read(p []byte) (int, error) {
 	n, err := r.c.Conn.Read(p)
-	if n > 0 {
-		r.c.stats.bytesIn.Add(uint64(n))
+	if n == 0 {
+		return 0, err
+	}
+	r.c.stats.bytesIn.Add(uint64(n))
+	r.c.renewReadDeadline()
+	if r.c.onRead != nil {
+		r.c.onRead()
 	}
 	return n, err
 }

@@ -26,7 +26,7 @@
 // followed by that many bytes. The length excludes its own four bytes.
 //
 // An acceptor that is slow to answer sends signs of life (signs.go), and a dialer replaces a connection that stays
-// silent (silence.go).
+// silent (silence.go). A transfer doesn't time out while it makes progress (progress.go).
 //
 // The package makes no decisions about membership, and holds no state except its connections. It
 // knows nothing about entries or commands: the payloads of calls are opaque. Package node

@@ -44,16 +44,8 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	if err := p.r.checkTerm(req); err != nil {
 		return nil, err
 	}
-	select {
-	case p.slots <- struct{}{}:
-	case <-p.c.done:
-		return nil, p.c.err
-	case <-p.closed:
-		return nil, raft.ErrPipelineShutdown
-	case <-time.After(2 * p.r.t.cfg.Limits.RPC):
-		// Every append in flight would have timed out by now, so finish is waiting for raft. After a
-		// rejected append, raft reads no more answers, but may go on sending (replication.go, pipelineDecode).
-		return nil, errors.New("transport: no append of the pipeline has finished in time")
+	if err := p.takeSlot(); err != nil {
+		return nil, err
 	}
 	f := &appendFuture{start: time.Now(), req: req, resp: resp, done: make(chan struct{})}
 	err := p.c.send(req, &rpcWait{
@@ -61,6 +53,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 		resp:     resp,
 		sent:     f.start,
 		deadline: f.start.Add(p.r.t.cfg.Limits.RPC),
+		patience: p.r.t.cfg.Limits.RPC,
 		finish:   func(err error) { p.finish(f, err) },
 	})
 	if err != nil {
@@ -68,6 +61,25 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 		return nil, err
 	}
 	return f, nil
+}
+
+// takeSlot waits until another append may be in flight. An append that makes no progress ends the connection.
+func (p *pipeline) takeSlot() error {
+	for {
+		select {
+		case p.slots <- struct{}{}:
+			return nil
+		case <-p.c.done:
+			return p.c.err
+		case <-p.closed:
+			return raft.ErrPipelineShutdown
+		case <-time.After(2 * p.r.t.cfg.Limits.RPC):
+		}
+		// After a rejected append, raft reads no more answers, but may go on sending (replication.go, pipelineDecode).
+		if len(p.ready) == cap(p.ready) {
+			return errors.New("transport: no append of the pipeline has finished in time")
+		}
+	}
 }
 
 // finish runs in the connection's receiving goroutine, in the order of the

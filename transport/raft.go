@@ -299,6 +299,7 @@ func (r *RaftTransport) dial(id raft.ServerID, target raft.ServerAddress) (*raft
 		return nil, err
 	}
 	c := &raftConn{conn: nc}
+	nc.onRead = c.heardAcceptor
 	if !r.t.spawn(func() { r.run(c) }) {
 		nc.fail(ErrClosed)
 		r.t.unregister(nc)
@@ -337,6 +338,8 @@ type rpcWait struct {
 	resp     any
 	sent     time.Time
 	deadline time.Time
+	// patience, if not 0, replaces the deadline after each progress.
+	patience time.Duration
 	finish   func(error) // called exactly once after a successful send
 	done     chan error  // set by newWait
 }
@@ -351,6 +354,9 @@ func newWait(k kind, resp any, timeout time.Duration) *rpcWait {
 // exchange sends a request, and waits for its answer.
 func (c *raftConn) exchange(k kind, req, resp any, timeout time.Duration) error {
 	w := newWait(k, resp, timeout)
+	if req, ok := req.(*raft.AppendEntriesRequest); ok && !isHeartbeat(req) {
+		w.patience = timeout
+	}
 	if err := c.send(req, w); err != nil {
 		return err
 	}
@@ -433,7 +439,7 @@ func (c *raftConn) popPending() *rpcWait {
 	c.activity.end()
 	var next time.Time // no deadline: a connection may be idle
 	if len(c.pending) > 0 {
-		next = c.pending[0].deadline
+		next = later(c.pending[0].deadline, time.Now().Add(c.pending[0].patience))
 	}
 	_ = c.SetReadDeadline(next)
 	return w

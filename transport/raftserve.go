@@ -51,8 +51,7 @@ func (t *Transport) serveRaft(c *conn) error {
 
 func (s *raftServer) read() error {
 	for {
-		_ = s.c.SetReadDeadline(time.Now().Add(s.t.cfg.Limits.Idle))
-		frame, err := readFrame(s.c.br, s.t.cfg.Limits.RaftFrame)
+		frame, err := s.c.readRequest(s.t.cfg.Limits.RaftFrame, s.t.cfg.Limits.Idle)
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"encoding/binary"
 	"net"
 	"strings"
 	"time"
@@ -53,19 +54,33 @@ func (c *conn) sendSigns() {
 	}
 }
 
+// awaitAnswer skips signs of life until another frame begins. It returns that frame's size, and leaves it unread.
+func (c *conn) awaitAnswer() (size uint32, err error) {
+	for {
+		head, err := c.br.Peek(frameHeader)
+		if err != nil {
+			return 0, err
+		}
+		size := binary.BigEndian.Uint32(head)
+		isSign := c.signs && size == 0
+		if !isSign {
+			return size, nil
+		}
+		_, _ = c.br.Discard(frameHeader) // it was peeked
+	}
+}
+
 // readAnswer returns the acceptor's next frame that isn't a sign of life.
 func (c *conn) readAnswer(limit int) ([]byte, error) {
-	for {
-		frame, err := readFrame(c.br, limit)
-		if err != nil {
-			return nil, err
-		}
-		isSign := c.signs && len(frame) == 0
-		if !isSign {
-			c.activity.answered()
-			return frame, nil
-		}
+	if _, err := c.awaitAnswer(); err != nil {
+		return nil, err
 	}
+	frame, err := readFrame(c.br, limit)
+	if err != nil {
+		return nil, err
+	}
+	c.activity.answered()
+	return frame, nil
 }
 
 // audibleConn notes when bytes arrive. It lies below TLS, since a whole record may take seconds on a slow link.

@@ -5,10 +5,10 @@ import (
 )
 
 // Raft limits an append by its number of entries, and repeats one that fails unchanged. So an append that is too large
-// for a frame, or takes too long, would leave the follower behind for ever. AppendEntries therefore sends it in parts.
+// for a frame would leave the follower behind for ever. AppendEntries therefore sends it in parts.
 // A pipeline refuses an append that exceeds a frame, after which raft uses AppendEntries.
 
-// partsPerFrame is the ratio of Limits.RaftFrame to the entries of one part. Each part gets the time Limits.RPC.
+// partsPerFrame is the ratio of Limits.RaftFrame to the entries of one part.
 const partsPerFrame = 4
 
 // splitAppend returns appends that together have the effect of req. Each has entries of at most limit bytes, or one entry.

@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/helpers/stall"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
 
@@ -149,7 +150,7 @@ func placeOf(b []byte) place {
 
 // sendGroup sends one group of a run, and passes on the results.
 func (p *Pipeline) sendGroup(run context.Context, end context.CancelFunc, leader, method string, request []byte, items []*item) {
-	ctx, cancel := context.WithTimeout(run, p.cfg.Limits.Forward)
+	ctx, cancel := stall.WithLimit(run, p.cfg.Limits.Forward)
 	defer cancel()
 	reply, err := p.cfg.Peer.Call(ctx, leader, method, request)
 	var acks []nodeapi.Ack

@@ -119,7 +119,7 @@ type Limits struct {
 	// events that were never sent fail, and so do new ones until there is a leader again. This
 	// way clients with a deadline learn why they wait, and that nothing was written.
 	Leaderless time.Duration
-	// Forward is the deadline for a forwarded group: 10 s.
+	// Forward is how long a forwarded group may make no progress: 10 s.
 	Forward time.Duration
 }
 
