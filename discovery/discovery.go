@@ -71,6 +71,8 @@ type Discovery struct {
 	cfg   Config
 	seeds []Seed
 	mdns  *multicast // nil if it is off
+	// tried has a channel per seed, which is closed once the first attempt has reported its addresses, or has failed.
+	tried []chan struct{}
 
 	// mu protects found, and serialises calls of the sink.
 	mu    sync.Mutex
@@ -99,6 +101,7 @@ func New(cfg Config) (*Discovery, error) {
 			return nil, fmt.Errorf("discovery: %w", err)
 		}
 		d.seeds = append(d.seeds, s)
+		d.tried = append(d.tried, make(chan struct{}))
 	}
 	if cfg.MDNS != nil {
 		r, err := newMulticast(*cfg.MDNS, cfg.Rand, cfg.Log)
@@ -115,8 +118,9 @@ func New(cfg Config) (*Discovery, error) {
 // call d. Call Run only once.
 func (d *Discovery) Run(ctx context.Context, sink func(Event)) error {
 	var wg sync.WaitGroup
-	for _, s := range d.seeds {
-		wg.Go(func() { d.runSeed(ctx, s, sink) })
+	for i, s := range d.seeds {
+		tried := sync.OnceFunc(func() { close(d.tried[i]) })
+		wg.Go(func() { d.runSeed(ctx, s, sink, tried) })
 	}
 	if d.mdns != nil {
 		wg.Go(func() {
@@ -124,6 +128,18 @@ func (d *Discovery) Run(ctx context.Context, sink func(Event)) error {
 		})
 	}
 	wg.Wait()
+	return nil
+}
+
+// AwaitSeeds waits until Run has tried to resolve each seed once, or until ctx ends. It is safe for concurrent use.
+func (d *Discovery) AwaitSeeds(ctx context.Context) error {
+	for _, tried := range d.tried {
+		select {
+		case <-tried:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 	return nil
 }
 

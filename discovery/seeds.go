@@ -103,18 +103,19 @@ func isHostName(name string) bool {
 	return true
 }
 
-func (d *Discovery) runSeed(ctx context.Context, s Seed, sink func(Event)) {
+func (d *Discovery) runSeed(ctx context.Context, s Seed, sink func(Event), tried func()) {
 	if s.Name == "" {
 		addr := netip.AddrPortFrom(s.Addr, s.Port).String()
 		d.report(Event{Candidate: Candidate{Addr: addr, Method: BySeed, Seen: time.Now()}}, "", sink)
+		tried()
 		return
 	}
-	d.runName(ctx, s, sink)
+	d.runName(ctx, s, sink, tried)
 }
 
 // runName resolves a name repeatedly. If a lookup fails, it keeps the previous addresses, which
-// are still the best guess.
-func (d *Discovery) runName(ctx context.Context, s Seed, sink func(Event)) {
+// are still the best guess. It calls tried after each lookup.
+func (d *Discovery) runName(ctx context.Context, s Seed, sink func(Event), tried func()) {
 	again := backoff.Delays{First: resolveFirst, Max: resolveMax, Rand: d.cfg.Rand}
 	have := make(map[string]bool)
 	failing := false
@@ -134,6 +135,7 @@ func (d *Discovery) runName(ctx context.Context, s Seed, sink func(Event)) {
 			failing = false
 			have = d.resolved(s, ips, have, sink)
 		}
+		tried()
 		if again.Wait(ctx) != nil {
 			return
 		}

@@ -124,6 +124,41 @@ func (z *zone) LookupNetIP(_ context.Context, network, host string) ([]netip.Add
 	return slices.Clone(ips), nil
 }
 
+// lateZone answers after a delay.
+type lateZone struct {
+	zone
+	delay time.Duration
+}
+
+func (z *lateZone) LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error) {
+	select {
+	case <-time.After(z.delay):
+		return z.zone.LookupNetIP(ctx, network, host)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// A name that doesn't resolve must not keep a new cluster from forming.
+func TestAwaitSeeds(t *testing.T) {
+	for delay, want := range map[time.Duration]int{0: 2, time.Second: 2, time.Hour: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			z := &lateZone{zone: zone{names: make(map[string][]netip.Addr)}, delay: delay}
+			z.set("standby", "10.0.0.9")
+			d, err := New(Config{Seeds: []string{"10.0.0.1:1", "standby:1", "unknown:1"}, Resolver: z, Log: slog.New(slog.DiscardHandler)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			go func() { _ = d.Run(t.Context(), func(Event) {}) }() // it returns nil
+			start := time.Now()
+			err = d.AwaitSeeds(t.Context())
+			if took := time.Since(start); err != nil || took != min(delay, resolveTimeout) || len(d.Candidates()) != want {
+				t.Errorf("with a delay of %v: %v after %v, and the candidates %v", delay, err, took, d.Candidates())
+			}
+		})
+	}
+}
+
 // host collects the events of a Discovery.
 type host struct {
 	mu     sync.Mutex

@@ -143,7 +143,7 @@ func decideExisting(in FormationInput, peers []HeardHello) (FormationDecision, b
 	case in.Promise == nil:
 		return FormationDecision{
 			Step:   StepJoin,
-			Reason: fmt.Sprintf("%s is already in a cluster", member.Self.NodeID),
+			Reason: joinReason(peers, member),
 			Addrs:  addrs,
 		}, true
 	case in.Promise.Proposer().ServerID == in.Self.ServerID:
@@ -154,6 +154,16 @@ func decideExisting(in FormationInput, peers []HeardHello) (FormationDecision, b
 		return because(StepWait, "promised to %s, but %s is in a cluster without this node; waiting for %[1]s to withdraw",
 			in.Promise.Proposer().NodeID, member.Self.NodeID), true
 	}
+}
+
+// joinReason says why a node joins the cluster of a member, instead of forming one.
+func joinReason(peers []HeardHello, member *HeardHello) string {
+	mayVote := func(h HeardHello) bool { return h.State == InRaft && !standby.Marked(h.Self.ServerID) }
+	reason := member.Self.NodeID + " is already in a cluster"
+	if slices.ContainsFunc(peers, mayVote) {
+		return reason
+	}
+	return reason + ", which it joined as a standby; if that cluster's voters have lost their disks, let it take over: see docs/run/lose-a-site.md"
 }
 
 // decideUnbound decides for a node that holds no promise. candidates are sorted and

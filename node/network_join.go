@@ -46,6 +46,10 @@ func (n *network) enterCluster(ctx context.Context) error {
 	if n.expect() > 0 && !state.Exists() && !n.store.dir.MustJoin() {
 		n.joinTracker.begin()
 		n.waiting.Store("for " + plural.Of(n.cfg.Discovery.Expect, "node") + " to form the cluster")
+		// The slowest name may be that of the only node that still has the ledger, such as a standby.
+		if err := n.discovery.AwaitSeeds(ctx); err != nil {
+			return err
+		}
 		outcome, err = membership.Form(ctx, membership.FormConfig{
 			Handler:    n.handler,
 			Candidates: n.candidates,
