@@ -44,7 +44,9 @@ type HandlerConfig struct {
 	// Heard is called with the address at which a node that says hello claims to listen. It
 	// must not block, and may be nil.
 	Heard func(nodeID, peerAddr string)
-	Log   *slog.Logger
+	// Greeted is called with each hello that another node sends. It must not block, and may be nil.
+	Greeted func(Hello)
+	Log     *slog.Logger
 }
 
 // Handler answers the calls of forming and joining nodes, for as long as this node runs. It is
@@ -178,6 +180,9 @@ func (h *Handler) hello(peer string, in Hello) (Hello, error) {
 		h.mu.Unlock()
 		if h.cfg.Heard != nil {
 			h.cfg.Heard(peer, in.Self.PeerAddr)
+		}
+		if h.cfg.Greeted != nil {
+			h.cfg.Greeted(in)
 		}
 	}
 	return h.introduction(), nil

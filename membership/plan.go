@@ -323,14 +323,16 @@ func assess(in PlanInput, s Server) (PeerState, string) {
 // is a voter only if votes is set. If several live servers have the same name or address, there
 // is no successor: these don't identify a machine then.
 //
-// Only a standby succeeds a standby, and needn't vote for that. It succeeds no other server.
+// Only a standby succeeds a standby, and needn't vote for that. It succeeds another server only once an operator
+// wants it to vote.
 func successor(in PlanInput, s Server, votes bool) (next Server, ok bool) {
 	same := func(a, b string) bool { return a != "" && a == b }
 	for _, o := range in.Servers {
 		if o.ServerID == s.ServerID || silence(in, o) > in.Policy.LastContact || !same(o.Name, s.Name) && !same(o.PeerAddr, s.PeerAddr) {
 			continue
 		}
-		if o.standby() != s.standby() {
+		wantedAsVoter := o.standby() && slices.Contains(in.Promotions, o.NodeID)
+		if o.standby() != s.standby() && !wantedAsVoter {
 			continue
 		}
 		if ok {
@@ -339,7 +341,7 @@ func successor(in PlanInput, s Server, votes bool) (next Server, ok bool) {
 		next = o
 		ok = true
 	}
-	hasRole := next.Voter == votes || next.standby()
+	hasRole := next.Voter == votes || next.standby() && s.standby()
 	return next, ok && next.Joined > s.Joined && hasRole
 }
 

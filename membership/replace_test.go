@@ -3,6 +3,8 @@ package membership
 import (
 	"testing"
 	"time"
+
+	"github.com/exonode/exonode/internal/cluster/standby"
 )
 
 // TestReplacement has a machine that lost its disk come back at once with a new identity. The
@@ -89,6 +91,27 @@ func TestReplacement(t *testing.T) {
 		}
 		if _, got := MayRemoveDead(in, "s3"); got != tc.removes {
 			t.Errorf("%s: removes n3 %t", tc.name, got)
+		}
+	}
+}
+
+// A former standby has lost its disk, and has come back as a standby.
+func TestStandbySucceedsAVoterOnlyOnRequest(t *testing.T) {
+	now := time.Unix(1e6, 0)
+	lost := Server{ServerID: "s3", NodeID: "n3", Name: "c", Voter: true, Contact: 6 * time.Second}
+	back := Server{ServerID: "n4." + standby.Mark("0123456789abcdef"), NodeID: "n4", Name: "c", Joined: 9}
+	for asked, promotions := range map[bool][]string{false: nil, true: {"n4"}} {
+		in := PlanInput{
+			Now: now, Self: "s1", LeaderSince: now.Add(-time.Hour), Policy: DefaultPolicy(), Promotions: promotions,
+			Servers: []Server{{ServerID: "s1", NodeID: "n1", Voter: true}, {ServerID: "s2", NodeID: "n2", Voter: true}, lost, back},
+			Gossip:  []GossipMember{{NodeID: "n3", State: GossipDead, Since: now.Add(-lost.Contact)}},
+			Full:    map[string]int{"n3": 3}, Noted: map[string]PeerState{"n3": PeerFailed},
+		}
+		if got := MayPromote(in, back.ServerID); got != asked {
+			t.Errorf("asked %t, but may promote %t", asked, got)
+		}
+		if _, removes := MayRemoveDead(in, lost.ServerID); removes {
+			t.Errorf("asked %t: the voter is removed before its successor votes", asked)
 		}
 	}
 }

@@ -62,6 +62,8 @@ type network struct {
 
 	joined  atomic.Bool // this process joined a running cluster
 	lineage lineage
+	// takeoverClaim is the newest hello of a recovered standby, until checkTakeoverClaim takes it.
+	takeoverClaim atomic.Pointer[membership.Hello]
 	// recovered filters the warnings about members in a later epoch.
 	recovered logdedup.Filter
 	// refresh requests newer pins.
@@ -150,7 +152,7 @@ func (n *network) openMembership() error {
 	n.handler, err = membership.NewHandler(membership.HandlerConfig{
 		Self: self, Genesis: n.cfg.Cluster.Hash, Expect: n.expect(), Promises: promises, Lineage: n.lineage.own,
 		Cluster: clusterView{n, admit}, Epoch: n.store.epoch, Allowed: n.members.Allowed,
-		Heard: n.members.Moved, Log: n.log,
+		Heard: n.members.Moved, Greeted: n.greeted, Log: n.log,
 	})
 	if err != nil {
 		return err

@@ -104,6 +104,7 @@ func resolveBind(addr string) (netip.AddrPort, error) {
 func (n *network) runMembership(ctx context.Context) error {
 	var told []string // addresses learned from other nodes
 	for {
+		n.checkTakeoverClaim(ctx)
 		pace := regossip
 		// A recovered node also looks for other clusters that continue the chain.
 		if missing := n.unheard(); len(missing) > 0 || n.lineage.own != "" {

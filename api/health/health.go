@@ -112,6 +112,7 @@ func judge(answers []Answer) Report {
 			r.Problems = append(r.Problems, rule(c)...)
 		}
 	}
+	r.Problems = secondClusterFirst(r.Problems)
 	if c.leader != nil {
 		r.Survives = max(c.current-quorum(c.voters), 0)
 	} else {
@@ -152,6 +153,8 @@ func (r *Report) summary(c *cluster) string {
 		return "The cluster is healthy, but it stops if a node fails."
 	case r.State == Healthy:
 		return fmt.Sprintf("The cluster is healthy. It keeps working if %s.", fail(r.Survives))
+	case r.State == Degraded && c.hasSecondCluster():
+		return "The ledger has split: this cluster takes writes, but a second one has another chain. Stop one of the two."
 	case r.State == Degraded && slices.ContainsFunc(c.nodes, func(n *node) bool { return n.member() && c.atRisk(n.GetNodeId()) }):
 		return "The cluster works but needs attention: its archive disagrees with the chain, so losing a node's disk could lose entries."
 	case r.State == Degraded && c.blockingLoss() != nil:

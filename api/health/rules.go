@@ -114,10 +114,14 @@ func missing(c *cluster) (out []Problem) {
 			p.Remedy += "Keep its data directory, since no new node can replace it."
 		case next == nil && c.joinObstacle() != "":
 			p.Remedy += fmt.Sprintf("Keep its data directory: no new node can replace it while %s.", c.joinObstacle())
+		case next == nil && c.standbyInPlaceOf(n) != nil:
+			p.Remedy = fmt.Sprintf("A new node with its name or address has joined as a standby, since it was started with --standby. "+
+				"To let it replace the old node, give it a vote (`exonode cluster promote %s`), and remove its setting standby. "+
+				"To keep it as a standby, remove the old node (`exonode cluster remove %s`).", c.standbyInPlaceOf(n).GetNodeId(), n.GetNodeId())
 		case next == nil && c.joinerNamed(n) != nil:
 			p.Remedy = fmt.Sprintf("A new node with its name (%s) is joining, and will replace it. Otherwise, start the old node.", c.joinerNamed(n).GetNodeId())
 		case next == nil:
-			p.Remedy += fmt.Sprintf("If its machine or disk is lost, start a new node with the same name and an empty data directory, which replaces it. Give it the same flags, except --bootstrap-expect. If you don't want a replacement, remove it (`exonode cluster remove %s`).", n.GetNodeId())
+			p.Remedy += fmt.Sprintf("If its machine or disk is lost, start a new node with the same name and an empty data directory, which replaces it. Give it the same flags, except --bootstrap-expect and --standby. If you don't want a replacement, remove it (`exonode cluster remove %s`).", n.GetNodeId())
 		case next.votes():
 			p.Code = CodeNodeReplaced
 			p.Remedy = fmt.Sprintf("If %s (%s) replaces it, wait: the cluster removes the old node within a minute. Otherwise, start the old node, or remove it (`exonode cluster remove %s`).",
@@ -135,9 +139,8 @@ func missing(c *cluster) (out []Problem) {
 // replacement returns the live member that has the name or address of a lost one. If several live
 // members have them, they don't identify a machine, and replacement returns nil.
 func (c *cluster) replacement(lost *node) (next *node) {
-	same := func(a, b string) bool { return a != "" && a == b }
 	for _, n := range c.nodes {
-		if n == lost || !n.member() || !n.working || !same(n.GetName(), lost.GetName()) && !same(n.GetPeerAddr(), lost.GetPeerAddr()) {
+		if n == lost || !n.member() || !n.working || !n.sharesMachineWith(lost) {
 			continue
 		}
 		if n.GetStandby() != lost.GetStandby() {
@@ -149,6 +152,12 @@ func (c *cluster) replacement(lost *node) (next *node) {
 		next = n
 	}
 	return next
+}
+
+// sharesMachineWith reports whether two nodes have the same name or address.
+func (n *node) sharesMachineWith(other *node) bool {
+	same := func(a, b string) bool { return a != "" && a == b }
+	return same(n.GetName(), other.GetName()) || same(n.GetPeerAddr(), other.GetPeerAddr())
 }
 
 // cutOff reports members that are running without contact to the leader.

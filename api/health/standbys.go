@@ -20,6 +20,8 @@ func standbys(c *cluster) (out []Problem) {
 		behind := n.staysBehind() || lag != nil && lag.Behind()
 		var state, remedy string
 		switch {
+		case !n.working && c.hasSecondCluster():
+			continue // it may have taken over, and then its disk must be kept
 		case !n.running && c.replacement(n) != nil:
 			state = "does not answer"
 			remedy = fmt.Sprintf("A new standby has its name or address, so the cluster removes it within a minute. Otherwise, remove it (`exonode cluster remove %s`).", n.GetNodeId())
@@ -43,6 +45,17 @@ func standbys(c *cluster) (out []Problem) {
 		})
 	}
 	return out
+}
+
+// standbyInPlaceOf returns a working standby that has the name or address of a lost voter, or nil. That happens if a
+// former standby loses its disk, and still has the setting.
+func (c *cluster) standbyInPlaceOf(lost *node) *node {
+	for _, n := range c.nodes {
+		if n.GetStandby() && n.working && n.sharesMachineWith(lost) {
+			return n
+		}
+	}
+	return nil
 }
 
 // takeoverRemedy returns a sentence to append to the advice for a lost quorum, or "" if there is no standby.

@@ -187,6 +187,16 @@ func (n *Node) follow(end func(*life)) *life {
 	}
 }
 
+// Move gives a node that is down another address, as a container gets one.
+func (n *Node) Move() {
+	n.t.Helper()
+	n.mustBeDown()
+	n.m.host = n.t.c.net.move(n.m.at, false)
+	n.t.say("%s moves to %s", n.m.name, n.m.host)
+	n.Config.Listen = node.Listen{Peer: net.JoinHostPort(n.m.host, peerPort), Gossip: net.JoinHostPort(n.m.host, gossipPort)}
+	n.Config.API.Listen = net.JoinHostPort(n.m.host, apiPort)
+}
+
 // Disk is a copy of a node's data directory.
 type Disk struct{ dir string }
 

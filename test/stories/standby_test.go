@@ -250,7 +250,7 @@ func TestOldSiteComesBack(t *testing.T) {
 		claimsTakeover(t, standby)
 		heal()
 		for n, want := range map[*sim.Node]int{voters[0]: 7, standby: 6} {
-			statusSays(t, n, health.Degraded, "the chain has two histories")
+			statusSays(t, n, health.Degraded, "The ledger has split", "the chain has two histories")
 			if got := len(entries(t, n, "app.step")); got != want {
 				t.Errorf("%s has %d events, want %d", n.Config.Name, got, want)
 			}
