@@ -44,6 +44,13 @@ type RecoveryPlan struct {
 	// as they are.
 	Entries uint64     `json:"entries"`
 	Hash    chain.Hash `json:"head_hash"`
+	// Newest is the time of the last of these entries.
+	Newest time.Time `json:"newest,omitzero"`
+	// Archived is the number of entries that the node has evicted, and needs the archive for. A recovery doesn't check
+	// the archive.
+	Archived uint64 `json:"archived,omitempty"`
+	// Standby is set if the node is a standby, or a copy of one.
+	Standby bool `json:"standby,omitempty"`
 	// LastTerm and LastIndex are the position of the last entry in this node's raft log. The
 	// survivor with the greatest (term, index) has everything that any survivor has.
 	LastTerm  uint64 `json:"last_term"`
@@ -138,6 +145,9 @@ func planOf(p datadir.RecoveryPlan, err error) (RecoveryPlan, error) {
 		NodeID:     p.NodeID,
 		Entries:    p.Entries,
 		Hash:       p.Hash,
+		Newest:     p.Newest,
+		Archived:   p.Archived,
+		Standby:    p.Standby,
 		LastTerm:   p.LastTerm,
 		LastIndex:  p.LastIndex,
 		Applied:    p.Applied,

@@ -30,6 +30,9 @@ type RecoveryPlan struct {
 	Grants                    []gates.Regrant
 	Damage                    []string
 	Barred, Forked            bool
+	Newest                    time.Time
+	Archived                  uint64
+	Standby                   bool
 }
 
 // LostNode is node.LostNode.
@@ -61,6 +64,11 @@ func (s *survivor) plan() (RecoveryPlan, error) {
 		Barred:    s.Has(olderFile),
 		Forked:    s.Has(forkedFile),
 		Grants:    s.decision.Grants,
+		Archived:  s.Ledger.Usage().Archived.Entries,
+		Standby:   s.recoveredRole() == roleRecovered,
+	}
+	if p.Entries > 0 {
+		p.Newest = time.Unix(0, v.Head().Time).UTC()
 	}
 	if s.decision.GrantLater {
 		p.GrantEpoch = p.Epoch + 1

@@ -39,6 +39,7 @@ request is approved.`,
 			return printChange(a, "promoted", m.NodeID)
 		}),
 	}
+	cmd.RunE = adviseTakeover(cmd.RunE)
 	cli.YesFlag(cmd, &yes)
 	return cmd
 }

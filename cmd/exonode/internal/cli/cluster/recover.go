@@ -172,8 +172,14 @@ func (v *recoveryView) run(cfg node.RecoverConfig, dir string, secrets []founder
 
 // print lists what the recovery does.
 func (v *recoveryView) print(p *cli.Page) {
-	p.Printf("node      %s\nledger    %d entries, head hash %s\nlog       ends at term %d, index %d\n",
-		v.NodeID, v.Entries, v.Hash, v.LastTerm, v.LastIndex)
+	p.Printf("node      %s\nledger    %d entries, head hash %s\n", v.NodeID, v.Entries, v.Hash)
+	if !v.Newest.IsZero() {
+		p.Printf("newest    entry of %s\n", v.Newest.Format(time.RFC3339))
+	}
+	if v.Archived > 0 {
+		p.Printf("archived  %s only in the archive, not on this disk\n", plural.Of(v.Archived, "entry"))
+	}
+	p.Printf("log       ends at term %d, index %d\n", v.LastTerm, v.LastIndex)
 	if v.Replay == 0 {
 		p.Printf("to apply  nothing\n")
 	} else {
@@ -239,11 +245,14 @@ its epoch. You can also pass a receipt or a monitor's state.json.
 	if v.Staged > 0 && !v.Done {
 		p.Printf("\nThis node was catching up, and would drop entries that others acknowledged. Prefer a\nsurvivor whose ledger has them. If another node can still run, start this one with it\nonce more, so that it catches up.\n")
 	}
-	if v.NewLogKey {
+	if v.Archived > 0 {
+		p.Printf("\nThis command hasn't checked the archive. If that is lost too, the archived entries can't\nbe read, and no node can join, until you refill it from a backup. Keep every other copy\nof them: see \"Missing or damaged objects\" in docs/run/archive.md.\n")
+	}
+	if v.NewLogKey && !v.Done {
 		p.Printf("\nExisting trust files lack the new key, so verifiers will need a new file (exonode trust\nexport). If another survivor has the old key, prefer that one.\n")
 	}
 	if v.Done {
-		p.Printf("\nDone. Start the node as usual; it runs alone. Others join it with empty data directories.\nNever start the nodes that were given up with their old data.\n")
+		v.printSteps(p)
 		return
 	}
 	if v.Forked {

@@ -19,3 +19,23 @@ func TestLostNodes(t *testing.T) {
 		t.Errorf("want %q in:\n%s", want, out)
 	}
 }
+
+func TestRecoveryEndsWithTheRemainingSteps(t *testing.T) {
+	report := func(plan node.RecoveryPlan) string {
+		v := recoveryView{RecoveryPlan: plan, Done: true}
+		return cli.Render(v.print) + cli.Render(func(p *cli.Page) { v.advise(p, "data") })
+	}
+	voter := report(node.RecoveryPlan{})
+	standby := report(node.RecoveryPlan{Standby: true, Archived: 1594, Lost: []node.LostNode{{NodeID: "nzzz"}}})
+	for _, text := range []string{
+		"1594 entries only in the archive", "hasn't checked the archive", "refill-archive",
+		"1. Never start the nodes", "keep its seeds", "--rehearsal", "Point your applications", "lose-a-site.md has the details.\n",
+	} {
+		if !strings.Contains(standby, text) || strings.Contains(voter, text) {
+			t.Errorf("want %q in the first report only:\n%s\n%s", text, standby, voter)
+		}
+	}
+	if want := "4. Give your verifiers a new trust file"; !strings.Contains(voter, want) {
+		t.Errorf("want %q in:\n%s", want, voter)
+	}
+}
