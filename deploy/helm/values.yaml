@@ -26,6 +26,7 @@ spread: machines
 
 # Flags of `exonode serve`, without their dashes: see "Node settings" in docs/CLI.md. A list repeats its flag.
 # The chart sets bootstrap-expect, seeds and `log-format: json`, unless you do. $(VARIABLE) is not expanded here.
+# Your own seeds must include the standby. Otherwise, voters that have all lost their volumes begin an empty ledger.
 settings: {}
 
 # Each node's volume. The class needs `volumeBindingMode: WaitForFirstConsumer`. Kubernetes refuses later changes to
@@ -51,7 +52,10 @@ pod:
   serviceAccountName: ""
   automountServiceAccountToken: false
 
-# For all pods. If your platform assigns the three IDs, set them to null.
+# Leaves runAsUser, runAsGroup and fsGroup out of all pods, as OpenShift requires.
+platformAssignsIDs: false
+
+# For all pods.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

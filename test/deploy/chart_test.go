@@ -135,6 +135,7 @@ func TestChartShapesPods(t *testing.T) {
 		"service: {type: NodePort}":        {"Service/exonode.spec.type": "NodePort"},
 		"imagePullSecrets: [{name: a}]":    {voter + "imagePullSecrets.0.name": "a", backup + "imagePullSecrets.0.name": "a"},
 		"podSecurityContext: {fsGroup: ~}": {voter + "securityContext.fsGroup": nil, voter + "securityContext.runAsUser": 65532},
+		"standby: {enabled: false}":        {"ConfigMap/exonode-recover": nil},
 		"pod: {nodeSelector: {site: a}, serviceAccountName: b, volumes: [{name: c}], volumeMounts: [{name: c}]}": {
 			voter + "nodeSelector.site": "a", standby + "nodeSelector": nil,
 			standby + "serviceAccountName": "b", backup + "serviceAccountName": nil,
@@ -152,6 +153,62 @@ func TestChartShapesPods(t *testing.T) {
 				t.Errorf("with %s, %s is %v, want %v", values, path, got, want)
 			}
 		}
+	}
+}
+
+func TestChartLeadsVotersToTheStandby(t *testing.T) {
+	for values, want := range map[string]bool{"standby: {enabled: true}": true, "standby: {enabled: false}": false} {
+		args := at(render(t, "shop", values), "StatefulSet/shop-exonode.spec.template.spec.containers.0.args").([]any)
+		if got := slices.Contains(args, any("--seeds=shop-exonode-standby")); got != want {
+			t.Errorf("with %s, the voters have the arguments %q", values, args)
+		}
+	}
+}
+
+// recoverPod returns the pod for the takeover.
+func recoverPod(t *testing.T, objects object, name string) (pod object) {
+	t.Helper()
+	text, _ := at(objects, "ConfigMap/"+name+"-recover.data.pod").(string)
+	must(t, yaml.Unmarshal([]byte(text), &pod))
+	return pod
+}
+
+// The pod for the takeover must run where the standby does, and leave the volume's owners and modes as they are.
+func TestChartRendersTheTakeover(t *testing.T) {
+	objects := render(t, "shop", `
+imagePullSecrets: [{name: a}]
+pod: {nodeSelector: {site: east}, tolerations: [{key: b}], serviceAccountName: c}
+standby: {pod: {nodeSelector: {site: west}, nodeAffinity: {d: e}}}`)
+	pod := recoverPod(t, objects, "shop-exonode")
+	standby := at(objects, "StatefulSet/shop-exonode-standby.spec.template")
+	for _, path := range []string{
+		"securityContext", "imagePullSecrets", "nodeSelector", "affinity.nodeAffinity", "tolerations", "serviceAccountName",
+		"containers.0.image", "containers.0.resources", "containers.0.securityContext",
+	} {
+		want := at(standby, "spec."+path)
+		if diff := cmp.Diff(want, at(pod, "spec."+path)); want == nil || diff != "" {
+			t.Errorf("%s differs from the standby's, or is missing:\n%s", path, diff)
+		}
+	}
+	if claim := at(pod, "spec.volumes.0.persistentVolumeClaim.claimName"); claim != "data-shop-exonode-standby-0" {
+		t.Errorf("the pod mounts %v", claim)
+	}
+}
+
+func TestChartLeavesIDsToThePlatformAsASubchart(t *testing.T) {
+	parent := t.TempDir()
+	must(t, os.CopyFS(filepath.Join(parent, "charts", "exonode"), os.DirFS(chart)))
+	must(t, os.WriteFile(filepath.Join(parent, "Chart.yaml"), []byte("{apiVersion: v2, name: shop, version: 1.0.0}"), 0o600))
+	values := "exonode: " + allParts
+	must(t, os.WriteFile(filepath.Join(parent, "values.yaml"), []byte(values), 0o600))
+	out := string(output(t, offline(t, filepath.Join(*kubernetes, "helm"), "template", "shop", parent, "--set", "exonode.platformAssignsIDs=true")))
+	for _, field := range []string{"runAsUser:", "runAsGroup:", "fsGroup:"} {
+		if strings.Contains(out, field) {
+			t.Errorf("a pod has %s", field)
+		}
+	}
+	if pods := strings.Count(out, "fsGroupChangePolicy: OnRootMismatch"); pods != 4 {
+		t.Errorf("%d pods keep their files' modes, want the voters, the standby, the backup and the takeover", pods)
 	}
 }
 

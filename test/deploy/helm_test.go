@@ -81,7 +81,7 @@ func (g *helmGuide) install() {
 	g.submit("exonode", "first-event")
 }
 
-// addParts turns on the optional parts, which must restart no voter. A directory stands in for the bucket.
+// addParts turns on the optional parts. Only the standby may restart the voters. A directory stands in for the bucket.
 func (g *helmGuide) addParts() {
 	key, err := age.GenerateX25519Identity()
 	must(g.t, err)
@@ -92,8 +92,9 @@ func (g *helmGuide) addParts() {
 	backup := regexp.MustCompile(`s3://\S+`).ReplaceAllLiteralString(g.block("recipients:"), filepath.Join(g.dir, "backups"))
 	g.addValues(strings.Replace(backup, "age1...", key.Recipient().String(), 1))
 	g.addValues(g.block("alerts:"))
-	g.addValues(g.block("standby:"))
 	g.unchanged("pods exonode-0 exonode-1 exonode-2", func() { g.sh(g.block("helm upgrade")) })
+	g.addValues(g.block("standby:"))
+	g.sh(g.block("helm upgrade"))
 
 	g.await("exonode backup verify backups --identity backup.key; ls backups/*/data/*", ".age")
 	g.awaitStandby()
@@ -165,15 +166,14 @@ func (g *helmGuide) takeOver() {
 	for i := range 3 {
 		g.broken.Store(fmt.Sprint("exonode-", i), true)
 	}
-	g.write("recover.yaml", g.block("kind: Pod"))
-	g.sh(g.block("kubectl create -f recover.yaml"))
+	// The simulated kubelet serves no logs.
+	g.sh(strings.Replace(g.block("kubectl create -f recover.yaml"), "kubectl logs exonode-recover", "", 1))
 	g.await("exonode ready --addr exonode-standby:7482"+asAnn, "ready")
 	g.submit("exonode-standby", "after-the-takeover")
 
 	g.broken.Clear()
 	g.sh(`kubectl delete pvc data-exonode-{0,1,2}
-helm upgrade exonode deploy/helm --values values.yaml --force-conflicts --wait \
-  --set 'settings.bootstrap-expect=0,settings.seeds={exonode-peers,exonode-standby}'`)
+helm upgrade exonode deploy/helm --values values.yaml --force-conflicts --wait --set settings.bootstrap-expect=0`)
 	g.awaitEvent("first-event")
 	g.awaitEvent("after-the-takeover")
 }
@@ -199,14 +199,15 @@ func (g *helmGuide) restore() {
 	g.write("claim.yaml", `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-exonode-0},
   spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Gi}}}}`)
 	args := fmt.Sprintf("args: [restore, %[1]s/backups, --identity=%[1]s/backup.key, --cluster=%[1]s/cluster.json, --data-dir=/var/lib/exonode/data]", g.dir)
-	pod := regexp.MustCompile(`args: .*`).ReplaceAllLiteralString(g.block("kind: Pod"), args)
+	pod := regexp.MustCompile(`args: .*`).ReplaceAllLiteralString(g.sh("cat recover.yaml"), args)
+	pod = strings.Replace(pod, "mountPath: /tmp", "mountPath: /unused", 1) // it would hide the test's directory
 	g.write("restore.yaml", strings.Replace(pod, "data-exonode-standby-0", "data-exonode-0", 1))
 	g.sh(`helm uninstall exonode
 kubectl wait pods --all --for=delete --timeout=1m
 kubectl delete pvc --all
 kubectl create -f claim.yaml -f restore.yaml
-kubectl wait pod/recover '--for=jsonpath={.status.phase}=Succeeded'
-kubectl delete pod recover
+kubectl wait pod/exonode-recover '--for=jsonpath={.status.phase}=Succeeded'
+kubectl delete pod exonode-recover
 helm install exonode deploy/helm --values values.yaml --wait`)
 	g.awaitVoters(3)
 	g.awaitEvent("first-event")

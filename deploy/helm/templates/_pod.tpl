@@ -10,7 +10,11 @@ labels:
 {{- define "exonode.podSpec" -}}
 automountServiceAccountToken: {{ .pod.automountServiceAccountToken | default false }}
 enableServiceLinks: false # they would set variables named EXONODE_*
-{{- include "exonode.nonEmpty" (dict "securityContext" .root.Values.podSecurityContext "imagePullSecrets" .root.Values.imagePullSecrets) }}
+{{- $security := deepCopy (.root.Values.podSecurityContext | default dict) }}
+{{- if .root.Values.platformAssignsIDs }}
+{{- $security = omit $security "runAsUser" "runAsGroup" "fsGroup" }}
+{{- end }}
+{{- include "exonode.nonEmpty" (dict "securityContext" $security "imagePullSecrets" .root.Values.imagePullSecrets) }}
 {{- include "exonode.nonEmpty" (pick .pod "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName") }}
 {{- end -}}
 
@@ -21,6 +25,13 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+{{- end -}}
+
+{{/* The values of the standby's pod, as YAML. It takes the chart's context. */}}
+{{- define "exonode.standbyPod" -}}
+{{- $pod := omit .Values.pod "nodeSelector" "nodeAffinity" -}}
+{{- include "exonode.override" (list $pod .Values.standby.pod) -}}
+{{- toYaml $pod -}}
 {{- end -}}
 
 {{/* Prints the fields of a map that aren't empty, each on a new line. */}}

@@ -10,8 +10,7 @@
 {{- $storage := deepCopy .Values.storage -}}
 {{- include "exonode.override" (list $storage .Values.standby.storage) -}}
 
-{{- $pod := omit .Values.pod "nodeSelector" "nodeAffinity" -}}
-{{- include "exonode.override" (list $pod .Values.standby.pod) -}}
+{{- $pod := include "exonode.standbyPod" . | fromYaml -}}
 
 {{ include "exonode.nodes" (dict "root" . "name" $name "service" $name "standby" true "replicas" 1
   "settings" $settings "storage" $storage "pod" $pod) }}

@@ -1,6 +1,11 @@
 {{- $name := include "exonode.name" . -}}
 {{- $peers := print $name "-peers" -}}
-{{- $settings := dict "log-format" "json" "seeds" $peers "bootstrap-expect" .Values.replicas -}}
+{{- $seeds := list $peers -}}
+{{- if .Values.standby.enabled -}}
+  {{- /* Voters without data then find the standby's ledger, and don't begin an empty one. */ -}}
+  {{- $seeds = append $seeds (print $name "-standby") -}}
+{{- end -}}
+{{- $settings := dict "log-format" "json" "seeds" $seeds "bootstrap-expect" .Values.replicas -}}
 {{- include "exonode.override" (list $settings .Values.settings) -}}
 {{ include "exonode.nodes" (dict "root" . "name" $name "service" $peers "standby" false "replicas" .Values.replicas
   "settings" $settings "storage" .Values.storage "pod" .Values.pod) }}
