@@ -54,7 +54,8 @@ export function failureOf({ status, headers }, body) {
 	const fromNode = [problem.code, problem.message].every((member) => typeof member === "string");
 	const error = fromNode ? errorOf(problem) : foreignFailure(status, body);
 	// A gateway's error can look like a node's, with a code of its own.
-	const failure = status >= 500 && error instanceof Refused ? new Unavailable(error.message) : error;
+	const mayPass = status >= 500 && status !== 501; // a relay answers 501 to a read
+	const failure = mayPass && error instanceof Refused ? new Unavailable(error.message) : error;
 	failure.retryAfterMs ||= retryAfterMs(headers["retry-after"] ?? "");
 	return failure;
 }

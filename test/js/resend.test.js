@@ -119,6 +119,20 @@ test("lost events come before newer ones, however old they are, unless their cau
 	assert.equal(await count("lost_kept"), 2);
 });
 
+test("an outbox drains through a relay, which can't tell the history", async (t) => {
+	const down = await serve(t, (response) => response.destroy());
+	const directory = temporary(t);
+	const addr = `unix:${directory}/socket`;
+	const agent = spawn(binary, ["agent", "--addr", down, "--data-dir", `${directory}/queue`, "--listen", addr, "--wait=10ms"], {
+		stdio: "ignore",
+	});
+	t.after(() => agent.kill("SIGKILL"));
+	const { add, drain } = await sender(new Client({ addr, env: {} }), "relayed");
+	await add("a");
+	await drain();
+	assert.equal(await count("relayed"), 0);
+});
+
 test("another ledger gets nothing, and doesn't let events expire", async (t) => {
 	const [real, other] = await Promise.all([startSite(t), startSite(t)]);
 	const first = await sender(real.client, "strayed");
