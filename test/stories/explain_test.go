@@ -139,7 +139,7 @@ func (w *walk) clusterOperations() {
 	refuses(t, standby.Ended(), "removed")
 }
 
-func step() chain.Event {
+func stepEvent() chain.Event {
 	return chain.Event{Source: "story", ID: rand.Text(), Kind: "app.step", ContentType: "application/json", Payload: []byte(`{"n":1}`)}
 }
 
@@ -147,7 +147,7 @@ func (w *walk) recordOperations() {
 	ctx := w.t.Context()
 	var acks [2]client.Ack
 	for i := range acks {
-		event := step()
+		event := stepEvent()
 		w.try("submit an event", func() (err error) {
 			acks[i], err = w.c.Append(ctx, event)
 			return err
@@ -176,7 +176,7 @@ func (w *walk) recordOperations() {
 	w.try("retire a kind", func() error { return only(w.c.RetireKind(ctx, "shop.sale", "unused")) })
 	var review string
 	w.try("declare an emergency", func() (err error) {
-		_, review, err = w.as(anna).DeclareEmergency(ctx, new(step()), client.Emergency{Reason: "an outage"})
+		_, review, err = w.as(anna).DeclareEmergency(ctx, new(stepEvent()), client.Emergency{Reason: "an outage"})
 		return err
 	})
 	w.try("close a review", func() error { return only(w.c.CloseReview(ctx, review, "justified", "it was urgent")) })
@@ -204,7 +204,7 @@ func (w *walk) peopleOperations() {
 
 func (w *walk) policyOperations() {
 	ctx := w.t.Context()
-	ask := func(k token) uint64 { return w.waits(only(w.as(k).Append(ctx, step()))) }
+	ask := func(k token) uint64 { return w.waits(only(w.as(k).Append(ctx, stepEvent()))) }
 	request := ask(olga)
 	w.try("withdraw a request", func() error { return only(w.c.Withdraw(ctx, request, "a mistake")) })
 	request = ask(olga)
