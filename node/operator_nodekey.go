@@ -100,7 +100,7 @@ func (m *maintenance) replaceKeys(ctx context.Context, caller nodeapi.Caller, no
 			continue
 		}
 		if p.Rotations < n && next.Rotations >= n {
-			m.access.RecordOperation(caller, "rotate-node-key", nodeID)
+			m.access.RecordOperation(caller, operations.Named(operations.NodeKeys).Record, nodeID)
 		}
 		p = next
 	}

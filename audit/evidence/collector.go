@@ -38,6 +38,7 @@ type collector struct {
 	// brief has the retention periods of less than a year that were reported.
 	brief   map[briefRule]bool
 	queues  queues
+	caveats *caveats
 	signers *Signers
 	bounds  bounds
 	genesis fsm.GenesisFacts
@@ -74,6 +75,7 @@ func newCollector(in *Input, p period, out Output) (*collector, error) {
 		permits:  make(map[uint64]permit),
 		deleted:  make(map[uint64]deleted),
 		queues:   make(queues),
+		caveats:  newCaveats(),
 		brief:    make(map[briefRule]bool),
 		erasures: make(map[uint64]*erasure),
 		asked:    make(map[uint64]string),
@@ -152,6 +154,9 @@ func governs(h *chain.Header) bool {
 func (c *collector) prepare(e *chain.Entry, state verifier.State) {
 	c.state = state
 	c.before = gates.State{}
+	if e.Header.Sequence == c.first && c.first > 0 {
+		c.caveats.noteGaps(state.View().Gates())
+	}
 	if e.Header.Sequence == c.end {
 		c.periodEnds()
 	}
@@ -175,6 +180,7 @@ func (c *collector) entry(e *chain.Entry, state verifier.State) error {
 	if governs(h) {
 		c.govern(e, &d, c.before, state.View())
 	}
+	c.noteCaveats(e)
 	c.queued(e)
 	c.noteBounds(h)
 	if h.Sequence+1 == c.Covered {

@@ -42,6 +42,8 @@ type Report struct {
 	Part *Part `json:"part,omitempty"`
 	// Others counts the applications' payloads from outside the period that the copy of the chain has.
 	Others uint64 `json:"-"`
+	// Caveats say where the report's files claim more approval than the chain shows. No file has them, so show them too.
+	Caveats []string `json:"-"`
 
 	bounds bounds
 }
@@ -81,7 +83,7 @@ type Drawn struct {
 func (c *collector) summary(p *proofs) (*Report, error) {
 	r := &Report{
 		Parameters: c.Parameters, First: c.first, Last: c.end - 1, Hash: c.head, Over: c.over(), Signers: c.signers, Decisions: c.by, Access: c.access,
-		Part: c.part, Others: c.others, bounds: c.bounds,
+		Part: c.part, Others: c.others, Caveats: c.caveats.texts(), bounds: c.bounds,
 		Log: Log{Name: c.genesis.ClusterName, Chain: c.genesis.ChainID, Began: stamp(c.began), Newest: stamp(c.last.Time), Entries: c.size},
 	}
 	if c.format.fourth {

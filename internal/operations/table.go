@@ -42,6 +42,8 @@ type Operation struct {
 	Security bool
 	// Arguments are what the approvers and conditions of a Guarded operation see.
 	Arguments []string
+	// Record is the method of the auth.decision that says who has performed a Guarded operation.
+	Record string
 	// Routes are the keys of the table "needs" in package server.
 	Routes []string
 }
@@ -72,15 +74,15 @@ var table = []Operation{
 
 	{
 		Action: "rotate a node's keys", Name: NodeKeys, Way: Guarded, Security: true, Routes: []string{"POST /v1/node-key"},
-		Arguments: []string{"action", "cosign_key", "name", "node_id", "rotation"},
+		Arguments: []string{"action", "cosign_key", "name", "node_id", "rotation"}, Record: "rotate-node-key",
 	},
 	{
 		Action: "rotate the cluster's secret", Name: Secret, Way: Guarded, Security: true, Routes: []string{"POST /v1/secret"},
-		Arguments: []string{"action", "members", "retires"},
+		Arguments: []string{"action", "members", "retires"}, Record: "rotate-secret",
 	},
 	{
 		Action: "promote a standby", Name: Promotion, Way: Guarded, Security: true, Routes: []string{cluster + "Promote"},
-		Arguments: []string{"action", "name", "node_id", "peer_addr", "server_id"},
+		Arguments: []string{"action", "name", "node_id", "peer_addr", "server_id"}, Record: Promotion,
 	},
 
 	{Action: "rotate the log's key", Name: catalog.KindChainRotate, Way: Act, Security: true, Routes: []string{cluster + "RotateLogKey"}},
@@ -160,6 +162,15 @@ func All() []Operation { return table }
 func Named(name string) Operation {
 	i := slices.IndexFunc(table, func(o Operation) bool { return o.Name == name })
 	if i < 0 || name == "" {
+		return Operation{}
+	}
+	return table[i]
+}
+
+// RecordedAs returns the operation whose Record is method. It returns the zero Operation if there is none.
+func RecordedAs(method string) Operation {
+	i := slices.IndexFunc(table, func(o Operation) bool { return o.Record == method })
+	if i < 0 || method == "" {
 		return Operation{}
 	}
 	return table[i]

@@ -71,7 +71,7 @@ var may = map[string][]string{
 
 	"bench":               {"chaos"},
 	"chaos":               {"client", "internal/appcheck", "internal/testkit/corrupt", "internal/files/smallfile", "internal/helpers/wait", "internal/files/yamldoc", "internal/files/outfile", "internal/files/secretdir"},
-	"audit":               {"client", "internal/proofs/verifier"},
+	"audit":               {"client", "internal/operations", "internal/proofs/verifier"},
 	exonode + "livechain": {"client", "internal/proofs/verifier"},
 	"bridge":              {"client", "server"},
 	"client/clienttest":   {"client", "node/single"},

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -52,6 +53,7 @@ func TestUpgradeFromReleaseWithProtectedOperations(t *testing.T) {
 		b.run(b.released, "n1", rotate...)
 	}
 	b.contains(b.run(b.released, "n3", "verify"), "with the same result")
+	b.checkCaveats()
 
 	b.restart(true, "n3")
 	b.awaitOutput("no doubt", func() *exec.Cmd { return b.command(exonode, "n1", "policy", "explain", "cluster.peer.keys") },
@@ -65,3 +67,29 @@ func TestUpgradeFromReleaseWithProtectedOperations(t *testing.T) {
 	b.checkIdentical()
 	b.checkDisks()
 }
+
+// checkCaveats rotates keys through the old member n3, and leaves an approval unused. Reports must name both, but
+// not the approved rotations, nor the one under the dormant item.
+func (b *besideRelease) checkCaveats() {
+	b.run(b.released, "n3", "cluster", "rotate-node-key", "n3")
+	out, _ := b.command(exonode, "n1", "cluster", "rotate-node-key", "n1").CombinedOutput()
+	unused := requestsIn(string(out))[0]
+	b.approve(unused)
+	b.awaitOutput("the rotation's record", func() *exec.Cmd {
+		return b.command(exonode, "n1", "list", "--workspace", "system", "--kind", "auth.decision", "--limit", "0", "-o", "json")
+	},
+		func(output string) bool { return strings.Count(output, "rotate-node-key") >= 3 })
+	for _, flags := range [][]string{nil, {"--payloads", "none"}} {
+		dir := filepath.Join(b.t.TempDir(), "report")
+		report := append([]string{"audit", "report", "--from", "2020-01-01", "--to", "2200-01-01", "--out", dir}, flags...)
+		for _, said := range []string{b.run(exonode, "n1", report...), b.run(exonode, "n1", "audit", "verify", dir)} {
+			b.contains(said, "cluster.peer.keys takes effect with the next amendment", "no outcome for each: "+unused+"\n")
+			if !oneWithoutPermit.MatchString(said) {
+				b.t.Errorf("want one rotation without a permit:\n%s", said)
+			}
+		}
+		b.contains(b.run(b.released, "n1", "audit", "verify", dir), "byte for byte")
+	}
+}
+
+var oneWithoutPermit = regexp.MustCompile(`without a permit: cluster.peer.keys by operator \(entry \d+\)\n`)

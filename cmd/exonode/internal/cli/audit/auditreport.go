@@ -172,8 +172,12 @@ func writeReport(ctx context.Context, a *cli.App, r *reporting, p evidence.Param
 		Exceptions uint64         `json:"exceptions"`
 		Others     uint64         `json:"payloads_outside_period"`
 		Part       *evidence.Part `json:"part,omitempty"`
+		Caveats    []string       `json:"caveats,omitempty"`
 		*evidence.Proven
-	}{r.out, p.From.UTC().Format(time.RFC3339), p.To.UTC().Format(time.RFC3339), report.Count(), report.Exceptions, report.Others, report.Part, report.Proven}
+	}{r.out, p.From.UTC().Format(time.RFC3339), p.To.UTC().Format(time.RFC3339), report.Count(), report.Exceptions, report.Others, report.Part, report.Caveats, report.Proven}
+	for _, text := range report.Caveats {
+		a.Note("warning: %s", cli.Visible(text))
+	}
 	if !report.Complete {
 		a.Note("warning: %s; the section Scope of report.md says why", shortfall(*report.Proven))
 	}

@@ -106,6 +106,8 @@ type reportVerification struct {
 	Format      string `json:"format,omitempty"`
 	// Part is nil if the report has the whole chain.
 	Part *evidence.Part `json:"part,omitempty"`
+	// Caveats say where a correct report claims more approval than the chain shows.
+	Caveats []string `json:"caveats,omitempty"`
 	// files are those with the entries.
 	files []string
 	// reach is like Proven. Without a policy, it is what the report's own checkpoint would prove.
@@ -171,6 +173,7 @@ func verifyReport(ctx context.Context, a *cli.App, dir string, policy *checkpoin
 		v.Proven = v.reach
 	}
 	v.Part = report.Part
+	v.Caveats = report.Caveats
 	return v, nil
 }
 
@@ -289,6 +292,9 @@ func (v *reportVerification) print(p *cli.Page) {
 	saysHowFar := v.Format == evidence.Format4 || v.Format == evidence.FormatPeriod2
 	if !v.reach.Complete && !saysHowFar {
 		p.Printf("  caution    report.md is from an earlier release: don't rely on it if it says that nothing is missing\n")
+	}
+	for _, text := range v.Caveats {
+		p.Printf("  caution    %s\n", cli.Visible(text))
 	}
 	if part := v.Part; part != nil {
 		p.Printf("  payloads   %s; none from outside the period\n", part.Payloads())
