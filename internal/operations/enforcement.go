@@ -55,7 +55,7 @@ func RequesterGaps(s gates.State) (gaps []Gap) {
 			gaps = append(gaps, Gap{
 				Name:    name,
 				Problem: fmt.Sprintf("no operator can ask to %s: the request for %s needs the role submitter", Named(name).Action, name),
-				Remedy:  "For each operator, run `" + GrantCommand("NAME") + "`.",
+				Remedy:  "For each operator, " + GrantAdvice(s.Policy(), "NAME") + ".",
 			})
 		}
 	}

@@ -69,7 +69,11 @@ func MayAsk(s gates.State, principal, name string) bool {
 	return s.Holds(principal, gates.Submitter, Workspace, name, Source)
 }
 
-// GrantCommand returns the command that lets an operator ask for Guarded operations.
-func GrantCommand(principal string) string {
-	return "exonode grant add " + principal + " submitter --scope workspace=" + Workspace
+// GrantAdvice says how an operator gets the role that MayAsk requires. Under a separation, it can't grant that itself.
+func GrantAdvice(p *gates.Policy, principal string) string {
+	command := "`exonode grant add " + principal + " submitter --scope workspace=" + Workspace + "`"
+	if p.Separation == "" || p.Separation == gates.NoSeparation {
+		return "run " + command
+	}
+	return "have another operator run " + command + "; if there is none, first appoint one with `exonode grant add OTHER operator`"
 }

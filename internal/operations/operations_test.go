@@ -110,3 +110,13 @@ func TestAssess(t *testing.T) {
 		}
 	}
 }
+
+func TestGrantAdvice(t *testing.T) {
+	for separation, another := range map[string]bool{"none": false, "dynamic": true, "static": true} {
+		p, _ := parse(t, "protect: [{what: cluster.promote}]\nseparation: "+separation)
+		s := gates.Sketch(p, catalog.Set{}, []gates.Grant{{Principal: "olga", Role: gates.Operator}})
+		if remedy := operations.RequesterGaps(s)[0].Remedy; strings.Contains(remedy, "another operator") != another {
+			t.Errorf("with the separation %s, the remedy is %q", separation, remedy)
+		}
+	}
+}

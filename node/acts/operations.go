@@ -56,7 +56,7 @@ func (a *Acts) Clear(ctx context.Context, caller nodeapi.Caller, in Intent) (Cle
 			Code: api.Unauthorized,
 			Message: fmt.Sprintf("%s can't ask to %s: that needs the role submitter in workspace %s, and no suspension there",
 				caller.Principal, operations.Named(in.Name).Action, operations.Workspace),
-			Hint: "run `" + operations.GrantCommand(caller.Principal) + "`",
+			Hint: operations.GrantAdvice(view.Gates().Policy(), caller.Principal),
 		}
 		a.cfg.Refused(caller, in.Name, in.Subject, err)
 		return Clearance{}, err

@@ -55,7 +55,7 @@ var may = map[string][]string{
 	exonode + "backups":          {"api", "internal/bucket", "internal/helpers/wait"},
 	exonode + "credential":       {"gates"},
 	exonode + "enrol":            {"client", "fsm", exonode + "credential"},
-	exonode + "founders":         {"fsm", exonode + "credential"},
+	exonode + "founders":         {"fsm", exonode + "credential", "internal/operations"},
 	exonode + "logfollow":        {"client"},
 	exonode + "nodeuser":         {"chain"},
 	exonode + "period":           {"audit", "ledger"},

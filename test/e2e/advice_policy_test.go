@@ -57,6 +57,20 @@ func TestAdvicePolicyGap(t *testing.T) {
 	}
 }
 
+// TestAmendWarnsIfNoOperatorCanAsk then follows the warning's advice.
+func TestAmendWarnsIfNoOperatorCanAsk(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Principals: true, Policy: []byte("environment: development\n")})
+	c.as("operator", "grant", "revoke", "operator", "submitter")
+	file := filepath.Join(t.TempDir(), "policy.yaml")
+	must(t, os.WriteFile(file, []byte(protectsRotations), 0o600))
+	c.contains(c.as("operator", "policy", "amend", file, "--reason", "to protect rotations", "--yes"),
+		"under the new policy, no operator can ask to rotate a node's keys", "grant add NAME submitter --scope workspace=exonode")
+	c.as("operator", "grant", "add", "operator", "submitter", "--scope", "workspace=exonode")
+	out, _ := c.commandAs("operator", "cluster", "rotate-node-key", "n1").CombinedOutput()
+	c.contains(string(out), "requires 1 approval")
+}
+
 // requestsIn returns the requests that a command's output names.
 func requestsIn(output string) (requests []string) {
 	for _, m := range regexp.MustCompile(`: request (\d+)`).FindAllStringSubmatch(output, -1) {

@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/credential"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/operations"
 )
 
 // Founder is one of a chain's first principals.
@@ -22,6 +23,8 @@ type Founder struct {
 	Roles []gates.Role
 	// SignsIn is set if the founder gets no token and no key, because it signs in with OpenID Connect.
 	SignsIn bool
+	// Asks is set if the founder is a submitter only in operations.Workspace, to ask for protected operations.
+	Asks bool
 }
 
 func (f Founder) member() bool {
@@ -83,6 +86,9 @@ func For(policy *gates.Policy, everyRole bool, named []Founder) []Founder {
 		for n := 2; item.By == nil && named == nil && others() < item.Approvals; n++ {
 			add("approver"+strconv.Itoa(n), gates.Approver, gates.Reader)
 		}
+	}
+	for i, f := range all {
+		all[i].Asks = operations.Selected(policy) != nil && f.Has(gates.Operator) && !f.Has(gates.Submitter)
 	}
 	return withJobs(policy, all)
 }
@@ -172,6 +178,9 @@ func AddToGenesis(g *fsm.Genesis, founders []Founder) ([]Credentials, error) {
 				add(&g.Grants, gates.FirstGrant{Principal: f.Name, Role: r})
 			}
 		}
+		if f.Asks {
+			add(&g.Grants, gates.FirstGrant{Principal: f.Name, Role: gates.Submitter, Scope: "workspace=" + operations.Workspace})
+		}
 		if f.SignsIn {
 			all = append(all, Credentials{Founder: f})
 			continue
@@ -202,6 +211,9 @@ func RolesOf(f Founder) string {
 		roles = []string{"every role"}
 	} else if len(roles) == all-1 && !f.Has(gates.Responder) {
 		roles = []string{"every role except " + string(gates.Responder)}
+	}
+	if f.Asks {
+		roles = append(roles, "submitter in workspace "+operations.Workspace+" (to ask for protected operations)")
 	}
 	return strings.Join(append(teams, roles...), ", ")
 }

@@ -41,6 +41,6 @@ func warnOfGaps(ctx context.Context, a *cli.App, c *client.Client, next *gates.P
 		return // the status reports the same later
 	}
 	for _, gap := range operations.RequesterGaps(s.Under(next)) {
-		a.Note("warning: %s. %s", gap.Problem, gap.Remedy)
+		a.Note("warning: under the new policy, %s. Grant it before you amend. %s", gap.Problem, gap.Remedy)
 	}
 }
