@@ -107,7 +107,7 @@ func callOf(c *api.Call) (call nodeapi.Call, err error) {
 
 // checkCallSource keeps callers from writing what approvers would take for a node's description of an operation.
 func checkCallSource(workspace, source string) error {
-	if workspace != operations.Workspace || source != operations.Source {
+	if !operations.OfNodes(workspace, source) {
 		return nil
 	}
 	return &api.Error{

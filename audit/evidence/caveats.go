@@ -77,7 +77,7 @@ func (x *caveats) noteGaps(s gates.State) {
 }
 
 func (x *caveats) start(p permit) {
-	if p.about.Workspace == operations.Workspace && p.about.Source == operations.Source {
+	if operations.OfNodes(p.about.Workspace, p.about.Source) {
 		x.started[attempt{p.principal, p.about.Kind}]++
 	}
 }

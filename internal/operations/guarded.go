@@ -15,6 +15,9 @@ const (
 	Source    = "exonode:api"
 )
 
+// OfNodes reports whether a workspace and a source are reserved for those calls.
+func OfNodes(workspace, source string) bool { return workspace == Workspace && source == Source }
+
 // MarkKind is the item of a policy's kinds whose facts list the Guarded operations that wait for approval. Earlier
 // releases wrote no such item, so their policies keep their meaning. They accept it, and decide nothing by it.
 const MarkKind = "exonode.operations"

@@ -74,7 +74,7 @@ func (a *Acts) Tell(ctx context.Context, caller nodeapi.Caller, seq uint64, r ap
 				"repeat the arguments that conditions read as members of result")
 		}
 	}
-	pending, err := a.cfg.Pipeline.Submit(ctx, caller, []chain.Event{event})
+	pending, err := a.cfg.Pipeline.SubmitOutcome(ctx, caller, &event)
 	if err != nil {
 		return ack, err
 	}

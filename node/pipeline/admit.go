@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/operations"
 	"github.com/exonode/exonode/internal/plaintext"
 )
 
@@ -51,6 +52,17 @@ func (p *Pipeline) check(it *item) *api.Error {
 		return reservedKind(e.Kind)
 	}
 	return nil
+}
+
+// checkSource refuses an event that approvers and auditors would take for an operation of the cluster.
+func checkSource(e *chain.Event) *api.Error {
+	if !operations.OfNodes(e.Workspace, e.Source) {
+		return nil
+	}
+	return &api.Error{
+		Code: api.BadField, Field: "source", Hint: "use another source",
+		Message: fmt.Sprintf("in workspace %s, only nodes record events with the source %s", e.Workspace, e.Source),
+	}
 }
 
 // checkSecrets refuses an event with one of Exonode's own secrets in its header, since a header

@@ -296,6 +296,16 @@ func (p *Pipeline) Submit(ctx context.Context, caller nodeapi.Caller, events []c
 		sender:   caller.Line,
 		internal: func(*fsm.Proposal) bool { return false },
 		vouch:    p.recheckToken(caller),
+		composed: true,
+	})
+}
+
+// SubmitOutcome is like Submit, for the outcome of a call. The node has taken its source from the caller's permit.
+func (p *Pipeline) SubmitOutcome(ctx context.Context, caller nodeapi.Caller, outcome *chain.Event) (nodeapi.Pending, error) {
+	return p.enqueue(ctx, []item{{proposal: Proposed(caller, outcome)}}, origin{
+		sender:   caller.Line,
+		internal: func(*fsm.Proposal) bool { return false },
+		vouch:    p.recheckToken(caller),
 	})
 }
 
@@ -328,6 +338,8 @@ func itemsOf(proposals []fsm.Proposal) []item {
 type origin struct {
 	sender    nodeapi.Line
 	forwarded bool
+	// composed is set if a caller of this node chose the events' fields.
+	composed bool
 	// internal reports whether a node wrote the event.
 	internal func(*fsm.Proposal) bool
 	// bound reports whether the event must not be forwarded. If it is nil, all events may be.
@@ -374,6 +386,10 @@ func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pen
 			}
 		}
 		if err := p.check(it); err != nil {
+			p.refuse(it, err)
+			continue
+		}
+		if err := checkSource(&it.proposal.Event); err != nil && from.composed {
 			p.refuse(it, err)
 			continue
 		}

@@ -216,7 +216,7 @@ func TestItemOfAnOlderPolicy(t *testing.T) {
 	})
 }
 
-// TestNoWayAroundAnOperationsGate tries an emergency, and a call that looks like the node's.
+// TestNoWayAroundAnOperationsGate tries an emergency, and events and calls that look like the node's.
 func TestNoWayAroundAnOperationsGate(t *testing.T) {
 	t.Parallel()
 	sim.Test(t, func(t *sim.T) {
@@ -226,6 +226,8 @@ func TestNoWayAroundAnOperationsGate(t *testing.T) {
 			event := chain.Event{Workspace: operations.Workspace, Source: operations.Source, ID: name, Kind: name, Payload: []byte("{}")}
 			_, _, err := c.DeclareEmergency(t.Context(), &event, client.Emergency{Reason: "a break-in"})
 			refuses(t, err, gates.ErrNoEmergency.Error())
+			_, err = c.Append(t.Context(), event)
+			refuses(t, err, "only nodes record")
 			_, err = c.Ask(t.Context(), api.Call{Workspace: operations.Workspace, Source: operations.Source, Kind: name, Arguments: []byte("{}")}, 0)
 			refuses(t, err, "only nodes ask")
 			_, err = c.Authorize(t.Context(), client.Action{Workspace: operations.Workspace, Source: operations.Source, Kind: name})

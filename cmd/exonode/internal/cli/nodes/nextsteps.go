@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/founders"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/operations"
 )
 
 // printNextSteps shows how to submit an event that a policy protects, and how to approve it. Without a
@@ -21,14 +22,18 @@ func printNextSteps(p *cli.Page, policy *gates.Policy, dir string, principals []
 	if i < 0 {
 		i = slices.IndexFunc(principals, func(f founders.Founder) bool { return f.Has(gates.Submitter) && !f.SignsIn })
 	}
-	if i < 0 || founders.NeedsPeople(policy) && len(policy.Asking()) == 0 {
+	items := slices.DeleteFunc(slices.Clone(policy.Asking()), func(x gates.Protection) bool {
+		_, kind := x.Selects()
+		return isOperation(kind)
+	})
+	if i < 0 || founders.NeedsPeople(policy) && len(items) == 0 {
 		return
 	}
 	first := "Register your kinds of events, which needs approval once"
 	command := []string{"exonode", "catalog", "register", "order.*"}
 	item := gates.Protection{Approvals: 1}
-	if len(policy.Asking()) > 0 {
-		item, command = sampleEvent(policy)
+	if len(items) > 0 {
+		item, command = sampleEvent(policy, items)
 		first = "Submit an event that needs approval"
 		command = append([]string{"exonode", "submit"}, command...)
 	}
@@ -47,7 +52,7 @@ func printNextSteps(p *cli.Page, policy *gates.Policy, dir string, principals []
 			p.Printf("  exonode request approve REQUEST %s\n", cli.Quoted([]string{"--token-file", file(f.Name, ".token"), "--key-file", file(f.Name, ".key")}))
 		}
 	}
-	if len(policy.Asking()) == 0 {
+	if len(items) == 0 {
 		p.Printf("\nYour application can then submit events, and they don't wait:\n\n  exonode submit --kind order.placed %s\n",
 			cli.Quoted([]string{"--data", `{"total":59}`, "--token-file", file(founders.Application, ".token")}))
 	}
@@ -56,13 +61,16 @@ func printNextSteps(p *cli.Page, policy *gates.Policy, dir string, principals []
 // threshold matches a condition such as "amount > 1000", also before "||".
 var threshold = regexp.MustCompile(`^(\w+) *>=? *(\d{1,9})( *\|\||$)`)
 
-// sampleEvent returns an item of the protect list, and the flags of submit for an event that it selects.
+// isOperation reports whether a kind names an operation of the cluster. An event of that kind would only imitate it.
+func isOperation(kind string) bool { return operations.Named(kind).Name != "" }
+
+// sampleEvent returns one of a policy's items, and the flags of submit for an event that it selects.
 // Built-in kinds require certain fields, so the flags have placeholders unless the policy has a kind of its own.
-func sampleEvent(policy *gates.Policy) (gates.Protection, []string) {
-	for _, item := range policy.Asking() {
+func sampleEvent(policy *gates.Policy, items []gates.Protection) (gates.Protection, []string) {
+	for _, item := range items {
 		workspace, _ := item.Selects()
 		for _, kind := range policy.Declared() {
-			if _, builtIn := catalog.Lookup(kind); builtIn || !item.Matches(workspace, kind) {
+			if _, builtIn := catalog.Lookup(kind); builtIn || isOperation(kind) || kind == operations.MarkKind || !item.Matches(workspace, kind) {
 				continue
 			}
 			flags := []string{"--kind", strings.Replace(kind, "*", "example", 1)}
@@ -77,8 +85,8 @@ func sampleEvent(policy *gates.Policy) (gates.Protection, []string) {
 		}
 	}
 	flags := []string{"--kind", "KIND", "--data", "JSON"}
-	if workspace, _ := policy.Asking()[0].Selects(); workspace != "" {
+	if workspace, _ := items[0].Selects(); workspace != "" {
 		flags = append(flags, "--workspace", workspace)
 	}
-	return policy.Asking()[0], flags
+	return items[0], flags
 }
