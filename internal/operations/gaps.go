@@ -8,6 +8,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/facts"
 )
 
 // Gap is a promise of approval that a policy doesn't keep.
@@ -46,7 +47,7 @@ func Gaps(p *gates.Policy) (gaps []Gap) {
 	return gaps
 }
 
-// ProtectGap reports whether an item of the protect list names one of the cluster's own changes, but never applies to it.
+// ProtectGap reports whether an item of the protect list seems to select one of the cluster's own changes, but doesn't.
 func ProtectGap(p *gates.Policy, x *gates.Protection) (Gap, bool) {
 	workspace, kind := x.Selects()
 	o := Named(kind)
@@ -54,12 +55,14 @@ func ProtectGap(p *gates.Policy, x *gates.Protection) (Gap, bool) {
 	ofNodes := act.Kind != "" && strings.HasPrefix(kind, "cluster.")
 	ofCluster := o.Name != "" || ofNodes || catalog.Reserved(kind)
 	switch {
-	case workspace == "" && ofNodesFamily(kind):
-		return never(kind, "a family selects none of the cluster's own changes", "Name each operation in full. "+forApplications), true
+	case (workspace == "" || workspace == Workspace) && isFamily(kind) && !catalog.Reserved(kind):
+		return familyGap(p, x.What, kind)
+	case workspace == "" && !ofCluster:
+		return nearMiss(p, kind)
+	case workspace == "" && o.Way == Guarded:
+		return conditionGap(x)
 	case workspace == Workspace && o.Way == Guarded && !slices.Contains(Selected(p), kind):
 		return withWorkspace(x.What, kind), true
-	case workspace == "" && (!ofCluster || o.Way == Guarded):
-		return Gap{}, false
 	case workspace != "" && workspace != catalog.SystemWorkspace && !catalog.Reserved(kind):
 		return Gap{}, false
 	case x.Matches(catalog.SystemWorkspace, kind):
@@ -92,8 +95,69 @@ func SelectorGap(p *gates.Policy, workspace, kind string) (Gap, bool) {
 	return Gap{}, false
 }
 
-func ofNodesFamily(kinds string) bool {
-	return strings.HasPrefix(kinds, "cluster.") && strings.HasSuffix(kinds, "*")
+func isFamily(kinds string) bool { return strings.HasSuffix(kinds, ".*") }
+
+// familyGap reports the operations that a family contains, but doesn't select. It does add to a Guarded operation
+// that another item names in full.
+func familyGap(p *gates.Policy, what, family string) (Gap, bool) {
+	var missed, reached []string
+	for _, name := range namesUnder(strings.TrimSuffix(family, "*")) {
+		if slices.Contains(Selected(p), name) {
+			reached = append(reached, name)
+		} else {
+			missed = append(missed, name)
+		}
+	}
+	if missed == nil {
+		return Gap{}, false
+	}
+	problem := fmt.Sprintf("the item for %s selects none of the cluster's own changes, such as %s", what, missed[0])
+	if reached != nil {
+		problem = fmt.Sprintf("the item for %s also applies to %s, but to no other change of the cluster, such as %s", what, strings.Join(reached, ", "), missed[0])
+	}
+	return Gap{Name: what, Problem: problem, Remedy: "Name each operation in full. " + forApplications}, true
+}
+
+// nearMiss reports an unknown kind that is the start of an operation's name, or a misspelling of it.
+func nearMiss(p *gates.Policy, kind string) (Gap, bool) {
+	_, builtIn := catalog.Lookup(kind)
+	_, declared := p.Kind(kind)
+	meant := namesUnder(kind + ".")
+	if name := gates.Misspelt(kind, namesUnder("")); name != "" {
+		meant = []string{name}
+	}
+	if builtIn || declared || meant == nil {
+		return Gap{}, false
+	}
+	return Gap{
+		Name:    kind,
+		Problem: fmt.Sprintf("the item for %s selects none of the cluster's own changes, such as %s", kind, meant[0]),
+		Remedy:  "Correct the name. " + forApplications,
+	}, true
+}
+
+func namesUnder(prefix string) (names []string) {
+	for _, o := range table {
+		if o.Name != "" && strings.HasPrefix(o.Name, prefix) {
+			names = append(names, o.Name)
+		}
+	}
+	return names
+}
+
+// conditionGap reports an item for a Guarded operation whose condition is false for every call that nodes make.
+func conditionGap(x *gates.Protection) (Gap, bool) {
+	c, err := facts.Parse(x.If)
+	if err != nil || strings.Contains(x.If, "event.principal") { // there is no condition, or it depends on the operator
+		return Gap{}, false
+	}
+	var unknown facts.Set
+	call := facts.Header{Workspace: Workspace, Source: Source, Kind: x.What}
+	if c.EvalWithoutSubject(&call, unknown) != facts.No {
+		return Gap{}, false
+	}
+	why := fmt.Sprintf("its condition is false, since the operation has the workspace %s and the source %s", Workspace, Source)
+	return never(x.What, why, "Remove that part of the condition."), true
 }
 
 const forApplications = "If the item is for an application's events, name their workspace."

@@ -39,26 +39,34 @@ func TestTableAgreesWithActs(t *testing.T) {
 // TestGaps checks that a policy's check and the status report the same items.
 func TestGaps(t *testing.T) {
 	for text, want := range map[string]string{
-		"protect: [{what: cluster.peer.keys}, {what: cluster.promote, deny: never}, {what: cluster.secret.rotate}]": "",
-		"protect: [{what: auth.grant}, {what: '*'}, {what: 'auth.*'}, {what: shop/auth.suspend}]":                   "",
-		"protect: [{what: cluster.peer.keys}]\napprovals: [{kind: cluster.peer.keys, roles: [judge], ttl: 1d}]":     "",
+		"protect: [{what: cluster.peer.keys}, {what: cluster.promote, deny: never}, {what: cluster.secret.rotate}]":          "",
+		"protect: [{what: auth.grant}, {what: '*'}, {what: 'shop/auth.*'}, {what: shop/auth.suspend}]":                       "",
+		"protect: [{what: cluster.peer.keys}]\napprovals: [{kind: cluster.peer.keys, roles: [judge], ttl: 1d}]":              "",
+		"protect: [{what: 'cluster.secret.*'}, {what: cluster.secret.rotate}]":                                               "",
+		"protect: [{what: auth.granted}]\nkinds: {auth.granted: {risk: low}}":                                                "",
+		`protect: [{what: cluster.promote, if: "event.principal == 'olga'"}, {what: cluster.peer.keys, if: "name == 'n1'"}]`: "",
 
-		"protect: [{what: auth.suspend}]":                                 "to suspend a principal",
-		"protect: [{what: system/auth.key.revoke}]":                       "to revoke a signing key",
-		"protect: [{what: cluster.transfer}]":                             "to transfer leadership",
-		"approvals: [{kind: cluster.transfer, roles: [judge], ttl: 1d}]":  "to transfer leadership",
-		"protect: [{what: governance.amend}]":                             "under approvals",
-		"protect: [{what: chain.erase}]":                                  "treats it as chain.redact",
-		"protect: [{what: cluster.leader}]":                               "by their full names",
-		"protect: [{what: 'cluster.*'}]":                                  "a family selects none",
-		"protect: [{what: system/cluster.promote}]":                       "without a workspace",
-		"protect: [{what: exonode/cluster.peer.keys}]":                    "without a workspace",
-		"approvals: [{kind: cluster.peer.keys, roles: [judge], ttl: 1d}]": "only an item of protect",
-		"overrides: [{kind: cluster.secret.rotate, at_least: escalate}]":  "only an item of protect",
+		"protect: [{what: auth.suspend}]":                                                       "to suspend a principal",
+		"protect: [{what: system/auth.key.revoke}]":                                             "to revoke a signing key",
+		"protect: [{what: cluster.transfer}]":                                                   "to transfer leadership",
+		"approvals: [{kind: cluster.transfer, roles: [judge], ttl: 1d}]":                        "to transfer leadership",
+		"protect: [{what: governance.amend}]":                                                   "under approvals",
+		"protect: [{what: chain.erase}]":                                                        "treats it as chain.redact",
+		"protect: [{what: cluster.leader}]":                                                     "by their full names",
+		"protect: [{what: 'cluster.*'}]":                                                        "cluster.* selects none",
+		"protect: [{what: 'cluster.*', approvals: 3}, {what: cluster.secret.rotate}]":           "also applies to cluster.secret.rotate, but",
+		"protect: [{what: cluster.secret}]":                                                     "such as cluster.secret.rotate",
+		"protect: [{what: cluster.secret.rotat}]":                                               "such as cluster.secret.rotate",
+		`protect: [{what: cluster.promote, if: "event.workspace == 'system'"}]`:                 "has the workspace exonode",
+		`protect: [{what: cluster.promote, if: "event.workspace == 'system' && name == 'n4'"}]`: "has the workspace exonode",
+		"protect: [{what: system/cluster.promote}]":                                             "without a workspace",
+		"protect: [{what: exonode/cluster.peer.keys}]":                                          "without a workspace",
+		"approvals: [{kind: cluster.peer.keys, roles: [judge], ttl: 1d}]":                       "only an item of protect",
+		"overrides: [{kind: cluster.secret.rotate, at_least: escalate}]":                        "only an item of protect",
 	} {
 		p, doubts := parse(t, text)
 		for view, said := range map[string]string{"check": fmt.Sprint(doubts), "status": fmt.Sprint(operations.Gaps(p))} {
-			if strings.Contains(said, "never applies:") != (want != "") || !strings.Contains(said, want) {
+			if strings.Contains(said, "the item for ") != (want != "") || !strings.Contains(said, want) {
 				t.Errorf("%s\nthe %s says %s, want %q", text, view, said, want)
 			}
 		}
@@ -117,6 +125,20 @@ func TestGrantAdvice(t *testing.T) {
 		s := gates.Sketch(p, catalog.Set{}, []gates.Grant{{Principal: "olga", Role: gates.Operator}})
 		if remedy := operations.RequesterGaps(s)[0].Remedy; strings.Contains(remedy, "another operator") != another {
 			t.Errorf("with the separation %s, the remedy is %q", separation, remedy)
+		}
+	}
+}
+
+// TestEveryFamilyHasAGap tries each family that contains a name of the table.
+func TestEveryFamilyHasAGap(t *testing.T) {
+	for _, o := range operations.All() {
+		parts := strings.Split(o.Name, ".")
+		for n := 1; n < len(parts); n++ {
+			family := strings.Join(parts[:n], ".") + ".*"
+			p, doubts := parse(t, "protect: [{what: '"+family+"'}]")
+			if len(operations.Gaps(p)) != 1 || !strings.Contains(fmt.Sprint(doubts), "the item for "+family) {
+				t.Errorf("%s has the gaps %v and the doubts %v", family, operations.Gaps(p), doubts)
+			}
 		}
 	}
 }
