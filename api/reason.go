@@ -67,6 +67,9 @@ const SenderHeader = "Exonode-Sender"
 // once their tokens expire. A change that waits for approval has it too. It may occur several times.
 const WarningHeader = "Exonode-Warning"
 
+// OlderRules is a reason of Precondition: the request needs a later rules version, and has changed nothing.
+const OlderRules Reason = "older_rules"
+
 // NotUTF8 is a reason of Malformed: convert the text to UTF-8.
 const NotUTF8 Reason = "not_utf8"
 

@@ -1842,7 +1842,7 @@ components:
           type: string
           description: |
             Tells errors with the same code apart: credential_missing, credential_unknown, credential_expired, not_approver,
-            not_requester, event_erased, event_refused, event_sealed, node_stale, rehearsal, workspace_rate,
+            not_requester, older_rules, event_erased, event_refused, event_sealed, node_stale, rehearsal, workspace_rate,
             too_many_denials, epoch_lost or not_utf8. docs/API.md explains them. Later versions may add more.
         message: {type: string}
         hint: {type: string, description: What to do about it.}

@@ -27,7 +27,7 @@ func (m Members) Doubt() string {
 
 // Enforcement says how far a cluster keeps the promises of its policy.
 type Enforcement struct {
-	// Doubt is the result of Members.Doubt. It may be set whatever the policy protects.
+	// Doubt says why Guarded operations may not work as the policy says. It may be set whatever the policy protects.
 	Doubt string
 	Gaps  []Gap
 }
@@ -38,10 +38,16 @@ func Assess(s gates.State, m Members) Enforcement {
 	if s.Policy() == nil {
 		return e
 	}
+	remedy := m.remedy()
+	if s.Rules() < gates.CallRules {
+		e.Doubt = fmt.Sprintf("blocking the operation even with approval: requests need rules version %d, but an old node or --hold-rules keeps version %d",
+			gates.CallRules, s.Rules())
+		remedy = "Upgrade every node, and restart each without --hold-rules: see docs/run/upgrade.md."
+	}
 	e.Gaps = Gaps(s.Policy())
 	for _, name := range guarded(s.Policy()) {
 		if e.Doubt != "" {
-			e.Gaps = append(e.Gaps, Gap{name, fmt.Sprintf("the item for %s is %s", name, e.Doubt), m.remedy()})
+			e.Gaps = append(e.Gaps, Gap{name, fmt.Sprintf("the item for %s is %s", name, e.Doubt), remedy})
 		}
 	}
 	e.Gaps = append(e.Gaps, RequesterGaps(s)...)

@@ -61,13 +61,15 @@ var refusals = []struct {
 	{gates.ErrUnchecked, api.Precondition, "leave judges a way to veto; `exonode policy check` shows what denies it", ""},
 	{gates.ErrUntried, api.Precondition, "amend with `shadow: true` first, check its effect with `exonode policy try`, then amend again", ""},
 	{gates.ErrNoPermit, api.Precondition, "run `exonode permit list` to see the open permits", ""},
-	{gates.ErrOlderRules, api.Precondition, "upgrade all nodes; `exonode status` shows their versions", ""},
+	{gates.ErrOlderRules, api.Precondition, "upgrade all nodes, and run none with --hold-rules; `exonode status` shows their versions", ""},
 	{gates.ErrNoJump, api.Precondition, "run `exonode status` to see whether expiry is still paused", ""},
 	{gates.ErrNoReview, api.NotFound, "run `exonode review list` to see the open reviews", ""},
 }
 
 // reasons has the refusals that programs must tell apart.
-var reasons = map[error]api.Reason{gates.ErrNotApprover: api.NotApprover, gates.ErrNotRequester: api.NotRequester}
+var reasons = map[error]api.Reason{
+	gates.ErrNotApprover: api.NotApprover, gates.ErrNotRequester: api.NotRequester, gates.ErrOlderRules: api.OlderRules,
+}
 
 // Refusal converts the state machine's reason for refusing an event to an API error.
 func Refusal(err error) *api.Error {

@@ -60,8 +60,7 @@ func rotateSecret(ctx context.Context, a *cli.App, c *client.Client, file, out s
 		return cli.Misuse(cli.CodeClusterFile, "set --out to a new file", err)
 	}
 	missing, err := c.RotateSecret(ctx, current.Secret.Reveal(), next.Secret.Reveal())
-	noNodeHasIt := slices.Contains([]api.Code{api.Unauthorized, api.BadField, api.Escalated, api.GateDenied}, api.CodeOf(err))
-	if created && noNodeHasIt {
+	if created && noNodeHasSecret(err) {
 		return cmp.Or(os.Remove(out), err)
 	}
 	if err != nil {
@@ -83,6 +82,12 @@ func rotateSecret(ctx context.Context, a *cli.App, c *client.Client, file, out s
 		last += "\n" + out + " already existed, and its secret is the one in force. To retire it, pass that file with --cluster, and a new name with --out."
 	}
 	return showNodes(a, map[string]any{"file": out, "created": created, "nodes": results}, results, "has the new secret", last)
+}
+
+// noNodeHasSecret reports whether a rotation was refused before it began.
+func noNodeHasSecret(err error) bool {
+	refused := slices.Contains([]api.Code{api.Unauthorized, api.BadField, api.Escalated, api.GateDenied}, api.CodeOf(err))
+	return refused || api.ReasonOf(err) == api.OlderRules
 }
 
 // nextClusterFile creates a cluster file with a new secret, or reads the one that an earlier attempt created.
