@@ -73,6 +73,14 @@ func (p *planner) promote(ctx context.Context, caller nodeapi.Caller, nodeID str
 	case p.members.Voter(nodeID): // an earlier attempt has succeeded
 		return none, nil
 	}
+	if operations.DeniesPromotion(p.store.view().Gates(), p.id, nodeID, p.journal.Clock().UnixNano()) {
+		err := &api.Error{
+			Code: api.GateDenied, Message: "the policy denies " + operations.Promotion,
+			Hint: "run `exonode policy explain " + operations.Promotion + "` to see why; only an amendment changes that",
+		}
+		p.access.RecordRefusedAct(caller, catalog.KindClusterPromote, nodeID, err)
+		return none, err
+	}
 	report := p.askStandby(ctx, nodeID)
 	p.measure(ctx, &report)
 	if !report.answers || !report.heard || report.lag.Behind() {

@@ -50,7 +50,7 @@ func guardedNotes(p *gates.Policy) []string {
 func needsOthers(p *gates.Policy, o operations.Operation) bool {
 	if o.Way == operations.Guarded {
 		unconditional := func(x gates.Protection) bool { return x.What == o.Name && x.If == "" }
-		return operations.Guards(p, o.Name) && slices.ContainsFunc(p.Protect, unconditional)
+		return operations.Forbids(p, o.Name) || operations.Guards(p, o.Name) && slices.ContainsFunc(p.Protect, unconditional)
 	}
 	if gates.ActOf(catalog.SystemWorkspace, o.Name).Gate == "" {
 		return false

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 )
 
@@ -58,13 +59,25 @@ func Evaluated(p *gates.Policy, e gates.Event) gates.Event {
 	if e.Workspace != catalog.SystemWorkspace || Named(e.Kind).Way != Guarded {
 		return e
 	}
-	if Guards(p, e.Kind) {
+	if Guards(p, e.Kind) && !Forbids(p, e.Kind) {
 		e.Workspace = Workspace
 		e.Source = Source
 	} else {
 		e.Principal = "node:" // a node writes the entry in its own name
 	}
 	return e
+}
+
+// DeniesPromotion reports whether the policy denies the entry with which a leader would promote a node. No approval
+// overrules that.
+func DeniesPromotion(s gates.State, leader, nodeID string, time int64) bool {
+	entry := gates.Event{Workspace: catalog.SystemWorkspace, Kind: Promotion, Principal: "node:" + leader, Subject: nodeID, Time: time}
+	return s.Foresee(entry).Verdict.Decision == chain.Deny
+}
+
+// Forbids is DeniesPromotion for a policy alone. It is false for other operations, whose entries pass no gate.
+func Forbids(p *gates.Policy, name string) bool {
+	return name == Promotion && DeniesPromotion(gates.Sketch(p, catalog.Set{}, nil), "", "", 0)
 }
 
 // MayAsk reports whether a principal has the role that a permit for a Guarded operation requires.

@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/operations"
 	"github.com/exonode/exonode/test/sim"
 )
@@ -234,4 +235,28 @@ func TestNoWayAroundAnOperationsGate(t *testing.T) {
 			refuses(t, err, "only nodes ask")
 		}
 	})
+}
+
+// TestDeniedPromotion compares the explanation, the check and the call under an override that denies.
+func TestDeniedPromotion(t *testing.T) {
+	t.Parallel()
+	for name, text := range map[string]string{
+		"alone":     "overrides: [{kind: cluster.promote, at_least: deny}]",
+		"protected": "overrides: [{kind: cluster.promote, workspace: system, at_least: deny}]\nprotect: [{what: cluster.promote, if: \"name == 'n9'\"}]",
+	} {
+		t.Run(name, func(t *testing.T) {
+			sim.Test(t, func(t *sim.T) {
+				policy := parsePolicy(t, plainPolicy+text)
+				p := startProtected(t, 1, policy)
+				standby := p.join(t.AddStandby(p.voters...))
+				refuses(t, p.as(olga).Promote(t.Context(), standby.Process().NodeID()), "the policy denies cluster.promote")
+				if said := p.explain(operations.Promotion); said.Decision != chain.Deny.String() {
+					t.Errorf("the explanation is %+v", said)
+				}
+				if alone := policyfile.Notes(policy)[0]; strings.Contains(alone, "promote") {
+					t.Errorf("the check says that %s", alone)
+				}
+			})
+		})
+	}
 }
