@@ -202,6 +202,9 @@ func (c *asking) waits(e *earlier) error {
 	}
 	findings := c.findings(e)
 	message := fmt.Sprintf("%s requires %s%s%s: request %d", c.Kind, what, c.rules(e, findings), pipeline.Doubts(findings), seq)
+	if veto, pending := state.PendingVeto(seq); pending {
+		message += fmt.Sprintf(", which can't take effect while a veto is pending (request %d)", veto.Sequence)
+	}
 	return errorAt(seq, api.Escalated, message,
 		fmt.Sprintf("repeat the call once request %d is approved; `exonode request show %[1]d` lists the missing approvals", seq))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/operations"
@@ -72,13 +73,20 @@ func (a *Acts) Clear(ctx context.Context, caller nodeapi.Caller, in Intent) (Cle
 		permit, err = a.Ask(ctx, caller, call)
 	}
 	if e := api.AsError(err); e != nil && e.Code == api.Escalated {
-		return Clearance{}, errorAt(e.Sequence, e.Code, e.Message,
-			fmt.Sprintf("nothing has changed; repeat the command within a day after an approver has run `exonode request approve %d`", e.Sequence))
+		return Clearance{}, errorAt(e.Sequence, e.Code, e.Message, waitingHint(view.Gates(), e.Sequence))
 	}
 	if err != nil {
 		return Clearance{}, err
 	}
 	return Clearance{permit, caller, in.Result}, nil
+}
+
+// waitingHint says what an operation's request waits for.
+func waitingHint(s gates.State, request uint64) string {
+	if veto, pending := s.PendingVeto(request); pending {
+		return fmt.Sprintf("nothing has changed; repeat the command if the veto fails: `exonode request show %d` says who decides it", veto.Sequence)
+	}
+	return fmt.Sprintf("nothing has changed; repeat the command within a day after an approver has run `exonode request approve %d`", request)
 }
 
 // unfinished returns the valid permit that an earlier attempt at the same operation has started, or else the zero value.

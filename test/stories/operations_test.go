@@ -260,3 +260,20 @@ func TestDeniedPromotion(t *testing.T) {
 		})
 	}
 }
+
+func TestRepeatedOperationNamesAPendingVeto(t *testing.T) {
+	t.Parallel()
+	sim.Test(t, func(t *sim.T) {
+		p := startProtected(t, 1, protectingAll(t))
+		rotate := func() error { return p.as(olga).RotateNodeKey(t.Context(), "") }
+		request := p.waits(rotate())
+		_, _, err := p.as(cora).Veto(t.Context(), request, "not now")
+		if api.CodeOf(err) != api.Escalated {
+			t.Must(err)
+		}
+		t.Must(p.decide(anna, request, true))
+		err = rotate()
+		refuses(t, err, "a veto is pending")
+		t.Must(lacking(api.AsError(err).Hint, []string{"if the veto fails"}))
+	})
+}
