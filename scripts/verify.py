@@ -818,7 +818,8 @@ def verify_receipt(data: bytes, policy: Policy, chain: Optional[Chain]) -> tuple
             print(retired_warning(timestamp(retired.time)))
         signers.judge(note)
     except Bad as bad:
-        raise Bad("; ".join(filter(None, [str(bad), mismatch(policy, note.origin)])))
+        advice = "if the keys have changed since your trust file, update it from an extract, with --follow"
+        raise Bad("%s; %s" % (bad, mismatch(policy, note.origin) or advice))
     with entry(index):
         if chain is not None and index < len(chain.headers):
             need(encoded_header in (None, chain.headers[index]), "the receipt's entry is not the one in the export")
@@ -1216,6 +1217,7 @@ class Extract:
         self.size, self.run, self.head = 0, 0, bytes(32)  # run is the first entry after the last gap
         self.subtrees: list[tuple[int, bytes]] = []  # the number of leaves, and the root
         self.entries: dict[int, tuple[int, Optional[int]]] = {}  # those without `explains`: time and client time
+        self.leaves: dict[int, bytes] = {}  # of those entries
         self.explanations: set[int] = set()
         self.lacking: dict[int, Absent] = {}
         self.withheld = 0
@@ -1317,6 +1319,7 @@ class Extract:
             name = contradicted(self.filter, header, sequence in self.lacking)  # 8
             need(name is None, "it contradicts the claimed filter %s", name)
             self.entries[sequence] = header["time"], header["client time"]
+            self.leaves[sequence] = leaf_hash(data)
         self.history.add(header)
         if self.first_epoch is None:
             self.first_epoch = header["epoch"]
@@ -1643,10 +1646,20 @@ def continued(old: Extract, new: Extract, may_start_later: bool) -> Fields:
         return compare_extracts(old, new, may_start_later)
     except Bad as bad:
         if old.chain == new.chain and other_epoch(old.note.origin, new.note.origin):
-            raise Bad("%s; the two are from different epochs: %s; if the provider can't prove that the log has grown, keep the "
-                      "previous one as evidence, and compare later extracts with this one"
-                      % (bad, new.history.change_text(old.history.current)))
+            raise Bad(across_epochs(old, new, bad))
         raise
+
+
+def across_epochs(old: Extract, new: Extract, bad: Bad) -> str:
+    """Says why an extract doesn't continue one of another epoch."""
+    epochs = "the two are from different epochs: " + new.history.change_text(old.history.current)
+    start_again = "keep the previous one as evidence, and compare later extracts with this one"
+    if new.previous == (old.size, old.note.root):
+        return "%s; %s" % (bad, epochs)
+    gone = sum(new.leaves.get(sequence) != leaf for sequence, leaf in old.leaves.items() if sequence >= new.selection["from"])
+    if gone:
+        return "it lacks %d %s of the previous extract, and %s; %s" % (gone, "entry" if gone == 1 else "entries", epochs, start_again)
+    return "%s; %s; if the provider can't prove that the log has grown, %s" % (bad, epochs, start_again)
 
 
 def compare_extracts(old: Extract, new: Extract, may_start_later: bool) -> Fields:
@@ -1839,7 +1852,15 @@ def write_trust_file(path: str, policy: Policy) -> None:
     """Replaces a file at once, since it may be the user's only trust file."""
     data = policy.text().encode("utf-8", "surrogateescape")
     Policy(data)  # refuses a file that has grown too large
+    exists = os.path.exists(path)
+    if exists:
+        try:
+            Policy(read_text(path))
+        except Bad:
+            raise Bad("--follow would replace %s, which is not a trust file: give another file" % path)
     with open(path + ".new", "wb") as file:
+        if exists:
+            os.chmod(file.name, os.stat(path).st_mode)
         file.write(data)
         file.flush()
         os.fsync(file.fileno())
@@ -1937,7 +1958,7 @@ def main() -> int:
     expect = Expect(args.expect_workspace or "", args.expect_complete, args.expect_from or "", args.expect_to or "", kept, args.expect_intact)
     if any(expect) and not args.policy:
         parser.error("the --expect flags need --trust: without a trust file, nothing is proven")
-    if args.follow is not None and not (args.follow and args.policy):
+    if args.follow is not None and (args.follow in ("", "-") or not args.policy):
         parser.error("give --follow the file to write, and --trust the one to start from")
     if expect.end and expect.end <= expect.start:
         parser.error("the expected period must end after its start; the end is exclusive")
@@ -1955,6 +1976,7 @@ def main() -> int:
                 result, followed = verify_extract(lines, Policy(read_text(args.policy)) if args.policy else None,
                                                   args.previous, expect, args.allow_later_start)
             if args.follow and followed:
+                need('+steps"' in lines[0].partition(",")[0], "the extract has no steps: ask for one from `exonode export --steps`")
                 write_trust_file(args.follow, followed)
             print(json.dumps(result) if args.json else "\n".join([*describe_extract(result, expect), signers.getvalue() + UNCHECKED]))
             return 0

@@ -186,7 +186,8 @@ func (h *history) change(other uint64) string {
 	return text + "; or this is another ledger: " + h.start()
 }
 
-// OtherLogError means that an extract is of another epoch or ledger than the trust file. It wraps checkpoint.ErrQuorum.
+// OtherLogError means that an extract is of another epoch or ledger than the trust file, or than a previous extract whose
+// entries it lacks. It wraps checkpoint.ErrQuorum or ErrPrevious.
 type OtherLogError struct {
 	// Finding says what separates the two.
 	Finding string
@@ -197,7 +198,7 @@ type OtherLogError struct {
 // Error implements error.
 func (e *OtherLogError) Error() string { return fmt.Sprintf("%s; %s (%v)", e.Finding, e.advice, e.err) }
 
-// Unwrap returns the error about the signatures.
+// Unwrap returns the error of the check that failed.
 func (e *OtherLogError) Unwrap() error { return e.err }
 
 // explainTrust adds the likely cause to the error of a checkpoint that lacks a trust file's signatures.

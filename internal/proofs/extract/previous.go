@@ -1,6 +1,7 @@
 package extract
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -163,13 +164,16 @@ func (c *comparison) finish(r *Reader, h *history, mayStartLater bool) (*Continu
 		c.result.Size = was.Size
 		return &c.result, nil
 	}
-	if c.old.Chain == r.Chain && otherEpoch(was.Origin, is.Origin) {
-		problem += "; the two are from different epochs: " + h.change(c.history.current)
-		if gone := c.missing + c.replaced; gone > 0 {
-			problem += fmt.Sprintf("; this one lacks %s of the previous one, so keep that as evidence, and compare later extracts with this one", plural.Of(gone, "entry"))
-		} else if kind == ErrPrevious {
-			problem += "; if the provider can't prove that the log has grown, keep the previous one as evidence, and compare later extracts with this one"
-		}
+	if c.old.Chain != r.Chain || !otherEpoch(was.Origin, is.Origin) {
+		return nil, fmt.Errorf("%w: %s", kind, problem)
 	}
-	return nil, fmt.Errorf("%w: %s", kind, problem)
+	const startAgain = "keep the previous one as evidence, and compare later extracts with this one"
+	epochs := "the two are from different epochs: " + h.change(c.history.current)
+	switch gone := c.missing + c.replaced; {
+	case errors.Is(kind, ErrMissing): // the log has only grown
+		return nil, fmt.Errorf("%w: %s; %s", kind, problem, epochs)
+	case gone > 0:
+		return nil, &OtherLogError{fmt.Sprintf("it lacks %s of the previous extract, and %s", plural.Of(gone, "entry"), epochs), startAgain, kind}
+	}
+	return nil, fmt.Errorf("%w: %s; %s; if the provider can't prove that the log has grown, %s", kind, problem, epochs, startAgain)
 }

@@ -114,6 +114,15 @@ func wrongSort(path, input string, want []fileSort) string {
 	return fmt.Sprintf("%s is %s, but %s needs %s", path, got, input, want[0])
 }
 
+// SpareEvidence refuses an --out that would replace a proof with a trust file.
+func SpareEvidence(path string) error {
+	evidence := []fileSort{sortExtract, sortExport, sortReceipt, sortBackup, sortCheckpoint}
+	if sort := sortOf(path); slices.Contains(evidence, sort) {
+		return Usagef("%s is %s, which --out would replace: give another file", path, sort)
+	}
+	return nil
+}
+
 // sortOf recognises a file by its content. It returns "" for a missing file, and for a pipe, which can be read
 // only once.
 func sortOf(path string) fileSort {

@@ -102,6 +102,11 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 		return err
 	}
 	defer c.Close()
+	if q.Witnessed {
+		if err := awaitWitnesses(cmd, a, c); err != nil {
+			return err
+		}
+	}
 	var doubts cli.Doubts
 	body, err := c.OnDoubts(doubts.Add).Extract(ctx, q)
 	if err != nil {
@@ -120,6 +125,19 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 		a.Note("warning: the period hasn't ended, so the extract is complete only up to %s", r.Proven.To)
 	}
 	return showExtract(a, result.File, r, doubts, began)
+}
+
+// awaitWitnesses waits until outside witnesses have cosigned the chain's head. Unlike the request for an extract, this one tells
+// the node its deadline, so the error names the witnesses that are missing.
+func awaitWitnesses(cmd *cobra.Command, a *cli.App, c *client.Client) error {
+	ctx, cancel := a.WithTimeout(cmd)
+	defer cancel()
+	head, err := c.Head(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = c.Witnessed().Checkpoint(ctx, head.Size)
+	return err
 }
 
 // showExtract prints the result of an export that wrote an extract.

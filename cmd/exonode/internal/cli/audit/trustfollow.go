@@ -66,6 +66,9 @@ takeover, which start a new log. After those, get a new trust file from someone 
 			if steps && !t.Live() {
 				return cli.Usagef("--steps asks a running node: omit it with --file or --data-dir")
 			}
+			if err := cli.SpareEvidence(out); err != nil {
+				return err
+			}
 			policy, err := a.ReadTrustPolicy(policyFile)
 			if err != nil {
 				return err
@@ -110,8 +113,12 @@ func (v *followView) note(a *cli.App, policy *checkpoint.Policy, unconfirmed uin
 	}
 	voters := false
 	for _, c := range v.Changes {
-		a.Note(format, c.Entry, c.What)
-		voters = voters || c.What == "voters"
+		what := c.What
+		if what == "voters" {
+			voters = true
+			what = "voters or their keys"
+		}
+		a.Note(format, c.Entry, what)
 	}
 	if unconfirmed != 0 {
 		a.Note("entry %d has a new log key that no checkpoint confirms yet: run the command again in a moment", unconfirmed)
