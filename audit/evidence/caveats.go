@@ -70,7 +70,7 @@ func (x *caveats) noteGaps(s gates.State) {
 	}
 	x.policy = s.PolicyHash()
 	for _, gap := range operations.Gaps(s.Policy()) {
-		if !slices.Contains(x.gaps, gap.Problem) {
+		if !gap.Guess && !slices.Contains(x.gaps, gap.Problem) {
 			x.gaps = append(x.gaps, gap.Problem)
 		}
 	}

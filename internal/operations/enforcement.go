@@ -47,7 +47,7 @@ func Assess(s gates.State, m Members) Enforcement {
 	e.Gaps = Gaps(s.Policy())
 	for _, name := range guarded(s.Policy()) {
 		if e.Doubt != "" {
-			e.Gaps = append(e.Gaps, Gap{name, fmt.Sprintf("the item for %s is %s", name, e.Doubt), remedy})
+			e.Gaps = append(e.Gaps, Gap{Name: name, Problem: fmt.Sprintf("the item for %s is %s", name, e.Doubt), Remedy: remedy})
 		}
 	}
 	e.Gaps = append(e.Gaps, RequesterGaps(s)...)

@@ -17,6 +17,8 @@ type Gap struct {
 	Name    string `json:"name"`
 	Problem string `json:"problem"`
 	Remedy  string `json:"remedy"`
+	// Guess is set if the item may be meant for an application's events, for which it works.
+	Guess bool `json:"-"`
 }
 
 // Gaps returns the gaps that follow from a policy alone.
@@ -100,8 +102,12 @@ func isFamily(kinds string) bool { return strings.HasSuffix(kinds, ".*") }
 // familyGap reports the operations that a family contains, but doesn't select. It does add to a Guarded operation
 // that another item names in full.
 func familyGap(p *gates.Policy, what, family string) (Gap, bool) {
+	prefix := strings.TrimSuffix(family, "*")
+	if slices.ContainsFunc(p.Kinds, func(k gates.DeclaredKind) bool { return strings.HasPrefix(k.Name, prefix) }) {
+		return Gap{}, false // the family is an application's
+	}
 	var missed, reached []string
-	for _, name := range namesUnder(strings.TrimSuffix(family, "*")) {
+	for _, name := range namesUnder(prefix) {
 		if slices.Contains(Selected(p), name) {
 			reached = append(reached, name)
 		} else {
@@ -115,7 +121,7 @@ func familyGap(p *gates.Policy, what, family string) (Gap, bool) {
 	if reached != nil {
 		problem = fmt.Sprintf("the item for %s also applies to %s, but to no other change of the cluster, such as %s", what, strings.Join(reached, ", "), missed[0])
 	}
-	return Gap{Name: what, Problem: problem, Remedy: "Name each operation in full. " + forApplications}, true
+	return Gap{Name: what, Problem: problem, Remedy: "Name each operation in full. " + declareKind, Guess: true}, true
 }
 
 // nearMiss reports an unknown kind that is the start of an operation's name, or a misspelling of it.
@@ -132,7 +138,8 @@ func nearMiss(p *gates.Policy, kind string) (Gap, bool) {
 	return Gap{
 		Name:    kind,
 		Problem: fmt.Sprintf("the item for %s selects none of the cluster's own changes, such as %s", kind, meant[0]),
-		Remedy:  "Correct the name. " + forApplications,
+		Remedy:  "Correct the name. " + declareKind,
+		Guess:   true,
 	}, true
 }
 
@@ -161,6 +168,8 @@ func conditionGap(x *gates.Protection) (Gap, bool) {
 }
 
 const forApplications = "If the item is for an application's events, name their workspace."
+
+const declareKind = "If the item is for an application's events, list their kind under kinds, or name their workspace."
 
 func withWorkspace(what, kind string) Gap {
 	gap := never(what, "the cluster's own changes are named without a workspace", "Write "+kind+" instead.")

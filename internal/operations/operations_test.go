@@ -40,6 +40,7 @@ func TestTableAgreesWithActs(t *testing.T) {
 func TestGaps(t *testing.T) {
 	for text, want := range map[string]string{
 		"protect: [{what: cluster.peer.keys}, {what: cluster.promote, deny: never}, {what: cluster.secret.rotate}]":          "",
+		"protect: [{what: 'auth.*'}]\nkinds: {auth.login: {risk: low}}":                                                      "",
 		"protect: [{what: auth.grant}, {what: '*'}, {what: 'shop/auth.*'}, {what: shop/auth.suspend}]":                       "",
 		"protect: [{what: cluster.peer.keys}]\napprovals: [{kind: cluster.peer.keys, roles: [judge], ttl: 1d}]":              "",
 		"protect: [{what: 'cluster.secret.*'}, {what: cluster.secret.rotate}]":                                               "",
