@@ -13,7 +13,8 @@ import (
 
 // This file has the statements for the table of delivered events. Any number of processes may repeat each of them.
 
-// KeptSchema creates the table in which a [Sender] keeps delivered events. A Sender runs it itself if it may.
+// KeptSchema creates the table in which a [Sender] keeps delivered events. It holds payloads, so protect it like the outbox.
+// A Sender runs it itself, unless the table would be in a publication of PostgreSQL, or be less protected than the outbox.
 // The column delivered_at has Unix milliseconds.
 const KeptSchema = `CREATE TABLE IF NOT EXISTS exonode_outbox_kept (
 	id TEXT PRIMARY KEY,
@@ -24,6 +25,26 @@ const KeptSchema = `CREATE TABLE IF NOT EXISTS exonode_outbox_kept (
 	delivered_at BIGINT NOT NULL
 );
 CREATE INDEX IF NOT EXISTS exonode_outbox_kept_history ON exonode_outbox_kept (history, delivered_at)`
+
+// createIfSafe creates a missing table in PostgreSQL. It fails, and so rolls back, if the table could halt logical
+// replication or expose payloads. The JavaScript and Python clients have the same statements.
+const createIfSafe = `DO $$ BEGIN
+	PERFORM pg_advisory_xact_lock(hashtext('exonode outbox'));
+	IF to_regclass('exonode_outbox_kept') IS NOT NULL THEN RETURN; END IF;
+	` + KeptSchema + `;
+	IF (SELECT relrowsecurity FROM pg_class WHERE oid = 'exonode_outbox'::regclass) THEN
+		RAISE 'the outbox has row-level security, which the new table would lack';
+	END IF;
+	IF EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+		JOIN pg_publication_tables p ON p.schemaname = n.nspname AND p.tablename = c.relname WHERE c.oid = 'exonode_outbox_kept'::regclass) THEN
+		RAISE 'the new table would be in a publication, so subscribers need it first';
+	END IF;
+	IF EXISTS (SELECT FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = 'exonode_outbox_kept'::regclass AND a.grantee <> c.relowner
+		AND NOT has_table_privilege(a.grantee, 'exonode_outbox'::regclass,
+			a.privilege_type || CASE WHEN a.is_grantable THEN ' WITH GRANT OPTION' ELSE '' END)) THEN
+		RAISE 'default privileges would grant more on the new table than on the outbox';
+	END IF;
+END $$`
 
 // tryKept returns an error unless the table exists, and its user has all rights that a Sender needs.
 func tryKept(ctx context.Context, db *sql.DB) error {
@@ -44,8 +65,12 @@ func createKept(ctx context.Context, db *sql.DB) error {
 	if tryKept(ctx, db) == nil {
 		return nil
 	}
+	statements := []string{createIfSafe}
+	if _, err := db.ExecContext(ctx, "SELECT sqlite_version()"); err == nil {
+		statements = strings.Split(KeptSchema, ";")
+	}
 	var failure error
-	for statement := range strings.SplitSeq(KeptSchema, ";") {
+	for _, statement := range statements {
 		if _, err := db.ExecContext(ctx, statement); err != nil && failure == nil {
 			failure = err // another process may be creating it
 		}

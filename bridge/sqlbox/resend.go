@@ -52,7 +52,8 @@ func (s *Sender) prepare(ctx context.Context) error {
 		return nil
 	}
 	s.nextLook = time.Now().Add(upkeep)
-	warnOnce(ctx, "delivered events are not kept, so a takeover or restore can lose them; run sqlbox.KeptSchema, and grant all rights on its table",
+	warnOnce(ctx, "delivered events are not kept, so a takeover or restore can lose them; run sqlbox.KeptSchema, "+
+		"protect its table like the outbox, and grant the sender all rights on it",
 		obstacle.Error())
 	return nil
 }

@@ -28,6 +28,28 @@ export async function createTables(pool, schema) {
 	await pool.query(`DO $$ BEGIN PERFORM pg_advisory_xact_lock(hashtext('exonode outbox')); ${schema}; END $$`, []);
 }
 
+/**
+ * Returns statements for createTables that create a missing table. They fail, and so roll back, if it could halt
+ * logical replication or expose payloads. Python and Go's sqlbox have the same ones.
+ * @param {string} table @param {string} outbox @param {string} schema
+ */
+function createIfSafe(table, outbox, schema) {
+	return `IF to_regclass('${table}') IS NOT NULL THEN RETURN; END IF;
+	${schema};
+	IF (SELECT relrowsecurity FROM pg_class WHERE oid = '${outbox}'::regclass) THEN
+		RAISE 'the outbox has row-level security, which the new table would lack';
+	END IF;
+	IF EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+		JOIN pg_publication_tables p ON p.schemaname = n.nspname AND p.tablename = c.relname WHERE c.oid = '${table}'::regclass) THEN
+		RAISE 'the new table would be in a publication, so subscribers need it first';
+	END IF;
+	IF EXISTS (SELECT FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = '${table}'::regclass AND a.grantee <> c.relowner
+		AND NOT has_table_privilege(a.grantee, '${outbox}'::regclass,
+			a.privilege_type || CASE WHEN a.is_grantable THEN ' WITH GRANT OPTION' ELSE '' END)) THEN
+		RAISE 'default privileges would grant more on the new table than on the outbox';
+	END IF`;
+}
+
 export class KeptTable {
 	#pool;
 	#outbox;
@@ -89,9 +111,9 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 		}
 		if (!this.nameFits) return "the outbox's table needs a name of at most 56 characters";
 		if (table.granted !== null) return table.granted ? "" : `grant SELECT, INSERT, UPDATE and DELETE on ${this.#table}`;
-		return createTables(this.#pool, this.schema).then(
+		return createTables(this.#pool, createIfSafe(this.#table, this.#outbox, this.schema)).then(
 			() => "",
-			(error) => `create ${this.#table} with keptSchema (${error})`,
+			(error) => `create ${this.#table} with keptSchema, and protect it like the outbox (${error})`,
 		);
 	}
 

@@ -62,7 +62,10 @@ export class PostgresOutbox implements Outbox<string> {
 	constructor(pool: Queryable, options?: PostgresOutboxOptions);
 	/** The statement that creates the table, for your migrations. */
 	readonly schema: string;
-	/** The statements that create the second table. A drain runs them itself if it may. */
+	/**
+	 * The statements that create the second table. It holds payloads, so protect it like the outbox. `create` and a drain
+	 * run them, unless the table would be in a publication, or be less protected than the outbox.
+	 */
 	readonly keptSchema: string;
 	/** Creates the tables if they are missing. Several processes may call this at once. */
 	create(): Promise<void>;

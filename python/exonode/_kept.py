@@ -31,6 +31,24 @@ def _places(sequences: Sequences) -> str:
     return ",".join(f"{key}:{sequence}" for key, sequence in sequences.items())
 
 
+def _create_if_safe(table: str, outbox: str, schema: str) -> str:
+    """Returns statements that create a missing table. They roll back if it could halt logical replication or expose payloads."""
+    return f"""IF to_regclass('{table}') IS NOT NULL THEN RETURN; END IF;
+    {schema};
+    IF (SELECT relrowsecurity FROM pg_class WHERE oid = '{outbox}'::regclass) THEN
+        RAISE 'the outbox has row-level security, which the new table would lack';
+    END IF;
+    IF EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+        JOIN pg_publication_tables p ON p.schemaname = n.nspname AND p.tablename = c.relname WHERE c.oid = '{table}'::regclass) THEN
+        RAISE 'the new table would be in a publication, so subscribers need it first';
+    END IF;
+    IF EXISTS (SELECT FROM pg_class c, aclexplode(c.relacl) a WHERE c.oid = '{table}'::regclass AND a.grantee <> c.relowner
+        AND NOT has_table_privilege(a.grantee, '{outbox}'::regclass,
+            a.privilege_type || CASE WHEN a.is_grantable THEN ' WITH GRANT OPTION' ELSE '' END)) THEN
+        RAISE 'default privileges would grant more on the new table than on the outbox';
+    END IF"""
+
+
 def warn_not_kept(advice: str) -> None:
     log.warning("delivered events are not kept, so a takeover or restore can lose them: %s", advice)
 
@@ -91,9 +109,9 @@ CREATE INDEX IF NOT EXISTS "{self._name}_kept_history" ON {self._table} (history
         if granted is not None:
             return "" if granted else f"grant SELECT, INSERT, UPDATE and DELETE on {self._table}"
         try:
-            self._database.create(self.schema)
+            self._database.create(_create_if_safe(self._table, self._outbox, self.schema))
         except Exception as error:
-            return f"create {self._table} with kept_schema ({error})"
+            return f"create {self._table} with kept_schema, and protect it like the outbox ({error})"
         return ""
 
     def add(self, history: str, sequences: Sequences) -> None:

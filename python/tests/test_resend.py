@@ -129,6 +129,23 @@ class Resending(Case):
             self.deliver(id)
         self.assertEqual(self.kept(), ["0", "1"])
 
+    def test_no_table_is_created_that_is_published_or_less_protected(self) -> None:
+        self.db.execute("DROP TABLE audit_outbox_kept")
+        for reason, setup, undo in (
+            ("row-level security", "ALTER TABLE audit_outbox ENABLE ROW LEVEL SECURITY",
+             "ALTER TABLE audit_outbox DISABLE ROW LEVEL SECURITY"),
+            ("publication", "CREATE PUBLICATION whole FOR ALL TABLES", "DROP PUBLICATION whole"),
+            ("default privileges", "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO public", "GRANT SELECT ON audit_outbox TO public"),
+        ):
+            self.db.execute(setup)
+            with self.assertLogs("exonode", "WARNING") as logged:
+                self.assertEqual(self.deliver(reason.replace(" ", "-")).delivered, 1)
+            self.assertIn(reason, logged.output[0])
+            self.assertEqual(self.column("SELECT to_regclass('audit_outbox_kept')"), [None])
+            self.db.execute(undo)
+        self.deliver("safe")
+        self.assertEqual(self.kept(), ["safe"])
+
 
 class Gateways(Case, fake.Case):
     def test_a_gateway_that_passes_only_events(self) -> None:

@@ -166,3 +166,27 @@ test("what is kept has bounds, and needs no new rights", async (t) => {
 	assert.equal(await count("bounded_kept"), 0);
 	assert.equal(await ids(), "a b c d e");
 });
+
+test("a drain creates no table that is published, or less protected than the outbox", async (t) => {
+	const { client } = await startSite(t);
+	await pool.query("CREATE ROLE visitor");
+	/** @type {[string, string, RegExp | undefined][]} */
+	const cases = [
+		["secured", "ALTER TABLE secured.o ENABLE ROW LEVEL SECURITY", /row-level security/],
+		["granted", "ALTER DEFAULT PRIVILEGES IN SCHEMA granted GRANT SELECT ON TABLES TO visitor", /default privileges/],
+		["opened", "ALTER DEFAULT PRIVILEGES IN SCHEMA opened GRANT SELECT ON TABLES TO PUBLIC", /default privileges/],
+		["published", "CREATE PUBLICATION whole FOR TABLES IN SCHEMA published", /publication/],
+		["alike", "ALTER DEFAULT PRIVILEGES IN SCHEMA alike GRANT SELECT ON TABLES TO visitor; GRANT SELECT ON alike.o TO visitor", undefined],
+	];
+	for (const [schema, setup, reason] of cases) {
+		await pool.query(`CREATE SCHEMA ${schema}`);
+		const { add, drain } = await sender(client, `${schema}.o`);
+		await pool.query(setup);
+		await add(schema);
+		const warned = reason && once(process, "warning");
+		await drain();
+		assert.equal(await count(`${schema}.o`), 0);
+		assert.equal(await count(`pg_tables WHERE schemaname = '${schema}'`), reason ? 1 : 2, schema);
+		if (reason) assert.match(String(await warned), reason);
+	}
+});

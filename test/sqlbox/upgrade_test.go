@@ -1,0 +1,53 @@
+package sqlbox_test
+
+import (
+	"database/sql"
+	"testing"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/bridge/sqlbox"
+	"github.com/exonode/exonode/chain"
+)
+
+// This file tests that keeping events doesn't harm an application that has only upgraded.
+
+func newLedger() *ledger { return &ledger{history: api.History{Chain: chain.ID{1}, Epoch: 1}} }
+
+func execute(t *testing.T, db *sql.DB, statement string) {
+	t.Helper()
+	_, err := db.Exec(statement)
+	must(t, err)
+}
+
+// drain delivers with a new Sender, as after a restart, and expects an empty outbox.
+func drain(t *testing.T, db *sql.DB, c sqlbox.Client) {
+	t.Helper()
+	_, err := (&sqlbox.Sender{DB: db, Client: c}).Deliver(t.Context())
+	must(t, err)
+	if n := count(t, db, "exonode_outbox"); n != 0 {
+		t.Errorf("%d events are still waiting", n)
+	}
+}
+
+func TestNoTableThatIsPublishedOrLessProtected(t *testing.T) {
+	db := prepared(t, postgres(t))
+	l := newLedger()
+	for i, c := range []struct{ setup, undo string }{
+		{"ALTER TABLE exonode_outbox ENABLE ROW LEVEL SECURITY", "ALTER TABLE exonode_outbox DISABLE ROW LEVEL SECURITY"},
+		{"CREATE PUBLICATION whole FOR ALL TABLES", "DROP PUBLICATION whole"},
+		{"ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO public", "GRANT SELECT ON exonode_outbox TO public"},
+	} {
+		execute(t, db, c.setup)
+		add(t, db, i, true, event("a"))
+		drain(t, db, l)
+		if count(t, db, "pg_tables WHERE tablename = 'exonode_outbox_kept'") != 0 {
+			t.Fatalf("the table was created after %s", c.setup)
+		}
+		execute(t, db, c.undo)
+	}
+	add(t, db, 9, true, event("b"))
+	drain(t, db, l)
+	if n := count(t, db, "exonode_outbox_kept"); n != 1 {
+		t.Errorf("%d events are kept, want 1", n)
+	}
+}
