@@ -81,10 +81,18 @@ func (d *Durable) warnOfForeign(survey resend.Survey) {
 // catchUp sends a ledger what it lacks. It asks the node that has turned events away, if cause names one.
 func (d *Durable) catchUp(ctx context.Context, cause error) error {
 	reader := d.c.At(Linearizable)
+	var named api.History
 	if changed, ok := errors.AsType[*resend.Changed](cause); ok {
+		named = changed.History
 		reader.only, _ = d.c.endpointAt(changed.Address) // without it, any address will do
 	}
 	survey, err := resend.Ask(ctx, reader.continues, d.kept.Histories())
+	if resend.Refused(err, proxyStatus(err)) {
+		d.c.log.Warn(resend.RefusedWarning, "dir", d.dir, "error", err)
+		d.guard = &named
+		d.resume()
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("compare the ledger with the delivered events: %w", err)
 	}
@@ -104,6 +112,20 @@ func (d *Durable) catchUp(ctx context.Context, cause error) error {
 	if len(survey.Earlier) > 0 {
 		d.report(survey.Current)
 	}
+	d.resume()
+	return nil
+}
+
+// proxyStatus returns the status with which a proxy has answered, or 0.
+func proxyStatus(err error) int {
+	if proxy := proxyError(err); proxy != nil {
+		return proxy.Status
+	}
+	return 0
+}
+
+// resume lets deliveries continue after catching up.
+func (d *Durable) resume() {
 	d.update(func() {
 		d.behind = false
 		d.last = nil
@@ -112,7 +134,6 @@ func (d *Durable) catchUp(ctx context.Context, cause error) error {
 		default:
 		}
 	})
-	return nil
 }
 
 func (d *Durable) report(current api.History) {

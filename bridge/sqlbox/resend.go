@@ -83,6 +83,11 @@ func (s *Sender) check(ctx context.Context, changed *resend.Changed) (int, error
 		s.guard = cmp.Or(s.guard, new(api.History))
 		return 0, nil
 	}
+	if resend.Refused(err, proxyStatus(err)) {
+		warnOnce(ctx, resend.RefusedWarning, changed.Address)
+		s.guard = &changed.History
+		return 0, nil
+	}
 	if err != nil {
 		return 0, fmt.Errorf("compare the ledger with the delivered events: %w", err)
 	}
@@ -103,6 +108,14 @@ func (s *Sender) check(ctx context.Context, changed *resend.Changed) (int, error
 		s.report(ctx, survey.Current)
 	}
 	return sent, s.trim(ctx, survey.Current)
+}
+
+// proxyStatus returns the status with which a proxy has answered, or 0.
+func proxyStatus(err error) int {
+	if proxy, ok := errors.AsType[*client.ProxyError](err); ok {
+		return proxy.Status
+	}
+	return 0
 }
 
 func (s *Sender) continues(changed *resend.Changed) resend.Continues {

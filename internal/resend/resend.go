@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -75,6 +76,21 @@ func Ask(ctx context.Context, continues Continues, histories []api.History) (Sur
 	}
 	return s, err
 }
+
+// Refused reports whether asking again would fail as Ask has. proxyStatus is the HTTP status if a proxy has answered, or 0.
+// A node's refusal of the credential has a reason, and passes once the credential is replaced.
+func Refused(err error, proxyStatus int) bool {
+	if proxyStatus != 0 {
+		temporary := proxyStatus == http.StatusRequestTimeout || proxyStatus == http.StatusTooManyRequests
+		return proxyStatus < 500 && !temporary || proxyStatus == http.StatusNotImplemented
+	}
+	code := api.CodeOf(err)
+	forbidden := code == api.Unauthorized && api.ReasonOf(err) == ""
+	return forbidden || code == api.Unimplemented
+}
+
+// RefusedWarning is what a sender logs before it delivers to such an address.
+const RefusedWarning = "lost events can't be sent again after a takeover or restore; let /exonode.v1.LedgerService/Head pass"
 
 var errTwoHistories = errors.New("the addresses reach two histories")
 

@@ -1,12 +1,16 @@
 package sqlbox_test
 
 import (
+	"context"
 	"database/sql"
+	"net/http"
 	"testing"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/bridge/sqlbox"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/internal/resend"
 )
 
 // This file tests that keeping events doesn't harm an application that has only upgraded.
@@ -50,4 +54,34 @@ func TestNoTableThatIsPublishedOrLessProtected(t *testing.T) {
 	if n := count(t, db, "exonode_outbox_kept"); n != 1 {
 		t.Errorf("%d events are kept, want 1", n)
 	}
+}
+
+// gateway passes events to a ledger, whose stream names its history. It answers questions with a status.
+type gateway struct {
+	*ledger
+	status int
+}
+
+func (g gateway) Continues(context.Context, client.Position) (client.Head, error) {
+	return client.Head{}, &client.UnreachableError{Tried: []client.Attempt{{Err: &client.ProxyError{Status: g.status}}}}
+}
+
+func (g gateway) AppendBatch(ctx context.Context, events []chain.Event) []client.Result {
+	if guard := resend.GuardOf(ctx); guard != nil && *guard != g.history {
+		return []client.Result{{Err: &client.IncompleteError{Cause: &resend.Changed{History: g.history}}}}
+	}
+	return g.ledger.AppendBatch(ctx, events)
+}
+
+func TestRestartBehindAGatewayThatRefusesHead(t *testing.T) {
+	db := prepared(t, sqlite(t))
+	l := newLedger()
+	add(t, db, 1, true, event("a"))
+	drain(t, db, gateway{l, http.StatusForbidden})
+	add(t, db, 2, true, event("b"))
+	away := sqlbox.Sender{DB: db, Client: gateway{l, http.StatusServiceUnavailable}}
+	if n, err := away.Deliver(t.Context()); n != 0 || err == nil {
+		t.Errorf("after a temporary failure, %d events were delivered, with the error %v", n, err)
+	}
+	drain(t, db, gateway{l, http.StatusForbidden})
 }
