@@ -3,6 +3,7 @@ package sqlbox
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -87,7 +88,22 @@ func keep(ctx context.Context, tx *sql.Tx, r row, h api.History, sequence uint64
 	_, err := tx.ExecContext(ctx, `INSERT INTO exonode_outbox_kept (id, event, size, history, sequence, delivered_at) VALUES ($1, $2, $3, $4, $5, $6)
 		ON CONFLICT (id) DO UPDATE SET history = excluded.history, sequence = excluded.sequence, delivered_at = excluded.delivered_at`,
 		r.id, r.text, len(r.text), h.Header(), int64(sequence), time.Now().UnixMilli())
+	if isPermanent(err) {
+		return fmt.Errorf("%w: %w", errCannotKeep, err)
+	}
 	return err
+}
+
+// errCannotKeep tells the Sender to deliver without keeping.
+var errCannotKeep = errors.New("exonode_outbox_kept refuses the event")
+
+// isPermanent reports whether an error's SQLSTATE is that of a broken access rule or constraint.
+func isPermanent(err error) bool {
+	var coded interface{ SQLState() string }
+	if !errors.As(err, &coded) {
+		return false
+	}
+	return strings.HasPrefix(coded.SQLState(), "42") || strings.HasPrefix(coded.SQLState(), "23")
 }
 
 // keptHistories returns the histories of the kept events. It steps through the index, and so doesn't read every row.

@@ -51,11 +51,17 @@ func (s *Sender) prepare(ctx context.Context) error {
 		s.keeps = true
 		return nil
 	}
+	s.pauseKeeping(ctx, obstacle)
+	return nil
+}
+
+// pauseKeeping lets the Sender deliver without copies until its next look at the table.
+func (s *Sender) pauseKeeping(ctx context.Context, obstacle error) {
+	s.keeps = false
 	s.nextLook = time.Now().Add(upkeep)
 	warnOnce(ctx, "delivered events are not kept, so a takeover or restore can lose them; run sqlbox.KeptSchema, "+
 		"protect its table like the outbox, and grant the sender all rights on it",
 		obstacle.Error())
-	return nil
 }
 
 // warned has the warnings that this process has logged. The function Deliver has no other memory.

@@ -140,7 +140,12 @@ func (s *Sender) deliverWaiting(ctx context.Context) (int, error) {
 		guarded = resend.Guard(ctx, *s.guard)
 	}
 	done, failed := s.send(guarded, parse(rows, nil))
-	if err := s.settle(ctx, done); err != nil {
+	err = s.settle(ctx, done)
+	if errors.Is(err, errCannotKeep) {
+		s.pauseKeeping(ctx, err)
+		err = s.settle(ctx, done)
+	}
+	if err != nil {
 		return 0, err
 	}
 	if failed != nil || !s.keeps {

@@ -50,6 +50,20 @@ function createIfSafe(table, outbox, schema) {
 	END IF`;
 }
 
+/**
+ * Reports whether an error's SQLSTATE is that of a broken access rule or constraint.
+ * @param {unknown} error
+ */
+function isPermanent(error) {
+	const { code, cause } = Object(error);
+	return [code, cause?.code].some((state) => /^(42|23)\w{3}$/.test(state));
+}
+
+/** @param {string} advice */
+function warnNotKept(advice) {
+	warn(`delivered events are not kept, so a takeover or restore can lose them: ${advice}`);
+}
+
 export class KeptTable {
 	#pool;
 	#outbox;
@@ -95,7 +109,7 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 		const obstacle = await this.#prepare();
 		this.#nextLookAt = performance.now() + upkeepMs;
 		this.#usable = this.#keepMs > 0 && !obstacle;
-		if (obstacle && !this.#warned) warn(`delivered events are not kept, so a takeover or restore can lose them: ${obstacle}`);
+		if (obstacle && !this.#warned) warnNotKept(obstacle);
 		this.#warned = Boolean(obstacle);
 		return this.#usable;
 	}
@@ -118,14 +132,21 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 	}
 
 	/**
-	 * Copies rows of the outbox, before they are removed there.
+	 * Copies rows of the outbox, before they are removed there. If the database refuses that for good, keeping pauses.
 	 * @param {string} history @param {Place[]} list
 	 */
 	async add(history, list) {
 		const query = `INSERT INTO ${this.#table} (id, event, history, sequence)
 			SELECT id, event, $2, place.sequence FROM ${this.#outbox} JOIN ${places} USING (id) ORDER BY id
 			ON CONFLICT (id) DO UPDATE SET event = excluded.event, history = $2, sequence = excluded.sequence, delivered_at = now()`;
-		await this.#rows(query, placesOf(list), history);
+		try {
+			await this.#rows(query, placesOf(list), history);
+		} catch (error) {
+			if (!isPermanent(error)) throw error;
+			this.#usable = false;
+			this.#nextLookAt = performance.now() + upkeepMs;
+			warnNotKept(`allow inserts into ${this.#table} (${error})`);
+		}
 	}
 
 	/** Returns the histories of the kept events. It steps through the index, and so doesn't read every row. @returns {Promise<string[]>} */

@@ -44,6 +44,12 @@ def error_text(error: Exception) -> str:
     return f"{type(error).__name__}: {error}".replace("\0", "").encode(errors="backslashreplace").decode()
 
 
+def sql_state(error: BaseException) -> str:
+    """Returns the SQLSTATE of a driver's error, which Django wraps, or ""."""
+    states = (getattr(layer, name, None) for layer in (error, error.__cause__) for name in ("sqlstate", "pgcode"))
+    return next((str(state) for state in states if state), "")
+
+
 def execute_in(transaction: Any, statement: str, value: str) -> object:
     """Runs a statement with one parameter in the application's transaction. An asynchronous driver returns an awaitable."""
     is_pool = hasattr(transaction, "acquire")  # asyncpg's has the method execute, but no transaction

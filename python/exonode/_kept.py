@@ -10,7 +10,7 @@ import time
 from collections.abc import Mapping
 from datetime import timedelta
 
-from ._drivers import Database, error_text, quoted
+from ._drivers import Database, error_text, quoted, sql_state
 from ._errors import Error
 from ._settings import log
 
@@ -21,6 +21,8 @@ _LONGEST_NAME = 56  # PostgreSQL cuts names off after 63 bytes, and the index's 
 _UNCONFIRMED = timedelta(days=7)
 # Seconds between two trims, and between two looks for the table.
 _UPKEEP = 60
+# The classes of SQLSTATE for a broken access rule or constraint.
+_PERMANENT = ("42", "23")
 
 # Turns the parameter from _places into rows.
 _PLACES = """(SELECT split_part(p, ':', 1)::bigint AS id, split_part(p, ':', 2)::bigint AS sequence
@@ -115,7 +117,17 @@ CREATE INDEX IF NOT EXISTS "{self._name}_kept_history" ON {self._table} (history
         return ""
 
     def add(self, history: str, sequences: Sequences) -> None:
-        """Copies rows of the outbox, before they are removed there."""
+        """Copies rows of the outbox, before they are removed there. If the database refuses that for good, keeping pauses."""
+        try:
+            self._insert(history, sequences)
+        except Exception as error:
+            if not sql_state(error).startswith(_PERMANENT):
+                raise
+            self._obstacle = f"allow inserts into {self._table} (SQLSTATE {sql_state(error)})"  # the error's text may quote the event
+            self._next_look = time.monotonic() + _UPKEEP
+            warn_not_kept(self._obstacle)
+
+    def _insert(self, history: str, sequences: Sequences) -> None:
         self._database.query(f"""INSERT INTO {self._table} (id, event, history, sequence)
             SELECT id, event, $2::text, place.sequence FROM {self._outbox} JOIN {_PLACES} USING (id) ORDER BY id
             ON CONFLICT (id) DO UPDATE

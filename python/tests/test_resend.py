@@ -146,6 +146,14 @@ class Resending(Case):
         self.deliver("safe")
         self.assertEqual(self.kept(), ["safe"])
 
+    def test_delivery_outlasts_a_refused_copy(self) -> None:
+        self.db.execute("ALTER TABLE audit_outbox_kept ADD CHECK (id < 0)")
+        with self.assertLogs("exonode", "WARNING") as logged:
+            for id in (1, 2):
+                self.add(self.ledger, id)
+                self.assertEqual(self.ledger.drain(self.outbox).delivered, 1)
+        self.assertEqual(["23514" in line for line in logged.output], [True])
+
 
 class Gateways(Case, fake.Case):
     def test_a_gateway_that_passes_only_events(self) -> None:

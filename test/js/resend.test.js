@@ -190,3 +190,19 @@ test("a drain creates no table that is published, or less protected than the out
 		if (reason) assert.match(String(await warned), reason);
 	}
 });
+
+test("delivery continues if the database refuses the copy for good", async (t) => {
+	const { client, ids } = await startSite(t);
+	const limited = new pg.Pool({ connectionString: process.env.TEST_DATABASE_URL, options: "-c role=tenant", allowExitOnIdle: true });
+	const { outbox, add, drain } = await sender(client, "policed", {}, limited);
+	await pool.query(outbox.keptSchema);
+	await pool.query("CREATE ROLE tenant; GRANT ALL ON policed, policed_kept TO tenant; ALTER TABLE policed_kept ENABLE ROW LEVEL SECURITY");
+	const warned = once(process, "warning");
+	for (const id of ["a", "b"]) {
+		await add(id);
+		await drain();
+	}
+	assert.match(String(await warned), /not kept.*row-level security/);
+	assert.equal(await count("policed"), 0);
+	assert.equal(await ids(), "a b");
+});

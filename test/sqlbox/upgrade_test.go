@@ -85,3 +85,11 @@ func TestRestartBehindAGatewayThatRefusesHead(t *testing.T) {
 	}
 	drain(t, db, gateway{l, http.StatusForbidden})
 }
+
+func TestDeliveryOutlastsARefusedCopy(t *testing.T) {
+	db := prepared(t, postgres(t))
+	execute(t, db, sqlbox.KeptSchema)
+	execute(t, db, "ALTER TABLE exonode_outbox_kept ADD CHECK (size < 0)")
+	add(t, db, 1, true, event("a"))
+	drain(t, db, newLedger())
+}
