@@ -133,15 +133,29 @@ func adopt(ctx context.Context, db *sql.DB, earlier resend.Earlier, current api.
 }
 
 // trim deletes the events beyond the bounds. Only those of the confirmed history expire after age.
+// It looks before it deletes, since SQLite would hold the write lock during the search.
 func trim(ctx context.Context, db *sql.DB, confirmed api.History, age time.Duration, bytes int64) error {
+	const expired = " FROM exonode_outbox_kept WHERE history = $1 AND delivered_at < $2 OR delivered_at < $3"
 	now := time.Now()
-	_, err := db.ExecContext(ctx, "DELETE FROM exonode_outbox_kept WHERE history = $1 AND delivered_at < $2 OR delivered_at < $3",
-		confirmed.Header(), now.Add(-age).UnixMilli(), now.Add(-max(age, resend.Unconfirmed)).UnixMilli())
+	bounds := []any{confirmed.Header(), now.Add(-age).UnixMilli(), now.Add(-max(age, resend.Unconfirmed)).UnixMilli()}
+	var found bool
+	if err := db.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1"+expired+")", bounds...).Scan(&found); err != nil {
+		return err
+	}
+	if found {
+		if _, err := db.ExecContext(ctx, "DELETE"+expired, bounds...); err != nil {
+			return err
+		}
+	}
+	var cutoff string
+	err := db.QueryRowContext(ctx, `SELECT id FROM (SELECT id, sum(size) OVER (ORDER BY id DESC) AS total FROM exonode_outbox_kept) totals
+		WHERE total > CAST($1 AS BIGINT) ORDER BY id DESC LIMIT 1`, bytes).Scan(&cutoff)
+	if errors.Is(err, sql.ErrNoRows) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
-	_, err = db.ExecContext(ctx, `DELETE FROM exonode_outbox_kept WHERE id <= (
-		SELECT id FROM (SELECT id, sum(size) OVER (ORDER BY id DESC) AS total FROM exonode_outbox_kept) totals
-		WHERE total > CAST($1 AS BIGINT) ORDER BY id DESC LIMIT 1)`, bytes)
+	_, err = db.ExecContext(ctx, "DELETE FROM exonode_outbox_kept WHERE id <= $1", cutoff)
 	return err
 }

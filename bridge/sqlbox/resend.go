@@ -64,7 +64,7 @@ func (s *Sender) pauseKeeping(ctx context.Context, obstacle error) {
 		obstacle.Error())
 }
 
-// warned has the warnings that this process has logged. The function Deliver has no other memory.
+// warned has the warnings that this process has logged.
 var warned sync.Map
 
 func warnOnce(ctx context.Context, message, detail string) {

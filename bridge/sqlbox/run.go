@@ -35,10 +35,17 @@ func Run(ctx context.Context, db *sql.DB, c Client) {
 	(&Sender{DB: db, Client: c}).Run(ctx)
 }
 
-// Deliver is [Sender.Deliver] with the default options. In a loop, prefer one Sender, which checks
-// and trims the kept events less often.
+// Deliver is [Sender.Deliver] with the default options. Calls with the same db share their
+// schedule for checking and trimming the kept events. They may be concurrent.
 func Deliver(ctx context.Context, db *sql.DB, c Client) (int, error) {
-	return (&Sender{DB: db, Client: c}).Deliver(ctx)
+	s := Sender{DB: db, Client: c}
+	if _, asks := c.(historian); !asks {
+		return s.Deliver(ctx)
+	}
+	s.keeping = recall(db)
+	n, err := s.Deliver(ctx)
+	remember(db, s.keeping)
+	return n, err
 }
 
 // Sender delivers a database's events. It keeps the last ones in a second table. When the ledger begins
@@ -57,10 +64,15 @@ type Sender struct {
 	// Restored, if not nil, is called once the Sender has caught up with a new epoch.
 	Restored func(client.Restored)
 
+	keeping
+	restored client.Restored // since the last report
+}
+
+// keeping is what a Sender knows about the kept events.
+type keeping struct {
 	keeps bool // the second table can be used
 	// guard is the history with which the Sender has caught up. It is nil while nothing is kept.
 	guard                         *api.History
-	restored                      client.Restored // since the last report
 	nextLook, nextCheck, nextTrim time.Time
 }
 

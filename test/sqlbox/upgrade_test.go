@@ -93,3 +93,17 @@ func TestDeliveryOutlastsARefusedCopy(t *testing.T) {
 	add(t, db, 1, true, event("a"))
 	drain(t, db, newLedger())
 }
+
+func TestIdleDeliverNeedsNoWriteLock(t *testing.T) {
+	db := prepared(t, sqlite(t))
+	l := newLedger()
+	add(t, db, 1, true, event("a"))
+	_, err := sqlbox.Deliver(t.Context(), db, l)
+	must(t, err)
+	writer, err := db.Begin() // takes the lock at once
+	must(t, err)
+	defer writer.Rollback()
+	if _, err := sqlbox.Deliver(t.Context(), db, l); err != nil {
+		t.Errorf("an idle call failed while the application wrote: %v", err)
+	}
+}
