@@ -15,7 +15,7 @@ export const unreachable = "4611686018427387904";
  */
 async function head(send, epoch, size) {
 	const body = JSON.stringify({ consistency: { level: "CONSISTENCY_LEVEL_LINEARIZABLE" }, epoch, size });
-	const answer = await send({ path: "/exonode.v1.LedgerService/Head", body, headers: { "exonode-sender": "true" } });
+	const answer = await send({ path: "/exonode.v1.LedgerService/Head", body, headers: { "exonode-sender": "true" }, question: true });
 	return (await answer.json("head")).head;
 }
 

@@ -20,6 +20,7 @@ import { abortable, backoff, onAbort, pause, Slots } from "./waiting.js";
  * @property {Record<string, string>} [headers]
  * @property {boolean} [slow]  The node may take long, so wait for as long as it sends signs of life.
  * @property {boolean} [fresh]  Use a new connection, so that a silence can't be due to an old one.
+ * @property {boolean} [question]  It writes nothing, and precedes a write. Errors name its path.
  *
  * @typedef {(request: Request) => Promise<Exchange>} Send
  */
@@ -35,6 +36,7 @@ import { abortable, backoff, onAbort, pause, Slots } from "./waiting.js";
  * @property {Map<Address, Unavailable>} failures  The last one of each node.
  * @property {boolean} writes
  * @property {number} open  The attempts that may have written something: those that run, or got no clear answer.
+ * @property {string} question  The path of the running attempt's last request, if that is a question. The attempt has then written nothing.
  */
 
 /** The release, and the newest rules that its verifier knows. */
@@ -99,7 +101,7 @@ export class Transport {
 	async retry(attempt, { signal, timeoutMs = this.timeoutMs }, line) {
 		checkDuration(timeoutMs, "timeoutMs");
 		/** @type {Call} */
-		const call = { failures: new Map(), writes: line !== undefined, open: 0 };
+		const call = { failures: new Map(), writes: line !== undefined, open: 0, question: "" };
 		const end = new AbortController();
 		const forget = onAbort(signal, () => end.abort(signal?.reason));
 		const timer = setTimeout(() => end.abort(this.#unavailable(`the cluster is unavailable after ${timeoutMs} ms`, call)), timeoutMs);
@@ -145,12 +147,14 @@ export class Transport {
 				}
 				call.open++;
 				try {
-					return await this.#withToken((token) => this.#attempt(attempt, node, token, silence, signal), signal);
+					return await this.#withToken((token) => this.#attempt(noting(attempt, call), node, token, silence, signal), signal);
 				} catch (error) {
 					const afterOpenAttempt = call.writes && call.open > 1;
 					if (error instanceof Refused && afterOpenAttempt) error.message += `; ${mayBeWritten}`;
 					if (!(error instanceof Unavailable)) throw error;
-					if (wroteNothing(error)) call.open--;
+					if (wroteNothing(error) || call.question) call.open--;
+					if (call.question && error !== signal.reason) error.message = `${call.question}: ${error.message}`;
+					call.question = "";
 					call.failures.set(node, error);
 					if (asksToRest(error)) this.#resting.set(node, { until: performance.now() + error.retryAfterMs, error });
 					if (isAboveRate(error)) throw error; // the node works, so other workspaces stay there
@@ -234,11 +238,11 @@ export class Transport {
 	}
 
 	/** @param {string} what @param {Call} call */
-	#unavailable(what, { failures, writes, open }) {
-		const uncertain = writes && open > 0;
+	#unavailable(what, { failures, writes, open, question }) {
+		const uncertain = writes && open > (question ? 1 : 0);
 		const causes = this.nodes.map((node) => {
 			const failure = failures.get(node);
-			const text = failure?.message ?? "no answer yet";
+			const text = failure?.message ?? (question ? `no answer yet to ${question}` : "no answer yet");
 			// A node's message ends with the outcome, which is only that of one attempt.
 			return `${node.name}: ${uncertain && failure?.code ? text.split(";")[0] : text}`;
 		});
@@ -249,6 +253,19 @@ export class Transport {
 		if (uncertain && cause?.code && wroteNothing(cause)) return Object.assign(error, { code: "unknown_outcome" });
 		return Object.assign(error, { code: cause?.code ?? "", reason: cause?.reason ?? "" });
 	}
+}
+
+/**
+ * Returns an attempt that notes in the call whether it is only asking a question.
+ * @template T
+ * @param {Attempt<T>} attempt @param {Call} call @returns {Attempt<T>}
+ */
+function noting(attempt, call) {
+	return (send, node) =>
+		attempt((request) => {
+			call.question = request.question ? request.path : "";
+			return send(request);
+		}, node);
 }
 
 const mayBeWritten = "an attempt without an answer may have recorded the event";

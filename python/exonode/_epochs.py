@@ -6,7 +6,7 @@ import json
 from typing import Any
 
 from ._errors import Refused, from_json, refuses_credential
-from ._transport import Misdirected, Node, expect
+from ._transport import Misdirected, Node, asking, expect
 
 HEAD = "/exonode.v1.LedgerService/Head"
 UNREACHABLE = 1 << 62  # no chain has this sequence
@@ -17,8 +17,9 @@ _HEADERS = {"Content-Type": "application/json", "Exonode-Sender": "true"}
 def _head(node: Node, limit: float, epoch: int, size: int) -> Any:
     """A rehearsal refuses this request, since it names an epoch."""
     request = {"consistency": {"level": "CONSISTENCY_LEVEL_LINEARIZABLE"}, "epoch": str(epoch), "size": str(size)}
-    response, answer = node.request(HEAD, limit, json.dumps(request).encode(), _HEADERS)
-    return expect(response, answer, "head")["head"]
+    with asking(HEAD):
+        response, answer = node.request(HEAD, limit, json.dumps(request).encode(), _HEADERS)
+        return expect(response, answer, "head")["head"]
 
 
 def ask_history(node: Node, limit: float) -> str:

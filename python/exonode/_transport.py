@@ -446,6 +446,21 @@ def checked(body: str) -> bytes:
     return data
 
 
+@contextlib.contextmanager
+def asking(path: str) -> Iterator[None]:
+    """Lets the error of retry name the path of a question that precedes a write. A failure keeps its type."""
+    try:
+        yield
+    except FAILURES as failure:
+        vars(failure)["_question"] = path
+        raise
+
+
+def _place(node: Node, error: Exception) -> str:
+    question = getattr(error, "_question", "")
+    return f"{node.address}: {question}" if question else str(node.address)
+
+
 def _summary(error: Exception) -> str:
     if isinstance(error, Error) and error.code:
         return error.reason or error.code
@@ -453,8 +468,8 @@ def _summary(error: Exception) -> str:
 
 
 def _unavailable(what: str, failed: Mapping[Node, Exception]) -> Unavailable:
-    error = Unavailable(what + ": " + "; ".join(f"{node.address}: {_diagnosis(e)[0]}" for node, e in failed.items()))
-    error._summary = what + ": " + "; ".join(f"{node.address}: {_summary(e)}" for node, e in failed.items())
+    error = Unavailable(what + ": " + "; ".join(f"{_place(node, e)}: {_diagnosis(e)[0]}" for node, e in failed.items()))
+    error._summary = what + ": " + "; ".join(f"{_place(node, e)}: {_summary(e)}" for node, e in failed.items())
     said = [e for e in failed.values() if isinstance(e, Error)]
     error.code = next((e.code for e in said if e.code), "")
     error.retry_after = max((e.retry_after for e in said), default=0)

@@ -168,6 +168,13 @@ class Gateways(Case, fake.Case):
             self.assertEqual(ledger.drain(self.outbox).delivered, 1)
         self.assertEqual(["Head pass" in line for line in logged.output], [True])
 
+    def test_a_failing_question_is_named_and_leaves_no_doubt(self) -> None:
+        ledger = exonode.Client(self.serve(lambda _: (503, b"away"))[0], timeout=0.5)
+        self.add(ledger, 1)
+        with self.assertRaisesRegex(exonode.Unavailable, "LedgerService/Head") as caught:
+            ledger.drain(self.outbox)
+        self.assertFalse(caught.exception.in_doubt)
+
     def test_a_ledger_that_never_had_the_epoch_gets_everything(self) -> None:
         def script(request: fake.Request) -> object:
             if request.path == "/v1/events":

@@ -206,3 +206,14 @@ test("delivery continues if the database refuses the copy for good", async (t) =
 	assert.equal(await count("policed"), 0);
 	assert.equal(await ids(), "a b");
 });
+
+test("a failing question is named, and leaves no doubt", async (t) => {
+	/** @type {((response: import("node:http").ServerResponse) => unknown)[]} */
+	const gateways = [(response) => response.writeHead(503).end(), (response) => response.destroy(), () => {}];
+	for (const gateway of gateways) {
+		const client = new Client({ addr: await serve(t, gateway), env: {}, timeoutMs: 1000 });
+		const { add, drain } = await sender(client, "asked");
+		await add("a");
+		await assert.rejects(drain(), (error) => /LedgerService\/Head/.test(String(error)) && !/recorded/.test(String(error)));
+	}
+});
