@@ -62,7 +62,7 @@
  * @typedef {object} Extract  What an extract proves. docs/FORMAT.md defines the members.
  * @property {string[]} summary  The same in plain sentences. Show these to the user.
  * @property {boolean} trusted  False if there was no policy. Anyone could then have made up the extract.
- * @property {string} [trust]  The policy after the extract's steps. Keep it in place of the one that you passed.
+ * @property {string} trust  The policy after the extract's steps, or "" without one. Keep it in place of the one that you passed.
  * @property {number} [key_changes]  How many of those steps have changed keys.
  * @property {string} [keys_changed]  The time of the last one.
  * @property {string} [keys_retired]  If only retired keys have signed, the time of their step.

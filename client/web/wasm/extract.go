@@ -57,6 +57,7 @@ func verifyExtract(args []js.Value) (_ map[string]any, err error) {
 	}{r, r.Summary(), r.Completeness()})
 	out["json"] = string(text)
 	out["cosigned"] = verified(r.End.Note, &r.By)["cosigned"]
+	out["trust"] = ""
 	if r.Trusted {
 		out["trust"] = r.Followed.String()
 	}
