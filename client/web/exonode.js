@@ -83,14 +83,16 @@
  * @property {string[]} [erasure_reasons]
  * @property {true} [no_views]
  * @property {true} [restored]  The log was restored or recovered, so events may have been lost.
- * @property {object[]} [breaks]  The kind and the time of each restore or recovery.
+ * @property {{epoch: number, kind: "restore" | "recovery"}[]} [breaks]  The kind and the time of each restore or recovery.
  * @property {string} [last_erasure]
  * @property {string} [began]  When the log began, if proven starts with it.
  * @property {string} [began_by]  The time of the oldest known entry, in place of began.
  * @property {{size: number, kept: number, earlier: number} | null} previous
- * @property {object} [new]  The breaks, erasures and losses that the previous extract didn't show.
- * @property {object} [known]  Those that it did.
+ * @property {Findings} [new]  The breaks, erasures and losses that the previous extract didn't show.
+ * @property {Findings} [known]  Those that it did.
  * @property {string[]} [views]  Each entry and explanation in its readable form, as JSON.
+ *
+ * @typedef {{redacted: number, lost: number}} Findings  It may also have the members of Extract about breaks, erasures and content.
  *
  * @typedef {object} Expect  What an extract must prove. Otherwise, it is refused with the code "expected".
  * @property {string} [workspace]  Its only workspace.
