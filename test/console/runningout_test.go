@@ -110,7 +110,7 @@ func (c *cluster) registerCertificate(principal string, life time.Duration) stri
 // expiryIs waits until a token's cell in the column Expires matches a regular expression.
 func (p *page) expiryIs(id, pattern string) {
 	p.t.Helper()
-	p.until(`new RegExp(%s).test(document.querySelector(%s)?.innerText)`, pattern, "tr[data-key="+id+"] [data-label=Expires]")
+	p.until(`new RegExp(%s).test(document.querySelector(%s)?.innerText)`, pattern, "tr[data-key='"+id+"'] [data-label=Expires]")
 }
 
 // TestExpiredCredentials checks that People goes by the cluster's clock, and knows the dates of certificates.
