@@ -180,7 +180,8 @@ func checkSeed(ctx context.Context, cluster *node.ClusterFile, seed string) seed
 
 func leaveCommand(a *cli.App) *cobra.Command {
 	var yes bool
-	cmd := &cobra.Command{
+	var cmd *cobra.Command
+	cmd = &cobra.Command{
 		Use:   "leave [NODE]",
 		Short: "Remove a running node from the cluster and stop it",
 		Long: `Remove a running node from the cluster, and stop it. Without NODE, the command removes the
@@ -203,7 +204,8 @@ copy of some entries.`,
 			if err := a.Confirm(yes, "Permanently remove node %s at %s from the cluster, and stop it?", s.NodeID, s.Address); err != nil {
 				return err
 			}
-			if err := of.Leave(ctx, s.Address, s.NodeID); err != nil {
+			leave := func(ctx context.Context) error { return of.Leave(ctx, s.Address, s.NodeID) }
+			if err := changeMember(cmd, a, c, s.NodeID, removalObstacle, leave); err != nil {
 				return err
 			}
 			return printChange(a, "left", s.NodeID)
@@ -215,7 +217,8 @@ copy of some entries.`,
 
 func removeCommand(a *cli.App) *cobra.Command {
 	var yes bool
-	cmd := &cobra.Command{
+	var cmd *cobra.Command
+	cmd = &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Permanently remove a node from the cluster",
 		Long: `Permanently remove a node that is lost or untrusted. For a healthy node, use "exonode
@@ -248,7 +251,8 @@ request. The node is removed once that request is approved.`,
 			if err := a.Confirm(yes, "Permanently remove node %s from the cluster?", cli.NodeTitleAndState(m)); err != nil {
 				return err
 			}
-			err = c.Remove(ctx, m.NodeID)
+			remove := func(ctx context.Context) error { return c.Remove(ctx, m.NodeID) }
+			err = changeMember(cmd, a, c, m.NodeID, removalObstacle, remove)
 			if err == nil || api.CodeOf(err) == api.Escalated {
 				a.Note("The node's disk may hold the log's signing key. Destroy the disk, or run `exonode cluster rotate-log-key` after the removal.")
 			}
@@ -263,7 +267,8 @@ request. The node is removed once that request is approved.`,
 }
 
 func transferCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	var cmd *cobra.Command
+	cmd = &cobra.Command{
 		Use:               "transfer [NODE]",
 		Short:             "Transfer leadership to NODE, or to the most up-to-date voter",
 		Args:              cobra.MaximumNArgs(1),
@@ -284,12 +289,14 @@ func transferCommand(a *cli.App) *cobra.Command {
 			if to != "" && s.Leader == to {
 				return &api.Error{Code: api.Precondition, Message: "node " + to + " is already the leader"}
 			}
-			if err := c.Transfer(ctx, to); err != nil {
+			transfer := func(ctx context.Context) error { return c.Transfer(ctx, to) }
+			if err := changeMember(cmd, a, c, to, transferObstacle, transfer); err != nil {
 				return err
 			}
 			return printChange(a, "handed over to", to)
 		}),
 	}
+	return cmd
 }
 
 // leavingNode connects to the node that should leave: the named one, or the one at --addr.

@@ -12,7 +12,8 @@ import (
 
 func promoteCommand(a *cli.App) *cobra.Command {
 	var yes bool
-	cmd := &cobra.Command{
+	var cmd *cobra.Command
+	cmd = &cobra.Command{
 		Use:   "promote NODE",
 		Short: "Make a standby a voter",
 		Long: `Make a standby a voter, to move a running cluster to another site. Writes may then wait for
@@ -33,6 +34,8 @@ request is approved.`,
 			if err := a.Confirm(yes, "Make node %s a voter, for which writes may wait?", cli.NodeTitle(m)); err != nil {
 				return err
 			}
+			ctx, cancel := a.WithTimeout(cmd) // people may take long to confirm
+			defer cancel()
 			if err := c.Promote(ctx, m.NodeID); err != nil {
 				return err
 			}

@@ -23,13 +23,11 @@ func adviseTakeover(run cli.RunFunc) cli.RunFunc {
 
 // withTakeoverHint changes the hint of the errors that a lost site causes, at the standby's address or at the voters'.
 func withTakeoverHint(err error) error {
-	if e, ok := errors.AsType[*api.Error](err); ok && (e.Code == api.NoLeader || e.Code == api.NotReady) {
-		advised := *e
-		advised.Hint = takeoverHint
-		return &advised
-	}
-	if cli.Is[*client.UnreachableError](err) || errors.Is(err, context.DeadlineExceeded) {
-		return &cli.Failure{Hint: takeoverHint, Err: err}
+	code := api.CodeOf(err)
+	noLeader := code == api.NoLeader || code == api.NotReady
+	noAnswer := cli.Is[*client.UnreachableError](err) || errors.Is(err, context.DeadlineExceeded)
+	if noLeader || noAnswer {
+		return withHint(err, takeoverHint)
 	}
 	return err
 }
