@@ -1,9 +1,12 @@
 elsewhere 'make demo' .ci/run
 dev --nodes 3 # like the demo's, a development cluster on the usual ports
 fails 1 'exonode export'
-stop dev
-
 run 'chaos up'
+says 'reach another cluster, at 127.0.0.1:7482'
+says 'sealed as entry|a duplicate of entry'
+unset EXONODE_ADDR
+[ "$(exonode list --kind refund.issue -o json | wc -l)" = 1 ] || die "the write during the partition has reached the demo"
+stop dev
 
 printf '%s\n' 'ann bob cho' '' '' '' '' | script -qec 'exonode init' /dev/null
 hosts 3

@@ -147,6 +147,9 @@ func (a *App) OnEntry(do func(ctx context.Context, c *client.Client, seq uint64)
 	}
 }
 
+// MayListen reports whether an address doesn't refuse connections.
+func MayListen(ctx context.Context, addr string) bool { return refused(ctx, []string{addr}) == nil }
+
 // refused returns an error if every address refuses connections or has no host.
 func refused(ctx context.Context, addrs []string) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)

@@ -128,6 +128,10 @@ func chaosVerbCommand(a *cli.App, verb string, dir *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if s, err := r.Status(ctx); err == nil && verb != "heal" {
+				found, _ := findLab(cmd, *dir) // onLab has found it
+				defer noteOtherCluster(ctx, a, &s, found)
+			}
 			return a.Say(map[string]string{"done": text}, "%s\n", text)
 		}),
 	}
@@ -306,6 +310,7 @@ The console is at %[2]s
   %[1]s down               stop the cluster
 `, labCommand(dir), console)
 	}
+	noteOtherCluster(ctx, a, &s, dir)
 	return nil
 }
 

@@ -337,6 +337,7 @@ Copy this file to every node, keep it secret, and start each node with
 `, f.out, result.Chain, result.Genesis, result.Environment, f.out)
 		if founders.NeedsPeople(policy) || document != nil {
 			p.Printf("or start a single node with\n  exonode serve --cluster %s --data-dir DIR --bootstrap-expect 1\n", f.out)
+			p.Printf("\nA node serves only clients on its own host, until you expose its API: see docs/run/deploy.md.\n")
 			printNextSteps(p, policy, f.dir, principals)
 			p.Printf("\nApprovals protect you only if different people have these files: anyone with two principals'\nfiles can act as both.\n")
 		}
