@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/helpers/plural"
 )
 
 func listCommand(a *cli.App) *cobra.Command {
@@ -70,12 +71,12 @@ You can pass the output of -o json to "exonode submit".`,
 			}
 			ofErasure := cmd.Flags().Changed("erasure")
 			ofRange := cmd.Flags().Changed("from") || cmd.Flags().Changed("to")
-			onTerminal := a.Output == "text" && cli.IsTerminal(a.Stdout)
-			eventsOnly := onTerminal && atMostPeriod(filter) && !ofErasure && !ofRange
+			browsing := a.Output == "text" && atMostPeriod(filter) && !ofErasure && !ofRange
+			eventsOnly := browsing && cli.IsTerminal(a.Stdout)
 			if eventsOnly && limit > 0 {
 				q.PageSize = max(q.PageSize, 100)
 			}
-			var skipped uint64
+			var skipped, own uint64 // entries about the cluster itself that were left out, and printed
 			partial := false
 			began := time.Now()
 			reader := a.NoteLongSearch(r.of(c), p.aside).OnPartial(func() { partial = true })
@@ -112,6 +113,9 @@ You can pass the output of -o json to "exonode submit".`,
 					break
 				}
 				others.add(&e.Header)
+				if clustersOwn(&e.Header) {
+					own++
+				}
 				if err := p.print(&e); err != nil {
 					return err
 				}
@@ -119,6 +123,10 @@ You can pass the output of -o json to "exonode submit".`,
 			if skipped > 0 {
 				p.hideProgress()
 				noteOwn(a, filter, p.printed == 0 && !partial, skipped)
+			}
+			if browsing && own > 0 {
+				p.hideProgress()
+				a.Note("this list has %s about the cluster itself; to see only your events, add --workspace default, or your workspace's name", plural.Of(own, "entry"))
 			}
 			switch {
 			case p.printed+skipped > 0 && partial:
