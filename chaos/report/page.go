@@ -80,11 +80,14 @@ func newPage(s *Summary, pictures map[string][]byte) *page {
 	}
 	switch {
 	case s.Held:
-		p.Word = "Held"
+		p.Word = "Passed"
 		p.Class = "good"
 		p.Lead = plural.Long(len(s.Verdicts), "checker") + " found nothing wrong."
 		if len(s.Verdicts) > 1 {
 			p.Lead = "All " + p.Lead
+		}
+		if s.Counts.Faults > 0 && s.Counts.Failed+s.Counts.Unknown > 0 {
+			p.Lead += " Some writes got an error or no answer, which is expected during faults."
 		}
 	case len(s.Verdicts) == 0:
 		p.Word = "Nothing was checked"
