@@ -245,7 +245,7 @@ func checkView(rec *chain.Record, got json.RawMessage) error {
 	want, err := viewOf(rec)
 	if err == nil && !bytes.Equal(got, want) {
 		return &chain.BadEntryError{Sequence: rec.Sequence, Part: PartView,
-			Err: errors.New("the readable view does not match the entry's bytes")}
+			Err: errors.New("its line shows other values than were recorded; the line was edited, or reformatted by a JSON tool")}
 	}
 	return nil
 }
