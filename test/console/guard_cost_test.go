@@ -18,8 +18,11 @@ import (
 
 var hookCalls = flag.Int("hook-calls", 0, "`number` of calls that TestHookCost measures")
 
+// mostOfCurl limits a hook's time, as a multiple of curl's in the same run. Both start a process and commit one entry.
+const mostOfCurl = 1.5
+
 // TestHookCost times the hooks of permitted calls from their start to their exit, on three nodes. In turns with
-// them, curl submits an event.
+// them, curl submits an event, which gives the baseline for this machine.
 func TestHookCost(t *testing.T) {
 	if *hookCalls == 0 {
 		t.Skip("run make guard-bench")
@@ -63,13 +66,16 @@ func TestHookCost(t *testing.T) {
 			"-H", "ce-specversion: 1.0", "-H", fmt.Sprint("ce-id: ", i), "-H", "ce-source: /bench", "-H", "ce-type: artifact.store",
 			"-H", "content-type: application/json", "-d", `{"hash":"abc","size":3,"content_type":"text/plain"}`)
 	}
+	medians := map[string]time.Duration{}
 	for _, name := range []string{"PreToolUse", "PostToolUse", "curl"} {
 		times := took[name]
 		slices.Sort(times)
-		median := times[len(times)/2]
-		t.Logf("%-11s median %4.1f ms, 95th percentile %4.1f ms", name, median.Seconds()*1000, times[len(times)*95/100].Seconds()*1000)
-		if name == "PreToolUse" && median > 25*time.Millisecond {
-			t.Errorf("a permitted call takes %s, and the goal is 25 ms", median)
+		medians[name] = times[len(times)/2]
+		t.Logf("%-11s median %4.1f ms, 95th percentile %4.1f ms", name, medians[name].Seconds()*1000, times[len(times)*95/100].Seconds()*1000)
+	}
+	for _, hook := range []string{"PreToolUse", "PostToolUse"} {
+		if ratio := float64(medians[hook]) / float64(medians["curl"]); ratio > mostOfCurl {
+			t.Errorf("%s takes %.2f times as long as curl, and may take %.2f times as long", hook, ratio, mostOfCurl)
 		}
 	}
 }
