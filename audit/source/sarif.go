@@ -60,7 +60,7 @@ func WriteSARIF(w io.Writer, dir, version string, findings []Finding) error {
 		"$schema": "https://json.schemastore.org/sarif-2.1.0.json", "version": "2.1.0",
 		"runs": []sarif{{
 			"tool": sarif{"driver": sarif{
-				"name": "exonode audit", "informationUri": "https://github.com/exonode/exonode", "version": version, "rules": rules,
+				"name": "exonode audit", "version": version, "rules": rules,
 			}},
 			"results": results,
 		}},

@@ -4,7 +4,6 @@ version: ${VERSION}
 arch: ${ARCH}
 section: admin
 maintainer: The Exonode authors
-homepage: https://github.com/exonode/exonode
 license: Apache-2.0
 description: Tamper-evident audit ledger
 contents:

@@ -14,19 +14,25 @@ import (
 )
 
 // documents returns the files that accompany the binary: those of the repository, at the same paths, so that the links
-// between them work. Man pages are in man1/.
+// between them work. Users of the API get its descriptions too. Man pages are in man1/.
 func (r release) documents() (files []file, err error) {
-	list, err := exec.Command("git", "ls-files", "-z", "LICENSE", ":(glob)*.md", "docs", "deploy").Output()
+	list, err := exec.Command("git", "ls-files", "-z", "LICENSE", ":(glob)*.md", "docs", "deploy",
+		"server/openapi.yaml", ":(glob)api/exonode/v1/*.proto", ":(glob)examples/*.yaml").Output()
 	if err != nil {
 		return nil, fmt.Errorf("list the documents with git: %w", err)
 	}
-	for name := range strings.SplitSeq(strings.TrimSuffix(string(list), "\x00"), "\x00") {
+	names := strings.Split(strings.TrimSuffix(string(list), "\x00"), "\x00")
+	shipped := withFolders(names)
+	for _, name := range names {
 		data, err := os.ReadFile(name)
 		if err != nil {
 			return nil, err
 		}
 		if strings.HasPrefix(name, "deploy/") {
 			data = imageName.ReplaceAllLiteral(data, []byte(r.imageTag()))
+		}
+		if strings.HasSuffix(name, ".md") {
+			data = unlink(name, data, shipped)
 		}
 		files = append(files, file{name: name, mode: 0o644, data: data})
 	}

@@ -54,6 +54,33 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
+// TestLinksResolve checks that each link in a release's pages leads to a file of the release.
+func TestLinksResolve(t *testing.T) {
+	t.Chdir("../..")
+	docs, err := sample.documents()
+	if err != nil {
+		t.Fatal(err)
+	}
+	leadsTo := func(target string) bool {
+		return slices.ContainsFunc(docs, func(f file) bool { return f.name == target || strings.HasPrefix(f.name, target+"/") })
+	}
+	links := 0
+	for _, f := range docs {
+		if path.Ext(f.name) != ".md" {
+			continue
+		}
+		for _, link := range regexp.MustCompile(`\]\(([^)#]+)`).FindAllStringSubmatch(string(f.data), -1) {
+			links++
+			if !strings.Contains(link[1], "://") && !leadsTo(path.Join(path.Dir(f.name), link[1])) {
+				t.Errorf("%s links to %s, which the release lacks", f.name, link[1])
+			}
+		}
+	}
+	if links < 500 {
+		t.Errorf("the pages have only %d links", links)
+	}
+}
+
 func TestStdlibVersion(t *testing.T) {
 	for from, want := range map[string]string{
 		"go1.26.8": "1.26.8", "go1.27rc2": "1.27.0-rc.2", "go1.26.8-X:jsonv2": "1.26.8", "go1.26.8 (Red Hat 1.26.8-1.el10)": "1.26.8",
