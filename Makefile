@@ -238,7 +238,8 @@ e2e-kills: ## kill each command that writes files at each of its steps, and run 
 
 .PHONY: e2e-million e2e-slow-disk e2e-upgrades
 E2E_LONG = EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 40m -v -run $(1) ./test/e2e -args -binary="$(CURDIR)/$(BIN)"
-RELEASED := 79cdd75 a88cfd9c 4c3aa112 64c7dd96 e94d53ec
+# The first release can't upgrade node by node.
+RELEASED := $(shell scripts/releases.sh | tail -n +2)
 
 e2e-long: e2e-million e2e-slow-disk e2e-upgrades ## run the next three targets
 

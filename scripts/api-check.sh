@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Fails if an importable package has changed incompatibly since the commit below. CONTRIBUTING.md
+# Fails if an importable package has changed incompatibly since the last release. CONTRIBUTING.md
 # states the promise. apidiff and the commit's API are built once into the user's cache directory
 # (override it with EXONODE_TOOLS). apidiff doesn't appear in go.mod.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-BASELINE=e94d53ec4299b608e2de198807fa9024ac59ba7e
+BASELINE=$(scripts/releases.sh | tail -n 1)
 APIDIFF=v0.0.0-20261211212107-2c960c75c82f
 
 module=$(go list -m)
@@ -15,7 +15,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 if ! git cat-file -e "$BASELINE^{commit}" 2>/dev/null; then
-	echo "The API check needs commit ${BASELINE:0:7}, which this checkout lacks. In a shallow clone, run: git fetch --unshallow" >&2
+	echo "The API check needs commit $BASELINE, which this checkout lacks. In a shallow clone, run: git fetch --unshallow" >&2
 	exit 1
 fi
 [ -x "$tools/apidiff" ] || GOBIN=$tools GOFLAGS="${GOFLAGS-} -mod=mod" CGO_ENABLED=0 go install "golang.org/x/exp/cmd/apidiff@$APIDIFF"
@@ -57,7 +57,7 @@ broken=$(
 	sed -E -e '/^- [[:alnum:]_]+: removed$/d' -e 's#^- #- ./server.#' "$work/moved"
 )
 if [ -n "$broken" ]; then
-	printf 'Incompatible changes to the Go API since %s (see CONTRIBUTING.md):\n%s\n' "${BASELINE:0:7}" "$broken" >&2
+	printf 'Incompatible changes to the Go API since %s (see CONTRIBUTING.md):\n%s\n' "$BASELINE" "$broken" >&2
 	exit 1
 fi
-echo "The Go API is compatible with ${BASELINE:0:7}."
+echo "The Go API is compatible with $BASELINE."

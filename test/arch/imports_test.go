@@ -23,7 +23,7 @@ const serverPart = "server/internal/"
 // named internal needs its own. docs/ARCHITECTURE.md says what each package is for.
 var may = map[string][]string{
 	// Programs and tests
-	"test":     {"cmd", "cmd/exoguard", "scripts", "client/clienttest", "internal/network/outbound/outboundtest", "internal/testkit/leaderlog", "internal/testkit/property", "internal/testkit/strictproxy", serverPart + "guardedtest"},
+	"test":     {"cmd", "cmd/exoguard", "scripts", "client/clienttest", "internal/network/outbound/outboundtest", "internal/testkit/leaderlog", "internal/testkit/property", "internal/testkit/releases", "internal/testkit/strictproxy", serverPart + "guardedtest"},
 	"cmd":      {exonode + "cli/nodes", exonode + "cli/events", exonode + "cli/govern", exonode + "cli/audit", exonode + "cli/cluster", "internal/helpers/provenance"},
 	"scripts":  {"chaos"},
 	"examples": {"client"},
@@ -220,6 +220,7 @@ var may = map[string][]string{
 	"internal/network/httpanswer":  nil,
 	"internal/helpers/provenance":  nil,
 	"internal/testkit/leaderlog":   {"internal/storage/datadir"},
+	"internal/testkit/releases":    nil,
 	"internal/testkit/strictproxy": nil,
 
 	"internal/network/outbound/outboundtest": {"internal/network/outbound"},

@@ -40,6 +40,7 @@ func TestReleased(t *testing.T) {
 		{"a88cfd9c", "orchard", 4726, "a97fc05f18f2e4f5f8c40c1922f057ce8bfc892c1c7fb80cd396ccd86454465c"},
 		{"4c3aa112", "meadow", 4778, "6f3194864f96ef1c9d39a31af0c66dbd8420cd72ca37b4c11d26cf1d4362a323"},
 		{"64c7dd96", "vineyard", 4679, "afc60b82d10876f772afffd5bda7fdca4b13a9f7146c1499806dfdbd8a1bbcf0"},
+		{"e94d53ec", "quarry", 4696, "72c5705704b1d279333a4023ab2dded6fe36289d6aec020f712bcd4426c2cda5"},
 	} {
 		t.Run(r.Commit, func(t *testing.T) {
 			t.Parallel()

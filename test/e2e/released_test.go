@@ -13,6 +13,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/testkit/releases"
 	"github.com/exonode/exonode/ledger/segments"
 	"github.com/exonode/exonode/test/processes"
 )
@@ -116,7 +117,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 // No node may be taken for a copy, or for an older disk.
 func TestUpgradeFromReleaseWithoutAlarm(t *testing.T) {
 	long(t)
-	for _, commit := range []string{"a88cfd9c", "4c3aa112", "64c7dd96", "e94d53ec"} {
+	for _, commit := range releases.Since("a88cfd9c") {
 		t.Run(commit, func(t *testing.T) { upgradeWithoutAlarm(t, commit) })
 	}
 }
