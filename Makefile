@@ -249,7 +249,7 @@ e2e-million: build ## test snapshots, restarts and erasures with a million entri
 e2e-slow-disk: build ## slow the leader's disk down under load; a busy machine can fail it
 	$(call E2E_LONG,SlowLeaderDisk)
 
-e2e-upgrades: build $(RELEASED:%=bin/released/%) ## upgrade clusters of earlier releases node by node, under load
+e2e-upgrades: build $(RELEASED:%=bin/released/%) ## upgrade clusters of earlier releases node by node, under load (needs Python and Node.js)
 	$(call E2E_LONG,UpgradeFromRelease)
 
 # Tests share these builds of earlier releases. With its profile, a release would compile all libraries again.

@@ -1,0 +1,183 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/internal/testkit/releases"
+	"github.com/exonode/exonode/test/processes"
+)
+
+// releasedSite is a release's cluster with everything that runs around it.
+type releasedSite struct {
+	*besideRelease
+	commit string
+	// files is the directory in which the release's programs run.
+	files string
+}
+
+// TestUpgradeFromReleaseWithEverything upgrades a cluster under load, with an archive, and with a standby and a following
+// backup if the release has those. After the new features have been used, the release's programs must still work.
+func TestUpgradeFromReleaseWithEverything(t *testing.T) {
+	long(t)
+	for _, commit := range releases.Since("64c7dd96") {
+		t.Run(commit, func(t *testing.T) { upgradeEverything(t, commit) })
+	}
+}
+
+func upgradeEverything(t *testing.T, commit string) {
+	b := &besideRelease{released: processes.Released(t, commit), upgraded: make(map[string]bool)}
+	b.cluster = startCluster(t, lab.Config{Binary: b.released, Principals: true, Archive: true, Args: shortLogs, NodeBinary: b.program})
+	s := releasedSite{besideRelease: b, commit: commit, files: t.TempDir()}
+	b.load = b.startLoad("everything", 2)
+	b.load.light.Store(true)
+	hasAll := slices.Contains(releases.Since("e94d53ec"), commit)
+	stopBackup := func() {}
+	if hasAll {
+		s.addStandby()
+		stopBackup = s.followBackup()
+	}
+	s.old("trust export --file first.txt")
+	monitor := "monitor http://" + b.addr("n1") + " --trust first.txt --state monitor --once"
+	s.old(monitor)
+
+	b.restart(true, b.running()...)
+	s.useNewFeatures()
+	s.old(monitor)
+	s.checkVerifiers()
+	if hasAll {
+		s.checkClients()
+	}
+	stopBackup()
+
+	b.restart(false, "n2")
+	b.lead("n2")
+	b.load.progress(20)
+	s.old("verify")
+	b.restart(true, "n2")
+	b.load.stop()
+	b.load.check()
+	b.checkIdentical()
+	if copies, repairs := b.count(catalog.KindClusterCopy), b.count(catalog.KindClusterRepair); copies+repairs > 0 {
+		t.Errorf("the chain records %d copies and %d repairs", copies, repairs)
+	}
+	b.scrub(exonode)
+	b.checkDisks()
+}
+
+// prepare returns a command that runs among the files, and reaches all voters.
+func (s releasedSite) prepare(program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(s.ctx, program, args...)
+	cmd.Dir = s.files
+	cmd.Env = append(lab.Environment(), "EXONODE_ADDR="+strings.Join(s.Addrs()[:3], ","), "PYTHONPATH=python")
+	return cmd
+}
+
+// do runs a program, which must succeed, and returns its output.
+func (s releasedSite) do(program string, args ...string) string {
+	s.t.Helper()
+	out, err := s.prepare(program, args...).CombinedOutput()
+	if err != nil {
+		s.t.Fatalf("%s %s: %v\n%s", filepath.Base(program), strings.Join(args, " "), err, out)
+	}
+	return string(out)
+}
+
+// old runs a command line of the release, and current one of this build.
+func (s releasedSite) old(line string) string {
+	s.t.Helper()
+	return s.do(s.released, strings.Fields(line)...)
+}
+
+func (s releasedSite) current(line string) string {
+	s.t.Helper()
+	return s.do(exonode, strings.Fields(line)...)
+}
+
+func (s releasedSite) addStandby() {
+	n, err := s.AddStandby()
+	must(s.t, err)
+	s.client = s.newClient(0)
+	s.start(n.Name)
+	s.statusSays(n.Name, 0, "is healthy")
+	s.identify()
+}
+
+// followBackup starts the release's writer. stop waits until the backup has all earlier entries, and restores it with both builds.
+func (s releasedSite) followBackup() (stop func()) {
+	writer := s.prepare(s.released, "backup", "follow", "backups", "--every", "1s")
+	log, err := os.Create(filepath.Join(s.files, "writer.log"))
+	must(s.t, err)
+	writer.Stderr = log
+	must(s.t, writer.Start())
+	must(s.t, log.Close())
+	return func() {
+		s.current("submit --kind app.last --data {}")
+		attempts := 0
+		s.await("the last event in the backup", func(context.Context) (bool, error) {
+			attempts++
+			dir := fmt.Sprint("restored-", attempts)
+			s.old("restore backups --data-dir " + dir)
+			s.current("export --data-dir " + dir + " --out " + dir + ".jsonl")
+			entries, err := os.ReadFile(filepath.Join(s.files, dir+".jsonl"))
+			return strings.Contains(string(entries), `"app.last"`), err
+		})
+		must(s.t, writer.Process.Signal(os.Interrupt))
+		must(s.t, writer.Wait())
+		s.current("backup verify backups")
+	}
+}
+
+// useNewFeatures makes the cluster write each kind of entry and field that the release doesn't know.
+func (s releasedSite) useNewFeatures() {
+	must(s.t, os.WriteFile(filepath.Join(s.files, "policy.yaml"), []byte("environment: development\nprotect: [{what: cluster.peer.keys}]\n"), 0o600))
+	s.current("policy amend policy.yaml --reason rotations --yes")
+	asked, _ := s.command(exonode, "n1", "cluster", "rotate-node-key", "n3").CombinedOutput() // it fails, and names the request
+	s.contains(string(asked), "requires 1 approval")
+	s.approve(requestsIn(string(asked))[0])
+	s.run(exonode, "n1", "cluster", "rotate-node-key", "n3")
+	s.current("cluster rotate-log-key")
+
+	s.current("submit --workspace acme --kind chart.view --actor staff/7 --data {}")
+	s.contains(s.current("redact --person staff/7 --reason ticket --yes"), "Done")
+	s.current("export --workspace acme --steps --out steps.jsonl")
+	s.contains(s.current("verify --file steps.jsonl --trust first.txt"), "the previous keys vouched for each change")
+}
+
+// checkVerifiers has the release's command and its verify.py check what this build writes.
+func (s releasedSite) checkVerifiers() {
+	root, err := filepath.Abs("../..")
+	must(s.t, err)
+	s.do("git", "-C", root, "archive", "--output", filepath.Join(s.files, "source.tar"), s.commit)
+	s.do("tar", "xf", "source.tar")
+
+	s.current("trust export --file trust.txt")
+	s.current("export --out all.jsonl")
+	s.current("export --workspace acme --complete --out acme.jsonl")
+	s.current("audit report --from 2020-01-01 --to 2200-01-01 --out report")
+	s.contains(s.old("verify --trust trust.txt"), "with the same result")
+	s.contains(s.old("verify --file all.jsonl"), "with the same result")
+	s.old("verify --file acme.jsonl --trust trust.txt --expect-workspace acme --expect-complete")
+	s.contains(s.old("audit verify report --trust trust.txt"), "byte for byte")
+	s.do("python3", "scripts/verify.py", "all.jsonl")
+	s.do("python3", "scripts/verify.py", "acme.jsonl", "--trust", "trust.txt")
+}
+
+// checkClients runs the release's clients for Python and JavaScript. Its commands have used the one for Go.
+func (s releasedSite) checkClients() {
+	programs, err := filepath.Abs("testdata/clients")
+	must(s.t, err)
+	s.do("cp", "-r", "scripts", "python/exonode/_verifier") // a build of the package takes its verifier from there
+	s.do("python3", filepath.Join(programs, "released.py"))
+	s.old("verify --file python.jsonl --trust trust.txt --expect-workspace acme --expect-complete")
+	s.do("node", "js/prepare.js")
+	s.do("node", filepath.Join(programs, "released.mjs"))
+}
