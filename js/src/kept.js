@@ -225,13 +225,23 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 	 */
 	async trim(confirmed) {
 		if (performance.now() < this.#nextTrimAt) return;
+		try {
+			await this.#deleteBeyondBounds(confirmed);
+		} catch (error) {
+			// A large table may exceed the pool's time limit, which must not stop delivery.
+			warn(`delivered events may stay too long in ${this.#table}: ${error}`);
+		}
+		this.#nextTrimAt = performance.now() + upkeepMs;
+	}
+
+	/** @param {string} confirmed */
+	async #deleteBeyondBounds(confirmed) {
 		const older = "delivered_at < now() - $1::text::float8 * interval '1 millisecond'";
 		await this.#rows(`DELETE FROM ${this.#table} WHERE ${older} AND history = $2`, String(this.#keepMs), confirmed);
 		await this.#rows(`DELETE FROM ${this.#table} WHERE ${older}`, String(Math.max(this.#keepMs, unconfirmedMs)));
 		const totals = `SELECT id, sum(octet_length(event)) OVER (ORDER BY id DESC) AS total FROM ${this.#table}`;
 		const newestBeyond = `SELECT id FROM (${totals}) totals WHERE total > $1::text::bigint ORDER BY id DESC LIMIT 1`;
 		await this.#rows(`DELETE FROM ${this.#table} WHERE id <= (${newestBeyond})`, String(this.#keepBytes));
-		this.#nextTrimAt = performance.now() + upkeepMs;
 	}
 }
 

@@ -183,10 +183,16 @@ CREATE INDEX IF NOT EXISTS "{self._name}_kept_history" ON {self._table} (history
         """Deletes events beyond the bounds, at most once per minute. confirmed is the history that the ledger has just shown, or ""."""
         if time.monotonic() < self._next_trim:
             return
+        try:
+            self._delete_beyond_bounds(confirmed)
+        except Exception as error:  # a large table may exceed the time limit of statements, which must not stop delivery
+            log.warning("delivered events may stay too long in %s: %s", self._table, error)
+        self._next_trim = time.monotonic() + _UPKEEP
+
+    def _delete_beyond_bounds(self, confirmed: str) -> None:
         delete_older = f"DELETE FROM {self._table} WHERE extract(epoch FROM now() - delivered_at) > $1::text::float8"
         self._database.query(f"{delete_older} AND history = $2::text", str(self._keep.total_seconds()), confirmed)
         self._database.query(delete_older, str(max(self._keep, _UNCONFIRMED).total_seconds()))
         totals = f"SELECT id, sum(octet_length(event)) OVER (ORDER BY id DESC) AS total FROM {self._table}"
         newest_beyond = f"SELECT id FROM ({totals}) totals WHERE total > $1::bigint ORDER BY id DESC LIMIT 1"
         self._database.query(f"DELETE FROM {self._table} WHERE id <= ({newest_beyond})", self._keep_bytes)
-        self._next_trim = time.monotonic() + _UPKEEP

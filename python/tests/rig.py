@@ -31,7 +31,8 @@ def free_address() -> str:
 class Site:
     """A development cluster of one voter, in a directory of its own. Its commands see none of the user's settings."""
 
-    def __init__(self, *flags: str) -> None:
+    def __init__(self, *flags: str, policy: str = "") -> None:
+        """With a policy, the folder credentials has the principals' tokens and keys, and commands run as the operator."""
         self.directory = Path(tempfile.mkdtemp(prefix="exonode-site-"))
         self._processes: list[subprocess.Popen[bytes]] = []
         self._binary = os.environ["EXONODE_BINARY"]
@@ -39,11 +40,19 @@ class Site:
         self._env = {"HOME": str(self.directory), "EXONODE_ADDR": self.address, "EXONODE_TIMEOUT": f"{PATIENCE}s",
                      "EXONODE_EAGER_TALLIES": "true"}
         try:
-            self.run("init", "--environment", "development")
+            self._init(policy)
             self.serve("--bootstrap-expect", "1", *flags)
         except BaseException:
             self.close()
             raise
+
+    def _init(self, policy: str) -> None:
+        if not policy:
+            self.run("init", "--environment", "development")
+            return
+        (self.directory / "policy.yaml").write_text(policy)
+        self.run("init", "--policy", "policy.yaml", "--principals")
+        self._env["EXONODE_TOKEN_FILE"] = "credentials/operator.token"
 
     def run(self, *args: str) -> None:
         done = subprocess.run([self._binary, *args], cwd=self.directory, env=self._env, stdin=subprocess.DEVNULL,

@@ -9,7 +9,7 @@ import sqlalchemy.ext.asyncio
 
 import exonode
 import fake
-from rig import Case, await_entries, recorded
+from rig import PATIENCE, Case, Site, await_entries, recorded
 
 
 class Resending(Case):
@@ -88,6 +88,19 @@ class Resending(Case):
         self.assertEqual([(e.id, e.redacted) for e in self.ledger.list(kind="doc.edit")], [("1", True), ("2", False)])
         self.assertEqual((self.kept(), self.counts()), (["2"], [(1, 0)]))
 
+    def test_a_late_sender_needs_the_erasure_once_more(self) -> None:
+        """Follows "Senders restore lost events" in docs/repair/restore.md."""
+        self.deliver("old", subject="ann")
+        self.site.back_up()
+        self.deliver("lost", subject="ann")
+        self.ledger.erase("a request", subject="ann")
+        self.site.restore()
+        self.ledger.erase("a request, repeated too early", subject="ann")
+        self.deliver()
+        self.assertEqual(([e.id for e in self.ledger.list(subject="ann") if e.data], self.counts()), (["lost"], [(1, 0)]))
+        self.ledger.erase("a request, repeated after the report", subject="ann")
+        self.assertEqual([e.redacted for e in self.ledger.list(kind="doc.edit")], [True, True])
+
     def test_another_ledger_and_a_rehearsal_get_nothing(self) -> None:
         self.site.back_up()
         self.deliver(1)
@@ -153,6 +166,63 @@ class Resending(Case):
                 self.add(self.ledger, id)
                 self.assertEqual(self.ledger.drain(self.outbox).delivered, 1)
         self.assertEqual(["23514" in line for line in logged.output], [True])
+
+    def test_delivery_outlasts_a_failing_trim(self) -> None:
+        self.deliver(1)
+        self.db.execute("CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE query_canceled; END'")
+        self.db.execute("CREATE TRIGGER slow BEFORE DELETE ON audit_outbox_kept EXECUTE FUNCTION fail()")
+        with self.assertLogs("exonode", "WARNING") as logged:
+            self.assertEqual(self.deliver(2).delivered, 1)
+        self.assertEqual(["stay too long" in line for line in logged.output], [True])
+
+
+class Approvals(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.site = Site(policy="environment: development\nprotect: [{what: doc.edit, by: editors}]\nteams: {editors: [ann, bob]}\n")
+        self.addCleanup(self.site.close)
+        self.ledger = exonode.Client(self.site.address, token_file=self.site.directory / "credentials/bob.token", timeout=PATIENCE,
+                                     on_history_change=lambda _: None)
+        self.reports: list[exonode.Restored] = []
+        self.add(self.ledger, 1)
+
+    def drain(self) -> exonode.Drained:
+        """Doesn't wait a minute for a postponed row."""
+        self.db.execute("UPDATE audit_outbox SET retry_at = now() WHERE retry_at < 'infinity'")
+        return self.ledger.drain(self.outbox, on_restored=self.reports.append)
+
+    def approve(self) -> None:
+        [pending] = self.drain().postponed
+        self.assertIsInstance(pending, exonode.Pending)
+        self.site.run("request", "approve", str(pending.sequence), "--yes",
+                      "--token-file", "credentials/ann.token", "--key-file", "credentials/ann.key")
+        self.assertEqual((self.drain(), recorded(self.ledger)), (exonode.Drained(1, []), ["1"]))
+
+    def lose_the_approval(self) -> None:
+        self.approve()
+        self.site.restore()
+        self.assertEqual([type(error) for error in self.drain().postponed], [exonode.Pending])
+        self.assertEqual([(report.restored, report.set_aside) for report in self.reports], [(0, 1)])
+        self.assertEqual((recorded(self.ledger), self.outbox.backlog().refused), ([], 1))
+        self.approve()
+
+    def test_the_request_is_lost_too(self) -> None:
+        self.site.back_up()
+        self.lose_the_approval()
+
+    def test_the_request_survives(self) -> None:
+        self.drain()
+        self.site.back_up()
+        self.lose_the_approval()
+
+    def test_an_erased_request_gets_no_payload_back(self) -> None:
+        self.drain()
+        self.site.back_up()
+        self.approve()
+        self.site.restore()
+        self.site.run("redact", "--kind", "doc.edit", "--reason", "a request", "--yes")
+        self.assertEqual(self.drain(), exonode.Drained(0, []))
+        self.assertEqual((recorded(self.ledger), self.column("SELECT id FROM audit_outbox_kept")), ([], []))
 
 
 class Gateways(Case, fake.Case):

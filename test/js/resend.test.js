@@ -207,6 +207,21 @@ test("delivery continues if the database refuses the copy for good", async (t) =
 	assert.equal(await ids(), "a b");
 });
 
+test("delivery continues if the kept events can't be trimmed", async (t) => {
+	const { client, ids } = await startSite(t);
+	const before = await sender(client, "untrimmed");
+	await before.add("a");
+	await before.drain();
+	await pool.query("CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE query_canceled; END'");
+	await pool.query("CREATE TRIGGER slow BEFORE DELETE ON untrimmed_kept EXECUTE FUNCTION fail()");
+	const { add, drain } = await sender(client, "untrimmed");
+	const warned = once(process, "warning");
+	await add("b");
+	await drain();
+	assert.match(String(await warned), /stay too long/);
+	assert.equal(await ids(), "a b");
+});
+
 test("a failing question is named, and leaves no doubt", async (t) => {
 	/** @type {((response: import("node:http").ServerResponse) => unknown)[]} */
 	const gateways = [(response) => response.writeHead(503).end(), (response) => response.destroy(), () => {}];
