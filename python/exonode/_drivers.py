@@ -23,6 +23,7 @@ Value = Union[str, int]
 Row = Sequence[Any]
 
 _PARAMETER = re.compile(r"\$(\d)")
+_WANTED = "want the database's URL, SQLAlchemy's engine, Django's connection, or a function that opens a new connection"
 
 
 def _is_from(package: str, thing: object) -> bool:
@@ -139,12 +140,22 @@ def _connect_with(function: Callable[[], Any]) -> _Connection:
     if inspect.iscoroutine(raw):
         raw.close()
         raise TypeError("the outbox's function is asynchronous: give it one that connects at once, or the database's URL")
+    if not hasattr(raw, "cursor"):
+        raise TypeError(f"the outbox's function returns {type(raw).__name__}: {_WANTED}")
     return _Connection(raw)
+
+
+def _connect_like_django(connection: Any) -> _Connection:
+    """Connects with Django's settings, but not from its pool, whose connections a forked child would inherit."""
+    own = connection.copy()
+    own.settings_dict["OPTIONS"].pop("pool", None)
+    return _Connection(own)
 
 
 def _connector_for_url(url: str) -> Callable[[], Any]:
     if not url.strip():
         raise SettingsError("the database's URL is empty")
+    url = re.sub(r"\Apostgresql\+\w+:", "postgresql:", url)  # psycopg refuses SQLAlchemy's form, and quotes its password
     with contextlib.suppress(ImportError):
         # A pooler such as PgBouncer may not keep prepared statements.
         return functools.partial(importlib.import_module("psycopg").connect, url, autocommit=True, prepare_threshold=None)
@@ -161,11 +172,12 @@ def _opener(database: Any) -> Callable[[], _Opened]:
             return functools.partial(_AsyncEngineConnection, database)
         return functools.partial(_connect_like, database)
     if _is_from("django", database):
-        return lambda: _Connection(database.copy())  # late, since Django's tests change the database's name
+        return functools.partial(_connect_like_django, database)  # late, since Django's tests change the database's name
+    if getattr(database, "__name__", "") == "getconn":
+        raise TypeError(f"a pool would never get its connections back: {_WANTED}")
     if callable(database) and not _is_from("sqlalchemy", database):
         return functools.partial(_connect_with, database)
-    raise TypeError("want the database's URL, SQLAlchemy's engine, Django's connection, or a function that opens a new "
-                    f"connection, not {type(database).__name__}")
+    raise TypeError(f"{_WANTED}, not {type(database).__name__}")
 
 
 class _Held(threading.local):

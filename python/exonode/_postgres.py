@@ -64,10 +64,10 @@ class PostgresOutbox:
 )"""
         """The statement that creates the table, for your migrations."""
         self._kept = KeptTable(self._database, table, keep, keep_bytes)
-        self.kept_schema = self._kept.schema
-        """The statements that create the second table. It holds payloads, so protect it like the outbox.
+        self.kept_schema = f"DO $$ BEGIN\n{self._kept.schema};\nEND $$"  # asyncpg prepares only a single statement
+        """The statement that creates the second table. It holds payloads, so protect it like the outbox.
 
-        create and a drain run them, unless the table would be in a publication, or be less protected than the outbox.
+        create and a drain run it, unless the table would be in a publication, or be less protected than the outbox.
         """
 
     def create(self) -> None:

@@ -221,11 +221,41 @@ class Drivers(Case):
                 self.add(log, "after")
                 await_entries(log, 2)
 
+    def test_djangos_pool_is_left_to_the_application(self) -> None:
+        """A forked worker would inherit the pool's connections, and the drainer would occupy one."""
+        with mock.patch.dict(django.db.connection.settings_dict["OPTIONS"], pool={"min_size": 1, "max_size": 1, "timeout": 5}):
+            try:
+                with django.db.transaction.atomic():
+                    self.assertEqual(exonode.PostgresOutbox(django.db.connection).backlog().waiting, 0)
+            finally:
+                django.db.connection.close()
+                django.db.connection.close_pool()
+
+    def test_a_url_may_name_sqlalchemys_driver(self) -> None:
+        for scheme in ("postgresql+psycopg:", "postgresql+psycopg2:", "postgresql+asyncpg:", "postgres:"):
+            outbox = exonode.PostgresOutbox(self.url.replace("postgresql:", scheme))
+            self.assertEqual(outbox.backlog().waiting, 0)
+
+    def test_a_migration_can_prepare_the_schemas(self) -> None:
+        """Alembic does so with asyncpg, which allows only one statement at a time."""
+        async def migrate() -> None:
+            engine = self.engine("asyncpg")
+            async with engine.begin() as connection:
+                for schema in (self.outbox.schema, self.outbox.kept_schema):
+                    await connection.execute(sqlalchemy.text(schema))
+            await engine.dispose()
+
+        self.db.execute("DROP TABLE audit_outbox, audit_outbox_kept")
+        asyncio.run(migrate())
+        self.assertEqual(self.column("SELECT count(*) FROM pg_indexes WHERE tablename = 'audit_outbox_kept'"), [2])
+
     def test_mistakes_are_named(self) -> None:
         engine = self.engine("psycopg")
         pool = psycopg_pool.ConnectionPool(self.url, open=False)
-        for database in (self.db, pool, sqlalchemy.orm.sessionmaker(engine), sqlalchemy.orm.Session(engine), None):
+        for database in (self.db, pool, pool.getconn, sqlalchemy.orm.sessionmaker(engine), sqlalchemy.orm.Session(engine), None):
             self.assertRaisesRegex(TypeError, "want the database's URL", exonode.PostgresOutbox, database)
+        for function in (pool.connection, engine.connect):
+            self.assertRaisesRegex(TypeError, "want the database's URL", exonode.PostgresOutbox(function).backlog)
         for transaction in (engine, pool, self.url):
             self.assertRaisesRegex(TypeError, "has your transaction", self.outbox.add, transaction, "{}")
         self.assertRaisesRegex(TypeError, "a text from prepare", self.outbox.add, self.db, exonode.Event("doc.edit"))

@@ -38,7 +38,8 @@ class SharedOutbox(Case):
         return json.loads(subprocess.run(self.command(script), check=True, stdout=subprocess.PIPE, timeout=PATIENCE).stdout)
 
     def test_the_same_tables_and_workspaces(self) -> None:
-        self.assertEqual(self.javascript("print([outbox.schema, outbox.keptSchema])"), [self.outbox.schema, self.outbox.kept_schema])
+        schema, kept_schema = self.javascript("print([outbox.schema, outbox.keptSchema])")
+        self.assertEqual((schema, f"DO $$ BEGIN\n{kept_schema};\nEND $$"), (self.outbox.schema, self.outbox.kept_schema))
         ids: list[Any] = ["aB", "a.b", "ab\n", "auth0|1", "\u212a", "é😀", "A" * 31, "A" * 32, "a" * 62, "a" * 63, 7]
         self.assertEqual(self.javascript(f"print({json.dumps(ids)}.map(workspaceOf))"), [*map(exonode.workspace_of, ids)])
 
