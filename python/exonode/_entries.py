@@ -13,13 +13,14 @@ from collections.abc import Generator, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Any, Callable, Union
 from urllib.parse import urlencode
+from uuid import UUID
 
 from . import _json
 from ._errors import Refused, Unauthorized, Unavailable, from_json, refuses_credential
 from ._settings import log
 from ._transport import FAILURES, Node, Transport, failure, read
 
-Filter = Union[str, int, datetime, Sequence[str], None]
+Filter = Union[str, int, UUID, datetime, Sequence[str], None]
 
 _PAGE = 1000
 _LONGEST_FILTER = 4096  # bytes. A node refuses more, but it can't say so if the URL is huge.
@@ -93,8 +94,8 @@ def _texts(parameters: Mapping[str, Filter]) -> dict[str, str]:
     for name, value in parameters.items():
         if value == "":  # a node would ignore the filter
             raise ValueError(f"{name} is empty: to match every entry, pass None")
-        if not isinstance(value, (str, int, datetime, type(None))):
-            raise TypeError(f"{name} has the type {type(value).__name__}: want one text, integer or datetime")
+        if not isinstance(value, (str, int, UUID, datetime, type(None))):
+            raise TypeError(f"{name} has the type {type(value).__name__}: want one text, integer, UUID or datetime")
         size = len(str(value).encode(errors="replace"))
         if size > _LONGEST_FILTER:
             raise from_json({"code": "bad_field", "field": name, "message": f"the filter is too large: {name} has {size} bytes",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import inspect
 from collections.abc import Sequence
 from typing import Any, Callable, NamedTuple, Protocol, TypeVar
 
@@ -65,6 +66,9 @@ class Handlers(NamedTuple):
 
 def harmless(handler: Callable[[T], object]) -> Callable[[T], None]:
     """Returns a function that calls a user's handler, whose failure must not end the drain."""
+    if inspect.iscoroutinefunction(handler):  # its alarms would never be raised
+        raise TypeError(f"the handler {getattr(handler, '__name__', handler)} is async, but a thread calls it: pass a plain function")
+
     def call(report: T) -> None:
         try:
             handler(report)

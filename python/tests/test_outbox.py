@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import queue
 import tempfile
+import uuid
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any, Callable
@@ -87,6 +88,14 @@ class Draining(Case):
         exonode.Client(free_address(), timeout=3600).keep_draining(self.outbox).stop()
         self.assertEqual((self.outbox.backlog().waiting, self.outbox.backlog().refused), (1, 0))
 
+    def test_an_async_handler_is_refused(self) -> None:
+        async def alarm(_: object) -> None:
+            raise AssertionError("nothing awaits this")
+
+        ledger = exonode.Client(free_address())
+        self.assertRaisesRegex(TypeError, "alarm is async", ledger.keep_draining, self.outbox, on_error=alarm)
+        self.assertRaisesRegex(TypeError, "alarm is async", ledger.drain, self.outbox, on_restored=alarm)
+
     def test_a_relay_takes_the_events(self) -> None:
         site, ledger = self.start_site()
         address = f"unix:{site.directory}/relay.sock"
@@ -122,6 +131,16 @@ class Customers(Case):
             self.assertRaises(exonode.EncodingError, exonode.workspace_of, id)
         for workspace in [*unset, "*", "a,b", "a\n"]:
             self.assertRaises(exonode.EncodingError, exonode.Client().for_workspace, workspace)
+
+    def test_a_uuid_finds_the_events_that_name_it(self) -> None:
+        _, ledger = self.start_site()
+        user = uuid.uuid4()
+        log = ledger.for_workspace(exonode.workspace_of(uuid.uuid4()))
+        self.add(log, "theirs", actor=uuid.uuid4())
+        self.add(log, "ours", actor=user)
+        ledger.drain(self.outbox)
+        self.assertEqual([entry.id for entry in log.list(actor=user)], ["ours"])
+        self.assertEqual(log.preview_erasure(actor=user)["to_erase"], 1)
 
     def test_no_method_of_a_bound_client_leaves_its_workspace(self) -> None:
         _, ledger = self.start_site()
