@@ -31,7 +31,9 @@ func (v *recoveryView) remainingSteps() (steps []string) {
 		steps = append(steps, "If the archive is lost, refill it from a backup (`exonode cluster refill-archive`).")
 	}
 	return append(steps,
-		"Run `exonode status`, which says to which time the cluster went back. Repeat all later\n   erasures, holds and revocations. Repeat those erasures whenever a sender later reports\n   restored events, since it may bring an erased payload back.",
+		"Run `exonode status`, which says to which time the cluster went back. Repeat all later\n"+
+			"   erasures, holds and revocations. Whenever a sender logs that it has caught up, repeat\n"+
+			"   all erasures since that time, by filter: it may have brought their payloads back.",
 		"Add further nodes, with empty data directories and without --bootstrap-expect.",
 		"Give your verifiers a new trust file (`exonode trust export`).")
 }
