@@ -44,34 +44,32 @@ func (s *approvedStep) approve() {
 	s.t.Must(s.cluster.decide(anna, open[0].Sequence, true))
 }
 
+// loseApproval goes back to a disk, and checks the sender's reports before and after another approval.
+func (s *approvedStep) loseApproval(disk sim.Disk, setAside int, refused ...string) {
+	s.t.Helper()
+	s.node.Crash()
+	s.recoverFrom(disk, 0)
+	s.expect("", 0, setAside, refused...)
+	s.approve()
+	s.expect("pay", 0, setAside, refused...)
+}
+
 func TestLostRequestIsMadeAgain(t *testing.T) {
-	withApprovedStep(t, func(t *sim.T, s *approvedStep) {
-		s.node.Crash()
-		s.recoverFrom(s.beforeRequest, 0)
-		s.expect("", 0, 1, stepWaits, stepWaits)
-		s.approve()
-		s.expect("pay", 0, 1, stepWaits, stepWaits)
+	withApprovedStep(t, func(_ *sim.T, s *approvedStep) {
+		s.loseApproval(s.beforeRequest, 1, stepWaits, stepWaits)
 	})
 }
 
 func TestAcknowledgedEventWhoseApprovalIsLostIsSetAside(t *testing.T) {
-	withApprovedStep(t, func(t *sim.T, s *approvedStep) {
+	withApprovedStep(t, func(_ *sim.T, s *approvedStep) {
 		s.deliver(step("pay"))
-		s.node.Crash()
-		s.recoverFrom(s.beforeApproval, 0)
-		s.expect("", 0, 1, stepWaits, stepWaits)
-		s.approve()
-		s.expect("pay", 0, 1, stepWaits, stepWaits)
+		s.loseApproval(s.beforeApproval, 1, stepWaits, stepWaits)
 	})
 }
 
 // The sender has only seen the event wait, and has nothing to report.
 func TestRequestWhoseApprovalIsLostWaitsAgain(t *testing.T) {
-	withApprovedStep(t, func(t *sim.T, s *approvedStep) {
-		s.node.Crash()
-		s.recoverFrom(s.beforeApproval, 0)
-		s.expect("", 0, 0, stepWaits)
-		s.approve()
-		s.expect("pay", 0, 0, stepWaits)
+	withApprovedStep(t, func(_ *sim.T, s *approvedStep) {
+		s.loseApproval(s.beforeApproval, 0, stepWaits)
 	})
 }
