@@ -62,7 +62,7 @@ const (
 	movingDir = asideDir + "/moving"
 )
 
-// row describes some paths of a data directory. Its texts are Markdown for the manual (see TestDocs).
+// row describes some paths of a data directory. Its texts, except purpose, are Markdown for the manual (see TestDocs).
 type row struct {
 	// paths has patterns for path.Match, separated by spaces. A folder has its own row, and ends with a slash.
 	paths   string
@@ -159,13 +159,13 @@ func init() { // the rows' functions use layout
 			paths:   keyFile,
 			summed:  true,
 			remedy:  damage.Rejoin,
-			purpose: "the node's TLS key. After a [rotation](decisions/0013-node-keys.md), the file also has the signatures that link the current key to the node's first key",
+			purpose: "the node's TLS key. After a rotation, the file also has the signatures that link the current key to the node's first key",
 		},
 
 		{paths: RaftDir + "/", purpose: "Raft's state", create: true, check: (*Dir).checkRaft, repair: (*Dir).repairRaft},
 		{
 			paths:   incarnationFile,
-			purpose: "the incarnation (see below)",
+			purpose: "the incarnation: a random ID that changes if Raft's state is wiped",
 			summed:  true,
 			remedy:  damage.Rejoin,
 			check:   (*Dir).checkIdentity,
@@ -199,7 +199,7 @@ func init() { // the rows' functions use layout
 		},
 		{
 			paths:   "raft/manifests/*",
-			purpose: "the [manifests](#snapshots-and-catch-up)",
+			purpose: "the manifests, which are Raft's snapshots",
 			checked: "a checksum; Raft's log must continue from the newest manifest",
 			missed:  "a missing manifest that nothing needs",
 			remedy:  damage.Reset,
@@ -213,13 +213,13 @@ func init() { // the rows' functions use layout
 		},
 		{
 			paths:   RunsFile,
-			purpose: "the node's last [runs](decisions/0020-runs.md), and what it has seen of its peers' runs",
+			purpose: "the node's last runs, and what it has seen of its peers' runs",
 			summed:  true,
 			remedy:  damage.Reset,
 		},
 		{
 			paths:   olderFile,
-			purpose: "the [bar](decisions/0020-runs.md): which peers have seen more of this node than its disk has",
+			purpose: "the bar: which peers have seen more of this node than its disk has",
 			check:   (*Dir).checkOlder,
 			checked: "not checked; the node doesn't vote while it exists",
 			remedy:  damage.Rejoin,
@@ -251,8 +251,8 @@ func init() { // the rows' functions use layout
 		{
 			paths:   "ledger/entries/*.tmp",
 			purpose: "an unfinished segment",
-			checked: "not checked: such a file is an unfinished segment, left by a crash",
-			note:    "none needed; the next start deletes it",
+			checked: "not checked: a crash has left such a file unfinished",
+			note:    "none needed; the next start or write removes it",
 		},
 		{
 			paths:   "ledger/db.new/*",
@@ -298,7 +298,7 @@ func init() { // the rows' functions use layout
 		{
 			paths:   "ledger/db/LOCK",
 			purpose: "locked while a process uses the ledger",
-			checked: "not checked, since it has no content",
+			checked: "not checked, since they have no content",
 			note:    "created again",
 		},
 
@@ -348,7 +348,7 @@ func init() { // the rows' functions use layout
 
 		{
 			paths:   SecretFile,
-			purpose: "the cluster's secret, once it has been [rotated](decisions/0012-secret.md)",
+			purpose: "the cluster's secret, once it has been rotated",
 			stays:   true,
 			summed:  true,
 			remedy:  damage.Reset,
@@ -470,14 +470,14 @@ func init() { // the rows' functions use layout
 			paths:   "*.new *.tmp",
 			purpose: "the unfinished next version of another file",
 			stays:   true,
-			checked: "not checked: such a file is the unfinished next version of another file, left by a crash",
-			note:    "none needed; the next write replaces it",
+			checked: "not checked: a crash has left such a file unfinished",
+			note:    "none needed; the next start or write removes it",
 		},
 		{
 			paths:   "*/*.new */*.tmp",
 			purpose: "the same, in a folder other than `outbox/`",
-			checked: "not checked",
-			note:    "as for `*.new`",
+			checked: "not checked: a crash has left such a file unfinished",
+			note:    "none needed; the next start or write removes it",
 		},
 	}
 }

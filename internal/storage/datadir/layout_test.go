@@ -12,23 +12,19 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 )
 
-var update = flag.Bool("update", false, "write the manual's lists of files anew")
+var update = flag.Bool("update", false, "write the manual's list of files anew")
 
-// TestDocs checks that the manual's lists of files are those of layout.
+// TestDocs checks that the manual's list of files is that of layout.
 func TestDocs(t *testing.T) {
-	contents := "| path | contents | when the node rejoins |\n| --- | --- | --- |\n"
 	checks := "| file | how damage is found | remedy | what can't be detected |\n| --- | --- | --- | --- |\n"
 	var treatments []string        // the last three cells of each row of checks
 	files := map[string][]string{} // by treatment
 	for _, r := range layout {
-		paths, onSetAside, checked := "`"+strings.Join(r.patterns(), "`, `")+"`", "set aside", r.checked
-		if r.stays {
-			onSetAside = "stays"
-		}
+		paths := "`" + strings.Join(r.patterns(), "`, `") + "`"
+		checked := r.checked
 		if r.summed {
 			checked = sumsFile
 		}
-		contents += fmt.Sprintf("| %s | %s | %s |\n", paths, r.purpose, onSetAside)
 		remedy := string(r.remedy) + r.note
 		switch {
 		case r.purpose != "" && checked != "" && remedy != "":
@@ -44,20 +40,19 @@ func TestDocs(t *testing.T) {
 	for _, treatment := range treatments {
 		checks += fmt.Sprintf("| %s | %s |\n", strings.Join(files[treatment], ", "), treatment)
 	}
-	for page, table := range map[string]string{"../../../docs/ARCHITECTURE.md": contents, "../../../docs/RELIABILITY.md": checks} {
-		const begin, end = "<!-- files -->\n", "<!-- /files -->"
-		b, err := os.ReadFile(page)
-		must(t, err)
-		before, rest, _ := strings.Cut(string(b), begin)
-		old, after, found := strings.Cut(rest, end)
-		switch {
-		case !found:
-			t.Errorf("%s has no place for the list", page)
-		case *update:
-			must(t, os.WriteFile(page, []byte(before+begin+table+end+after), 0o644))
-		case old != table:
-			t.Errorf("%s is stale; write it anew with -update:\n%s", page, gocmp.Diff(old, table))
-		}
+	const page = "../../../docs/RELIABILITY.md"
+	const begin, end = "<!-- files -->\n", "<!-- /files -->"
+	b, err := os.ReadFile(page)
+	must(t, err)
+	before, rest, _ := strings.Cut(string(b), begin)
+	old, after, found := strings.Cut(rest, end)
+	switch {
+	case !found:
+		t.Errorf("%s has no place for the list", page)
+	case *update:
+		must(t, os.WriteFile(page, []byte(before+begin+checks+end+after), 0o644))
+	case old != checks:
+		t.Errorf("%s is stale; write it anew with -update:\n%s", page, gocmp.Diff(old, checks))
 	}
 }
 
