@@ -18,10 +18,13 @@ type ErasureVerdict struct {
 	// Title is the outcome in words, and Summary has the counts.
 	Title   string `json:"title"`
 	Summary string `json:"summary"`
-	// Deleted is when the last member had deleted the payloads. It is zero while the outcome is pending.
+	// Deleted is when the last member had deleted the payloads. It is zero while the outcome is pending, and if no record
+	// of that time is left. Summary then says when the erasure ran.
 	Deleted time.Time `json:"deleted,omitzero"`
+	// ConfirmedIn is the entry that has recorded the members' confirmation, or 0. With it, the outcome is never pending again.
+	ConfirmedIn uint64 `json:"confirmed_in,omitempty"`
 	// BackupsUntil is when the last reported backup with the payloads is due for deletion, or zero if that is unknown.
-	// Backups says so in words. Both are empty while Deleted is.
+	// Backups says so in words. Both are empty while the outcome is pending.
 	BackupsUntil time.Time `json:"backups_until,omitzero"`
 	Backups      string    `json:"backups,omitempty"`
 }
@@ -49,6 +52,8 @@ type ErasureSearch struct {
 	NearMisses int `json:"near_misses,omitempty"`
 	// InHeaders counts the entries that have a part of a searched name in their ID, source or extensions.
 	InHeaders int `json:"in_headers,omitempty"`
+	// InReason is 1 if the erasure's reason has a part of a searched name.
+	InReason int `json:"in_reason,omitempty"`
 }
 
 // ErasureConfirmation is the answer of ErasuresPath/NUMBER/confirmation.

@@ -286,6 +286,7 @@ func newOperator(p backgroundParts, purger *purge.Purge) *operator {
 	p.net.stats = serve(trans, p.id, methodStats, o.localStats)
 	o.busiest = serve(trans, p.id, methodBusiest, o.busiestHere)
 	o.keptCopies = serve(trans, p.id, methodKeeps, o.keptCopiesHere)
+	o.openConfirmations()
 	o.refill = serve(trans, p.id, methodRefill, o.refillHere)
 	o.transfer = acts.AtLeader(p.acts, methodTransfer, o.transferHere)
 	o.left, o.end = context.WithCancel(context.Background())
@@ -307,6 +308,7 @@ func (n *Node) assemble(p allParts) *prometheus.Registry {
 	n.tallies = p.tallyProver
 	n.leadership = p.leadership
 	n.operator = p.operator
+	n.leadership.confirmErasures = p.operator.confirmations.Lead
 
 	registry := prometheus.NewRegistry()
 	n.metrics = n.newMetrics(registry)

@@ -40,6 +40,8 @@ type leadership struct {
 	slowDisk    *slowDisk
 	tallies     *tallies.Recorder
 	leaders     leaderChanges
+	// confirmErasures records the members' confirmations until its context ends.
+	confirmErasures func(context.Context)
 	// refused receives the error with which lead ends the node. led is set once lead has let the chain grow.
 	refused chan error
 	led     bool
@@ -188,6 +190,7 @@ func (l *leadership) lead(ctx context.Context, r *rafthost.Instance, term uint64
 	defer wait.Spawn(ctx, l.runSweeps)()
 	defer wait.Spawn(ctx, l.tallies.Lead)()
 	defer wait.Spawn(ctx, func(ctx context.Context) { l.acts.RunErasures(ctx, l.log) })()
+	defer wait.Spawn(ctx, l.confirmErasures)()
 	defer wait.Spawn(ctx, func(ctx context.Context) { l.slowDisk.watch(ctx, r) })()
 	defer wait.Spawn(ctx, l.webhook.Lead)()
 	defer wait.Spawn(ctx, func(ctx context.Context) { l.forwarder.Lead(ctx, r.StillLeads) })()

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +20,7 @@ import (
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/internal/access"
 	"github.com/exonode/exonode/node/internal/backedup"
+	"github.com/exonode/exonode/node/internal/confirmations"
 	"github.com/exonode/exonode/node/internal/purge"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/tokenuse"
@@ -57,7 +56,8 @@ type operator struct {
 	keptCopies  memberCall[uint64, keptCopies]
 	refill      memberCall[refillRequest, api.Refilled]
 
-	backups *backedup.Tracker
+	backups       *backedup.Tracker
+	confirmations *confirmations.Service
 
 	// left ends once the node has left the cluster, which stops it. end ends left.
 	left context.Context
@@ -138,24 +138,4 @@ func (o *operator) Ready() error {
 		Message:          fmt.Sprintf("waiting %s (phase %s)", o.waiting.Load(), o.phase.Load()),
 		RetryAfterMillis: 500,
 	}
-}
-
-// Purged implements nodeapi.Operator.
-func (o *operator) Purged(ctx context.Context, sequence uint64) ([]nodeapi.MemberPurge, error) {
-	ctx, cancel := context.WithTimeout(ctx, askFor)
-	defer cancel()
-	members := slices.DeleteFunc(o.memberList(""), func(m nodeapi.Member) bool { return m.Suffrage == "none" })
-	if len(members) == 0 {
-		return nil, &api.Error{Code: api.NotReady, Message: "this node does not have the list of members yet", RetryAfterMillis: 200}
-	}
-	answers := make([]nodeapi.MemberPurge, len(members))
-	var wg sync.WaitGroup
-	for i, m := range members {
-		wg.Go(func() {
-			s, err := o.purged(ctx, m.NodeID, sequence)
-			answers[i] = nodeapi.MemberPurge{NodeID: m.NodeID, Name: m.Name, Answers: err == nil, Gone: s.Gone, Problem: s.Problem}
-		})
-	}
-	wg.Wait()
-	return answers, nil
 }

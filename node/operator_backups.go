@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
 )
@@ -19,7 +21,18 @@ func (o *operator) AdviseBackup(ctx context.Context, report api.BackupReport) (w
 	if report.Entries == 0 && report.Findings == nil { // earlier releases give no details
 		report.Epoch = o.store.view().Epoch()
 	}
-	return o.backups.Note(ctx, report)
+	single := report.Location == "" && report.Entries > 0
+	return o.backups.Note(ctx, report, single && o.mayHaveRedacted(ctx, report.Entries))
+}
+
+// mayHaveRedacted reports whether the chain has a redaction from an entry on, or can't be read.
+func (o *operator) mayHaveRedacted(ctx context.Context, from uint64) bool {
+	redactions := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: chain.RedactKind}
+	size := o.store.head().Size
+	for range o.store.read(ctx).Scan(redactions, min(from, size), size, true) {
+		return true
+	}
+	return false
 }
 
 // NoteBackup notes that a caller has completed a backup.

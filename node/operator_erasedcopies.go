@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/internal/records/backupreports"
 	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/internal/confirmations"
 )
 
 // This file names the copies of erased payloads that the cluster has made or sent, and can't reach. The result may be
@@ -53,26 +54,55 @@ func (o *operator) keptCopiesHere(_ context.Context, first uint64) (k keptCopies
 	return k, nil
 }
 
-// FindCopies implements nodeapi.CopyFinder.
-func (o *operator) FindCopies(ctx context.Context, first, last uint64, members []nodeapi.MemberPurge) nodeapi.Copies {
-	s := copySearch{operator: o, first: first, last: last, nodes: make(map[string]bool)}
-	ctx, cancel := context.WithTimeout(ctx, copySearchTime)
-	defer cancel()
+// unfinished says why the archive of a member may have unfinished uploads, or returns "".
+func (k *keptCopies) unfinished(name string) string {
+	if strings.HasPrefix(k.Archive, "s3://") && !k.AbortsUploads {
+		return name + " runs an older build, which doesn't abort them"
+	}
+	return k.Unfinished
+}
 
-	// The members answer while this node reads the chain.
+// askWhatTheyKeep calls methodKeeps on some members.
+func (o *operator) askWhatTheyKeep(ctx context.Context, members []confirmations.Member, first uint64) ([]keptCopies, []error) {
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
 	var wg sync.WaitGroup
 	answers := make([]keptCopies, len(members))
 	failures := make([]error, len(members))
 	for i, m := range members {
+		wg.Go(func() { answers[i], failures[i] = o.keptCopies(ctx, m.NodeID, first) })
+	}
+	wg.Wait()
+	return answers, failures
+}
+
+// FindCopies implements nodeapi.CopyFinder.
+func (o *operator) FindCopies(ctx context.Context, first, last uint64, members []nodeapi.MemberPurge) nodeapi.Copies {
+	var answers confirmations.Statement
+	for _, m := range members {
+		answers.Members = append(answers.Members, confirmations.Member{NodeID: m.NodeID, Name: m.Name, Gone: m.Gone, Problem: m.Problem})
+	}
+	answers.Deleted, _ = erasurereport.Deleted(nodeapi.GoneTimes(members))
+	return o.findCopies(ctx, first, last, &answers)
+}
+
+// findCopies is FindCopies for a statement. If the chain has that, only what has been learnt since can add to the result.
+func (o *operator) findCopies(ctx context.Context, first, last uint64, stated *confirmations.Statement) nodeapi.Copies {
+	s := copySearch{operator: o, first: first, last: last, stated: stated, nodes: make(map[string]bool)}
+	ctx, cancel := context.WithTimeout(ctx, copySearchTime)
+	defer cancel()
+
+	members := s.currentMembers()
+	for _, m := range members {
 		if n, _ := o.store.view().Node(m.NodeID); n.Sequence < first {
 			s.nodes[m.NodeID] = true
 		}
-		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, askFor)
-			defer cancel()
-			answers[i], failures[i] = o.keptCopies(ctx, m.NodeID, first)
-		})
 	}
+	// The members answer while this node reads the chain.
+	var wg sync.WaitGroup
+	var answers []keptCopies
+	var failures []error
+	wg.Go(func() { answers, failures = o.askWhatTheyKeep(ctx, members, first) })
 	s.formerNodes(ctx)
 	archives := s.configurations(ctx)
 	wg.Wait()
@@ -84,25 +114,42 @@ func (o *operator) FindCopies(ctx context.Context, first, last uint64, members [
 			lastBackup = answers[i].Backup
 		}
 	}
+	for _, m := range stated.Members {
+		s.archive(m.Archive, m)
+	}
 	s.addFormerArchives(archives)
-	s.addBackups(ctx, lastBackup, members)
+	s.addBackups(ctx, lastBackup)
 	if s.incomplete {
 		s.leave(erasurereport.Unchecked, "other former nodes, destinations and archives: the chain's records of them can't all be read now, so ask again later")
 	}
 	return s.Copies
 }
 
-// copySearch is one call of FindCopies.
+// copySearch is one call of findCopies.
 type copySearch struct {
 	*operator
 	nodeapi.Copies
 	first, last uint64
+	stated      *confirmations.Statement
 	// nodes has the IDs of the nodes that may have run at entry first, and whose settings of that time are still unknown.
 	nodes map[string]bool
 	// incomplete is set if a scan has failed.
 	incomplete bool
-	// restored is set if the cluster was restored after entry first. Forwarding then began again.
-	restored bool
+	// restored is the first entry after entry first at which the cluster was restored, or 0. Forwarding then began again.
+	restored uint64
+	// epochs are those that began after entry last.
+	epochs []uint64
+}
+
+// currentMembers returns the members to ask. Those of a recorded statement may have left.
+func (s *copySearch) currentMembers() (members []confirmations.Member) {
+	if s.stated.Entry == 0 {
+		return s.stated.Members
+	}
+	for _, m := range s.seated() {
+		members = append(members, confirmations.Member{NodeID: m.NodeID, Name: m.Name})
+	}
+	return members
 }
 
 // add lists a place that is out of reach, unless it is listed already.
@@ -122,23 +169,21 @@ func (s *copySearch) leave(r erasurereport.Remainder, format string, args ...any
 }
 
 // addMember adds what a member has answered. failure is set if it hasn't.
-func (s *copySearch) addMember(m nodeapi.MemberPurge, kept keptCopies, failure error) {
+func (s *copySearch) addMember(m confirmations.Member, kept keptCopies, failure error) {
 	name := cmp.Or(m.Name, m.NodeID)
-	if failure != nil {
+	recorded := s.stated.Entry != 0
+	then := s.stated.Member(m.NodeID)
+	if failure != nil && (!recorded || then.Aside || then.Uploads) {
 		s.leave(erasurereport.Unchecked, "any state that %s has set aside, and any archive that only it uses: it doesn't answer, or runs an older build", name)
 	}
-	if strings.HasPrefix(kept.Archive, "s3://") && !kept.AbortsUploads {
-		kept.Unfinished = name + " runs an older build, which doesn't abort them"
-	}
-	if kept.Unfinished != "" {
-		s.leave(erasurereport.Uploads, "unfinished uploads in the archive at %s: %s", kept.Archive, kept.Unfinished)
+	hadUploads := func(m confirmations.Member) bool { return m.Uploads && m.Archive == kept.Archive }
+	if why := kept.unfinished(name); why != "" && (!recorded || slices.ContainsFunc(s.stated.Members, hadUploads)) {
+		s.leave(erasurereport.Uploads, "unfinished uploads in the archive at %s: %s", kept.Archive, why)
 	}
 	if kept.Aside != "" {
 		s.leave(erasurereport.Disks, "the previous state that %s has set aside in %s", name, kept.Aside)
 	}
-	if kept.Archive != "" {
-		s.archive(kept.Archive, name, m)
-	}
+	s.archive(kept.Archive, m)
 }
 
 // addFormerArchives adds the recorded archives that no member has named, and the copies that any archive may have.
@@ -155,47 +200,51 @@ func (s *copySearch) addFormerArchives(recorded []string) {
 }
 
 // addBackups adds the backups, unless the last one is known to be older than the first entry.
-func (s *copySearch) addBackups(ctx context.Context, lastBackup time.Time, members []nodeapi.MemberPurge) {
+func (s *copySearch) addBackups(ctx context.Context, lastBackup time.Time) {
 	if lastBackup.IsZero() {
 		return
 	}
-	h, err := s.store.header(ctx, s.first)
-	if err != nil || h.Time < lastBackup.UnixNano() {
+	first, err := s.store.header(ctx, s.first)
+	if err != nil || first.Time < lastBackup.UnixNano() {
 		s.add("backups: the last one was reported at %s", lastBackup.UTC().Format(time.RFC3339))
 	}
-	var gone []time.Time
-	for _, m := range members {
-		gone = append(gone, m.Gone)
+	last, lastErr := s.store.header(ctx, s.last)
+	if err != nil || lastErr != nil || s.incomplete || !s.stated.Complete() {
+		return
 	}
-	deleted, confirmed := erasurereport.Deleted(gone)
-	switch {
-	case err != nil || s.incomplete || !confirmed:
-	case s.restored: // the cluster has forgotten its earlier backups
-		s.BackupsObstacle = string(erasurereport.BackupsByHand)
-	default:
-		s.backups.Sync(ctx) // this node may have been away
-		outlook := s.backups.Promise(backupreports.Erasure{
-			Epoch: s.store.view().Epoch(), First: s.first, Last: s.last, Committed: time.Unix(0, h.Time), Deleted: deleted,
-		})
-		s.BackupsKeep = outlook.Keep
-		s.BackupsObstacle = string(outlook.Obstacle)
+	// No backup gets a payload after its redaction, so that time serves if the members' is unknown.
+	s.BackupsFrom = cmp.Or(s.stated.Deleted, time.Unix(0, last.Time))
+	e := backupreports.Erasure{
+		Epoch: s.store.view().Epoch(), Epochs: append(s.epochs, last.Epoch), First: s.first, Last: s.last,
+		Committed: time.Unix(0, first.Time), Deleted: s.BackupsFrom, Restored: s.restored != 0,
 	}
+	statedBeforeRestore := s.restored == 0 || s.stated.Entry < s.restored
+	if s.stated.Entry != 0 && statedBeforeRestore {
+		e.Then = &s.stated.Backups
+	}
+	s.backups.Sync(ctx) // this node may have been away
+	outlook := s.backups.Promise(e)
+	s.BackupsKeep = outlook.Keep
+	s.BackupsObstacle = string(outlook.Obstacle)
 }
 
-// archive notes a member's progress with its archive. The archive is done once all members that use it are.
-func (s *copySearch) archive(location, name string, m nodeapi.MemberPurge) {
+// archive notes a member's progress with its archive, if it has one. The archive is done once all members that use it are.
+func (s *copySearch) archive(location string, m confirmations.Member) {
+	if location == "" {
+		return
+	}
 	i := slices.IndexFunc(s.Archives, func(a nodeapi.ArchivePurge) bool { return a.Location == location })
 	if i < 0 {
 		i = len(s.Archives)
 		s.Archives = append(s.Archives, nodeapi.ArchivePurge{Location: location, Done: true})
 	}
-	if !m.Gone.IsZero() {
+	if s.stated.Entry != 0 || !m.Gone.IsZero() {
 		return
 	}
 	a := &s.Archives[i]
 	if a.Done || m.Problem != "" { // a member's own problem says more than the default text
 		a.Done = false
-		a.Problem = cmp.Or(m.Problem, name+" has not confirmed it yet")
+		a.Problem = cmp.Or(m.Problem, cmp.Or(m.Name, m.NodeID)+" has not confirmed it yet")
 	}
 }
 
@@ -241,12 +290,15 @@ func (s *copySearch) formerNodes(ctx context.Context) {
 		break
 	}
 	name := func(id, recorded string) string { return s.nodeTitle(ctx, id, recorded, size) }
-	for _, m := range s.acts(ctx, catalog.KindClusterPeerRemove, from, size) {
-		s.nodes[m.Text("node_id")] = true
-		s.leave(erasurereport.Disks, "the disk of %s, which was removed from the cluster", name(m.Text("node_id"), m.Text("name")))
+	for seq, m := range s.acts(ctx, catalog.KindClusterPeerRemove, from, size) {
+		id := m.Text("node_id")
+		s.nodes[id] = true
+		if !s.stated.Clears(id, seq) {
+			s.leave(erasurereport.Disks, "the disk of %s, which was removed from the cluster", name(id, m.Text("name")))
+		}
 	}
-	for _, m := range s.acts(ctx, catalog.KindClusterPeerState, from, size) {
-		if m.Text("to") == string(membership.PeerReplaced) {
+	for seq, m := range s.acts(ctx, catalog.KindClusterPeerState, from, size) {
+		if m.Text("to") == string(membership.PeerReplaced) && !s.stated.Clears(m.Text("node_id"), seq) {
 			s.leave(erasurereport.Disks, "the previous disk of %s, which came back with an empty one", name(m.Text("node_id"), ""))
 		}
 	}
@@ -256,15 +308,21 @@ func (s *copySearch) formerNodes(ctx context.Context) {
 	for seq, m := range s.acts(ctx, catalog.KindChainRecover, s.first, size) {
 		for _, id := range fields.Texts[string](m, "lost_peers") {
 			s.nodes[id] = true
-			s.leave(erasurereport.Disks, "the disk of %s, which the recovery at entry %d gave up", name(id, ""), seq)
+			if !s.stated.Clears(id, seq) {
+				s.leave(erasurereport.Disks, "the disk of %s, which the recovery at entry %d gave up", name(id, ""), seq)
+			}
+		}
+		if seq > s.last {
+			s.epochs = append(s.epochs, m.Number("epoch"))
 		}
 		if m.Has("founder") {
-			s.restored = true
+			s.restored = seq
 			s.add("the backup from which the cluster was restored at entry %d", seq)
 		}
 	}
 	for _, m := range s.memberList("") {
-		if m.Suffrage == "none" && !s.nodes[m.NodeID] && !s.store.view().Removed(m.NodeID) {
+		outsider := m.Suffrage == "none" && !s.nodes[m.NodeID] && !s.store.view().Removed(m.NodeID)
+		if outsider && !s.stated.Clears(m.NodeID, size) {
 			s.leave(erasurereport.Disks, "the disk of %s, which isn't a member, but may have fetched entries in order to join", name(m.NodeID, m.Name))
 		}
 	}
@@ -289,7 +347,7 @@ func (s *copySearch) configurations(ctx context.Context) (archives []string) {
 		switch {
 		case may && confirmed:
 			s.leave(erasurereport.Forwarded, "the destination %s at %s, to which the entries were forwarded", name, target)
-		case may || s.restored:
+		case may || s.restored != 0:
 			s.leave(erasurereport.Forwarded, "the destination %s at %s, if it got entries that it has not confirmed", name, target)
 		}
 	}

@@ -2127,7 +2127,8 @@ components:
         outcome: {type: string, enum: [pending, done, something_left]}
         title: {type: string}
         summary: {type: string}
-        deleted: {$ref: '#/components/schemas/Time', description: When the last member had deleted the payloads.}
+        deleted: {$ref: '#/components/schemas/Time', description: "When the last member had deleted the payloads, if that is known."}
+        confirmed_in: {$ref: '#/components/schemas/Position', description: The entry that has recorded the members' confirmation.}
         backups_until: {$ref: '#/components/schemas/Time', description: "When the last reported backup with the payloads is due for deletion, if that is known."}
         backups: {type: string}
     ErasureRemainder:
@@ -2147,6 +2148,7 @@ components:
         undecided: {$ref: '#/components/schemas/Count'}
         near_misses: {$ref: '#/components/schemas/Count', description: The similar spellings that weren't matched.}
         in_headers: {$ref: '#/components/schemas/Count', description: "The entries with a part of a searched name in their ID, source or extensions."}
+        in_reason: {type: integer, minimum: 0, maximum: 1, description: 1 if the erasure's reason has a part of the name.}
     ErasureConfirmation:
       type: object
       required: [html]

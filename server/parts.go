@@ -21,6 +21,7 @@ func (s *service) connectParts() {
 		Forecasting: make(concurrency.Turn, 2),
 		Eraser:      optional[nodeapi.Erasures](s.cfg.Node),
 		History:     optional[nodeapi.ErasureHistory](s.cfg.Node),
+		Confirmer:   optional[nodeapi.ErasureConfirmer](s.cfg.Node),
 		Copies:      optional[nodeapi.CopyFinder](s.cfg.Node),
 		Lister:      optional[nodeapi.ListedHolds](s.cfg.Node),
 		Counter:     optional[nodeapi.EventCounter](s.cfg.Node),

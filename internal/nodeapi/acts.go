@@ -107,6 +107,8 @@ type Targets struct {
 	ByName bool
 	// Names are the searched values that may name a person.
 	Names []string
+	// InReason is set if the reason has a part of those, or a name from the entries.
+	InReason bool
 	// Others has the subjects of the entries that are about someone or something other than the searched person.
 	Others map[uint64]string
 	// These are as in api.Erasure and api.ErasureSearch.

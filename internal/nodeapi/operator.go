@@ -51,6 +51,31 @@ type CopyFinder interface {
 	NoteBackup()
 }
 
+// ErasureConfirmer is a node that reads an erasure's confirmation from the chain, and asks the members only if there is none.
+type ErasureConfirmer interface {
+	// ConfirmErasure is about the entries from first on that were redacted up to entry last.
+	ConfirmErasure(ctx context.Context, first, last uint64) (Confirmation, error)
+}
+
+// Confirmation says whether the members have deleted some payloads, and where else those are.
+type Confirmation struct {
+	// Members leaves out those that joined later, once Deleted is known.
+	Members []MemberPurge
+	// Deleted is when the last of them was done. It is zero until then, and if none of them can tell.
+	Deleted time.Time
+	// Entry has recorded the confirmation, or is 0.
+	Entry uint64
+	Copies
+}
+
+// GoneTimes returns each member's Gone.
+func GoneTimes(members []MemberPurge) (gone []time.Time) {
+	for _, m := range members {
+		gone = append(gone, m.Gone)
+	}
+	return gone
+}
+
 // Promoter is a node that can make a standby a voter.
 type Promoter interface {
 	Promote(ctx context.Context, caller Caller, nodeID string) error
@@ -76,6 +101,8 @@ type Copies struct {
 	// BackupsKeep is how long backups keep a deleted payload, or 0 if that is unknown. BackupsObstacle may then say why.
 	BackupsKeep     time.Duration
 	BackupsObstacle string
+	// BackupsFrom is the time from which BackupsKeep counts. If it is zero, that is when the members had deleted the payload.
+	BackupsFrom time.Time
 }
 
 // ArchivePurge is the progress of an erasure in an archive.

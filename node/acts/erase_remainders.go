@@ -118,6 +118,9 @@ func (r *remainders) addTo(e *api.Erasure) {
 	if r.of.Recorded != nil {
 		e.Search = *r.of.Recorded
 	}
+	if r.of.InReason {
+		e.Search.InReason = 1
+	}
 	r.counts[erasurereport.Omitted] = e.Search.Omitted
 	r.counts[erasurereport.Undecided] = e.Search.Undecided
 	r.counts[erasurereport.InHeaders] = e.Search.InHeaders
@@ -125,4 +128,7 @@ func (r *remainders) addTo(e *api.Erasure) {
 		r.counts[erasurereport.Payloads] += note.Count
 	}
 	e.Remainders = erasurereport.InChain(r.counts)
+	if e.Search.InReason > 0 {
+		e.Remainders = append(e.Remainders, erasurereport.InReason.Uncounted())
+	}
 }

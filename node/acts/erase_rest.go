@@ -79,6 +79,7 @@ func (a *Acts) RestOf(ctx context.Context, seq uint64) (nodeapi.Targets, error) 
 	}
 	r.search.Others = 0 // these counted the entries that it erased
 	r.search.OtherSubjects = 0
+	r.search.InReason = 0 // the new erasure has its own
 	return r.targets(), nil
 }
 

@@ -31,6 +31,8 @@ const (
 	minSize = 1024
 	// defaultBatch is the default of the setting batch, except for webhooks and HTTP.
 	defaultBatch = "100"
+	// withRedactions ends the Settings of a destination that gets redactions.
+	withRedactions = "+redactions"
 )
 
 // Destination is a receiver of entries, with its settings.
@@ -43,8 +45,10 @@ type Destination struct {
 	Settings string
 
 	selection server.Selection
-	format    format
-	sink      sink
+	// redactions is set if it also gets the redactions of the selected entries.
+	redactions bool
+	format     format
+	sink       sink
 	// batch is the maximum number of messages per send.
 	batch int
 	// bulk is set if the sink adapts the size of its requests itself. It then gets full batches from the start.
@@ -82,7 +86,7 @@ func (d *Destination) Warning() string { return d.warning }
 
 // common are the settings of all destinations. sinks has those of each kind, which its first setting selects.
 var (
-	common = []string{"filter", "payloads", "max-size", "batch"}
+	common = []string{"filter", "payloads", "redactions", "max-size", "batch"}
 	sinks  = []struct {
 		settings []string
 		open     func(*Destination, *settings) error
@@ -116,6 +120,14 @@ func (s *settings) path(key string) string {
 		return s.values[key]
 	}
 	return filepath.Join(s.dir, s.values[key])
+}
+
+func (s *settings) boolean(key string, fallback bool) (bool, error) {
+	var value *bool
+	if yaml.Unmarshal([]byte(cmp.Or(s.values[key], strconv.FormatBool(fallback))), &value) != nil || value == nil {
+		return false, fmt.Errorf("%s: want true or false", key)
+	}
+	return *value, nil
 }
 
 // parse returns the destinations in a file's text. It reuses those of the old ones whose settings are the same, since they
@@ -224,11 +236,15 @@ func (d *Destination) configure(s *settings) (err error) {
 		return fmt.Errorf("filter: %w", err)
 	}
 	d.allWorkspaces = d.selection.Filter().Workspace == ""
-	var payloads *bool
-	if yaml.Unmarshal([]byte(cmp.Or(s.values["payloads"], "true")), &payloads) != nil || payloads == nil {
-		return errors.New("payloads: want true or false")
+	if d.format.payloads, err = s.boolean("payloads", true); err != nil {
+		return err
 	}
-	d.format.payloads = *payloads
+	if d.redactions, err = s.boolean("redactions", false); err != nil {
+		return err
+	}
+	if err := checkRedactable(d.selection.Filter()); err != nil && d.redactions {
+		return err
+	}
 	if size, ok := s.values["max-size"]; ok {
 		if d.format.limit, err = strconv.Atoi(size); err != nil || d.format.limit < minSize {
 			return fmt.Errorf("max-size: want a number of bytes, at least %d", minSize)
@@ -256,6 +272,9 @@ func (d *Destination) configure(s *settings) (err error) {
 		}
 		digested = append(digested, d.variant...)
 		d.Settings = fmt.Sprintf("%.8x", sha256.Sum256(digested))
+		if d.redactions {
+			d.Settings += withRedactions
+		}
 		return nil
 	}
 	return errors.New("set one of syslog, webhook, http, directory and bucket")

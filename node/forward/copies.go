@@ -2,6 +2,7 @@ package forward
 
 import (
 	"context"
+	"strings"
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/records/about"
@@ -27,7 +28,7 @@ func (f *Forwarder) ReceivedErased(ctx context.Context, name, settings string, f
 	}
 	for _, s := range f.allStreams() {
 		d, _ := s.destination()
-		if d == nil || d.Name != name || d.Settings != settings {
+		if d == nil || d.Name != name || !sameEntries(d.Settings, settings) {
 			continue
 		}
 		if !d.format.payloads && !names {
@@ -41,6 +42,11 @@ func (f *Forwarder) ReceivedErased(ctx context.Context, name, settings string, f
 		return f.erasedAmong(ctx, filter, from, to, next)
 	}
 	return true, from < next
+}
+
+// sameEntries reports whether two digests of settings select the same payloads.
+func sameEntries(a, b string) bool {
+	return strings.TrimSuffix(a, withRedactions) == strings.TrimSuffix(b, withRedactions)
 }
 
 // erasedAmong is Received for a destination with a filter. It has confirmed the entries before next.

@@ -43,7 +43,7 @@ func (m *message) standIns() (all []message) {
 			forms = append(forms, bare)
 		}
 	}
-	forms = append(forms, stub{Sequence: m.sequence, Hash: m.hash, Time: view.Time(m.time), Workspace: sent.Workspace, Omitted: "entry"})
+	forms = append(forms, stubOf(m, &sent.Entry))
 	for _, form := range forms {
 		if text, err := line(form); err == nil {
 			standIn := *m
@@ -86,7 +86,19 @@ type stub struct {
 	Time      string     `json:"time"`
 	Workspace string     `json:"workspace"`
 	Kind      string     `json:"kind,omitempty"`
-	Omitted   string     `json:"omitted"`
+	// Subject is set only for a redaction, whose target it is.
+	Subject string `json:"subject,omitempty"`
+	Omitted string `json:"omitted"`
+}
+
+// stubOf returns the stub of a message. It has no text of the event's sender.
+func stubOf(m *message, v *view.Entry) stub {
+	s := stub{Sequence: m.sequence, Hash: m.hash, Time: view.Time(m.time), Workspace: v.Workspace, Omitted: "entry"}
+	if v.Workspace == allRedactions.Workspace && v.Kind == allRedactions.Kind {
+		s.Kind = v.Kind
+		s.Subject = v.Subject
+	}
+	return s
 }
 
 // message returns the most complete form of an entry that fits. It never cuts the JSON, and never fails, so
@@ -112,7 +124,9 @@ func (f format) message(e *chain.Entry, expired bool, lost uint64) message {
 		return m
 	}
 	m.shortened = true
-	f.fit(&m, stub{v.Sequence, v.Hash, v.Time, v.Workspace, v.Kind, "entry"})
+	short := stubOf(&m, &v)
+	short.Kind = v.Kind
+	f.fit(&m, short)
 	return m
 }
 

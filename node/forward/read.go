@@ -58,10 +58,11 @@ func (f *Forwarder) read(ctx context.Context, d *Destination, from, to uint64, l
 		filter.TimeFrom = 0
 	}
 	size := 0
-	for record, err := range f.chain.Scan(ctx, filter, from, to, false) {
+	for c, err := range f.candidates(ctx, d, filter, from, to) {
 		if err != nil {
 			return nil, 0, err
 		}
+		record := c.Record
 		switch ok, err := d.selection.Matches(&record); {
 		case err != nil:
 			return nil, 0, err
@@ -77,7 +78,11 @@ func (f *Forwarder) read(ctx context.Context, d *Destination, from, to uint64, l
 		}
 		d.begun.Store(true)
 		expired := entry.Envelope == nil && f.expired(&record)
-		m := d.format.message(&entry, expired, f.lostBy(&record))
+		form := d.format
+		if c.added { // its reason is that of the whole erasure, which may name other customers
+			form.payloads = false
+		}
+		m := form.message(&entry, expired, f.lostBy(&record))
 		if len(batch) > 0 && l.together != nil && !l.together(&batch[0], &m) {
 			return batch, record.Sequence, nil
 		}

@@ -1,6 +1,7 @@
 package backupreports
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -20,12 +21,23 @@ type Erasure struct {
 	Epoch, First, Last uint64
 	// Committed is the time of entry First, and Deleted when the last member had deleted the payloads.
 	Committed, Deleted time.Time
+	// Epochs are the chain's other epochs from entry Last on. Their histories have the redactions too.
+	Epochs []uint64
+	// Then is what the cluster knew when the members confirmed the erasure, or nil.
+	Then *Known
+	// Restored is set if the cluster was restored since entry First, and so has forgotten its earlier reports.
+	Restored bool
+}
+
+// shares reports whether the sequences of an epoch mean the erasure's entries.
+func (e Erasure) shares(epoch uint64) bool {
+	return epoch == e.Epoch || slices.Contains(e.Epochs, epoch)
 }
 
 // mayBeIn reports whether a series may have the payloads. Unknown numbers are 0.
 func (e Erasure) mayBeIn(s api.BackupSeries) bool {
-	if s.Epoch != e.Epoch {
-		return true // its sequences mean other entries
+	if !e.shares(s.Epoch) {
+		return true
 	}
 	endsEarlier := s.Entries > 0 && s.Entries <= e.First && s.Stays != ""
 	return s.Base <= e.Last && !endsEarlier
@@ -35,15 +47,22 @@ func (e Erasure) mayBeIn(s api.BackupSeries) bool {
 // into the record, which then remembers it.
 func (known Record) Promise(e Erasure, now time.Time) (all erasurereport.Backups, news Record) {
 	reports := slices.SortedFunc(maps.Values(known), compare)
+	if !known.accountsFor(e) {
+		return erasurereport.Backups{Obstacle: erasurereport.BackupsByHand}, nil
+	}
+	var later time.Duration // the period of a backup that never had the payloads serves only if there is no other
 	for _, r := range reports {
 		one := r.outlook(e, now)
-		if one.Obstacle != "" {
+		switch {
+		case one.Obstacle != "":
 			return one, nil
-		}
-		if one.Keep > all.Keep {
-			all = one
+		case r.isPast(e) && e.Then != nil && !slices.Contains(e.Then.Locations, r.Location):
+			later = cmp.Or(later, one.Keep)
+		default:
+			all.Keep = max(all.Keep, one.Keep)
 		}
 	}
+	all.Keep = cmp.Or(all.Keep, later)
 	news = Record{}
 	for _, r := range reports {
 		for _, s := range r.series() {
@@ -61,7 +80,11 @@ func (r report) outlook(e Erasure, now time.Time) erasurereport.Backups {
 	follows := r.Location != "" && !r.Ended
 	deletes := r.KeepSeconds > 0 && r.KeepSeconds <= maxKeep.Seconds()
 	switch {
-	case !follows && r.endedBefore(e):
+	case !follows && r.endedBefore(e), r.Location == "" && e.Then != nil && !r.ranDuring(e):
+		return erasurereport.Backups{}
+	case r.isPast(e) && deletes:
+		return erasurereport.Backups{Keep: seconds(r.KeepSeconds)}
+	case r.isPast(e):
 		return erasurereport.Backups{}
 	case !follows || !deletes || r.Epoch != e.Epoch: // the series of an earlier epoch stay
 		return erasurereport.Backups{Obstacle: erasurereport.BackupsByHand}
@@ -92,6 +115,12 @@ func (r report) outlook(e Erasure, now time.Time) erasurereport.Backups {
 		return erasurereport.Backups{Obstacle: erasurereport.BackupsNeedRepair}
 	}
 	return erasurereport.Backups{Keep: min(due.Sub(e.Deleted), 2*maxKeep)}
+}
+
+// isPast reports whether a location has no series with the payloads, and its writer has passed their redaction.
+func (r report) isPast(e Erasure) bool {
+	beganLater := func(s api.BackupSeries) bool { return s.Base > e.Last }
+	return slices.ContainsFunc(r.series(), beganLater) && !slices.ContainsFunc(r.series(), e.mayBeIn)
 }
 
 // endedBefore reports whether a backup lacks an erasure's first entry. That entry's time may have been ahead.

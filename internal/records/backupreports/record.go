@@ -30,6 +30,8 @@ type report struct {
 	Path string `json:"path,omitempty"`
 	// Promised has the earliest date that an erasure has given for each series, by ID.
 	Promised map[string]time.Time `json:"promised,omitempty"`
+	// Overtaken has the sizes of the single backups that a redaction overtook while they ran, in ascending order.
+	Overtaken []uint64 `json:"overtaken,omitempty"`
 }
 
 func (r report) path() string { return cmp.Or(r.Path, r.Location) }
@@ -74,7 +76,7 @@ func (r report) detail() int {
 	return 1 + len(r.Ephemeral)
 }
 
-// newer returns the newer report, with the promises of both.
+// newer returns the newer report, with the promises and overtaken backups of both.
 func newer(a, b report) report {
 	if compare(a, b) < 0 {
 		a, b = b, a
@@ -82,6 +84,7 @@ func newer(a, b report) report {
 	for id, date := range b.Promised {
 		a = a.promising(id, date)
 	}
+	a.Overtaken = joinSizes(a.Overtaken, b.Overtaken)
 	return a
 }
 

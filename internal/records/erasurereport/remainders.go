@@ -21,6 +21,9 @@ const (
 	DerivedID Remainder = "derived_id"
 )
 
+// InReason is a name in the erasure's own reason.
+const InReason Remainder = "reason"
+
 // The remainders outside the chain.
 const (
 	Disks     Remainder = "disks"
@@ -38,10 +41,16 @@ var texts = map[Remainder]string{
 	Facts:     "For %s, the ledger keeps values on which an automatic decision was based.",
 	InHeaders: "A part of the searched name or text stays in the ID, source or extensions of %s.",
 	DerivedID: "For %s, the ID stays, and may have been computed from the content. Someone who guesses the content can then confirm the guess.",
+	InReason:  "The reason that was given for the erasure stays, and may have a part of the name.",
 	Disks:     "Storage that the ledger no longer uses may have a copy.",
 	Forwarded: "A copy may have been forwarded to another system.",
 	Uploads:   "An unfinished upload to the archive may have a copy.",
 	Unchecked: "The search for other copies was incomplete.",
+}
+
+// Uncounted describes a remainder that has no count.
+func (r Remainder) Uncounted() api.ErasureRemainder {
+	return api.ErasureRemainder{Code: string(r), Text: texts[r]}
 }
 
 // InChain describes the remainders whose count isn't 0.

@@ -3,6 +3,7 @@
 package erasurereport
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,9 +17,15 @@ import (
 type Copies struct {
 	// Gone has the time at which each member had deleted the payloads, or zero if it hasn't confirmed that.
 	Gone []time.Time
+	// Undated is set if those times say nothing about the erasure, as when all members have joined since.
+	Undated bool
+	// Entry has recorded the members' confirmation, or is 0.
+	Entry uint64
 	// Outside has the kinds of copy that the cluster can't delete.
 	Outside []Remainder
 	Backups Backups
+	// BackupsFrom, if set, is the time from which Backups.Keep counts.
+	BackupsFrom time.Time
 }
 
 // Backups says when the reported backups will have lost the payloads. The zero value means that nobody knows.
@@ -75,7 +82,7 @@ func Judge(e *api.Erasure, copies Copies) {
 
 func judgeCopies(e *api.Erasure, copies Copies) {
 	for _, r := range copies.Outside {
-		e.Remainders = append(e.Remainders, api.ErasureRemainder{Code: string(r), Text: texts[r]})
+		e.Remainders = append(e.Remainders, r.Uncounted())
 	}
 	deleted, confirmed := Deleted(copies.Gone)
 	if !confirmed {
@@ -93,10 +100,25 @@ func judgeCopies(e *api.Erasure, copies Copies) {
 		return
 	}
 	v := finished(e)
-	v.Deleted = deleted.UTC()
-	v.BackupsUntil = copies.Backups.Until(deleted)
-	v.Backups = copies.Backups.text(deleted)
+	v.ConfirmedIn = copies.Entry
+	if copies.Undated {
+		v.Summary += undatedText(e)
+	} else {
+		v.Deleted = deleted.UTC()
+	}
+	from := cmp.Or(copies.BackupsFrom, deleted)
+	v.BackupsUntil = copies.Backups.Until(from)
+	v.Backups = copies.Backups.text(from)
 	e.Verdict = v
+}
+
+// undatedText takes the place of the members' time.
+func undatedText(e *api.Erasure) string {
+	const unknown = " The ledger has no record of when the last server confirmed it."
+	if e.Redacted.IsZero() || e.Later > 0 { // the summary then has the date already
+		return unknown
+	}
+	return " The erasure ran on " + e.Redacted.Format(dateFormat) + "." + unknown
 }
 
 // Deleted returns when the last member had deleted the payloads, if all have. gone is as in Copies.

@@ -27,12 +27,16 @@ func Open(cfg shared.Config[Record], now func() time.Time) *Tracker {
 	return &Tracker{shared.Open(cfg, backupreports.Merge), now}
 }
 
-// Note records a report on this node's disk, and passes it on to the members that respond.
-func (t *Tracker) Note(ctx context.Context, r api.BackupReport) (warning string, _ error) {
+// Note records a report on this node's disk, and passes it on to the members that respond. overtaken is set
+// if the chain has a redaction that the backup lacks.
+func (t *Tracker) Note(ctx context.Context, r api.BackupReport, overtaken bool) (warning string, _ error) {
 	t.Sync(ctx)
 	news, warning, err := t.Get().Note(r, t.now())
 	if err != nil {
 		return "", err
+	}
+	if overtaken {
+		news.Overtake()
 	}
 	if _, err := t.Keep(news); err != nil {
 		return "", fmt.Errorf("save the report of a backup: %w", err)

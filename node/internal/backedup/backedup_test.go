@@ -29,7 +29,7 @@ func clockAt(second int64) func() time.Time {
 
 func note(t *testing.T, tracker *Tracker, r api.BackupReport) {
 	t.Helper()
-	if _, err := tracker.Note(t.Context(), r); err != nil {
+	if _, err := tracker.Note(t.Context(), r, false); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -66,7 +66,7 @@ func TestAnotherEpoch(t *testing.T) {
 func TestUnfollow(t *testing.T) {
 	tracker := Open(config(t), clockAt(100))
 	ended := api.BackupReport{Location: "/a", Ended: true}
-	if _, err := tracker.Note(t.Context(), ended); api.CodeOf(err) != api.NotFound {
+	if _, err := tracker.Note(t.Context(), ended, false); api.CodeOf(err) != api.NotFound {
 		t.Errorf("an unknown location gives %v, want %v", err, api.NotFound)
 	}
 

@@ -37,6 +37,8 @@ type Purge struct {
 	poke chan struct{}
 	// forgotten is the newest redaction whose event has left raft's log. Only Run's goroutine uses it.
 	forgotten uint64
+	// repeats is purgeTime.Repeats for the purges of this process.
+	repeats uint64
 
 	mu sync.Mutex // guards the fields below
 	// size is the number of entries searched so far. The redactions in them are done.
@@ -86,6 +88,7 @@ type Config struct {
 func Open(cfg Config) (*Purge, error) {
 	path := cfg.Dir.Path(datadir.PurgedFile)
 	p := &Purge{cfg: cfg, poke: make(chan struct{}, 1), changed: make(chan struct{})}
+	p.repeats = cfg.Dir.Ledger.Meta().Head.Size
 	b, err := cfg.Dir.Files().ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
@@ -106,8 +109,9 @@ func Open(cfg Config) (*Purge, error) {
 		return p, nil
 	}
 	if len(last.Times) == 0 {
-		last.Times = last.Times.with(last.Sequence, last.At)
+		last.Times = last.Times.with(purgeTime{Sequence: last.Sequence, At: last.At})
 	}
+	p.repeats = 0
 	p.last = last
 	p.size = last.Sequence + 1
 	return p, nil
@@ -209,7 +213,7 @@ func (p *Purge) purgeNew(ctx context.Context) error {
 		}
 		last.At = p.cfg.Now()
 		if redacted || failed != nil { // an entry that couldn't be read may be a redaction
-			last.Times = last.Times.with(last.Sequence, last.At)
+			last.Times = last.Times.with(purgeTime{Sequence: last.Sequence, At: last.At, Repeats: p.repeats})
 		}
 		if err := p.save(last); err != nil {
 			return fmt.Errorf("save the purge's progress: %w", err)
@@ -262,6 +266,8 @@ const Method = "purged"
 type State struct {
 	Gone    time.Time `json:"gone"` // zero until it is done
 	Problem string    `json:"problem,omitempty"`
+	// Vague is set if it may have been done long before Gone.
+	Vague bool `json:"vague,omitempty"`
 }
 
 // State reports whether a redaction is done. If not, it requests an immediate purge and waits
@@ -277,7 +283,8 @@ func (p *Purge) State(ctx context.Context, sequence uint64) (State, error) {
 		changed := p.changed
 		p.mu.Unlock()
 		if sequence < size {
-			return State{Gone: cmp.Or(last.Times.of(sequence), last.At)}, nil
+			gone, vague := last.Times.of(sequence)
+			return State{Gone: cmp.Or(gone, last.At), Vague: vague}, nil
 		}
 		wait.Wake(p.poke, struct{}{})
 		if problem != "" {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"net/http"
+	"slices"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/nodeapi"
@@ -15,6 +16,9 @@ import (
 
 // erasuresPerPage is the length of a list of erasures.
 const erasuresPerPage = 25
+
+// repeatsName is the warning for a reason that has a name from the entries.
+const repeatsName = "a name from the entries is in the reason, which the chain keeps for ever; use a ticket's number instead"
 
 func errNoEraser() error {
 	return &api.Error{Code: api.Unimplemented, Message: "this server does not erase selections"}
@@ -42,12 +46,18 @@ func (s *Service) erase(ctx context.Context, req api.ErasureRequest, preview boo
 	if s.Eraser == nil {
 		return api.Erasure{}, errNoEraser()
 	}
+	var warning string
 	e, err := staleness.ViaLeader(ctx, s.Monitor, func(ctx context.Context) (api.Erasure, error) {
 		targets, err := s.targetsOrRest(ctx, &req)
 		if err != nil {
 			return api.Erasure{}, err
 		}
 		targets.AtMost = req.AtMost
+		warning = erasurereport.NameWarning(req.Selection, "", req.Reason)
+		if warning == "" && s.Reader.RepeatsName(ctx, req.Reason, slices.Values(targets.Sequences)) {
+			warning = repeatsName
+		}
+		targets.InReason = warning != ""
 		if preview {
 			return s.Eraser.PreviewErasure(ctx, s.Reader.Caller(ctx), targets, req.Reason)
 		}
@@ -59,7 +69,7 @@ func (s *Service) erase(ctx context.Context, req api.ErasureRequest, preview boo
 	if len(req.Selection) == 0 { // the caller may read all entries of a selection
 		s.Reader.Visibility(ctx).HideKinds(&e)
 	}
-	e.NameWarning = erasurereport.NameWarning(req.Selection, "", req.Reason)
+	e.NameWarning = warning
 	if e.Sequence == 0 {
 		s.judge(ctx, &e)
 	} else { // the members have only just begun, so don't wait for them

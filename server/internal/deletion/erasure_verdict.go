@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/server/internal/deadline"
 )
@@ -29,23 +30,34 @@ func (s *Service) judge(ctx context.Context, e *api.Erasure) {
 }
 
 func (s *Service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasurereport.Copies) {
-	members, err := s.Acts.Purged(ctx, e.LastRedaction)
+	c, err := s.confirm(ctx, e.FirstErased, e.LastRedaction)
 	if err != nil { // without confirmations, the erasure is pending
 		return copies
 	}
-	for _, m := range members {
-		copies.Gone = append(copies.Gone, m.Gone)
-	}
-	if s.Copies == nil {
-		copies.Outside = []erasurereport.Remainder{erasurereport.Unchecked}
-		return copies
-	}
-	found := s.Copies.FindCopies(ctx, e.FirstErased, e.LastRedaction, members)
-	for _, code := range found.Outside {
+	copies = erasurereport.Copies{Gone: nodeapi.GoneTimes(c.Members), Undated: c.Deleted.IsZero(), Entry: c.Entry}
+	for _, code := range c.Outside {
 		copies.Outside = append(copies.Outside, erasurereport.Remainder(code))
 	}
-	copies.Backups = erasurereport.Backups{Keep: found.BackupsKeep, Obstacle: erasurereport.BackupObstacle(found.BackupsObstacle)}
+	copies.Backups = erasurereport.Backups{Keep: c.BackupsKeep, Obstacle: erasurereport.BackupObstacle(c.BackupsObstacle)}
+	copies.BackupsFrom = c.BackupsFrom
 	return copies
+}
+
+// confirm returns what is known about the entries from first on that were redacted up to entry last.
+func (s *Service) confirm(ctx context.Context, first, last uint64) (c nodeapi.Confirmation, err error) {
+	if s.Confirmer != nil {
+		return s.Confirmer.ConfirmErasure(ctx, first, last)
+	}
+	if c.Members, err = s.Acts.Purged(ctx, last); err != nil {
+		return c, err
+	}
+	c.Deleted, _ = erasurereport.Deleted(nodeapi.GoneTimes(c.Members))
+	if s.Copies == nil {
+		c.Outside = []string{string(erasurereport.Unchecked)}
+		return c, nil
+	}
+	c.Copies = s.Copies.FindCopies(ctx, first, last, c.Members)
+	return c, nil
 }
 
 // judgeAll adds verdicts to a page of erasures.

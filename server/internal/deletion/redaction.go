@@ -2,7 +2,10 @@ package deletion
 
 import (
 	"context"
+	"slices"
 	"time"
+
+	"connectrpc.com/connect"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -24,6 +27,10 @@ func (s *Service) Redact(ctx context.Context, req *exonodev1.RedactRequest) (*ex
 	case req.GetReason() == "":
 		return nil, query.RequiredReason("")
 	}
+	call, ok := connect.CallInfoForHandlerContext(ctx)
+	if ok && s.Reader.RepeatsName(ctx, req.GetReason(), slices.Values(req.GetSequences())) {
+		call.ResponseHeader().Add(api.WarningHeader, repeatsName)
+	}
 	done, err := s.Acts.Redact(ctx, s.Reader.Caller(ctx), req.GetSequences(), req.GetReason())
 	if err != nil {
 		return nil, err
@@ -40,23 +47,26 @@ func (s *Service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) 
 	if err := s.Reader.Unlimited(ctx, "the state of the nodes' disks"); err != nil {
 		return nil, err
 	}
-	members, err := s.Acts.Purged(ctx, req.GetSequence())
+	resp := new(exonodev1.GetPurgeResponse)
+	resp.Searched = s.Copies != nil && req.GetFirstErased() != 0 && s.Reader.Visibility(ctx).Docket()
+	var found nodeapi.Confirmation
+	var err error
+	if resp.Searched {
+		searching, cancel := context.WithTimeout(ctx, deadline.AnswerWithin(ctx, time.Minute))
+		defer cancel()
+		found, err = s.confirm(searching, req.GetFirstErased(), req.GetSequence())
+	} else {
+		found.Members, err = s.Acts.Purged(ctx, req.GetSequence())
+	}
 	if err != nil {
 		return nil, err
 	}
-	resp := new(exonodev1.GetPurgeResponse)
-	for _, m := range members {
+	for _, m := range found.Members {
 		resp.Members = append(resp.Members, nodeapi.PurgeToProto(m))
 	}
-	if s.Copies != nil && req.GetFirstErased() != 0 && s.Reader.Visibility(ctx).Docket() {
-		searching, cancel := context.WithTimeout(ctx, deadline.AnswerWithin(ctx, time.Minute))
-		defer cancel()
-		copies := s.Copies.FindCopies(searching, req.GetFirstErased(), req.GetSequence(), members)
-		resp.Searched = true
-		resp.OutOfReach = copies.OutOfReach
-		for _, a := range copies.Archives {
-			resp.Archives = append(resp.Archives, &exonodev1.ArchivePurge{Location: a.Location, Done: a.Done, Problem: a.Problem})
-		}
+	resp.OutOfReach = found.OutOfReach
+	for _, a := range found.Archives {
+		resp.Archives = append(resp.Archives, &exonodev1.ArchivePurge{Location: a.Location, Done: a.Done, Problem: a.Problem})
 	}
 	return resp, nil
 }

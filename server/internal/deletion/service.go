@@ -28,12 +28,13 @@ type Service struct {
 	Forecasting concurrency.Turn
 
 	// These are nil if the node lacks them.
-	Eraser  Eraser
-	History ErasureHistory
-	Copies  CopyFinder
-	Lister  HoldLister
-	Counter EventCounter
-	Losses  LossRecorder
+	Eraser    Eraser
+	History   ErasureHistory
+	Copies    CopyFinder
+	Confirmer Confirmer
+	Lister    HoldLister
+	Counter   EventCounter
+	Losses    LossRecorder
 }
 
 // Acts is what every node does. Package nodeapi describes the methods of this interface, and of those below.
@@ -61,6 +62,11 @@ type ErasureHistory interface {
 // CopyFinder knows where else erased payloads are.
 type CopyFinder interface {
 	FindCopies(ctx context.Context, first, last uint64, members []nodeapi.MemberPurge) nodeapi.Copies
+}
+
+// Confirmer knows which erasures the members have confirmed. It takes the place of Purged and FindCopies.
+type Confirmer interface {
+	ConfirmErasure(ctx context.Context, first, last uint64) (nodeapi.Confirmation, error)
 }
 
 // HoldLister places holds that list their entries.

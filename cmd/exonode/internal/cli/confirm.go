@@ -34,9 +34,17 @@ func (a *App) Confirm(yes bool, format string, args ...any) error {
 	return ErrSilent
 }
 
+// Permanent ends the description of each flag whose text can never be erased.
+const Permanent = "; the chain keeps it for ever, so leave out personal data"
+
+// MissingReason is the error for a command that needs --reason.
+func MissingReason() error {
+	return Usagef("--reason is missing: the chain records it for ever, so leave out personal data")
+}
+
 // ReasonFlag adds --reason.
 func ReasonFlag(cmd *cobra.Command, reason *string) {
-	cmd.Flags().StringVar(reason, "reason", "", "reason, for the record")
+	cmd.Flags().StringVar(reason, "reason", "", "reason, for the record"+Permanent)
 }
 
 // RequireReason adds --reason, and refuses to run the command without it.
@@ -44,7 +52,7 @@ func RequireReason(cmd *cobra.Command, reason *string) {
 	ReasonFlag(cmd, reason)
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if *reason == "" {
-			return Usagef("--reason is missing: the chain records it")
+			return MissingReason()
 		}
 		return nil
 	}

@@ -91,7 +91,7 @@ command has finished.`,
 	}
 	flags := cmd.Flags()
 	cli.DataDirFlag(flags, &cfg.DataDir, "", "data `directory` of a stopped node")
-	flags.StringVar(&cfg.Reason, "reason", "quorum lost", "what happened, for the record")
+	flags.StringVar(&cfg.Reason, "reason", "quorum lost", "what happened"+cli.Permanent)
 	flags.Uint64Var(&cfg.Epoch, "epoch", 0, "`number` of the new epoch (default: the next one)")
 	flags.StringVar(&seen, "checkpoint", "", "`file` with the newest checkpoint that you have, which may be a receipt or a monitor's state.json; the new epoch gets a higher number than that checkpoint's")
 	flags.StringArrayVar(&grants, "grant", nil, "give a principal these roles, and new credentials: `NAME=role,role`; repeatable")

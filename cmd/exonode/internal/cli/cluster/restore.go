@@ -107,7 +107,7 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 	cli.Formerly(flags, "data-dir", "data")
 	flags.StringVar(&file, "cluster", "", "cluster `file` to check; if it is missing, it is written with a new secret")
 	flags.BoolVar(&cfg.Join, "join", false, "don't create a founder, because you restore it on another host")
-	flags.StringVar(&cfg.Reason, "reason", "restored from a backup", "what happened, for the record")
+	flags.StringVar(&cfg.Reason, "reason", "restored from a backup", "what happened"+cli.Permanent)
 	flags.StringVar(&backend, "raft-log", "", "storage for Raft's log: wal (the default) or boltdb")
 	cli.TrustFlag(cmd, &policy)
 	followed.add(cmd)

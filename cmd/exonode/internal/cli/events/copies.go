@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
@@ -23,6 +24,22 @@ type copiesView struct {
 	Complete bool `json:"complete"`
 	// OutOfReach lists where the payloads may still exist.
 	OutOfReach []string `json:"out_of_reach"`
+
+	// undated is set if the members' times say nothing about the erasure.
+	undated bool
+}
+
+// fitTimesTo hides the members' times if a verdict says that the erasure's is unknown. They would suggest a later date.
+func (v *copiesView) fitTimesTo(verdict *api.ErasureVerdict) {
+	v.undated = verdict != nil && verdict.Outcome != api.OutcomePending && verdict.Deleted.IsZero()
+	if !v.undated {
+		return
+	}
+	for _, m := range v.Members {
+		if i := slices.Index(v.OutOfReach, copiesOfDisk(m)); i >= 0 {
+			v.OutOfReach[i] = diskCopies + orNode(m) + " made before it was done"
+		}
+	}
 }
 
 // awaitCopies waits until the members that respond have deleted the payloads, or ctx ends. first is the oldest erased
@@ -58,13 +75,19 @@ func outOfReach(copies client.Copies) []string {
 			"forwarded entries: the node can't name them, since it runs an older build, or you may not read the workspace system")
 	}
 	for _, m := range copies.Members {
-		which := " made before it is done"
-		if !m.Gone.IsZero() {
-			which = " made before " + wholeSecond(m.Gone)
-		}
-		places = append(places, "backups, exports and copies of the disk of "+orNode(m)+which)
+		places = append(places, copiesOfDisk(m))
 	}
 	return append(places, "audit reports and extracts made before the erasure", "copies that clients keep")
+}
+
+const diskCopies = "backups, exports and copies of the disk of "
+
+// copiesOfDisk says which copies of a member's disk have the payloads.
+func copiesOfDisk(m client.Purge) string {
+	if m.Gone.IsZero() {
+		return diskCopies + orNode(m) + " made before it is done"
+	}
+	return diskCopies + orNode(m) + " made before " + wholeSecond(m.Gone)
 }
 
 // wholeSecond formats a time, rounded up to a whole second.
@@ -111,6 +134,8 @@ func (v *copiesView) printCopies(p *cli.Page, stays []string) {
 	for _, m := range v.Members {
 		gone := "pending: the node is down, and will delete them when it returns"
 		switch {
+		case v.undated:
+			gone = "deleted, at an unknown time"
 		case !m.Gone.IsZero():
 			gone = wholeSecond(m.Gone)
 		case m.Problem != "":

@@ -108,6 +108,7 @@ func (x erasing) finish(ctx context.Context, e api.Erasure, asked api.ErasureReq
 			v.Complete = verdict.Outcome != api.OutcomePending
 		}
 		v.Complete = v.Complete && len(e.Left) == 0
+		v.fitTimesTo(v.Erasure.Verdict)
 	}
 	if x.confirmation != "" {
 		if err := x.saveConfirmation(ctx, e.Number()); err != nil {
@@ -126,7 +127,11 @@ func (x erasing) finish(ctx context.Context, e api.Erasure, asked api.ErasureReq
 // copies waits for the nodes to delete all erased payloads. It then gives their times for the erasure's own redactions,
 // which a later erasure of the rest doesn't change.
 func (x erasing) copies(ctx context.Context, e *api.Erasure) (copiesView, error) {
-	v, err := awaitCopies(ctx, x.App, x.client, e.FirstErased, e.LastRedaction, nil)
+	get := awaitCopies
+	if e.Verdict != nil && e.Verdict.ConfirmedIn != 0 { // today's members no longer matter
+		get = findCopies
+	}
+	v, err := get(ctx, x.App, x.client, e.FirstErased, e.LastRedaction, nil)
 	hasEarlierTimes := e.Later > 0 && e.OwnRedaction != 0
 	if err != nil || !v.Complete || !hasEarlierTimes {
 		return v, err

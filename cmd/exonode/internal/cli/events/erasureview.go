@@ -64,6 +64,9 @@ func (v *erasureView) print(p *cli.Page) {
 	if !e.Redacted.IsZero() {
 		p.Printf("the last one was redacted at %s\n", wholeSecond(e.Redacted))
 	}
+	if e.Verdict != nil && e.Verdict.ConfirmedIn != 0 {
+		p.Printf("entry %d records that every node has confirmed it\n", e.Verdict.ConfirmedIn)
+	}
 	cli.PrintErasureKinds(p, e.Kinds)
 	printNames(p, e)
 	printList(p, "not erased", noteLines(e.Left))

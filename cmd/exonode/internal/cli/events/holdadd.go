@@ -58,7 +58,7 @@ See docs/audit/hold-and-erase.md.`,
 		RunE: h.run,
 	}
 	h.filters.Register(cmd, true)
-	cmd.Flags().StringVar(&h.request.ID, "id", "", "`name` of a new hold, or of an active one whose list gets the entries (default: a random one)")
+	cmd.Flags().StringVar(&h.request.ID, "id", "", "`name` of a new hold, or of an active one whose list gets the entries (default: a random one)"+cli.Permanent)
 	cmd.Flags().String("from", "", "earliest `time` of the commit (RFC 3339, or an age such as 2h or 7d), or the first sequence")
 	cmd.Flags().String("to", "", "`time` before which the entries were committed, or the sequence before which they end")
 	cmd.Flags().BoolVar(&h.dryRun, "dry-run", false, "only show what the hold would cover")

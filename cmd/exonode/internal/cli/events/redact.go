@@ -129,7 +129,7 @@ func (r *redacting) request(cmd *cobra.Command, args []string) (req api.ErasureR
 	case !selects && !names && r.restOf == 0:
 		return req, cli.Misuse(cli.CodeUsage, "see `exonode redact --help`", errors.New("say what to redact: name entries, or use filters such as --subject"))
 	case r.reason == "" && !r.dryRun:
-		return req, cli.Usagef("--reason is missing: the chain records it")
+		return req, cli.MissingReason()
 	}
 	return req, nil
 }
@@ -173,6 +173,9 @@ func (r *redacting) confirmNamed(a *cli.App, cmd *cobra.Command, req api.Erasure
 		err := a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
 			e, err := c.PreviewErasure(ctx, req)
 			fmt.Fprint(a.Stderr, cli.Render(func(p *cli.Page) { printRetained(p, &e) }))
+			if e.NameWarning != "" {
+				a.Note("warning: %s", cli.Visible(e.NameWarning))
+			}
 			return err
 		})
 		if err != nil { // an old node has no previews, but can redact
@@ -209,6 +212,7 @@ func redact(ctx context.Context, a *cli.App, cmd *cobra.Command, c *client.Clien
 	x.judgeAgain(cmd.Context(), &judged, api.ErasureRequest{Sequences: seqs})
 	v.Verdict = judged.Verdict
 	v.Remainders = judged.Remainders
+	v.fitTimesTo(v.Verdict)
 	if err := a.Show(v, v.print); err != nil || v.Complete {
 		return err
 	}

@@ -103,7 +103,7 @@ See docs/govern/guard-command.md.`,
 	flags.StringVar(&f.gate, "gate", "", "choose the kind that uses this `gate`; there must be only one")
 	flags.StringVar(&f.workspace, "workspace", api.DefaultWorkspace, "`workspace` of the events")
 	flags.StringVar(&f.source, "source", "", "`source` of the events (default: exonode-cli:HOST)")
-	flags.StringVar(&f.subject, "subject", "", "description for approvers (default: the command's name)")
+	flags.StringVar(&f.subject, "subject", "", "description for approvers (default: the command's name)"+cli.Permanent)
 	flags.StringVar(&f.effect, "effect", "", "`effect` of the command, if it is higher than the gate assumes, as in risk=0.6,security=0.2")
 	flags.StringVar(&f.data, "data", "", "further fields of the event, as a `JSON` object")
 	flags.DurationVar(&f.ttl, "ttl", 24*time.Hour, "the command must start within this time after its approval")

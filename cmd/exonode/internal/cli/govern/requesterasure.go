@@ -79,5 +79,7 @@ func (v *requestView) printErasure(p *cli.Page) {
 	p.Field("see all", fmt.Sprintf("exonode list --erasure %d --limit 0", v.Sequence))
 	if v.Outcome != nil {
 		p.Field("result", fmt.Sprintf("exonode redact --erasure %d", v.Sequence))
+	} else {
+		p.Field("note", "the chain keeps the reason for your decision for ever, so leave out the person's name")
 	}
 }

@@ -63,7 +63,7 @@ token.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&name, "name", "", "purpose of the token or certificate")
+	cmd.Flags().StringVar(&name, "name", "", "purpose of the token or certificate"+cli.Permanent)
 	cmd.Flags().StringVar(&out, "out", "", "new `file` for the token, readable only by you (default: standard output)")
 	cmd.Flags().DurationVar(&ttl, "ttl", 0, "how long the token or certificate is valid (default: until it is revoked)")
 	return cmd
@@ -121,7 +121,7 @@ func registerCertificateCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&name, "name", "", "purpose of the token or certificate")
+	cmd.Flags().StringVar(&name, "name", "", "purpose of the token or certificate"+cli.Permanent)
 	cmd.Flags().DurationVar(&ttl, "ttl", 0, "how long the token or certificate is valid (default: until it is revoked)")
 	return cmd
 }

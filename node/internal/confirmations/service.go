@@ -1,0 +1,101 @@
+package confirmations
+
+import (
+	"context"
+	"iter"
+	"log/slog"
+	"time"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+)
+
+// stateWithin limits the time that a caller waits for the leader's statement.
+const stateWithin = 2 * time.Second
+
+// Chain is this node's copy of the chain.
+type Chain interface {
+	View() *fsm.View
+	Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
+	Grown(size uint64) <-chan struct{}
+	AwaitSize(ctx context.Context, size uint64) error
+}
+
+// Config connects a Service with its node. All fields are required, and must be safe for concurrent use.
+type Config struct {
+	Chain Chain
+	// Ask asks the current members about a redaction, and returns within about a second.
+	Ask func(ctx context.Context, redaction uint64) ([]Member, error)
+	// Describe adds what else could have the payloads: Others, Backups, and what each member keeps.
+	Describe func(context.Context, *Statement) error
+	// Commit commits an event in this node's name.
+	Commit func(context.Context, chain.Event) error
+	// AskLeader calls Record on the leader.
+	AskLeader func(ctx context.Context, redaction uint64) (size uint64, _ error)
+	Log       *slog.Logger
+}
+
+// Service reads statements, and writes them while its node leads. It is safe for concurrent use.
+type Service struct {
+	cfg Config
+	// turn is held while statements are written.
+	turn chan struct{}
+}
+
+// New returns a Service.
+func New(cfg Config) *Service { return &Service{cfg: cfg, turn: make(chan struct{}, 1)} }
+
+// Of returns the statement about a redaction, or else the members' answers of now.
+func (s *Service) Of(ctx context.Context, redaction uint64) (Statement, error) {
+	if stated := s.find(ctx, redaction); stated != nil {
+		return *stated, nil
+	}
+	now, err := s.ask(ctx, redaction)
+	if err != nil {
+		return now, err
+	}
+	if now.Complete() { // the caller is about to learn that it is done, and a node may stop right after that
+		s.awaitLeader(ctx, redaction)
+	}
+	if stated := s.find(ctx, redaction); stated != nil {
+		return *stated, nil
+	}
+	return now, nil
+}
+
+// find returns the first statement about a redaction. It returns nil if there is none, or if that can't be read now.
+func (s *Service) find(ctx context.Context, redaction uint64) *Statement {
+	reaches := func(p *payload) bool { return uint64(p.ToSeq) >= redaction }
+	p, err := firstStatement(ctx, s.cfg.Chain, redaction, s.cfg.Chain.View().Head().Size, false, reaches)
+	if err != nil {
+		s.cfg.Log.Debug("failed to read an erasure's confirmation; asking the members", "redaction", redaction, "error", err)
+	}
+	if uint64(p.FromSeq) > redaction {
+		return nil
+	}
+	return p.Erased
+}
+
+// ask returns the members' answers about a redaction.
+func (s *Service) ask(ctx context.Context, redaction uint64) (Statement, error) {
+	members, err := s.cfg.Ask(ctx, redaction)
+	answers := Statement{Members: members}
+	if err != nil || !answers.Complete() {
+		return answers, err
+	}
+	at, err := momentOf(ctx, s.cfg.Chain, redaction)
+	return at.date(members), err
+}
+
+// awaitLeader waits for the leader's statement. A leader of 0.4.0 makes none.
+func (s *Service) awaitLeader(ctx context.Context, redaction uint64) {
+	ctx, cancel := context.WithTimeout(ctx, stateWithin)
+	defer cancel()
+	size, err := s.cfg.AskLeader(ctx, redaction)
+	if err == nil {
+		err = s.cfg.Chain.AwaitSize(ctx, size)
+	}
+	if err != nil {
+		s.cfg.Log.Debug("the leader hasn't recorded an erasure's confirmation", "redaction", redaction, "error", err)
+	}
+}
