@@ -15,13 +15,14 @@ import (
 	"github.com/exonode/exonode/test/s3"
 )
 
+const historyPage = "connect/query-history.md"
+
 // TestQueryHistory follows docs/connect/query-history.md with DuckDB, while leaders are killed in the middle of
 // uploads. Only the server's address and max-age differ from the page.
 func TestQueryHistory(t *testing.T) {
-	const page = "connect/query-history.md"
 	s := startAcme(t)
 	config := filepath.Join(t.TempDir(), "forward.yaml")
-	must(t, os.WriteFile(config, []byte(blocks(t, page, "yaml forward.yaml")[0]+"  max-age: 1s\n"), 0o600))
+	must(t, os.WriteFile(config, []byte(blocks(t, historyPage, "yaml forward.yaml")[0]+"  max-age: 1s\n"), 0o600))
 	s.Restrict(t, blocks(t, "run/BUCKETS.md", "json")[0])
 	s.SetFull(acme, true)
 	c := startCluster(t, lab.Config{Nodes: 3, Args: []string{"--forward", config}})
@@ -57,24 +58,10 @@ func TestQueryHistory(t *testing.T) {
 		must(t, c.StartAll(t.Context()))
 	}
 
-	recipe := strings.Join(blocks(t, page, "sql duckdb"), "")
-	if !strings.Contains(recipe, "ENDPOINT 'localhost:9000'") {
-		t.Fatal("the recipe has no endpoint to replace")
-	}
-	recipe = strings.Replace(recipe, "localhost:9000", strings.TrimPrefix(s.URL, "http://"), 1)
-	s3.Isolate(t, s.URL)
+	recipe := strings.Join(blocks(t, historyPage, "sql duckdb"), "")
 	want := fmt.Sprintf("true\nanna,%d,%d.00\nben,%[1]d,%[1]d.00\n0,0\n\"\"\"cut \\ud83d\"\"\"\n", kills*100, kills*1025)
-	await(t, func() error {
-		duckdb := exec.Command(s3.Tool(t, "duckdb"), "-bail", "-csv", "-noheader", "-init", os.DevNull,
-			"-cmd", "SET autoinstall_known_extensions = false; LOAD '"+s3.Tool(t, "httpfs.duckdb_extension")+"'")
-		duckdb.Stdin = strings.NewReader(recipe + `SELECT decode(from_base64(payload->>'data_base64')) FROM entries WHERE kind = 'odd.shape' AND json_exists(payload, 'data_base64');`)
-		var complaints strings.Builder
-		duckdb.Stderr = &complaints
-		if out, err := duckdb.Output(); err != nil || string(out) != want {
-			return fmt.Errorf("DuckDB: %v\n%s%s\nwant:\n%s", err, out, &complaints, want)
-		}
-		return nil
-	})
+	const odd = `SELECT decode(from_base64(payload->>'data_base64')) FROM entries WHERE kind = 'odd.shape' AND json_exists(payload, 'data_base64');`
+	awaitQuery(t, s, recipe+odd, want)
 	for _, v := range s.Versions(acme) {
 		if !v.Current {
 			t.Errorf("%s was replaced", v.Key)
@@ -95,7 +82,7 @@ func TestQueryExport(t *testing.T) {
 			t.Fatalf("DuckDB: %v\n%s", err, out)
 		}
 	}
-	recipe := blocks(t, "connect/query-history.md", "sql export")[0]
+	recipe := blocks(t, historyPage, "sql export")[0]
 	c.submit("order.paid", `{"customer":"anna"}`, `{"customer":"ben"}`, `[1]`, `{"customer":"anna"}`)
 	query(recipe)
 	c.submit("odd.shape", `"cut \ud83d"`)
@@ -116,4 +103,42 @@ func (c *cluster) leader() (name string) {
 		return errors.New("no node leads")
 	})
 	return name
+}
+
+// TestQueryHistoryAfterErasure checks that the page's view hides an erased person, even in one workspace's copy.
+func TestQueryHistoryAfterErasure(t *testing.T) {
+	s := startAcme(t)
+	config := filepath.Join(t.TempDir(), "forward.yaml")
+	text := blocks(t, historyPage, "yaml forward.yaml")[0] + "  max-age: 1s\n  filter: {workspace: default}\n"
+	must(t, os.WriteFile(config, []byte(text), 0o600))
+	c := startCluster(t, lab.Config{Nodes: 1, Args: []string{"--forward", config}})
+	c.submit("order.paid", `{"customer":"anna","amount":2}`, `{"customer":"ben","amount":1}`)
+	c.says(0, "", "submit", "--workspace=other", "--kind=order.paid", `--data={"customer":"anna"}`)
+
+	recipe := strings.Join(blocks(t, historyPage, "sql duckdb")[:3], "")
+	const counts = "SELECT count(*), count(*) FILTER (kind = 'chain.redact') FROM forwarded;"
+	awaitQuery(t, s, recipe+counts, "true\nanna,1,2.00\nben,1,1.00\n2,0\n")
+	c.says(0, "Done, with something left", "redact", "--person=anna", "--reason=ticket", "--yes")
+	awaitQuery(t, s, recipe+counts, "true\nben,1,1.00\n3,1\n")
+}
+
+// awaitQuery waits until DuckDB prints a text for some of the page's SQL.
+func awaitQuery(t *testing.T, s *s3.Server, sql, want string) {
+	t.Helper()
+	if !strings.Contains(sql, "ENDPOINT 'localhost:9000'") {
+		t.Fatal("the recipe has no endpoint to replace")
+	}
+	sql = strings.Replace(sql, "localhost:9000", strings.TrimPrefix(s.URL, "http://"), 1)
+	s3.Isolate(t, s.URL)
+	await(t, func() error {
+		duckdb := exec.Command(s3.Tool(t, "duckdb"), "-bail", "-csv", "-noheader", "-init", os.DevNull,
+			"-cmd", "SET autoinstall_known_extensions = false; LOAD '"+s3.Tool(t, "httpfs.duckdb_extension")+"'")
+		duckdb.Stdin = strings.NewReader(sql)
+		var complaints strings.Builder
+		duckdb.Stderr = &complaints
+		if out, err := duckdb.Output(); err != nil || string(out) != want {
+			return fmt.Errorf("DuckDB: %v\n%s%s\nwant:\n%s", err, out, &complaints, want)
+		}
+		return nil
+	})
 }
