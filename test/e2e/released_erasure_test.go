@@ -59,6 +59,7 @@ func TestUpgradeFromReleaseKeepsErasureTimes(t *testing.T) {
 
 	_, err := c.Add()
 	must(t, err)
+	c.client = c.newClient(0)
 	c.start("n4")
 	c.identify()
 	c.lead("n1")
