@@ -64,7 +64,8 @@ const HandlesHeader = "Exonode-Handles"
 const SenderHeader = "Exonode-Sender"
 
 // WarningHeader has a sentence for people, in the response to a change that leaves too few people for some duty, now or
-// once their tokens expire. A change that waits for approval has it too. It may occur several times.
+// once their tokens expire. A change that waits for approval has it too, and so has a call whose reason repeats an erased
+// name. It may occur several times.
 const WarningHeader = "Exonode-Warning"
 
 // OlderRules is a reason of Precondition: the request needs a later rules version, and has changed nothing.

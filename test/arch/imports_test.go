@@ -82,7 +82,7 @@ var may = map[string][]string{
 	// A node, and its parts
 	"node/single": {"node"},
 	"node": {
-		"node/acts", "node/clocks", "node/forward", "node/rotation", "node/tallies", "node/tokenuse", "node/internal/backedup", "node/internal/expired",
+		"node/acts", "node/clocks", "node/forward", "node/rotation", "node/tallies", "node/tokenuse", "node/internal/backedup", "node/internal/confirmations", "node/internal/expired",
 		"node/internal/access", "node/internal/journal", "node/internal/purge", "internal/cluster/copies",
 		"discovery", "internal/logtail", "api/health",
 	},
@@ -108,6 +108,7 @@ var may = map[string][]string{
 	"node/shared":                     {"internal/durable", "internal/helpers/wait"},
 	"node/signing":                    {"chain", "internal/durable"},
 	"node/tallies":                    {"internal/nodeapi", "internal/helpers/wait"},
+	"node/internal/confirmations":     {"internal/records/backupreports"},
 	"node/internal/backedup":          {"node/shared", "internal/records/backupreports"},
 	"node/internal/expired":           {"node/shared", "gates"},
 	"node/tokenuse":                   {"node/shared", "internal/nodeapi"},
@@ -142,7 +143,7 @@ var may = map[string][]string{
 	"server/otlp":              {"api"},
 	serverPart + "guardedtest": {serverPart + "guarded", "ledger"},
 	serverPart + "search":      {"internal/records/erasurereport", serverPart + "guarded", serverPart + "query", serverPart + "deadline"},
-	serverPart + "guarded":     {serverPart + "visibility", serverPart + "unguarded", serverPart + "staleness", serverPart + "concurrency", "internal/records/calls", "internal/records/forecast", "internal/cluster/standby", "internal/proofs/extract"},
+	serverPart + "guarded":     {"internal/records/erasurereport", serverPart + "visibility", serverPart + "unguarded", serverPart + "staleness", serverPart + "concurrency", "internal/records/calls", "internal/records/forecast", "internal/cluster/standby", "internal/proofs/extract"},
 	serverPart + "unguarded":   {"internal/nodeapi"},
 	serverPart + "visibility":  {"api", "gates"},
 	serverPart + "staleness":   {"internal/nodeapi"},

@@ -31,7 +31,8 @@ type Single struct {
 // Known returns what to keep with a confirmation.
 func (known Record) Known() (k Known) {
 	for _, location := range slices.Sorted(maps.Keys(known)) {
-		if r := known[location]; location == "" {
+		if location == "" {
+			r := known[location]
 			k.Single = &Single{At: r.At, Epoch: r.Epoch, Entries: r.Entries}
 		} else {
 			k.Locations = append(k.Locations, location)

@@ -114,7 +114,7 @@ func judgeCopies(e *api.Erasure, copies Copies) {
 
 // undatedText takes the place of the members' time.
 func undatedText(e *api.Erasure) string {
-	const unknown = " The ledger has no record of when the last server confirmed it."
+	const unknown = " The ledger has no record of when the last node confirmed it."
 	if e.Redacted.IsZero() || e.Later > 0 { // the summary then has the date already
 		return unknown
 	}
