@@ -88,7 +88,7 @@ func (o *operator) FindCopies(ctx context.Context, first, last uint64, members [
 
 // findCopies is FindCopies for a statement. If the chain has that, only what has been learnt since can add to the result.
 func (o *operator) findCopies(ctx context.Context, first, last uint64, stated *confirmations.Statement) nodeapi.Copies {
-	s := copySearch{operator: o, first: first, last: last, stated: stated, nodes: make(map[string]bool)}
+	s := copySearch{operator: o, first: first, last: last, stated: stated, incomplete: stated.Unread, nodes: make(map[string]bool)}
 	ctx, cancel := context.WithTimeout(ctx, copySearchTime)
 	defer cancel()
 

@@ -95,7 +95,7 @@ func TestEveryAct(t *testing.T) {
 		catalog.KindChainCheckpoint:       {"principal": "pia", "change": "restored"}, // it lets deadlines pass
 		catalog.KindChainRecover:          {"principal": "approver", "change": "granted", "access": "submitter"},
 	}
-	others := regexp.MustCompile(`^(boot|catalog|cluster|discovery|mesh)\.|^auth\.(attempt|decision)$|^chain\.(emergency|erase|erase\.end|expire|expire\.resume|hold|loss|redact|release|rotate|tally|tally\.begin)$|` +
+	others := regexp.MustCompile(`^(boot|catalog|cluster|discovery|mesh)\.|^auth\.(attempt|decision)$|^chain\.(emergency|erase|erase\.end|expire|expire\.resume|hold|loss|redact|release|rotate|tally|tally\.begin|verify)$|` +
 		`^governance\.(approve|deny|escalate|expire|forgo|permit|reject|retract|review\.close|review\.overdue|start|veto|warn|withdraw)$`)
 	_, report := write(t, recorded(t, "teams"))
 	access := rows(t, report, "access")

@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/fsm"
 )
 
-// stateWithin limits the time that a caller waits for the leader's statement.
-const stateWithin = 2 * time.Second
+// stepWithin limits a caller's wait for the archive, or for the leader's statement.
+const stepWithin = 3 * time.Second
 
 // Chain is this node's copy of the chain.
 type Chain interface {
@@ -45,26 +45,45 @@ type Service struct {
 // New returns a Service.
 func New(cfg Config) *Service { return &Service{cfg: cfg, turn: make(chan struct{}, 1)} }
 
-// Of returns the statement about a redaction, or else the members' answers of now.
+// Of returns the statement about a redaction, or else the members' answers of now. If the archive is down, those may lack
+// their time.
 func (s *Service) Of(ctx context.Context, redaction uint64) (Statement, error) {
 	if stated := s.find(ctx, redaction); stated != nil {
 		return *stated, nil
 	}
-	now, err := s.ask(ctx, redaction)
-	if err != nil {
+	members, err := s.cfg.Ask(ctx, redaction)
+	now := Statement{Members: members}
+	if err != nil || !now.Complete() {
 		return now, err
 	}
-	if now.Complete() { // the caller is about to learn that it is done, and a node may stop right after that
-		s.awaitLeader(ctx, redaction)
+	reading, cancel := briefly(ctx)
+	defer cancel()
+	at, err := momentOf(reading, s.cfg.Chain, redaction)
+	if err != nil {
+		s.cfg.Log.Debug("failed to read an erasure's members", "redaction", redaction, "error", err)
+		now.Unread = true
+		return now, nil
 	}
+	s.awaitLeader(ctx, redaction) // the caller is about to learn that it is done, and a node may stop right after that
 	if stated := s.find(ctx, redaction); stated != nil {
 		return *stated, nil
 	}
-	return now, nil
+	return at.date(members), nil
+}
+
+// briefly limits one step of Of, so that the caller still gets an answer.
+func briefly(ctx context.Context) (context.Context, context.CancelFunc) {
+	limit := stepWithin
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/3)
+	}
+	return context.WithTimeout(ctx, limit)
 }
 
 // find returns the first statement about a redaction. It returns nil if there is none, or if that can't be read now.
 func (s *Service) find(ctx context.Context, redaction uint64) *Statement {
+	ctx, cancel := briefly(ctx)
+	defer cancel()
 	reaches := func(p *payload) bool { return uint64(p.ToSeq) >= redaction }
 	p, err := firstStatement(ctx, s.cfg.Chain, redaction, s.cfg.Chain.View().Head().Size, false, reaches)
 	if err != nil {
@@ -89,7 +108,7 @@ func (s *Service) ask(ctx context.Context, redaction uint64) (Statement, error) 
 
 // awaitLeader waits for the leader's statement. A leader of 0.4.0 makes none.
 func (s *Service) awaitLeader(ctx context.Context, redaction uint64) {
-	ctx, cancel := context.WithTimeout(ctx, stateWithin)
+	ctx, cancel := briefly(ctx)
 	defer cancel()
 	size, err := s.cfg.AskLeader(ctx, redaction)
 	if err == nil {

@@ -30,6 +30,8 @@ var (
 type Statement struct {
 	// Entry has recorded the statement. It is 0 for answers that the chain lacks, which may be incomplete.
 	Entry uint64 `json:"-"`
+	// Unread is set if Deleted is unknown only because the chain can't be read now.
+	Unread bool `json:"-"`
 	// Deleted is zero unless all members are done, and some of them know when that was.
 	Deleted time.Time `json:"deleted,omitzero"`
 	Members []Member  `json:"members"`
