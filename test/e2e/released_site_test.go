@@ -45,9 +45,10 @@ func upgradeEverything(t *testing.T, commit string) {
 		s.addStandby()
 		stopBackup = s.followBackup()
 	}
+	b.policyAt("n1", 3)
 	s.old("trust export --file first.txt")
 	monitor := "monitor http://" + b.addr("n1") + " --trust first.txt --state monitor --once"
-	s.old(monitor)
+	b.awaitOutput("the first checkpoint", func() *exec.Cmd { return s.prepare(b.released, strings.Fields(monitor)...) }, func(string) bool { return true })
 
 	b.restart(true, b.running()...)
 	s.useNewFeatures()
@@ -149,7 +150,7 @@ func (s releasedSite) useNewFeatures() {
 	s.current("submit --workspace acme --kind chart.view --actor staff/7 --data {}")
 	s.contains(s.current("redact --person staff/7 --reason ticket --yes"), "Done")
 	s.current("export --workspace acme --steps --out steps.jsonl")
-	s.contains(s.current("verify --file steps.jsonl --trust first.txt"), "the previous keys vouched for each change")
+	s.contains(s.current("verify --file steps.jsonl --trust first.txt"), "that the previous keys have signed")
 }
 
 // checkVerifiers has the release's command and its verify.py check what this build writes.

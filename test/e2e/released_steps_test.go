@@ -110,7 +110,7 @@ func (p *provider) order(program, receipt string) {
 func (p *provider) checkFirstFile() {
 	p.t.Helper()
 	p.ask(exonode, "export --workspace acme --steps --out steps.jsonl"+asCustomer)
-	p.contains(p.run(0, exonode, "verify --file steps.jsonl --trust first.txt"), "the previous keys vouched for each change")
+	p.contains(p.run(0, exonode, "verify --file steps.jsonl --trust first.txt"), "that the previous keys have signed")
 	p.contains(p.ask(exonode, "trust follow --trust first.txt --out followed.txt"+asCustomer), "the step at")
 }
 
