@@ -85,6 +85,9 @@ const SearchVersion = 1
 // SearchVersionOthers is the search_version of nodes that also apply the filter others.
 const SearchVersionOthers = 2
 
+// SearchVersionSpellings is the search_version of listings that also name the similar spellings of a person in their hints.
+const SearchVersionSpellings = 3
+
 // The trailers of an extract. UndecidedTrailer has the number of entries that the filters couldn't decide. Each HintTrailer
 // has a hint, escaped as in a URL's path.
 const (

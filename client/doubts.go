@@ -40,6 +40,13 @@ func (r Reader) checkSearchVersion(f *chain.Filter, version uint32, address stri
 	return nil
 }
 
+// noteUncheckedSpellings says if a node's listing lacks the hint about similar spellings only because of its age.
+func (r Reader) noteUncheckedSpellings(f *chain.Filter, version uint32, address string) {
+	if f.Person != "" && version < api.SearchVersionSpellings {
+		r.noteDoubts(0, []string{"the node at " + address + ` runs an older release, which doesn't look for similar spellings, such as "Lee, Ann"`})
+	}
+}
+
 // noteTrailers reports the doubts at the end of an extract.
 func (r Reader) noteTrailers(f *chain.Filter, trailers http.Header) {
 	undecided, err := strconv.ParseUint(trailers.Get(api.UndecidedTrailer), 10, 64)

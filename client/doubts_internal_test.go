@@ -15,3 +15,14 @@ func TestOldNodeAndOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestOldNodeAndSpellings(t *testing.T) {
+	for version, want := range map[uint32]bool{api.SearchVersionOthers: true, api.SearchVersionSpellings: false} {
+		noted := false
+		r := Reader{}.OnDoubts(func(uint64, []string) { noted = true })
+		r.noteUncheckedSpellings(&chain.Filter{Person: "Ann Lee"}, version, "n1")
+		if noted != want {
+			t.Errorf("search version %d: noted is %v", version, noted)
+		}
+	}
+}

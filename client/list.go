@@ -62,6 +62,7 @@ func (r Reader) List(ctx context.Context, q ListQuery) iter.Seq2[Entry, error] {
 				if err := r.checkSearchVersion(&q.Filter, res.GetSearchVersion(), address); err != nil {
 					return nil, err
 				}
+				r.noteUncheckedSpellings(&q.Filter, res.GetSearchVersion(), address)
 				entries, err := order.check(res.GetEntries(), address)
 				if err != nil {
 					return nil, err

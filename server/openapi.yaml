@@ -766,6 +766,7 @@ paths:
         - {name: to, in: query, allowEmptyValue: true, description: The sequence after the last one. 0 is the end of the chain., schema: {$ref: '#/components/schemas/Position'}}
         - {name: clock, in: query, allowEmptyValue: true, description: "The time to count by: that of the entry, or that at which its event happened.", schema: {type: string, enum: [entry, event], default: entry}}
         - {name: top, in: query, allowEmptyValue: true, description: Also count the matches by kind and by workspace., schema: {type: boolean}}
+        - {name: actors, in: query, allowEmptyValue: true, description: "Like `top`, but also count by actor. That reads each match, so it is slower.", schema: {type: boolean}}
         - {name: utc_offset, in: query, allowEmptyValue: true, description: "The time zone in which days begin, in seconds east of UTC.", schema: {type: integer, minimum: -86400, maximum: 86400}, example: 3600}
         - {$ref: '#/components/parameters/Consistency'}
         - {$ref: '#/components/parameters/AtLeast'}
@@ -2298,6 +2299,8 @@ components:
         interval_seconds: {type: integer, minimum: 1, description: The length of each bucket. The node chooses it so that 72 buckets cover the matches.}
         buckets: {type: array, description: "The buckets with matches, oldest first.", items: {$ref: '#/components/schemas/Bucket'}}
         others: {$ref: '#/components/schemas/Count', description: The matches of `person` whose subject is someone or something else.}
+        other_subjects: {type: array, maxItems: 50, items: {$ref: '#/components/schemas/NameCount'}, description: "The most frequent subjects of `others`, except where the person is the actor. One may be the person's own ID."}
+        near_misses: {type: array, maxItems: 20, items: {$ref: '#/components/schemas/NameCount'}, description: "Spellings that `person` doesn't match, but that may mean the same person."}
         top: {$ref: '#/components/schemas/Top'}
         from: {$ref: '#/components/schemas/Count', description: The first sequence that was searched.}
         to: {$ref: '#/components/schemas/Count', description: The sequence after the last one that was searched.}
@@ -2315,11 +2318,12 @@ components:
         count: {$ref: '#/components/schemas/Count'}
     Top:
       type: object
-      description: The most frequent kinds and workspaces among a histogram's matches, most first.
+      description: The most frequent names among a histogram's matches, most first.
       required: [kinds, workspaces, complete]
       properties:
         kinds: {type: array, maxItems: 50, items: {$ref: '#/components/schemas/NameCount'}}
         workspaces: {type: array, maxItems: 50, items: {$ref: '#/components/schemas/NameCount'}}
+        actors: {type: array, maxItems: 50, items: {$ref: '#/components/schemas/NameCount'}, description: An empty name counts the matches without an actor.}
         complete: {type: boolean, description: "If it is false, these counts cover only the newest of the response's matches."}
     NameCount:
       type: object

@@ -38,6 +38,12 @@ func AboutOther(person *spelling.Person, h *chain.Header) bool {
 	return subject != "" && person.In([]byte(subject)) != spelling.Whole
 }
 
+// ActedBy reports whether the person is an entry's actor. Another subject is then unlikely to be the person's own ID: the
+// subjects of a nurse's entries are her patients.
+func ActedBy(person *spelling.Person, h *chain.Header) bool {
+	return person.In([]byte(h.Actor())) == spelling.Whole
+}
+
 var quoted = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
 
 // QuotedTexts returns the texts in a condition.

@@ -28,13 +28,20 @@ func loosen(text []byte, origins *[]int) []byte {
 		}
 	}
 	for at, r := range string(text) {
-		if r < utf8.RuneSelf {
-			add(rune(asciiForms[r]), at)
+		if r >= utf8.RuneSelf {
+			for _, base := range withoutAccent(plain(r)) {
+				add(base, at)
+			}
 			continue
 		}
-		for _, base := range withoutAccent(plain(r)) {
-			add(base, at)
+		c := asciiForms[r]
+		if origins != nil || c == 'a' || c == 'e' {
+			add(rune(c), at)
+			continue
 		}
+		// A search by person loosens every payload, so most characters skip the call.
+		previous = rune(c)
+		out = append(out, c)
 	}
 	if origins != nil {
 		*origins = append(*origins, len(text))

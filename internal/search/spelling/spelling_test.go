@@ -150,5 +150,11 @@ func BenchmarkIn(b *testing.B) {
 				person.In(payload)
 			}
 		})
+		near := person.Near()
+		b.Run("near/"+name, func(b *testing.B) {
+			for b.Loop() {
+				near.In(payload)
+			}
+		})
 	}
 }

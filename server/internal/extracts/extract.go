@@ -95,6 +95,7 @@ func (s *Service) Serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil || sendErr != nil {
 		panic(http.ErrAbortHandler)
 	}
+	x.doubts.AddHints(x.search.SpellingHint())
 	x.doubts.AddHints(x.search.Hints(x.matched)...)
 	x.doubts.WriteTrailers(w, x.search.ReadsPayloads())
 	return nil
@@ -156,6 +157,7 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 	x.rights = v.Describe(x.search.Filter)
 	selection.Filter = extract.Claim(api.Selection(x.search.Filter, 0, 0))
 	x.search.UsersOnly = usersOnly
+	x.search.CollectSpellings()
 	if usersOnly {
 		selection.Filter["user_events"] = "true"
 	}

@@ -35,7 +35,8 @@ func (d *Doubts) Note(found facts.Finding) {
 // AddHints adds the hints that are new.
 func (d *Doubts) AddHints(hints ...string) {
 	for _, hint := range hints {
-		if hint != "" && hint != countedHint && len(d.Hints) < maxHints && !slices.Contains(d.Hints, hint) {
+		shown := hint != "" && hint != countedHint && hint != nearMissHint
+		if shown && len(d.Hints) < maxHints && !slices.Contains(d.Hints, hint) {
 			d.Hints = append(d.Hints, hint)
 		}
 	}

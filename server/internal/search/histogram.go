@@ -41,6 +41,9 @@ type HistogramJSON struct {
 	Others    uint64   `json:"others,omitempty"`
 	Undecided uint64   `json:"undecided,omitempty"`
 	Hints     []string `json:"hints,omitempty"`
+	// NearMisses and OtherSubjects are nil unless the search is by person.
+	NearMisses    []nameCountJSON `json:"near_misses,omitzero"`
+	OtherSubjects []nameCountJSON `json:"other_subjects,omitzero"`
 }
 
 type bucketJSON struct {
@@ -59,8 +62,10 @@ func (s *Service) Histogram(r *http.Request) (any, error) {
 	list := Listing{Reverse: true}
 	list.From, list.To = q.Sequences()
 	h := histogram{origin: firstMonday - offset(q, "utc_offset"), events: eventClock(q, "clock"), counts: make(map[int64]uint64)}
-	if q.Bool("top") {
-		h.top = newTopCounter()
+	top := q.Bool("top")
+	byActor := q.Bool("actors")
+	if top || byActor {
+		h.top = newTopCounter(byActor)
 	}
 	if err := q.Done(); err != nil {
 		return nil, err
@@ -70,11 +75,12 @@ func (s *Service) Histogram(r *http.Request) (any, error) {
 		return nil, err
 	}
 	search.UsersOnly = usersOnly
+	search.CollectPeople()
 	size, err := s.reader.AwaitConsistency(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if !s.reader.Indexed() || search.ReadsPayloads() {
+	if !s.reader.Indexed() || search.ReadsPayloads() || byActor {
 		end, err := s.counting.Take(ctx)
 		if err != nil {
 			return nil, err
@@ -90,11 +96,17 @@ func (s *Service) Histogram(r *http.Request) (any, error) {
 		return nil, err
 	}
 	p.doubts.AddHints(search.Hints(len(h.counts) > 0)...)
-	return HistogramJSON{
+	res := HistogramJSON{
 		IntervalSeconds: intervals[h.level], Buckets: h.buckets(), Top: h.top.result(), From: p.Rest.To, To: all.To, ChainSize: size,
 		Complete: p.Rest.Size() == 0, Partial: !v.Covers(search.Filter), Notice: p.notice(began, all.Size()),
 		Others: p.doubts.others, Undecided: p.doubts.Undecided, Hints: p.doubts.Hints,
-	}, nil
+	}
+	if people := search.people; people != nil {
+		searched := Range{From: res.From, To: res.To}
+		res.NearMisses = people.spellings(searched)
+		res.OtherSubjects = people.otherSubjects(searched)
+	}
+	return res, nil
 }
 
 // histogram counts times in the shortest intervals that need at most maxBuckets.
@@ -108,7 +120,7 @@ type histogram struct {
 	// waiting is the number of times that counts doesn't have yet. They are in the bucket that began at recent.
 	waiting uint64
 	recent  int64
-	// top is nil unless the caller wants counts by kind and workspace.
+	// top is nil unless the caller wants counts by name.
 	top *topCounter
 }
 
@@ -117,8 +129,18 @@ func (h *histogram) start(t int64) int64 {
 	return t - ((t-h.origin)%n+n)%n
 }
 
+// byActor reports whether the histogram must read its matches. The index has only hashes of actors.
+func (h *histogram) byActor() bool { return h.top != nil && h.top.actors != nil }
+
+func (h *histogram) header(r *chain.Record) (chain.Header, error) {
+	if h.byActor() {
+		return r.NamedHeader()
+	}
+	return chain.DecodeHeader(r.Header)
+}
+
 func (h *histogram) add(r *chain.Record) error {
-	header, err := chain.DecodeHeader(r.Header)
+	header, err := h.header(r)
 	if err != nil {
 		return nodeapi.StoreError(err)
 	}
@@ -127,7 +149,7 @@ func (h *histogram) add(r *chain.Record) error {
 	}
 	h.Add(header.Time, 1)
 	if h.top != nil {
-		h.top.addEntry(header.Kind, header.Workspace)
+		h.top.addEntry(&header)
 	}
 	return nil
 }

@@ -113,16 +113,16 @@ func TestHistogramHidesMatches(t *testing.T) {
 }
 
 func TestTopIsBounded(t *testing.T) {
-	c := newTopCounter()
+	c := newTopCounter(false)
 	for i := range 10_000 {
-		c.addEntry("a.b", strconv.Itoa(i))
+		c.addEntry(&chain.Header{Kind: "a.b", Workspace: strconv.Itoa(i)})
 	}
-	c.addEntry("a.b", "9999")
+	c.addEntry(&chain.Header{Kind: "a.b", Workspace: "9999"})
 	if top := c.result(); !top.Complete || len(top.Workspaces) != maxTop || top.Workspaces[0] != (nameCountJSON{"9999", 2}) {
 		t.Errorf("10,000 workspaces: %+v", top)
 	}
 	for i := range 2 * maxTopNames {
-		c.addEntry("a.b", strconv.Itoa(i))
+		c.addEntry(&chain.Header{Kind: "a.b", Workspace: strconv.Itoa(i)})
 	}
 	if c.result().Complete || c.Wanted() || len(c.workspaces) > maxTopNames {
 		t.Errorf("it goes on with %d workspaces", len(c.workspaces))
@@ -131,7 +131,7 @@ func TestTopIsBounded(t *testing.T) {
 
 func TestTopEndsInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newTopCounter()
+		c := newTopCounter(false)
 		time.Sleep(PageTime)
 		if !c.Wanted() {
 			t.Error("it skips the first matches")

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/exonode/exonode/chain"
 )
 
 const (
-	// maxTop is the most kinds, and the most workspaces, in a response.
+	// maxTop is the most names in each list of a response.
 	maxTop = 50
 	// The count by name ends after topTime of reading the index, or at about maxTopNames names. The histogram then goes on
 	// at its full speed.
@@ -19,6 +21,8 @@ const (
 type topJSON struct {
 	Kinds      []nameCountJSON `json:"kinds"`
 	Workspaces []nameCountJSON `json:"workspaces"`
+	// Actors has the name "" for the matches without an actor.
+	Actors []nameCountJSON `json:"actors,omitzero"`
 	// Complete is false if only the newest of the matches were counted.
 	Complete bool `json:"complete"`
 }
@@ -31,11 +35,18 @@ type nameCountJSON struct {
 // topCounter is a seek.NameCounter with limits.
 type topCounter struct {
 	kinds, workspaces nameCounts
+	actors            nameCounts // may be nil
 	due               time.Time
 	stopped           bool
 }
 
-func newTopCounter() *topCounter { return &topCounter{kinds: nameCounts{}, workspaces: nameCounts{}} }
+func newTopCounter(byActor bool) *topCounter {
+	c := &topCounter{kinds: nameCounts{}, workspaces: nameCounts{}}
+	if byActor {
+		c.actors = nameCounts{}
+	}
+	return c
+}
 
 // Wanted implements seek.NameCounter.
 func (c *topCounter) Wanted() bool {
@@ -49,7 +60,7 @@ func (c *topCounter) Wanted() bool {
 	return !c.stopped
 }
 
-func (c *topCounter) full() bool { return len(c.kinds)+len(c.workspaces) >= maxTopNames }
+func (c *topCounter) full() bool { return len(c.kinds)+len(c.workspaces)+len(c.actors) >= maxTopNames }
 
 // AddKind implements seek.NameCounter.
 func (c *topCounter) AddKind(name []byte, n uint64) { c.kinds.add(name, n) }
@@ -58,13 +69,16 @@ func (c *topCounter) AddKind(name []byte, n uint64) { c.kinds.add(name, n) }
 func (c *topCounter) AddWorkspace(name []byte, n uint64) { c.workspaces.add(name, n) }
 
 // addEntry counts an entry that the search has read anyway, so topTime doesn't apply.
-func (c *topCounter) addEntry(kind, workspace string) {
+func (c *topCounter) addEntry(h *chain.Header) {
 	if c.stopped || c.full() {
 		c.stopped = true
 		return
 	}
-	c.kinds.add([]byte(kind), 1)
-	c.workspaces.add([]byte(workspace), 1)
+	c.kinds.add([]byte(h.Kind), 1)
+	c.workspaces.add([]byte(h.Workspace), 1)
+	if c.actors != nil {
+		c.actors.add([]byte(h.Actor()), 1)
+	}
 }
 
 // result returns nil if c is nil.
@@ -72,7 +86,11 @@ func (c *topCounter) result() *topJSON {
 	if c == nil {
 		return nil
 	}
-	return &topJSON{Kinds: c.kinds.top(), Workspaces: c.workspaces.top(), Complete: !c.stopped}
+	top := &topJSON{Kinds: c.kinds.top(), Workspaces: c.workspaces.top(), Complete: !c.stopped}
+	if c.actors != nil {
+		top.Actors = c.actors.top()
+	}
+	return top
 }
 
 // nameCounts has pointers, so that adding to a known name allocates nothing.

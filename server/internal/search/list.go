@@ -32,6 +32,7 @@ func (s *Service) List(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 		return nil, err
 	}
 	search.UsersOnly = usersOnly
+	search.CollectSpellings()
 	head, err := s.reader.Head(ctx)
 	if err != nil {
 		return nil, err
@@ -52,6 +53,7 @@ func (s *Service) List(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 	if err := p.fill(fixed, s.reader); err != nil {
 		return nil, err
 	}
+	p.doubts.AddHints(search.SpellingHint())
 	if req.GetPageToken() == "" {
 		p.doubts.AddHints(search.Hints(len(p.entries) > 0)...)
 	}
@@ -65,7 +67,7 @@ func (s *Service) List(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 		Notice:        p.notice(began, list.Rest(at).Size()),
 		Undecided:     p.doubts.Undecided,
 		Hints:         p.doubts.Hints,
-		SearchVersion: api.SearchVersionOthers,
+		SearchVersion: api.SearchVersionSpellings,
 	}
 	if p.Rest.Size() > 0 {
 		at.Next = p.Position()

@@ -107,7 +107,7 @@ func (p *pager) query(ctx context.Context, entries Range) seek.Query {
 		q.Admits = seek.Only(isUserEvent)
 		q.AdmitsEvents = true
 	}
-	if p.count != nil && !p.search.ReadsPayloads() {
+	if p.count != nil && !p.search.ReadsPayloads() && !p.count.byActor() {
 		q.Counter = p.count
 		q.EventClock = p.count.events
 		if p.count.top != nil {

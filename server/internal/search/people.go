@@ -1,9 +1,9 @@
 package search
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -12,53 +12,67 @@ import (
 	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/erasurereport"
-	"github.com/exonode/exonode/internal/search/spelling"
 )
 
-// maxNearMisses is the most spellings that a preview names.
+// maxNearMisses is the most spellings that a search names.
 const maxNearMisses = 20
 
 // peopleSeen collects whom a search by person reaches, and whom it nearly does. An entry may be examined twice, so it
 // keeps sets of sequences. A nil peopleSeen collects nothing.
 type peopleSeen struct {
-	near *spelling.Near
-	// others has the subjects of the matches that are about someone or something else.
+	// others has the subjects of the matches that are about someone or something else. If it is nil, omitted and acted are too.
 	others  map[uint64]string
 	omitted map[uint64]bool
+	// acted says for each of others whether the person is its actor.
+	acted map[uint64]bool
 	// missed has the entries of each near miss. more is set if there are further spellings.
 	missed map[string]map[uint64]bool
 	more   bool
 }
 
-// CollectPeople makes a search by person note whom it reaches, for AddPeopleTo. The search is then unsafe for concurrent use.
-func (s *Search) CollectPeople() {
+// CollectSpellings makes a search by person note its near misses, for SpellingHint. The search is then unsafe for concurrent use.
+func (s *Search) CollectSpellings() {
 	if s.person == nil {
 		return
 	}
-	s.people = &peopleSeen{near: s.person.Near(), others: map[uint64]string{}, omitted: map[uint64]bool{}, missed: map[string]map[uint64]bool{}}
+	s.near = s.person.Near()
+	s.people = &peopleSeen{missed: map[string]map[uint64]bool{}}
+}
+
+// CollectPeople is like CollectSpellings, but also notes whom the search reaches, for AddPeopleTo.
+func (s *Search) CollectPeople() {
+	s.CollectSpellings()
+	if s.people != nil {
+		s.people.others = map[uint64]string{}
+		s.people.omitted = map[uint64]bool{}
+		s.people.acted = map[uint64]bool{}
+	}
 }
 
 // nearMisses returns the similar spellings in an entry, unless that names the person.
-func (p *peopleSeen) nearMisses(person facts.Finding, h *chain.Header, payloads [][]byte) []string {
-	if p == nil || person.Answer == facts.Yes || person == omitted {
+func (s *Search) nearMisses(person facts.Finding, h *chain.Header, payloads [][]byte) []string {
+	if s.near == nil || person.Answer == facts.Yes || person == omitted {
 		return nil
 	}
-	found := slices.Concat(p.near.In([]byte(h.Actor())), p.near.In([]byte(erasurereport.Subject(h))))
+	found := slices.Concat(s.near.In([]byte(h.Actor())), s.near.In([]byte(erasurereport.Subject(h))))
 	for _, payload := range payloads {
-		found = append(found, p.near.In(payload)...)
+		found = append(found, s.near.In(payload)...)
 	}
 	return found
 }
 
 // note takes an entry that passes all other filters.
-func (p *peopleSeen) note(h *chain.Header, person facts.Finding, near []string) {
+func (s *Search) note(h *chain.Header, person facts.Finding, near []string) {
+	p := s.people
 	if p == nil {
 		return
 	}
-	switch person {
-	case aboutOther:
+	switch {
+	case p.others == nil:
+	case person == aboutOther:
 		p.others[h.Sequence] = erasurereport.Subject(h)
-	case omitted:
+		p.acted[h.Sequence] = erasurereport.ActedBy(s.person, h)
+	case person == omitted:
 		p.omitted[h.Sequence] = true
 	}
 	for _, written := range near {
@@ -81,17 +95,55 @@ func (s *Search) AddPeopleTo(t *nodeapi.Targets) {
 	}
 	t.Others = p.others
 	t.Omitted = len(p.omitted)
-	t.NearMisses = slices.SortedFunc(maps.Keys(p.missed), func(a, b string) int {
-		return cmp.Or(len(p.missed[b])-len(p.missed[a]), strings.Compare(a, b))
-	})
 	var listed []string
-	for _, written := range t.NearMisses {
-		listed = append(listed, fmt.Sprintf(`"%s" (%s)`, written, plural.Long(len(p.missed[written]), "entry")))
-	}
-	if p.more {
-		listed = append(listed, "and more")
+	for _, missed := range p.spellings(Range{To: math.MaxUint64}) {
+		t.NearMisses = append(t.NearMisses, missed.Name)
+		listed = append(listed, fmt.Sprintf(`"%s" (%s)`, missed.Name, plural.Long(int(missed.Count), "entry")))
 	}
 	if len(listed) > 0 {
-		t.Hints = append(t.Hints, "the search misses these similar spellings, so add those that mean the same person: "+strings.Join(listed, ", "))
+		t.Hints = append(t.Hints, p.hint(listed))
 	}
+}
+
+// SpellingHint names the near misses so far, or returns "". It has no counts, so the pages of one listing often repeat it exactly.
+func (s *Search) SpellingHint() string {
+	if s.people == nil || len(s.people.missed) == 0 {
+		return ""
+	}
+	var listed []string
+	for _, written := range slices.Sorted(maps.Keys(s.people.missed)) {
+		listed = append(listed, `"`+written+`"`)
+	}
+	return s.people.hint(listed)
+}
+
+func (p *peopleSeen) hint(spellings []string) string {
+	if p.more {
+		spellings = append(spellings, "and more")
+	}
+	return "the search misses these similar spellings, so add those that mean the same person: " + strings.Join(spellings, ", ")
+}
+
+// spellings counts the near misses within a range. A page may have examined the entry after its end.
+func (p *peopleSeen) spellings(within Range) []nameCountJSON {
+	counts := nameCounts{}
+	for written, entries := range p.missed {
+		for sequence := range entries {
+			if within.From <= sequence && sequence < within.To {
+				counts.add([]byte(written), 1)
+			}
+		}
+	}
+	return counts.top()
+}
+
+// otherSubjects counts the subjects within a range that may be the person's own IDs.
+func (p *peopleSeen) otherSubjects(within Range) []nameCountJSON {
+	counts := nameCounts{}
+	for sequence, subject := range p.others {
+		if within.From <= sequence && sequence < within.To && !p.acted[sequence] {
+			counts.add([]byte(subject), 1)
+		}
+	}
+	return counts.top()
 }

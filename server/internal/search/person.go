@@ -31,9 +31,14 @@ var (
 	aboutOther = facts.Finding{Answer: facts.Yes, Hint: countedHint}
 	// omitted is an entry that names the person, but that the filter others leaves out.
 	omitted = facts.Finding{Answer: facts.No, Hint: countedHint}
+	// nearMiss is an entry that has only a similar spelling.
+	nearMiss = facts.Finding{Answer: facts.No, Hint: nearMissHint}
 )
 
-const countedHint = "others"
+const (
+	countedHint  = "others"
+	nearMissHint = "near"
+)
 
 // personIn checks the filters person and others. It returns nil if there is no person.
 func personIn(f *chain.Filter) (*spelling.Person, error) {

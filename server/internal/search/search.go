@@ -24,7 +24,8 @@ type Search struct {
 	text      *spelling.Text   // may be nil
 	person    *spelling.Person // may be nil
 	where     *facts.Condition // may be nil
-	people    *peopleSeen      // is set only in the search for an erasure or a hold
+	near      *spelling.Near   // is set if the search looks for similar spellings
+	people    *peopleSeen      // may be nil
 	UsersOnly bool             // only users' events match
 }
 
@@ -103,13 +104,16 @@ func (s *Search) ExamineAs(ctx context.Context, r *chain.Record, h *chain.Header
 		payloads = append(payloads, e.Payload)
 	}
 	person := s.findPerson(h, payloads)
-	near := s.people.nearMisses(person, h, payloads)
-	if person == NoMatch && len(near) == 0 {
-		return NoMatch, nil
+	near := s.nearMisses(person, h, payloads)
+	if person == NoMatch {
+		if len(near) == 0 {
+			return NoMatch, nil
+		}
+		person = nearMiss
 	}
 	content, err := s.findContent(ctx, h, payloads)
 	if content.Answer == facts.Yes {
-		s.people.note(h, person, near)
+		s.note(h, person, near)
 		return person, err
 	}
 	if person.Answer < content.Answer {
@@ -155,7 +159,7 @@ func (s *Search) findContent(ctx context.Context, h *chain.Header, payloads [][]
 // passes all entries once stop returns true, so that its caller can end at the next one. It also passes those that
 // are undecided or have a hint, and those whose header it needs but lacks.
 func (s *Search) payloadTest(ctx context.Context, stop func() bool) func(*chain.Record) bool {
-	payloads := Search{text: s.text, where: s.where, person: s.person}
+	payloads := Search{text: s.text, where: s.where, person: s.person, near: s.near}
 	if s.where != nil && s.where.ReadsHeader() {
 		payloads.where = nil
 	}

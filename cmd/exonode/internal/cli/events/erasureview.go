@@ -105,7 +105,7 @@ func printPreview(p *cli.Page, e *api.Erasure) {
 		p.Printf("warning: %s\n  %s\n", cli.OthersText(e.Search), othersAdvice)
 	}
 	if len(e.CommonSubjects) > 0 {
-		p.Printf("  most often: %s; if one is this person, add it with --person\n", cli.Visible(strings.Join(e.CommonSubjects, ", ")))
+		p.Printf("  %s\n", commonSubjectsText(e.CommonSubjects))
 	}
 	printList(p, "something will be left", remainderLines(e.Remainders))
 	cli.PrintErasureKinds(p, e.Kinds)
