@@ -22,10 +22,10 @@ func MinutesWarning(x gates.Retention, written string) string {
 		return ""
 	}
 	if x.For%time.Minute != 0 {
-		return fmt.Sprintf("payloads of %s are deleted after only %s", x.What, PeriodInWords(x.For))
+		return fmt.Sprintf("payloads of %s are erased after only %s", x.What, PeriodInWords(x.For))
 	}
 	n := int(x.For / time.Minute)
-	return fmt.Sprintf("payloads of %s are deleted after only %s: m is not months, so write %q if you mean that",
+	return fmt.Sprintf("payloads of %s are erased after only %s: m is not months, so write %q if you mean that",
 		x.What, plural.Of(n, "minute"), plural.Of(n, "month"))
 }
 

@@ -47,7 +47,7 @@ func DeletionGaps(p *gates.Policy) []Problem {
 	if len(overrides) > 0 {
 		remedies = append(remedies, "add to overrides: "+strings.Join(overrides, ", "))
 	}
-	return []Problem{{Text: "one person alone can " + strings.Join(actions, ", ") + ", and so delete payloads for good. " +
+	return []Problem{{Text: "one person alone can " + strings.Join(actions, ", ") + ", and so erase payloads for good. " +
 		"To require a second person, " + strings.Join(remedies, ", and ")}}
 }
 

@@ -233,10 +233,10 @@ func (s *survey) add(t *target, covered bool) {
 		return
 	case t.request != 0:
 		s.requests = insertSorted(s.requests, t.request)
-		why = fmt.Sprintf("its redaction waits for approval in request %d", t.request)
+		why = fmt.Sprintf("its erasure waits for approval in request %d", t.request)
 	case t.erasure != 0:
 		s.erasures = insertSorted(s.erasures, t.erasure)
-		why = fmt.Sprintf("the erasure in entry %d is about to redact it", t.erasure)
+		why = fmt.Sprintf("the erasure in entry %d is about to erase it", t.erasure)
 	case t.obstacle != nil:
 		s.obstacle = cmp.Or(s.obstacle, t.obstacle)
 		why = obstacleText(t.obstacle)

@@ -22,7 +22,7 @@ const (
 )
 
 // Redacted is the summary of arguments or a payload that were redacted.
-const Redacted = "(redacted)"
+const Redacted = "(erased)"
 
 // Expired is the summary of arguments or a payload that have expired.
 const Expired = "(expired)"

@@ -226,7 +226,7 @@ func reported(r Reader, e *chain.Entry) Outcome {
 		if r.View().Expiry().CoversRecord(&e.Record) {
 			return Outcome{"reported", "was reported, but the report has expired", h}
 		}
-		return Outcome{"reported", "was reported, but the report was redacted", h}
+		return Outcome{"reported", "was reported, but the report was erased", h}
 	}
 	members, _ := catalog.ReadObject(e.Envelope.Payload) // other payloads name no outcome
 	told, _ := catalog.ReadString(members[api.CallOutcome])

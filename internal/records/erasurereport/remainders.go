@@ -34,13 +34,13 @@ const (
 
 // texts are also read by the person who asked, before and after the erasure. %s is a number of entries.
 var texts = map[Remainder]string{
-	Payloads:  "The content of %s stays, since this erasure isn't allowed to delete it.",
+	Payloads:  "For %s, the payload stays, since this erasure isn't allowed to erase it.",
 	Omitted:   "This erasure leaves out %s in which the person appears.",
 	Undecided: "This erasure leaves out %s that may or may not match the search.",
 	Names:     "For %s, the ledger keeps who acted, or whom or what the event was about.",
 	Facts:     "For %s, the ledger keeps values on which an automatic decision was based.",
 	InHeaders: "A part of the searched name or text stays in the ID, source or extensions of %s.",
-	DerivedID: "For %s, the ID stays, and may have been computed from the content. Someone who guesses the content can then confirm the guess.",
+	DerivedID: "For %s, the ID stays, and may have been computed from the payload. Someone who guesses the payload can then confirm the guess.",
 	InReason:  "The reason that was given for the erasure stays, and may have a part of the name.",
 	Disks:     "Storage that the ledger no longer uses may have a copy.",
 	Forwarded: "A copy may have been forwarded to another system.",

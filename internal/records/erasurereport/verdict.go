@@ -92,11 +92,11 @@ func judgeCopies(e *api.Erasure, copies Copies) {
 				unconfirmed++
 			}
 		}
-		where := "The servers"
+		where := "The nodes"
 		if unconfirmed > 0 {
-			where = fmt.Sprintf("%d of %s", unconfirmed, plural.Of(len(copies.Gone), "server"))
+			where = fmt.Sprintf("%d of %s", unconfirmed, plural.Of(len(copies.Gone), "node"))
 		}
-		e.Verdict = pending(fmt.Sprintf("%s may still have the content of %s.", where, plural.Long(e.Erased, "entry")))
+		e.Verdict = pending(fmt.Sprintf("%s may still have the payloads of %s.", where, plural.Long(e.Erased, "entry")))
 		return
 	}
 	v := finished(e)
@@ -131,9 +131,9 @@ func Deleted(gone []time.Time) (last time.Time, confirmed bool) {
 
 func (b Backups) text(deleted time.Time) string {
 	if b.Keep > 0 {
-		return "The due date for deleting the last known backup with the content is " + b.Until(deleted).Format(dateFormat) + "."
+		return "The due date for deleting the last known backup with the payloads is " + b.Until(deleted).Format(dateFormat) + "."
 	}
-	const unknown = "Backups from before the erasure may still have the content. The ledger doesn't know until when. "
+	const unknown = "Backups from before the erasure may still have the payloads. The ledger doesn't know until when. "
 	return strings.TrimSpace(unknown + string(b.Obstacle))
 }
 
@@ -146,9 +146,12 @@ func finished(e *api.Erasure) *api.ErasureVerdict {
 	if e.Erased < e.Entries {
 		which = plural.Grouped(e.Erased) + " of " + which
 	}
-	summary := "The content of " + which + " is erased from every server."
-	if e.Erased == 0 {
+	summary := "The payloads of " + which + " are erased from every node."
+	switch e.Erased {
+	case 0:
 		summary = "Nothing could be erased."
+	case 1:
+		summary = "The payload of " + which + " is erased from every node."
 	}
 	if e.Later > 0 && !e.Redacted.IsZero() {
 		summary += fmt.Sprintf(" This erasure ran on %s. A later request erased %s of the entries.", e.Redacted.Format(dateFormat), plural.Grouped(e.Later))

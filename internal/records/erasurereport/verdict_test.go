@@ -24,7 +24,7 @@ func TestJudge(t *testing.T) {
 		"waiting":          {api.Erasure{State: api.ErasureWaiting}, Copies{}, api.OutcomePending, "Nothing is erased yet"},
 		"running":          {api.Erasure{State: api.ErasureRunning, Erased: 1}, Copies{Gone: confirmed}, api.OutcomePending, "in progress"},
 		"no members known": {done, Copies{}, api.OutcomePending, "may still have"},
-		"a silent member":  {done, Copies{Gone: []time.Time{firstOfMarch, {}}}, api.OutcomePending, "1 of 2 servers"},
+		"a silent member":  {done, Copies{Gone: []time.Time{firstOfMarch, {}}}, api.OutcomePending, "1 of 2 nodes"},
 		"unknown backups":  {done, Copies{Gone: confirmed}, api.OutcomeDone, "know until when"},
 		"known backups":    {done, Copies{Gone: confirmed, Backups: Backups{Keep: 30 * 24 * time.Hour}}, api.OutcomeDone, "1 April 2027"},
 		"lasting backups":  {done, Copies{Gone: confirmed, Backups: Backups{Obstacle: BackupsByHand}}, api.OutcomeDone, "until when. An operator must delete"},

@@ -44,7 +44,7 @@ func (c *Chain) Amendment(ctx context.Context, next *gates.Policy, document []by
 	}
 	d := c.expiry(t)
 	note(&d, d.Held, "payload", "Legal holds keep %s with a shorter period, but only until they are released.")
-	note(&d, dueAnyway, "payload", "The counts leave out %s that the policy in force is about to delete anyway.")
+	note(&d, dueAnyway, "payload", "The counts leave out %s that the policy in force is about to erase anyway.")
 	wait.addTo(&d)
 	old.addTo(&d)
 	c.notePause(&d)

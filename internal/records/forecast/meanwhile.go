@@ -51,10 +51,10 @@ func (w *waitingPeriod) addTo(d *api.Deletion) {
 	length := policyfile.PeriodInWords(w.length)
 	d.Summary += fmt.Sprintf(" But an amendment waits for %s after its approval.", length)
 	if w.due > 0 {
-		d.Summary += fmt.Sprintf(" If it took effect in %s, it would delete %s then.", length, plural.Long(w.due, "payload"))
+		d.Summary += fmt.Sprintf(" If it took effect in %s, it would erase %s then.", length, plural.Long(w.due, "payload"))
 	}
 	if w.missed > 0 {
-		d.Summary += fmt.Sprintf(" Within %s, the policy in force can still delete %s that the new one would keep: place a legal hold to prevent that.",
+		d.Summary += fmt.Sprintf(" Within %s, the policy in force can still erase %s that the new one would keep: place a legal hold to prevent that.",
 			length, plural.Long(w.missed, "payload"))
 	}
 }
@@ -73,7 +73,7 @@ func withoutPendingReleases(state gates.State) gates.State {
 func (c *Chain) notePending(d *api.Deletion, does string, kinds ...string) {
 	for _, r := range c.State.Requests() {
 		if r.Workspace == catalog.SystemWorkspace && slices.Contains(kinds, r.Kind) {
-			d.Notes = append(d.Notes, fmt.Sprintf("A pending request %s. If it takes effect too, more may be deleted.", does))
+			d.Notes = append(d.Notes, fmt.Sprintf("A pending request %s. If it takes effect too, more may be erased.", does))
 			return
 		}
 	}

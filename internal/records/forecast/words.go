@@ -21,7 +21,7 @@ func (c *Chain) expiry(t *census) api.Deletion {
 		d.Summary = plural.Long(d.Payloads, "payload") + " would expire at once, and could not be brought back."
 	}
 	if d.Later > 0 {
-		d.Summary += fmt.Sprintf(" %s would be deleted later, from %s on.", plural.Long(d.Later, "payload"), timeText(d.Next))
+		d.Summary += fmt.Sprintf(" %s would be erased later, from %s on.", plural.Long(d.Later, "payload"), timeText(d.Next))
 	}
 	t.deleted.addTo(&d)
 	note(&d, d.Needed, "payload", "Open requests, calls or reviews keep %s past the period, but only until they end.")

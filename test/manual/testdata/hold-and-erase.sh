@@ -46,7 +46,7 @@ if exonode list --kind 'clinic.*' -o json | grep -F '"patient/1"'; then die "her
 asks 'policy amend'
 says 'redact --kind clinic.login'
 approves
-says '3 payloads would be deleted later'
+says '3 payloads would be erased later'
 asks 'redact --kind'
 approves
 eventually left '4 6'

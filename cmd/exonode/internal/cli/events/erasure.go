@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 )
 
 // erasing is the command redact, for a selection or a long list of entries.
@@ -22,6 +23,7 @@ type erasing struct {
 	wait   time.Duration
 	// confirmation is the file for the page of the person who asked, or "".
 	confirmation string
+	heading      erasurereport.Heading
 }
 
 // call makes a call that reads every entry concerned, which may take longer than --timeout.
@@ -180,7 +182,7 @@ func (x erasing) saveConfirmation(ctx context.Context, number uint64) error {
 	if err != nil {
 		return fmt.Errorf("get the confirmation: %w", err)
 	}
-	if err := outfile.WriteBytes(ctx, x.confirmation, 0o600, []byte(page.HTML)); err != nil {
+	if err := outfile.WriteBytes(ctx, x.confirmation, 0o600, []byte(x.heading.AddTo(page.HTML))); err != nil {
 		return err
 	}
 	x.Note("wrote the page for the person who asked to %s", x.confirmation)

@@ -7,6 +7,7 @@ import (
 	"math"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/records/erasurereport"
 )
 
 // redactView is the output of redact.
@@ -35,6 +37,7 @@ type redacting struct {
 	erasure, restOf uint64
 	reason          string
 	confirmation    string
+	heading         erasurereport.Heading
 	yes, dryRun     bool
 	wait            time.Duration
 }
@@ -89,6 +92,8 @@ See docs/audit/RECORDS.md.`,
 	flags.BoolVar(&r.dryRun, "dry-run", false, "only show what would be erased")
 	flags.Uint64Var(&r.erasure, "erasure", 0, "only show the result of the erasure, or of the request, with this `number`")
 	flags.StringVar(&r.confirmation, "confirmation", "", "with --erasure, write a printable HTML page for the person who asked to this `file`")
+	flags.StringVar(&r.heading.Title, "title", "", "`text` above the page of --confirmation; the chain doesn't store it")
+	flags.StringVar(&r.heading.Reference, "reference", "", "your own `reference` on the page of --confirmation; the chain doesn't store it")
 	flags.Uint64Var(&r.restOf, "rest-of", 0, "the entries left by the erasure, or the request, with this `number`")
 	flags.DurationVar(&r.wait, "wait", 5*time.Minute, "time to wait for the nodes to delete the bytes")
 	cli.YesFlag(cmd, &r.yes)
@@ -117,6 +122,10 @@ func (r *redacting) request(cmd *cobra.Command, args []string) (req api.ErasureR
 		return req, cli.Usagef("--rest-of selects the entries by itself: omit the entries, filters and --erasure")
 	case result && (selects || names || r.dryRun):
 		return req, cli.Usagef("--erasure only shows a result: omit the entries, filters and --dry-run")
+	case r.confirmation == "" && r.heading != erasurereport.Heading{}:
+		return req, cli.Usagef("--title and --reference are for the page of --confirmation FILE")
+	case max(utf8.RuneCountInString(r.heading.Title), utf8.RuneCountInString(r.heading.Reference)) > erasurereport.MaxHeading:
+		return req, cli.Usagef("--title and --reference can each have at most %d characters", erasurereport.MaxHeading)
 	case result && r.confirmation != "":
 		return req, outfile.CheckWritable(r.confirmation)
 	case result:
@@ -152,7 +161,7 @@ func (r *redacting) run(a *cli.App, cmd *cobra.Command, args []string) error {
 		if _, err := c.Head(ctx); err != nil { // without a node, fail within --timeout
 			return err
 		}
-		x := erasing{a, c, r.wait, r.confirmation}
+		x := erasing{a, c, r.wait, r.confirmation, r.heading}
 		if !cmd.Flags().Changed("erasure") {
 			filter, _ := r.filters.Filter(time.Now()) // request has checked it
 			search := client.ListQuery{Filter: filter, From: r.from, To: r.to}
