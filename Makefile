@@ -264,8 +264,8 @@ proxy-test: build ## run the commands through real proxies, also as docs/run/PRO
 	export PATH="$$PATH:$$(scripts/traefik.sh)"; \
 	$(INMEM) $(GOTEST) -tags proxy -count=1 -timeout 20m $(ARGS) ./test/proxy -args -binary="$(CURDIR)/$(BIN)"
 
-console-test: build ## drive the web console and examples/documents in Chromium against real clusters (ARGS="-shots=DIR" saves screenshots)
-	cd test/console && $(INMEM) $(GOTEST) -count=1 -timeout 40m . -args -binary="$(CURDIR)/$(BIN)" $(ARGS)
+console-test: build test/js/node_modules ## drive the web console and examples/documents in Chromium against real clusters, with axe-core (ARGS="-shots=DIR" saves screenshots)
+	cd test/console && $(INMEM) $(GOTEST) -count=1 -timeout 60m . -args -binary="$(CURDIR)/$(BIN)" -axe=../js/node_modules/axe-core/axe.min.js $(ARGS)
 
 pictures: build ## draw docs/img again, from real clusters and docs/BENCHMARKS.md (needs Chromium, npm, pngquant and the font Inter; ARGS=peers.svg)
 	$(INMEM) test/console/pictures.sh $(BIN) $(ARGS)

@@ -16,6 +16,8 @@ type Member = {
 	name?: string;
 	apiAddr?: string;
 	suffrage?: string;
+	standby?: boolean;
+	removing?: boolean;
 	state?: string;
 	entries?: string;
 };

@@ -47,7 +47,7 @@ type Entry = {
 
 type NameCount = { name: string; count: number };
 
-type Top = { kinds: NameCount[]; workspaces: NameCount[]; complete: boolean };
+type Top = { kinds: NameCount[]; workspaces: NameCount[]; actors?: NameCount[]; complete: boolean };
 
 type Filter = Record<string, string>;
 
@@ -61,7 +61,10 @@ type Counted = {
 	notice?: string;
 	undecided?: number;
 	hints?: string[];
+	partial?: boolean;
 	others?: number;
+	other_subjects?: NameCount[];
+	near_misses?: NameCount[];
 	top?: Top;
 };
 

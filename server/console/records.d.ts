@@ -105,6 +105,7 @@ declare namespace v1 {
 		title: string;
 		summary: string;
 		deleted?: string;
+		confirmed_in?: number;
 		backups?: string;
 	}
 
@@ -175,3 +176,28 @@ type Draft = {
 	fromRevision: number;
 	changes: (PeriodChange & { warning?: string })[];
 };
+
+/** What an officer types above a page for the person who asked. */
+type Heading = { title: string; reference: string };
+
+/** name is that of the payload's member that has the field. */
+type ItemField = { name: string; path: string; text: string };
+
+/** An entry of an access request. Its group says whether the person is its subject or its actor, or else whether it has a subject. */
+type Item = {
+	sequence: number;
+	group: "own" | "acted" | "none" | "other";
+	subject: string;
+	when: Date;
+	kind: string;
+	/** Such as "request", if the entry only tells about an event of that kind. */
+	role: string;
+	by: string;
+	fields: ItemField[];
+};
+
+/** What the page for the person has of an entry. */
+type Showing = "full" | "brief" | "none";
+
+/** The result of the search for an access request. */
+type Findings = { items: Item[]; spellings: Map<string, number>; hints: Set<string>; undecided: number; partial: boolean; at: Date };

@@ -78,13 +78,13 @@ func TestCountsNarrowTheSearch(t *testing.T) {
 	p.click("More workspaces")
 	p.sees("Narrow the search to see others")
 	p.looks("counts-more")
-	p.click("north: 60 entries")
-	p.click("visit.book: 20 entries")
+	p.click("north 60")
+	p.click("visit.book 20")
 	p.until(rows + `.length == 20`)
-	p.until(`document.activeElement.ariaLabel == "visit.book: 20 entries"`)
+	p.until(`document.activeElement.title == "visit.book: 20 entries"`)
 	p.looks("counts-chosen")
 	c.run("submitter", "submit", "--workspace", "north", "--kind", "visit.book", "--data", "{}")
-	p.click("north: 21 entries")
+	p.click("north 21")
 	p.counts([]int{41})
 
 	// An older node still draws the histogram.
@@ -105,14 +105,14 @@ func TestCountsNarrowTheSearch(t *testing.T) {
 			const older = new URL(url).searchParams.has("to");
 			const workspaces = [{name: "north", count: 6}, {name: "south", count: 4}].slice(0, older ? 1 : 2);
 			return Response.json({interval_seconds: 1, buckets: [{start: "2020-01-01T00:00:00Z", count: 10}], others: 3,
-				top: {kinds: [{name: "visit.book", count: 10}], workspaces, complete: true}, from: older ? 0 : 500, to: older ? 500 : 900, complete: older});
+				top: {kinds: [{name: "visit.book", count: 10}], workspaces, actors: [], complete: true}, from: older ? 0 : 500, to: older ? 500 : 900, complete: older});
 		};
 	}`)
 	for label, value := range map[string]string{"Leave them out": "omit", "Show only them": "only"} {
 		p.show("events?person=desk")
-		p.sees("3 of these are about")
+		p.sees("3 of these have")
 		p.click("Count the rest")
-		p.sees("6 of these are about someone or something else")
+		p.sees("6 of these have a subject that you didn't search for")
 		p.until(`[...document.querySelectorAll(".breakdown .nums")].map((n) => n.textContent).join() == "20,12,4+"`)
 		p.looks("counts-others")
 		p.click(label)

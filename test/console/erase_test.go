@@ -86,9 +86,9 @@ func TestEraseWithApproval(t *testing.T) {
 	o.importKey(o.keyFile("approver"))
 	p.looks("erase-request")
 	p.click("Approve")
-	p.sees("The content of 100 of 101 entries is erased")
+	p.sees("The payloads of 100 of 101 entries are erased")
 	p.unfold()
-	p.sees("node n1: deleted by", "copies that clients keep")
+	p.sees("node n1: erased by", "copies that clients keep")
 	p.looks("erase-result")
 	p.eval(nil, `document.querySelector(".pane header a").click()`) // the erasure's entry
 	p.until(`/entries: [\d,*]{60}…/.test(document.body.innerText)`)
@@ -96,7 +96,7 @@ func TestEraseWithApproval(t *testing.T) {
 		t.Errorf("%d payloads of the subject remain, want the held and the later one; %d of the other, want 100", held, others)
 	}
 	o.as("approver", "events?subject=customer/7")
-	p.sees("Extract")
+	p.sees("Download…")
 	p.until(`!document.body.innerText.includes("Erase…")`)
 }
 
@@ -123,9 +123,9 @@ func TestEraseAtOnce(t *testing.T) {
 	p.click("Erase 4 payloads")
 	p.sees("Erasing: about 1 of 4 entries")
 	p.eval(nil, `release()`)
-	p.sees("The content of 4 entries is erased")
+	p.sees("The payloads of 4 entries are erased")
 	p.unfold()
-	p.sees("node n1: deleted by")
+	p.sees("node n1: erased by")
 	p.looks("erase-done")
 	p.click("Close")
 	p.until(`!document.querySelector(".list").innerText.includes("onerror")`)
@@ -135,6 +135,7 @@ func TestDownloadExtract(t *testing.T) {
 	t.Parallel()
 	o := openShop(t, reviewedPolicy, "auditor", "events?subject=customer/7")
 	o.submitViews("shop", 8)
+	o.p.click("Download…")
 	extract, file := o.p.download("Download extract"), filepath.Join(t.TempDir(), "extract.jsonl")
 	must(t, os.WriteFile(file, []byte(extract), 0o600))
 	if out := o.run("auditor", "verify", "--file", file); !strings.Contains(out, "customer/7") || !strings.Contains(out, " 4") {
@@ -162,10 +163,26 @@ func TestDownloadCompleteExtract(t *testing.T) {
 	o.p.sees("Busiest", "shop: 8 events")
 	o.p.looks("overview-busiest")
 	o.p.show("events?workspace=shop&subject=customer/7")
-	o.p.sees("Complete extract")
+	o.p.click("Download…")
+	o.p.click("Complete extract")
+	o.p.sees("The 4 entries of this search", "The 8 entries of the whole workspace shop", "ignores “Subject”")
+	o.p.download("Download extract")
+	o.p.savedAs(`extract-customer-7-shop-DATE.jsonl`)
+
+	// The wider file needs the reader's consent.
+	o.p.click("Download complete extract")
+	o.p.until(`document.activeElement.type == "checkbox"`)
+	for _, r := range o.p.requests() {
+		if strings.Contains(r.URL, "complete=") {
+			t.Errorf("without consent, the page asked for %s", r.URL)
+		}
+	}
+	o.p.press(" ")
 	file := filepath.Join(t.TempDir(), "extract.jsonl")
 	must(t, os.WriteFile(file, []byte(o.p.download("Download complete extract")), 0o600))
-	o.run("auditor", "trust", "export", "--out", file+".trust")
+	o.p.savedAs(`complete-extract-all-of-shop-DATE.jsonl`)
+	must(t, os.WriteFile(file+".trust", []byte(o.p.download("Download trust file")), 0o600))
+	o.p.savedAs(`trust-[0-9a-f]{8}.txt`)
 	out := o.run("auditor", "verify", "--file", file, "--trust", file+".trust", "--expect-workspace=shop", "--expect-complete", "--expect-kept=1y")
 	if !strings.HasPrefix(out, "This extract is complete") || !strings.Contains(out, "8 entries") {
 		t.Errorf("verify says: %s", out)

@@ -94,7 +94,7 @@ func TestEvents(t *testing.T) {
 	p.until(rows + `.length == 2`)
 	p.looks("events-search")
 	listed := cells(t, c.run("operator", "list", "--subject", "order 4711", "--where", "data.amount > 1480", "-o", "csv"))
-	if table := cells(t, p.download("Download all as CSV")); len(table) != 3 || !reflect.DeepEqual(table, listed) {
+	if table := cells(t, p.downloadMatches("Download CSV")); len(table) != 3 || !reflect.DeepEqual(table, listed) {
 		t.Errorf("the page's CSV is\n%q, but that of exonode list is\n%q", table, listed)
 	}
 	p.fill("Payload field", "data.amount >")
@@ -197,7 +197,7 @@ func TestTampering(t *testing.T) {
 		p.show("events")
 		p.until(`!document.querySelector(".proof")`)
 		p.show("events/" + entry)
-		p.sees("Don't trust this entry", l.says, "Show the unverified content")
+		p.sees("Don't trust this entry", l.says, "Show the unverified entry")
 		p.until(`!document.body.innerText.includes("Payload ")`)
 	}
 	p.looks("events-tampered")

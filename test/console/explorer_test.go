@@ -98,10 +98,10 @@ func TestImportedMonth(t *testing.T) {
 			want = append(want, row)
 		}
 	}
-	if got := cells(t, p.download("Download all as CSV"))[1:]; len(got) == 0 || fmt.Sprint(got) != fmt.Sprint(want) {
+	if got := cells(t, p.downloadMatches("Download CSV"))[1:]; len(got) == 0 || fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("the CSV is\n%q, want\n%q", got, want)
 	}
-	if got := strings.Count(p.download("Download extract"), `"document.`); got != len(want) {
+	if got := strings.Count(p.downloadMatches("Download extract"), `"document.`); got != len(want) {
 		t.Errorf("the extract has %d events, want %d", got, len(want))
 	}
 	p.looks("explorer-actor")
@@ -152,7 +152,7 @@ func TestLimitedReader(t *testing.T) {
 	p.eval(nil, `document.querySelector(".entries tbody a").click()`)
 	p.sees("Verified in this browser", "Permitted, after approval", "Causes and effects")
 	p.looks("customer-entry")
-	p.download("Download extract")
+	p.downloadMatches("Download extract")
 	p.until(`!document.querySelector("main [role=alert], .banner *, main [href^='#policy']") && !/globex|disk/i.test(document.body.innerText)`)
 	if refused := c.run("auditor", "list", "--kind", "auth.decision"); strings.Contains(refused, "acme-admin") {
 		t.Errorf("the page was refused:\n%s", refused)

@@ -314,7 +314,7 @@ func (o *office) showRedaction() {
 	must(o.t, json.Unmarshal([]byte(out), &sealed))
 	request := o.ask("operator", "redact", fmt.Sprint(sealed.Sequence), "--reason", "Erasure request 12", "--yes")
 	o.as("approver", "inbox/"+request)
-	o.p.sees(fmt.Sprint("Redact entry ", sealed.Sequence), "Erasure request 12", `"payee": "Zoë"`)
+	o.p.sees(fmt.Sprint("Erase the payload of entry ", sealed.Sequence), "Erasure request 12", `"payee": "Zoë"`)
 	o.p.until(`/Can approve\s+you\n/.test(document.body.innerText)`)
 	o.p.looks("inbox-redaction")
 	o.as("bob", "inbox/"+request)

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -41,6 +42,8 @@ type page struct {
 
 	mu   sync.Mutex
 	sent []*network.Request
+	// fileName is the name that the page gave its last download.
+	fileName string
 }
 
 func address(api, token, view string) string {
@@ -88,6 +91,8 @@ func (p *page) observe(event any) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.sent = append(p.sent, e.Request)
+	case *browser.EventDownloadWillBegin:
+		p.fileName = e.SuggestedFilename // saved publishes it
 	case *browser.EventDownloadProgress:
 		if e.State == browser.DownloadProgressStateCompleted {
 			p.saved <- e.GUID
@@ -235,7 +240,44 @@ func (p *page) download(label string) string {
 	}
 }
 
-// looks checks that the page fits a wide and a narrow screen, and that its controls have names. With -shots, it saves
+// downloadMatches saves the search in Events with a button of the dialog Download.
+func (p *page) downloadMatches(label string) string {
+	p.t.Helper()
+	p.click("Download…")
+	content := p.download(label)
+	p.closeDialog()
+	return content
+}
+
+// savedAs checks the name of the last download. DATE in the pattern stands for a day.
+func (p *page) savedAs(pattern string) {
+	p.t.Helper()
+	if !regexp.MustCompile("^" + strings.Replace(pattern, "DATE", `\d{4}-\d\d-\d\d`, 1) + "$").MatchString(p.fileName) {
+		p.t.Errorf("the file is named %q, want %s", p.fileName, pattern)
+	}
+}
+
+// neverSent checks that no address, and no body of a request so far, has a text.
+func (p *page) neverSent(text string) {
+	p.t.Helper()
+	for _, r := range p.requests() {
+		sent := r.URL + r.URLFragment
+		for _, part := range r.PostDataEntries {
+			body, _ := base64.StdEncoding.DecodeString(part.Bytes) // the browser has encoded it
+			sent += string(body)
+		}
+		if strings.Contains(sent, text) {
+			p.t.Errorf("the page sent %q to %s", text, r.URL)
+		}
+	}
+}
+
+func (p *page) closeDialog() {
+	p.t.Helper()
+	p.eval(nil, `document.querySelector("dialog header button").click()`)
+}
+
+// looks checks that the page fits a wide and a narrow screen, and keeps the rules of rules_test.go. With -shots, it saves
 // a picture of each width in each colour scheme.
 func (p *page) looks(name string) {
 	p.t.Helper()
@@ -249,6 +291,7 @@ func (p *page) looks(name string) {
 			...[...document.querySelectorAll("html, .view")].filter((e) => e.scrollWidth > e.clientWidth).map((e) => "scrolls sideways: " + e.className),
 			...[...document.querySelectorAll("button, a, input, select, textarea, [role=button], [role=img]")]
 				.filter((e) => e.checkVisibility() && !(e.ariaLabel || e.labels?.length || e.textContent.trim())).map((e) => "has no name: " + e.outerHTML)])`)
+		faults = append(faults, p.brokenRules()...)
 		if len(faults) > 0 {
 			p.t.Errorf("%s, %s: %q", name, size.name, faults)
 		}

@@ -58,6 +58,7 @@ func (o *office) issueAndRevokeToken() {
 	p.until(`/reader\s+workspace=prod\s+operator\s+.*\d:\d/.test(document.querySelector(".holdings")?.innerText)`)
 
 	p.click("Issue a token to dan")
+	p.looks("people-issue")
 	p.fill("Purpose", planted)
 	p.click("Issue")
 	p.sees("It is shown only once", "Issue a token to dan needs 1 approval")
@@ -95,6 +96,7 @@ func (o *office) suspendAndRestore() {
 	o.as("judge", "people/reader")
 	p.sees("To grant roles, you need the role operator")
 	p.click("Suspend reader")
+	p.looks("people-suspend")
 	p.fill("Lasts", "3600")
 	p.click("Suspend")
 	p.sees("reader is suspended")
@@ -109,6 +111,7 @@ func (o *office) suspendAndRestore() {
 	o.run("reader", "list")
 
 	p.click("Revoke key " + p.text("td[data-label=Key]"))
+	p.looks("people-revoke-key")
 	p.fill("Reason", "The laptop was stolen")
 	p.press(kb.Enter)
 	p.sees("The key is revoked")

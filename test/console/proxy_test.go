@@ -26,7 +26,7 @@ func TestStrictProxy(t *testing.T) {
 	p.fill("Reason", "ticket 12")
 	p.eval(nil, `document.querySelector("dialog [type=checkbox]").click()`)
 	p.click("Erase 4 payloads")
-	p.sees("The content of 4 entries is erased")
+	p.sees("The payloads of 4 entries are erased")
 
 	// These responses begin with signs of life, and arrive byte by byte.
 	var got []string

@@ -73,7 +73,7 @@ func (o *office) importHistory(who string) {
 // confirm gives a reason in the open dialog, ticks its boxes, and clicks a button.
 func (p *page) confirm(button, reason string) {
 	p.t.Helper()
-	p.fill("Reason, which", reason)
+	p.fill("Reason", reason)
 	p.eval(nil, `document.querySelectorAll("dialog [type=checkbox]:not(:checked)").forEach((box) => box.click())`)
 	p.click(button)
 }
@@ -104,7 +104,7 @@ func TestOfficersYear(t *testing.T) {
 	o.importKey(o.keyFile("bob"))
 	o.p.sees("Remove key")
 	o.as("ann", "records")
-	o.p.sees("No holds and no retention periods are in force.", "An erasure deletes chosen payloads")
+	o.p.sees("No holds and no retention periods are in force.", "You can erase chosen payloads")
 	o.p.looks("records-empty")
 	o.answerAccessRequest()
 	o.holdOnePerson()
@@ -129,7 +129,7 @@ func (o *office) answerAccessRequest() {
 		o.t.Errorf("a cluster without agents and approval rules shows their words:\n%s", text)
 	}
 	p.looks("records-person")
-	if file := p.download("Download all as CSV"); strings.Count(file, "\r\n") != 7 || strings.Contains(file, "patient/10") {
+	if file := p.downloadMatches("Download CSV"); strings.Count(file, "\r\n") != 7 || strings.Contains(file, "patient/10") {
 		o.t.Errorf("want a header and the person's 6 entries:\n%s", file)
 	}
 }
@@ -148,7 +148,7 @@ func (o *office) holdOnePerson() {
 
 	visit()
 	p.show("records")
-	p.click("Add entries to hold case-7")
+	p.click("Add entries: hold case-7")
 	p.fill("Person", ida)
 	p.click("Preview")
 	p.sees("7 entries, 1 of them new")
@@ -157,7 +157,7 @@ func (o *office) holdOnePerson() {
 	p.sees("7 listed entries")
 	p.click("Close")
 	o.staysText()
-	p.click("Show the entries of hold case-7")
+	p.click("7 listed entries: hold case-7")
 	p.sees("1 to 7 of 7 entries", "letter/4")
 	p.looks("records-hold-entries")
 	p.eval(nil, `document.querySelector("dialog td a").click()`)
@@ -176,14 +176,14 @@ func (o *office) eraseDespiteHold() {
 	p.looks("records-erase")
 	p.confirm("Erase 1 payload", "ticket 12")
 	o.secondPerson("records-erase-request", "Without this erasure", "whole selection of 8 entries")
-	p.sees("The content of 1 of 8 entries is erased")
+	p.sees("The payload of 1 of 8 entries is erased")
 }
 
 func (o *office) releaseHold() {
 	p := o.p
 	o.as("ann", "records")
-	p.sees("The content of 1 of 8 entries is erased")
-	p.click("Release hold case-7")
+	p.sees("The payload of 1 of 8 entries is erased")
+	p.click("Release: hold case-7")
 	p.sees("Records offers that after the release")
 	preview := p.text("dialog .report .report")
 	p.looks("records-release")
@@ -197,13 +197,13 @@ func (o *office) releaseHold() {
 	p.click("Erase the rest…")
 	p.confirm("Erase 7 payloads", "ticket 12")
 	o.secondPerson("records-rest-request", "The payloads of 7 entries")
-	p.sees("The content of 7 entries is erased")
+	p.sees("The payloads of 7 entries are erased")
 	o.as("ann", "records")
-	p.sees("The content of 8 entries is erased")
+	p.sees("The payloads of 8 entries are erased")
 	p.eval(nil, `[...document.querySelectorAll(".actions button")].at(-1).click()`)
-	p.sees("The content of 8 entries is erased", "A later request erased 7 of the entries")
+	p.sees("The payloads of 8 entries are erased", "A later request erased 7 of the entries")
 	p.unfold()
-	p.sees("deleted by")
+	p.sees("erased by")
 	p.looks("records-result")
 	p.click("Close")
 	if gone, kept := o.run("ann", "list", "--text", "migraine"), o.run("ann", "list", "--text", "fracture"); strings.Contains(gone, "patient/1") || strings.Count(kept, "patient/10") != 2 {
@@ -221,7 +221,7 @@ func (o *office) proposeTwoPeriods() {
 	p.fill("Keep for", "3m")
 	p.click("Preview")
 	p.sees("for 3 minutes")
-	p.fill("Reason, which", "retention schedule")
+	p.fill("Reason", "retention schedule")
 	p.click("Propose")
 	p.until(`document.activeElement.labels?.[0]?.textContent.includes("mean this period")`)
 	p.lacks("Erase these…")
@@ -277,7 +277,7 @@ func (o *office) eraseCustomer() {
 	p.click("Preview")
 	p.confirm("Erase 8 payloads", "the contract has ended")
 	o.secondPerson("records-customer-request", "chart.view in south")
-	p.sees("The content of 8 entries is erased")
+	p.sees("The payloads of 8 entries are erased")
 	p.click("Show all entries")
 	p.until(`document.querySelector("dialog").innerText.match(/patient\/2/g)?.length == 8`)
 }
@@ -335,10 +335,16 @@ func TestRecordsWithoutApproval(t *testing.T) {
 	p.sees("Happened before")
 	p.looks("records-old")
 	p.confirm("Erase 8 payloads", "past their period")
-	p.sees("The content of 8 entries is erased")
+	p.sees("The payloads of 8 entries are erased")
 	p.click("Close")
 	p.lacks("Erase these…")
-	p.click("Remove the period of login.*")
+	p.eval(nil, `import("./views/records-period.js").then(({resumeDialog}) => resumeDialog())`) // only a paused cluster has its button
+	p.sees("Resume expiry")
+	p.looks("records-resume")
+	p.closeDialog()
+	p.click("Remove: period of login.*")
+	p.sees("Propose")
+	p.looks("records-remove-period")
 	p.confirm("Propose", "keep logins")
 	p.sees("2 retention periods")
 
@@ -346,7 +352,7 @@ func TestRecordsWithoutApproval(t *testing.T) {
 	p.until(`document.querySelector(".sections")?.innerText.includes("7 years")`)
 	p.click("Try a change")
 	p.fill("Policy, in YAML", clinicKinds+"retain: [{what: chart.*, for: 120m}]\n")
-	p.sees("What would be deleted", "mean this period")
+	p.sees("What would be erased", "mean this period")
 	p.fill("Reason", "ten years")
 	p.click("Propose")
 	p.until(`document.activeElement.type == "checkbox"`)
@@ -358,8 +364,8 @@ func TestRecordsWithoutApproval(t *testing.T) {
 		const real = fetch;
 		window.fetch = (url, options) => url.includes("/v1/deletion-preview") ? Response.json({code: "unavailable", message: "the index is busy"}, {status: 503}) : real(url, options);
 	}`)
-	p.click("Release hold audit")
-	p.sees("This may delete payloads for good", "the index is busy", "I understand")
+	p.click("Release: hold audit")
+	p.sees("This may erase payloads for good", "the index is busy", "I understand")
 	p.confirm("Release the hold", "the audit is over")
 	p.sees("The hold is released", "No holds")
 }
@@ -385,7 +391,7 @@ func TestOpenPageDropsPayloads(t *testing.T) {
 
 	o.approveAll("approver", "operator", "redact", "--subject", "patient/1", "--reason", "ticket 12", "--yes")
 	for _, p := range pages {
-		p.sees("The payload was deleted", "The entry, without its payload")
+		p.sees("The payload was erased", "The entry, without its payload")
 		p.until(`!document.body.textContent.includes("migraine")`)
 	}
 	o.run("judge", "hold", "release", "logins", "--reason", "the pages are open")

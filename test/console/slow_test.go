@@ -70,7 +70,7 @@ const notice = "The rest of this search will take about 3 minutes, because it re
 	"the file with DuckDB: see docs/connect/query-history.md.";
 window.fetch = (url, options) => {
 	if (!/v1\/(histogram|entries)\?.*text=/.test(url)) return real(url, options);
-	if (/[?&](to|page_token)=\w/.test(url)) return new Promise(() => {});
+	if (/[?&](to=(?!9000000)|page_token=)\w/.test(url)) return new Promise(() => {});
 	return Promise.resolve(Response.json({notice, chain_size: 9e6, entries: [], next_page_token: "p", scanned: 5e4, total: 9e6,
 		interval_seconds: 1, buckets: [], from: 9e6 - 5e4, to: 9e6, complete: false}));
 }`
@@ -95,7 +95,8 @@ func TestNoticeOfLongSearch(t *testing.T) {
 	p.sees("The search is stopped", "about 3 minutes")
 	p.click("Count the rest")
 	shows(".histogram")
-	p.click("CSV")
+	p.click("Download…")
+	p.click("Download CSV")
 	shows(".saving")
 	p.looks("events-long-count")
 }

@@ -190,7 +190,7 @@ func (row *verdictCase) checkViews(t *testing.T, c *cluster, p *page) {
 	p.show("records")
 	p.until(`document.querySelector("[aria-label=Erasures] tbody td")?.textContent == %s`, number)
 	p.until(`document.querySelector("td .erased")?.textContent == %s`, row.title+e.Verdict.Summary)
-	p.click("Show the result of erasure " + number)
+	p.click("Show result: erasure " + number)
 	downloaded := p.download("Download confirmation")
 	views["the dialog"] = p.text("dialog > .report")
 	p.looks("verdict-" + row.name)
@@ -229,7 +229,7 @@ func TestEraseTwoPeople(t *testing.T) {
 		chart + `"id":"2","time":"2025-06-01T08:00:00Z","data":{"caller":"Mueller, Zoe"}}`)
 	must(t, history.Run())
 	p := c.open("", "events?person=staff/3")
-	p.sees("2 of these are about someone or something else")
+	p.sees("2 of these have a subject that you didn't search for")
 	p.show("records")
 	preview := func(button, who string) {
 		p.click(button)
@@ -244,6 +244,7 @@ func TestEraseTwoPeople(t *testing.T) {
 	p.sees("1 entry to erase", "leaves out 2 entries")
 	p.click("Add “STAFF/3”")
 	p.sees("2 entries to erase")
+	p.until(`!!document.activeElement.closest("dialog .previewed")`)
 	p.confirm("Erase 2 payloads", "ticket 7")
 	p.sees(somethingLeft, "Download receipt")
 	p.click("Close")
@@ -269,7 +270,15 @@ func TestEraseTwoPeople(t *testing.T) {
 	if out := c.run("", "receipt", "verify", receipt, "--trust", receipt+".trust"); !strings.Contains(out, "ticket 8") {
 		t.Errorf("the receipt lacks the reason:\n%s", out)
 	}
+	p.fill("Title", strings.Repeat("ü", 201))
+	p.click("Download confirmation")
+	p.until(`document.activeElement.validationMessage == "Use at most 200 characters."`)
+	p.fill("Title", "For Zoë $& "+planted)
+	p.fill("Reference", "../DSR 8")
 	printed := display(t, p.download("Download confirmation"))
+	p.savedAs(`erasure-\d+-confirmation-dsr-8-DATE.html`)
+	p.neverSent("DSR")
+	printed.sees("For Zoë $& "+planted, "Reference: ../DSR 8")
 	printed.sees("4 March 2024 to 1 June 2025", "2 of 2")
 	printed.looks("patient-confirmation")
 }

@@ -33,6 +33,9 @@ function route() {
 	return { view: view || "overview", item: decoded, query: new URLSearchParams(query) };
 }
 
+/** The views that the menu doesn't list, and the views that lead to them. */
+const tasks = new Map([["access", { title: "Access request", under: "records" }]]);
+
 /** The views that are closed to a caller with limited roles. */
 const ofCluster = ["overview", "records", "policy", "lab"];
 
@@ -66,7 +69,7 @@ let styles;
 /** Loads the styles of the views other than the Overview, which doesn't wait for them. */
 function loadStyles() {
 	return (styles ??= Promise.all(
-		["events", "inbox", "people", "records", "policy", "lab"].map(
+		["events", "inbox", "people", "records", "access", "policy", "lab"].map(
 			(view) =>
 				new Promise((resolve) => {
 					document.head.append(h("link", { rel: "stylesheet", href: `views/${view}.css`, onload: resolve, onerror: resolve }));
@@ -79,9 +82,10 @@ async function navigate() {
 	takeToken();
 	if (limited() && ofCluster.includes(route().view)) history.replaceState(null, "", home());
 	const to = route();
-	const link = links.find((a) => a.hash === `#${to.view}`);
+	const task = tasks.get(to.view);
+	const link = links.find((a) => a.hash === `#${task?.under ?? to.view}`);
 	for (const a of links) a.ariaCurrent = a === link ? "page" : null;
-	document.title = link ? `${link.firstChild?.textContent} · Exonode` : "Exonode";
+	document.title = link ? `${task?.title ?? link.firstChild?.textContent} · Exonode` : "Exonode";
 	const module = link && Promise.all([import(`./views/${to.view}.js`), to.view !== "overview" && loadStyles()]);
 	module?.catch(() => {}); // shown below
 	if (!session.me) return;
@@ -108,7 +112,7 @@ async function navigate() {
 /** Loads all views while the node that serves them runs, so that they work after a failover. */
 function prepare() {
 	loadStyles();
-	for (const a of links) import(`./views/${a.hash.slice(1)}.js`).catch(() => {});
+	for (const view of [...links.map((a) => a.hash.slice(1)), ...tasks.keys()]) import(`./views/${view}.js`).catch(() => {});
 	if (session.status && offered("lab"))
 		get("/v1/lab").then(
 			() => links.forEach((a) => (a.hidden = !offered(a.hash.slice(1)))),

@@ -22,7 +22,7 @@ export async function previewDeletion(change, signal, given = []) {
 		const warnings = given.length >= d.warnings.length ? given : d.warnings;
 		return { content: describe({ ...d, warnings }), deletes: d.payloads > 0, warnings };
 	} catch (error) {
-		const problem = failure(error, "This may delete payloads for good, and their number is unknown");
+		const problem = failure(error, "This may erase payloads for good, and their number is unknown");
 		return { content: h("div", { class: "report" }, remarks(given, "warning"), problem), deletes: true, warnings: given };
 	}
 }
@@ -32,7 +32,7 @@ export async function previewDeletion(change, signal, given = []) {
  * @param {Promise<Preview>} preview
  */
 export function deletionSection(preview) {
-	const title = h("h3", null, "What would be deleted");
+	const title = h("h3", null, "What would be erased");
 	const section = h("section", { class: "deletion", "data-key": Math.random() }, title, loading("Counting the payloads"));
 	preview.then(({ content }) => patch(section, title, content));
 	return section;

@@ -2,6 +2,7 @@
 
 import { ApiError } from "./api.js";
 import { h, icon, patch } from "./dom.js";
+import { permanentNote } from "./permanent.js";
 import { failure, loading, remarks, state } from "./states.js";
 import { refresh } from "./views/inbox-docket.js";
 
@@ -34,12 +35,17 @@ export function openDialog(title) {
 }
 
 /**
- * Replaces the content of a dialog. Unlike patch, it keeps the given elements.
+ * Replaces the content of a dialog. Unlike patch, it keeps the given elements. If that removes the focused control, the new content
+ * gets the focus.
  * @param {Dialog} dialog @param {Child[]} content
  */
 export function fill({ body }, ...content) {
+	const focused = body.contains(document.activeElement);
 	body.replaceChildren();
 	patch(body, ...content);
+	if (!focused) return;
+	body.tabIndex = -1;
+	body.focus({ preventScroll: true });
 }
 
 /** @param {Attributes} attributes */
@@ -90,14 +96,14 @@ export const tick = (statement) => h("label", { class: "stay" }, h("input", { ty
  * @param {Dialog} dialog @param {Change} change
  */
 export function confirmation(dialog, change) {
-	const reason = h("input", { autocomplete: "off", required: true, value: change.reason, placeholder: "A ticket, without personal data" });
+	const reason = h("input", { autocomplete: "off", required: true, value: change.reason, placeholder: "Such as a ticket's number" });
 	const result = h("div");
 	const warned = h("div", { class: "report", role: "alert", hidden: true });
 	const controls = h(
 		"fieldset",
 		{ class: "confirm", oninput: forgetWarning },
 		change.fields,
-		field("Reason, which the chain keeps for ever", reason),
+		field("Reason", reason),
 		warned,
 		change.deletes && tick("I understand that this can't be undone"),
 		result,
@@ -108,6 +114,8 @@ export function confirmation(dialog, change) {
 			h("button", { type: "button", onclick: dialog.close }, "Cancel"),
 		),
 	);
+
+	warned.before(permanentNote(controls.querySelectorAll("input:not([type=checkbox])")));
 
 	/** @param {Event} event */
 	function forgetWarning({ target }) {

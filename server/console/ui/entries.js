@@ -8,20 +8,40 @@ import { nodeName } from "./session.js";
 export const readers = ["reader", "auditor", "approver", "operator", "legislator", "judge"];
 
 /**
+ * What an entry is for the event that it tells about.
+ * @type {Record<string, string>}
+ */
+export const roleWords = {
+	"governance.escalate": "request",
+	"governance.deny": "denial",
+	"governance.call": "call",
+	"governance.permit": "permit",
+	"governance.warn": "permit",
+	"governance.approve": "approval",
+	"governance.reject": "rejection",
+	"governance.veto": "veto",
+	"governance.withdraw": "withdrawal",
+	"governance.expire": "expiry",
+	"governance.retract": "rejection taken back",
+	"governance.start": "start",
+	"governance.forgo": "unused permit",
+};
+
+/**
  * Reports whether an entry has a payload that can be erased, or can expire.
  * @param {Entry} e
  */
 export const deletable = (e) => (e.workspace === "system" ? Boolean(e.beside) : !e.payload.redacted && !e.payload.lost);
 
 /**
- * Yields the pages of a listing, with each entry's JSON text. They show what the node has, so they need no leader.
+ * Yields the pages of a listing, with each entry's JSON text. By default, they show what the node has, so they need no leader.
  * @param {Query} query @param {AbortSignal} signal
  * @returns {AsyncGenerator<{texts: string[], size: number, scanned: number, total: number, last: boolean, partial: boolean, notice: string,
  *   undecided: number}>}
  */
 export async function* pages(query, signal) {
 	for (let token = ""; ; ) {
-		const page = members(await getText("/v1/entries", { ...query, consistency: "stale", page_token: token }, signal));
+		const page = members(await getText("/v1/entries", { consistency: "stale", ...query, page_token: token }, signal));
 		const [size, scanned, total] = ["chain_size", "scanned", "total"].map((name) => Number(page.get(name)));
 		token = JSON.parse(page.get("next_page_token") ?? '""');
 		const notice = JSON.parse(page.get("notice") ?? '""');

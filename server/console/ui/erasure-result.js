@@ -3,7 +3,9 @@
 import { get, getText, pause, rpc } from "./api.js";
 import { download, h, icon, patch, prose, visible } from "./dom.js";
 import { folded, particulars, points, prospect, remainders, spellingsLeft } from "./erasure.js";
-import { fullTime, number, plural } from "./format.js";
+import { fileName } from "./files.js";
+import { entryLink, fullTime, number, plural } from "./format.js";
+import { headingFields, withHeading } from "./letter.js";
 import { failure, loading } from "./states.js";
 
 /**
@@ -24,9 +26,10 @@ export const verdictLine = ({ outcome, title, summary } = noVerdict) =>
 
 /**
  * Says which copies of the payloads are gone, and which the cluster can't reach.
- * @param {Purge} purge
+ * @param {Purge} purge @param {v1.ErasureVerdict | undefined} verdict
  */
-function copies({ members, searched, archives = [], outOfReach = [] }) {
+function copies({ members, searched, archives = [], outOfReach = [] }, verdict) {
+	const undated = verdict && verdict.outcome !== "pending" && !verdict.deleted;
 	const pending = (/** @type {string} */ why) => h("b", null, "pending: ", prose(why));
 	return [
 		points("Copies in the cluster", [
@@ -35,15 +38,15 @@ function copies({ members, searched, archives = [], outOfReach = [] }) {
 				.map((m) => [
 					`node ${visible(m.name || m.nodeId)}: `,
 					m.gone
-						? h("span", null, "deleted by ", fullTime(m.gone))
-						: pending(m.problem || (m.answers ? "in progress" : "the node is down, and will delete them when it returns")),
+						? h("span", null, "erased", !undated && [" by ", fullTime(m.gone)])
+						: pending(m.problem || (m.answers ? "in progress" : "the node is down, and will erase them when it returns")),
 				]),
-			...archives.map((a) => [`archive ${visible(a.location)}: `, a.done ? "deleted" : pending(a.problem ?? "")]),
+			...archives.map((a) => [`archive ${visible(a.location)}: `, a.done ? "erased" : pending(a.problem ?? "")]),
 		]),
 		points("Out of reach", [
 			...outOfReach.map(prose),
 			...(searched ? [] : ["the disks of removed nodes, state that nodes have set aside, and destinations of forwarded entries"]),
-			"backups, exports and copies of a node's disk made before that node deleted the payloads",
+			"backups, exports and copies of a node's disk made before that node erased the payloads",
 			"audit reports and extracts made before the erasure",
 			"copies that clients keep",
 		]),
@@ -56,6 +59,7 @@ function timing({ verdict, rest = 0, ...e }) {
 		"p",
 		{ class: "remark" },
 		verdict?.deleted && [e.sequence ? `Erasure ${number(numberOf(e))}` : "It", " was confirmed on ", fullTime(verdict.deleted), ". "],
+		verdict?.confirmed_in ? ["Entry ", entryLink(verdict.confirmed_in), " records that every node has erased the payloads. "] : null,
 		rest > 0 && `${number(rest)} more can be erased now, in Records. `,
 		verdict?.backups,
 		" ",
@@ -69,11 +73,12 @@ function timing({ verdict, rest = 0, ...e }) {
  */
 function evidence(e, signal) {
 	const problem = h("div");
-	/** @param {string} label @param {string} help @param {string} extension @param {() => Promise<string>} read */
-	function file(label, help, extension, read) {
+	const heading = headingFields();
+	/** @param {string} label @param {string} help @param {() => Promise<void>} save */
+	function file(label, help, save) {
 		async function onclick() {
 			try {
-				download(`erasure-${numberOf(e)}.${extension}`, await read());
+				await save();
 				patch(problem);
 			} catch (error) {
 				patch(problem, failure(error, "The download didn't work"));
@@ -81,13 +86,21 @@ function evidence(e, signal) {
 		}
 		return h("div", null, h("button", { type: "button", onclick }, label), h("small", null, help));
 	}
-	const page = async () => (await get(`/v1/erasures/${e.sequence}/confirmation`, {}, signal)).html;
-	const receipt = () => getText(`/v1/entries/${e.sequence}/receipt`, {}, signal);
+	async function savePage() {
+		const typed = heading.read();
+		if (!typed) return;
+		const { html } = await get(`/v1/erasures/${e.sequence}/confirmation`, {}, signal);
+		download(fileName(`erasure-${numberOf(e)}-confirmation`, [typed.reference], "html"), withHeading(html, typed));
+	}
+	async function saveReceipt() {
+		download(`erasure-${numberOf(e)}-receipt.tlog-proof`, await getText(`/v1/entries/${e.sequence}/receipt`, {}, signal));
+	}
 	return h(
 		"div",
 		{ class: "handover" },
-		file("Download confirmation", "A printable page for the person who asked.", "html", page),
-		file("Download receipt", "For your files. It names the operator and the reason.", "tlog-proof", receipt),
+		heading.element,
+		file("Download confirmation", "A printable page for the person who asked.", savePage),
+		file("Download receipt", "For your files. It names the operator and the reason.", saveReceipt),
 		problem,
 	);
 }
@@ -148,7 +161,7 @@ async function follow(element, which, signal) {
 		patch(lead, verdictLine(e.verdict), remainders(e), timing(e));
 		if (e.erased === 0) return;
 		const purge = await purgeOf(e, signal);
-		patch(places, copies(purge));
+		patch(places, copies(purge, e.verdict));
 		if (e.verdict?.outcome !== "pending" || !e.sequence) return;
 		await pause(delay, signal);
 		// A report reads every entry, so a large erasure gets another only once all nodes have finished.

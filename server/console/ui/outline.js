@@ -27,16 +27,16 @@ export const cut = (text, most) => (text.length > most ? `${text.slice(0, most)}
  * at the top: "after.role: null" can be the point of an event.
  * @param {string} path @param {string} json @returns {Generator<[path: string, text: string]>}
  */
-export function* flattened(path, json, depth = 1) {
+export function* flattened(path, json, depth = 1, deepest = maxDepth) {
 	if (depth === 1 && /^(""|\[\]|\{\}|null)$/.test(json)) return;
 	const inner = parts(json);
 	if (inner.length === 0) yield [path, plain(json) || json];
 	else if (json[0] === "[" && inner.every(([, value]) => !"{[".includes(value[0])))
 		yield [path, `[${inner.map(([, value]) => plain(value)).join(", ")}]`];
-	else if (depth >= maxDepth) yield [path, "…"];
+	else if (depth >= deepest) yield [path, "…"];
 	else
 		for (const [name, value] of inner)
-			yield* flattened(path + (typeof name === "number" ? `[${name}]` : path ? `.${name}` : name), value, depth + 1);
+			yield* flattened(path + (typeof name === "number" ? `[${name}]` : path ? `.${name}` : name), value, depth + 1, deepest);
 }
 
 /**

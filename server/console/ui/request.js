@@ -82,7 +82,7 @@ function refusal(response, text) {
 		// A proxy answered. From 502 on, it didn't reach a node.
 		detail = { code: response.status >= 502 ? "unreachable" : "internal" };
 	}
-	const error = new ApiError(detail.code, detail.message ?? `The server answered with status ${response.status}`, detail.hint);
+	const error = new ApiError(detail.code, detail.message ?? `The node or a proxy answered with status ${response.status}`, detail.hint);
 	error.hint = oldParameter(error.message) || error.hint;
 	const reason = detail.reason ?? oldReason(response.status, error.message);
 	return Object.assign(error, {

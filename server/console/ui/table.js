@@ -31,8 +31,12 @@ export function table(columns, rows) {
 	);
 }
 
-/** @param {string} text @param {string} label  It names the row too. @param {() => unknown} onclick */
-export const rowButton = (text, label, onclick) => h("button", { type: "button", class: "as-link", "aria-label": label, onclick }, text);
+/**
+ * Returns a button whose label starts with its text, so that people who use voice control can say what they see.
+ * @param {string} text @param {string} row  Such as "hold case-7". @param {() => unknown} onclick
+ */
+export const rowButton = (text, row, onclick) =>
+	h("button", { type: "button", class: "as-link", "aria-label": `${text.replace(/…$/, "")}: ${row}`, onclick }, text);
 
 /** @param {Child[]} cells */
 export const tableHead = (...cells) => h("thead", null, h("tr", null, ...cells));

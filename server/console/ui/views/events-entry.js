@@ -81,7 +81,7 @@ function drawEntry(panel, item, text, close, search, signal) {
 			e.payload.lost
 				? state("The payload is lost", `Entry ${e.payload.lost} records the loss. Its hash is still in the chain.`)
 				: e.payload.redacted
-					? state(e.payload.expired ? "The payload has expired" : "The payload was deleted", "Its hash is still in the chain.")
+					? state(e.payload.expired ? "The payload has expired" : "The payload was erased", "Its hash is still in the chain.")
 					: e.payload.size
 						? code(content(text), erases)
 						: h("p", null, "The entry has none."),
@@ -105,7 +105,7 @@ function drawEntry(panel, item, text, close, search, signal) {
 	);
 	const shown = h("div", null, body);
 	/** @param {boolean} refuted */
-	const onresult = (refuted) => patch(shown, refuted ? h("details", null, h("summary", null, "Show the unverified content"), body) : body);
+	const onresult = (refuted) => patch(shown, refuted ? h("details", null, h("summary", null, "Show the unverified entry"), body) : body);
 	panel.replaceChildren(
 		h(
 			"header",

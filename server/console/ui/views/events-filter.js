@@ -59,7 +59,7 @@ const fields = [
 	{ name: "source", label: "Source", more: true },
 	{ name: "id_prefix", label: "ID starts with", more: true },
 	{ name: "verdict", label: "Verdict", more: true, choices: verdicts },
-	{ name: "others", label: "Entries about others", more: true, choices: { omit: "left out", only: "only these" } },
+	{ name: "others", label: "Other subjects", more: true, choices: { omit: "left out", only: "only these" } },
 	{ name: "where", label: "Payload field", more: true, example: 'data.order == "4711"' },
 	{ name: "event_time_from", label: "Happened from", more: true, type: "time" },
 	{ name: "event_time_to", label: "Happened before", more: true, type: "time" },
@@ -77,15 +77,16 @@ const timely = /^(last|clock|(event_)?time_(from|to))$/;
  * Reports whether a search has no fields but times. It then lists only users' events, unless it has "all".
  * @param {URLSearchParams} search
  */
-export const browses = (search) => [...search.keys()].every((name) => name === "all" || timely.test(name));
+export const browses = (search) => [...search.keys()].every((name) => name === "all" || name === "column" || timely.test(name));
 
 /**
- * Returns a link to the events with a value in a field. It keeps the workspace and the period of the search.
+ * Returns a link to the events with a value in a field. It keeps the workspace, the period and the columns of the search.
  * @param {URLSearchParams} search @param {string} field @param {string} value @param {Attributes} attributes
  */
 export function pivot(search, field, value, attributes = {}) {
-	const kept = Object.fromEntries([...search].filter(([name]) => name === "workspace" || timely.test(name)));
-	return h("a", { href: `#events?${new URLSearchParams({ ...kept, [field]: value })}`, ...attributes }, visible(value));
+	const kept = new URLSearchParams([...search].filter(([name]) => name === "workspace" || name === "column" || timely.test(name)));
+	kept.set(field, value);
+	return h("a", { href: `#events?${kept}`, ...attributes }, visible(value));
 }
 
 /**
@@ -94,7 +95,7 @@ export function pivot(search, field, value, attributes = {}) {
  * @param {URLSearchParams} search @returns {Record<string, string>}
  */
 export function parameters(search) {
-	const { all, last, clock, ...filter } = Object.fromEntries([...search.keys()].map((name) => [name, valueOf(search, name)]));
+	const { all, last, clock, column, ...filter } = Object.fromEntries([...search.keys()].map((name) => [name, valueOf(search, name)]));
 	return { ...preset(search), ...filter, ...(all === undefined && browses(search) && { user_events: "true" }) };
 }
 

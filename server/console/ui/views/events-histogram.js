@@ -9,7 +9,8 @@ import { number, plural, time } from "../format.js";
 import { session } from "../session.js";
 import { advice, doubts, failure } from "../states.js";
 import { breakdown } from "./events-counts.js";
-import { bounds } from "./events-period.js";
+import { uncheckedSpellings } from "./events-people.js";
+import { bounds, clockOf, presetLength } from "./events-period.js";
 
 /** The lengths of bars in seconds, as in the node. Each divides the next. */
 const intervals = [1, 5, 10, 30, 60, 300, 600, 1800, 3600, 10800, 21600, 43200, 86400, 604800, 2419200, 31449600];
@@ -19,13 +20,10 @@ const maxBars = 72;
 const at = (seconds) => new Date(seconds * 1000);
 
 /**
- * Returns "3 Nov 2026" for the start of a day. Bars ignore summer time, so they may start an hour before midnight.
- * @param {number} start
+ * Returns "3 Nov 2026".
+ * @param {Date} d
  */
-const day = (start) =>
-	at(start + 43200)
-		.toDateString()
-		.replace(/^\w+ (\w+) 0?(\d+)/, "$2 $1");
+const day = (d) => d.toDateString().replace(/^\w+ (\w+) 0?(\d+)/, "$2 $1");
 
 /**
  * Returns "minute" or "5 minutes".
@@ -41,11 +39,13 @@ function period(seconds) {
 
 /**
  * Fills an element with the histogram of a search, until signal ends.
- * @param {HTMLElement} root @param {Filter} filter @param {keyof typeof bounds} clock @param {AbortSignal} signal
+ * @param {HTMLElement} root @param {Filter} filter @param {URLSearchParams} search  Its form in the address.
+ * @param {AbortSignal} signal
  * @param {(from: string, to: string) => void} narrow  Gets the chosen times, or "" for all times.
  * @param {(values: Record<string, string>) => void} change  Gets the filters that the reader chooses among the counts.
  */
-export function histogram(root, filter, clock, signal, narrow, change) {
+export function histogram(root, filter, search, signal, narrow, change) {
+	const clock = clockOf(search);
 	const [since, until] = bounds[clock].map((name) => filter[name] ?? "");
 	const offset = -60 * new Date().getTimezoneOffset();
 	const monday = 4 * 86400 - offset;
@@ -68,13 +68,18 @@ export function histogram(root, filter, clock, signal, narrow, change) {
 	let slow = "";
 	let keepFocus = root.contains(document.activeElement);
 	const focusedName = document.activeElement?.getAttribute("data-key");
+	/** @type {HTMLElement | null} */
+	let standIn = null;
 	/** The node's doubts about the entries [low, high). */
 	let undecided = 0;
 	/** @type {Set<string>} */
 	const hints = new Set();
-	const byName = breakdown(filter, change);
-	/** Older nodes refuse the parameter top. */
-	let knowsTop = true;
+	const byName = breakdown(filter, change, signal, restoreFocus);
+	/**
+	 * Actors cost nothing more if the node reads the entries anyway. Older nodes refuse these parameters.
+	 * @type {Query}
+	 */
+	const extras = { top: true, actors: filter.person || filter.text || filter.where ? true : undefined };
 	const caption = h("p");
 	const warnings = h("div", { class: "doubts", role: "status" });
 	const picture = svg("svg", {
@@ -96,6 +101,7 @@ export function histogram(root, filter, clock, signal, narrow, change) {
 	function merge(page) {
 		byName.add(page);
 		undecided += page.undecided ?? 0;
+		if (filter.person && !page.near_misses) hints.add(uncheckedSpellings);
 		const all = [...counts, ...page.buckets.map((b) => [Date.parse(b.start) / 1000, b.count])];
 		for (const candidate of intervals.filter((n) => n >= Math.max(interval, page.interval_seconds))) {
 			[interval, counts] = [candidate, new Map()];
@@ -108,12 +114,13 @@ export function histogram(root, filter, clock, signal, narrow, change) {
 	async function count(range) {
 		const query = { ...filter, ...range, clock: clock === "event" ? clock : "", utc_offset: offset, consistency: "stale" };
 		try {
-			if (knowsTop) return await get("/v1/histogram", { ...query, top: true }, signal);
+			return await get("/v1/histogram", { ...query, ...extras }, signal);
 		} catch (error) {
-			if (Object(error).field !== "top") throw error;
-			knowsTop = false;
+			const { field } = Object(error);
+			if (!extras[field]) throw error;
+			delete extras[field];
+			return count(range);
 		}
-		return get("/v1/histogram", query, signal);
 	}
 
 	/** Counts the new entries. If they are too many for one request, the chart starts again from them. */
@@ -149,11 +156,15 @@ export function histogram(root, filter, clock, signal, narrow, change) {
 		draw();
 	}
 
+	/**
+	 * The first and the last bar can reach beyond the period, but count only what is in it.
+	 * @param {number} t
+	 */
+	const within = (t) => at(Math.min(Math.max(t, Date.parse(since) / 1000 || -Infinity), Date.parse(until) / 1000 || Infinity));
+
 	/** @param {number} a @param {number} b  The starts of two bars. */
 	function choose(a, b) {
-		const from = Math.max(Math.min(a, b), Date.parse(since) / 1000 || -Infinity);
-		const to = Math.min(Math.max(a, b) + interval, Date.parse(until) / 1000 || Infinity);
-		narrow(at(from).toISOString(), at(to).toISOString());
+		narrow(within(Math.min(a, b)).toISOString(), within(Math.max(a, b) + interval).toISOString());
 	}
 
 	/** @param {number} start */
@@ -216,7 +227,7 @@ export function histogram(root, filter, clock, signal, narrow, change) {
 
 	/** @param {number} start */
 	const describe = (start) =>
-		`${plural(counts.get(start), "entry")} from ${time(at(start)).textContent} to ${time(at(start + interval)).textContent}`;
+		`${plural(counts.get(start), "entry")} from ${time(within(start)).textContent} to ${time(within(start + interval)).textContent}`;
 
 	const redraw = canvas(picture, signal, (width, height) => {
 		if (!counts.size) return [];
@@ -227,7 +238,11 @@ export function histogram(root, filter, clock, signal, narrow, change) {
 		const stop = counts.has(pointed) ? pointed : last;
 		// A chart of several days has its labels at midnights.
 		const unit = last - first >= 3 * 86400 ? Math.max(interval, 86400) : interval;
-		const label = (/** @type {number} */ t) => (unit < 86400 ? time(at(t)).textContent?.replace(unit < 60 ? "" : /:00$/, "") : day(t));
+		/** @param {number} t */
+		function label(t) {
+			if (unit < 86400) return time(within(t)).textContent?.replace(unit < 60 ? "" : /:00$/, "");
+			return day(t < Date.parse(since) / 1000 ? within(t) : at(t + 43200)); // bars ignore summer time, so they may start before midnight
+		}
 		const every =
 			Math.ceil((unit >= 86400 ? 110 : at(first).toDateString() !== new Date().toDateString() ? 140 : 90) / ((step * unit) / interval)) *
 			unit;
@@ -263,7 +278,8 @@ export function histogram(root, filter, clock, signal, narrow, change) {
 		const button = (/** @type {string} */ label, /** @type {() => void} */ onclick) =>
 			h("button", { type: "button", class: "as-link", onclick }, label);
 		const [from, to] = [since, until].map((t) => Date.parse(t) && time(t));
-		const range = [from ? [" from ", from] : "", to ? [from ? " to " : " before ", to] : ""];
+		const last = presetLength(search);
+		const range = last ? [` in the last ${last}`] : [from ? [" from ", from] : "", to ? [from ? " and before " : " before ", to] : ""];
 		patch(
 			caption,
 			loaded &&
@@ -285,14 +301,20 @@ export function histogram(root, filter, clock, signal, narrow, change) {
 			busy && advice(slow),
 			Boolean(problem) && failure(problem, "The chart is not up to date"),
 		);
-		patch(warnings, doubts({ undecided, hints }));
+		patch(warnings, byName.spellings(), doubts({ undecided, hints }));
 		root.classList.toggle("empty", loaded && !total);
 		redraw();
-		if (keepFocus && loaded) {
-			keepFocus = false;
-			const sameName = [...root.querySelectorAll("button")].find((b) => b.dataset.key === focusedName);
-			/** @type {HTMLElement | null} */ (sameName ?? root.querySelector('[tabindex="0"]') ?? root.querySelector("button"))?.focus();
-		}
+		restoreFocus();
+	}
+
+	/** Returns the focus to the chosen name. Actors arrive later, so another control has it meanwhile. */
+	function restoreFocus() {
+		if (!keepFocus || !loaded || signal.aborted) return;
+		if (standIn && document.activeElement !== standIn) return void (keepFocus = false);
+		const sameName = [...root.querySelectorAll("button")].find((b) => b.dataset.key === focusedName);
+		keepFocus = !sameName;
+		standIn = sameName ?? standIn ?? root.querySelector('[tabindex="0"]') ?? root.querySelector("button");
+		standIn?.focus();
 	}
 
 	poll(2000, signal, later, (error) => {

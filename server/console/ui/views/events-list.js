@@ -2,12 +2,13 @@
 // at its top, and loads more at either end. It drops rows at the other end, so memory stays bounded.
 
 import { aborted, follow } from "../api.js";
-import { h, patch, prose } from "../dom.js";
+import { h, patch, prose, visible } from "../dom.js";
 import { pages } from "../entries.js";
 import { number, plural, sentence } from "../format.js";
 import { session } from "../session.js";
 import { advice, failure, loading, state } from "../states.js";
 import { tableHead } from "../table.js";
+import { columnsOf } from "./events-columns.js";
 import { clockOf, importedHint } from "./events-period.js";
 import { rows } from "./events-row.js";
 
@@ -41,16 +42,13 @@ export function entryList(scroller, params, filter, signal, onpause, onpartial) 
 		by: "Sent by",
 		verdict: "Verdict",
 	};
+	const chosen = columnsOf(params).map((path) => h("th", { class: "chosen" }, visible(path)));
+	const heads = Object.entries(titles).flatMap(([name, title]) =>
+		name === "summary" && chosen.length > 0 ? chosen : [h("th", { class: name === "verdict" ? "verdict of-approvals" : name }, title)],
+	);
 	scroller.replaceChildren(
 		notice,
-		h(
-			"table",
-			{ class: "entries", role: "table", "aria-label": "Entries, newest first" },
-			tableHead(
-				Object.entries(titles).map(([name, title]) => h("th", { class: name === "verdict" ? "verdict of-approvals" : name }, title)),
-			),
-			body,
-		),
+		h("table", { class: "entries", role: "table", "aria-label": "Entries, newest first" }, tableHead(heads), body),
 		end,
 	);
 
@@ -138,7 +136,7 @@ export function entryList(scroller, params, filter, signal, onpause, onpartial) 
 		}
 		const clear = h("a", { href: "#events" }, "Clear the filter");
 		const first = h("p", null, prose("Events appear here as they arrive. To submit one, run `exonode submit`."));
-		const empty = [...params.keys()].some((name) => name !== "all")
+		const empty = [...params.keys()].some((name) => name !== "all" && name !== "column")
 			? state(
 					partial ? "No entry that you may see matches" : "No entry matches",
 					"Fields must match exactly, except names and the payload's text. New matches appear here.",
@@ -257,6 +255,8 @@ export function entryList(scroller, params, filter, signal, onpause, onpartial) 
 	patch(end, loading());
 	load();
 	return {
+		/** Returns the payload fields of each row. */
+		payloads: () => [...body.children].map(row.fields),
 		pause() {
 			flush();
 			[paused, pausedAt] = [true, high ?? 0];

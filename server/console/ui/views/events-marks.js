@@ -14,13 +14,18 @@ const literal = (text) =>
 		.replace(/\s+/g, "\\s+");
 
 /**
+ * Reports whether a value of the filter person is an ID other than an email address or a UUID.
+ * @param {string} value
+ */
+export const isID = (value) => /[\d/\\:_|#=+@]/.test(value) && !/^\S+@\S+\.\S+$|^[\da-f-]{36}$/i.test(value);
+
+/**
  * Matches a whole ID or name. As in the node, case matters only in IDs. A text that was cut may go on after its ellipsis.
  * @param {string} value
  */
 function personPattern(value) {
-	const isID = /[\d/\\:_|#=+@]/.test(value) && !/^\S+@\S+\.\S+$|^[\da-f-]{36}$/i.test(value);
 	const letter = "[\\p{L}\\p{N}…]";
-	return new RegExp(`(?<!${letter}[-_.@]?)${literal(value)}(?![-_.@]?${letter})`, isID ? "gu" : "giu");
+	return new RegExp(`(?<!${letter}[-_.@]?)${literal(value)}(?![-_.@]?${letter})`, isID(value) ? "gu" : "giu");
 }
 
 /**

@@ -2,6 +2,7 @@
 // those at which events happened, unless it has clock=recorded.
 
 import { h, patch } from "../dom.js";
+import { plural } from "../format.js";
 
 /** The parameters that limit the time by each clock. */
 export const bounds = { event: ["event_time_from", "event_time_to"], recorded: ["time_from", "time_to"] };
@@ -44,6 +45,16 @@ export function preset(search) {
 }
 
 /**
+ * Returns "7 days" or "hour" for a search's preset, or "" if it has none or dates override it.
+ * @param {URLSearchParams} search
+ */
+export function presetLength(search) {
+	const [, n, unit] = /^(\d{1,4})([mhd])$/.exec(search.get("last") ?? "") ?? [];
+	if (!unit || bounds[clockOf(search)].some((name) => search.has(name))) return "";
+	return plural(n, { m: "minute", h: "hour" }[unit] ?? "day").replace(/^1 /, "");
+}
+
+/**
  * Returns the values that give a search another period.
  * @param {URLSearchParams} search
  */
@@ -61,7 +72,12 @@ export function periodChoices(root, search, change, edit) {
 	const clock = clockOf(search);
 	const [from, to, last] = [...bounds[clock], "last"].map((name) => search.get(name) ?? "");
 	const chosen = from || to ? "dates" : last;
-	const periods = { "": "All times", ...(last && !(last in presets) && { [last]: `Last ${last}` }), ...presets, dates: "Between dates…" };
+	const periods = {
+		"": "All times",
+		...(last && !(last in presets) && { [last]: `Last ${presetLength(search) || last}` }),
+		...presets,
+		dates: "Between dates…",
+	};
 	/** @param {string} label @param {Record<string, string>} options @param {(value: any) => void} choose */
 	const select = (label, options, choose) =>
 		h(

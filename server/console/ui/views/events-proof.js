@@ -14,7 +14,7 @@ import { failure } from "../states.js";
  */
 const refusals = {
 	proof: "its proof doesn't lead to the tree that the voters signed",
-	entry: "its content doesn't have the hash that the voters signed",
+	entry: "it doesn't have the hash that the voters signed",
 	signature: "a signature on the checkpoint is false",
 	quorum: "the trusted keys didn't sign the checkpoint, or too few of them did",
 };

@@ -2,9 +2,11 @@
 // the node.
 
 import { h, icon, patch, visible } from "../dom.js";
-import { about, actorOf, concerns, deletable, happened } from "../entries.js";
+import { about, actorOf, concerns, deletable, happened, roleWords } from "../entries.js";
 import { number, time } from "../format.js";
+import { cut } from "../outline.js";
 import { nodeName, session } from "../session.js";
+import { columnsOf, payloadFields } from "./events-columns.js";
 import { deletedRows } from "./events-deleted.js";
 import { pivot } from "./events-filter.js";
 import { firstMatch, fromMatch, marked, patternsOf } from "./events-marks.js";
@@ -13,38 +15,21 @@ import { clockOf } from "./events-period.js";
 import { summary } from "./events-summary.js";
 import { docket, updates } from "./inbox-docket.js";
 
-/**
- * What an entry is for the event that it tells about.
- * @type {Record<string, string>}
- */
-const roles = {
-	"governance.escalate": "request",
-	"governance.deny": "denial",
-	"governance.call": "call",
-	"governance.permit": "permit",
-	"governance.warn": "permit",
-	"governance.approve": "approval",
-	"governance.reject": "rejection",
-	"governance.veto": "veto",
-	"governance.withdraw": "withdrawal",
-	"governance.expire": "expiry",
-	"governance.retract": "rejection taken back",
-	"governance.start": "start",
-	"governance.forgo": "unused permit",
-};
+/** The most characters in the cell of a chosen field. */
+const maxCell = 500;
 
 /**
- * @param {Entry} e @param {string} text  The summary of its payload.
+ * @param {Entry} e @param {string} text  The summary of its payload. @param {Map<string, string>} fields  Those of its payload.
  * @param {URLSearchParams} search @param {RegExp[]} patterns  What to highlight. @param {Outcome} outcome
  */
-function cells(e, text, search, patterns, outcome = {}) {
+function cells(e, text, fields, search, patterns, outcome = {}) {
 	const own = concerns(e);
-	const { kind, subject } = (own.kind === e.kind && e.workspace === "system" && e.kind in roles && outcome.event) || {
+	const { kind, subject } = (own.kind === e.kind && e.workspace === "system" && e.kind in roleWords && outcome.event) || {
 		kind: own.kind,
 		subject: about(e),
 	};
 	const [sign, words = "", routine] = outcome.says ?? verdicts[e.verdict?.decision ?? ""] ?? [];
-	const role = kind !== e.kind ? roles[e.kind] : e.verdict?.permit && "outcome";
+	const role = kind !== e.kind ? roleWords[e.kind] : e.verdict?.permit && "outcome";
 	const cell = (/** @type {string} */ name, /** @type {Child} */ content, title = "") =>
 		h("td", { class: name, role: "cell", title: title || null }, content);
 	/** @param {string} field @param {string} value */
@@ -56,10 +41,17 @@ function cells(e, text, search, patterns, outcome = {}) {
 	}
 	const line = outcome.summary && firstMatch(text, patterns) < 0 ? fromMatch(outcome.summary, patterns) : text;
 	const actor = actorOf(e);
+	const columns = columnsOf(search);
+	const gone = e.payload.redacted || e.payload.lost;
+	/** @param {string} path */
+	function column(path) {
+		const value = gone ? text : cut(fields.get(path) ?? "", maxCell);
+		return h("td", { class: "chosen", role: "cell", "data-label": visible(path) }, value && marked(value, patterns));
+	}
 	return [
 		cell("kind", [h("code", null, kind), role && h("small", null, ` ${role}`)], e.kind),
 		cell("subject", subject === e.subject ? link("subject", subject) : marked(subject, patterns)),
-		cell("summary", marked(line, patterns)),
+		...(columns.length > 0 ? columns.map(column) : [cell("summary", marked(line, patterns))]),
 		cell("workspace", e.workspace),
 		cell("actor", link("actor", actor), actor && `${e.principal} claims this actor. The cluster checked only ${e.principal}.`),
 		cell("by", visible(e.principal.replace(/^node:(.*)/, (_, id) => `node ${nodeName(id)}`))),
@@ -80,6 +72,8 @@ export function rows(scroller, search, signal) {
 	 * @type {Map<Element, {ask: NonNullable<ReturnType<typeof inquiry>>, show: (outcome: Outcome) => void, request?: string, seen?: boolean, busy?: boolean, asked?: string}>}
 	 */
 	const open = new Map();
+	/** @type {WeakMap<Element, Map<string, string>>} */
+	const fieldsOf = new WeakMap();
 	const screen = new IntersectionObserver(
 		(changes) => {
 			for (const { target, isIntersecting } of changes) Object.assign(open.get(target) ?? {}, { seen: isIntersecting });
@@ -135,9 +129,11 @@ export function rows(scroller, search, signal) {
 	 */
 	function fill(tr, e, json) {
 		const text = summary(e, json, patterns, timeOf(e));
+		const fields = payloadFields(e, json);
 		const ask = inquiry(e);
+		fieldsOf.set(tr, fields);
 		/** @param {Outcome} [outcome] */
-		const show = (outcome) => patch(tr, tr.children[0], tr.children[1], cells(e, text, search, patterns, outcome));
+		const show = (outcome) => patch(tr, tr.children[0], tr.children[1], cells(e, text, fields, search, patterns, outcome));
 		drop(tr);
 		show();
 		if (notable(e)) scroller.closest(".view")?.classList.add("with-verdicts");
@@ -152,6 +148,8 @@ export function rows(scroller, search, signal) {
 	signal.addEventListener("abort", () => screen.disconnect());
 	return {
 		drop,
+		/** @param {Element} tr */
+		fields: (tr) => fieldsOf.get(tr) ?? new Map(),
 		/** @param {string} json  An entry. */
 		make(json) {
 			/** @type {Entry} */

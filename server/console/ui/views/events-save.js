@@ -1,10 +1,10 @@
-// The downloads of the Events view.
+// Collects and saves the downloads of the Events view.
 
 import { ApiError, stream } from "../api.js";
 import { csvHeader, csvLine } from "../csv.js";
 import { download, h, patch } from "../dom.js";
 import { pages } from "../entries.js";
-import { number } from "../format.js";
+import { number, plural } from "../format.js";
 import { doubts, failure, loading, state } from "../states.js";
 
 /** The limits of a download, which the browser builds in memory. */
@@ -13,20 +13,22 @@ const maxBytes = 200e6;
 
 /**
  * Downloads all entries that match a filter, oldest first. It saves nothing unless the file is complete.
- * @param {HTMLElement} progress @param {Filter} filter @param {"csv" | "jsonl" | "extract"} format @param {AbortController} end
+ * @param {HTMLElement} progress @param {Filter} filter @param {"csv" | "jsonl" | "extract"} format
+ * @param {{name: string, trustName: string}} files @param {AbortController} end
  */
-export async function saveAll(progress, filter, format, end) {
-	const close = (/** @type {string} */ label) => h("button", { type: "button", onclick: () => (end.abort(), patch(progress)) }, label);
+export async function saveAll(progress, filter, format, files, end) {
+	const stop = () => h("button", { type: "button", onclick: () => (end.abort(), patch(progress)) }, "Stop");
 	const parts = format === "csv" ? [csvHeader] : [];
 	let [entries, bytes] = [0, 0];
 	let left = 0;
 	try {
 		if (format === "extract") {
-			const report = (/** @type {number} */ size) => patch(progress, loading(extractProgress(filter, size)), close("Stop"));
+			const report = (/** @type {number} */ size) => patch(progress, loading(extractProgress(filter, size)), stop());
 			report(0);
-			download("extract.jsonl", ...(await stream("/v1/extract", filter, end.signal, (response) => readExtract(response, report))));
-			return patch(progress, howToCheck(filter), close("Close"));
+			download(files.name, ...(await stream("/v1/extract", filter, end.signal, (response) => readExtract(response, report))));
+			return patch(progress, howToCheck(filter, files));
 		}
+		patch(progress, loading("Collecting entries"), stop());
 		for await (const { texts, scanned, total, notice, undecided } of pages({ ...filter, limit: 1000 }, end.signal)) {
 			const part = texts.map(format === "csv" ? csvLine : (text) => `${text}\n`).join("");
 			parts.push(part);
@@ -39,15 +41,14 @@ export async function saveAll(progress, filter, format, end) {
 						"Too many entries match",
 						`A download has at most ${number(maxEntries)} entries and ${maxBytes / 1e6} MB. Narrow the search, or use exonode list.`,
 					),
-					close("Close"),
 				);
 			}
-			patch(progress, loading(`Collecting entries: ${number(entries)} so far`, scanned, total, notice), close("Stop"));
+			patch(progress, loading(`Collecting entries: ${number(entries)} so far`, scanned, total, notice), stop());
 		}
-		download(`entries.${format}`, ...parts);
-		patch(progress, left > 0 && [doubts({ undecided: left }), close("Close")]);
+		download(files.name, ...parts);
+		patch(progress, h("p", null, `Saved ${plural(entries, "entry")} as ${files.name}.`), doubts({ undecided: left }));
 	} catch (error) {
-		if (!end.signal.aborted) patch(progress, failure(error, "The download didn't work"), close("Close"));
+		if (!end.signal.aborted) patch(progress, failure(error, "The download didn't work"));
 	}
 }
 
@@ -77,15 +78,6 @@ async function readExtract(response, report) {
 	throw new ApiError("too_large", `A download has at most ${maxBytes / 1e6} MB`, hint);
 }
 
-/**
- * Returns the query for a complete extract. Only a whole workspace can be proven complete, for a period by commit time.
- * @param {Filter} filter
- */
-export function completeQuery(filter) {
-	const kept = Object.entries(filter).filter(([name]) => ["workspace", "time_from", "time_to"].includes(name));
-	return { ...Object.fromEntries(kept), complete: "true" };
-}
-
 /** @param {Filter} filter @param {number} size */
 function extractProgress(filter, size) {
 	const megabytes = Math.round(size / 1e6);
@@ -93,18 +85,18 @@ function extractProgress(filter, size) {
 	return `Collecting the extract: ${number(megabytes)} MB so far`;
 }
 
-/** @param {Filter} filter */
-function howToCheck({ complete, time_from, time_to }) {
-	const verify = "exonode verify --file extract.jsonl";
-	if (!complete) return h("p", null, "Anyone can check the extract offline, with ", h("code", null, verify), ".");
-	const period = time_from || time_to ? "that were recorded in this period" : "so far";
+/** @param {Filter} filter @param {{name: string, trustName: string}} files */
+function howToCheck({ complete, time_from, time_to }, { name, trustName }) {
+	const verify = `exonode verify --file ${name} --trust ${trustName}`;
+	if (!complete) return [h("p", null, "Anyone with the trust file can check the extract offline:"), h("code", null, verify)];
 	const start = time_from ? " --expect-from START" : "";
-	return h(
-		"p",
-		null,
-		time_to && "Imported events count on the day of the import. To select them by when they happened, use Extract. ",
-		`The extract has all of the workspace's events ${period}, whatever your other filters. To check it offline, fill in what you expect:`,
-		h("br"),
-		h("code", null, `${verify} --trust FILE --expect-workspace NAME${start} --expect-to END --expect-kept PERIOD`),
-	);
+	return [
+		h(
+			"p",
+			null,
+			time_to && "Imported events count on the day of the import. ",
+			"To check the extract offline, its reader fills in what they expect:",
+		),
+		h("code", null, `${verify} --expect-workspace NAME${start} --expect-to END --expect-kept PERIOD`),
+	];
 }

@@ -19,7 +19,7 @@ export function summary(e, entry, patterns, time) {
 	const excerpt = (text = "") => cut(fromMatch(text, patterns), maxSummary);
 	const act = e.workspace === "system" ? e.payload.data : undefined;
 	if (e.payload.lost) return "(lost)";
-	if (e.payload.redacted) return e.payload.expired ? "(expired)" : "(redacted)";
+	if (e.payload.redacted) return e.payload.expired ? "(expired)" : "(erased)";
 	if (act && e.kind === "governance.escalate" && (!e.beside || act.workspace === "system")) return ""; // the node describes these
 	if (act && e.kind === "governance.deny") return excerpt(act.reasons?.join("; "));
 	if (act && /^(governance\.(approve|reject|veto|withdraw|expire)|chain\.erase)$/.test(e.kind)) return excerpt(act.reason ?? "");

@@ -5,12 +5,13 @@ import { readers } from "../entries.js";
 import { list as inWords } from "../format.js";
 import { hasFullRole, hasRole, workspaces } from "../session.js";
 import { narrowed, notAllowed } from "../states.js";
+import { columnsDialog, columnsOf } from "./events-columns.js";
+import { accessAddress, downloadDialog } from "./events-download.js";
 import { showEntry } from "./events-entry.js";
 import { anyOf, browses, filterForm, parameters, selection } from "./events-filter.js";
 import { histogram } from "./events-histogram.js";
 import { entryList } from "./events-list.js";
-import { clockOf, period, periodChoices } from "./events-period.js";
-import { completeQuery, saveAll } from "./events-save.js";
+import { period, periodChoices } from "./events-period.js";
 import { eraseDialog } from "./records-erase.js";
 import { holdDialog } from "./records-hold.js";
 
@@ -18,8 +19,8 @@ import { holdDialog } from "./records-hold.js";
 export function show(root, route, signal) {
 	if (!hasRole(...readers)) return void root.append(notAllowed("see events", ["reader", "auditor"]));
 	root.classList.add("events");
-	let [listEnd, chartEnd, entryEnd, saveEnd] = [0, 1, 2, 3].map(() => new AbortController());
-	signal.addEventListener("abort", () => [listEnd, chartEnd, entryEnd, saveEnd].forEach((end) => end.abort()));
+	let [listEnd, chartEnd, entryEnd] = [0, 1, 2].map(() => new AbortController());
+	signal.addEventListener("abort", () => [listEnd, chartEnd, entryEnd].forEach((end) => end.abort()));
 	/** @type {ReturnType<typeof entryList>} */
 	let list;
 	/** @type {URLSearchParams | undefined} */
@@ -33,54 +34,27 @@ export function show(root, route, signal) {
 
 	/** @type {HTMLButtonElement} */
 	const pause = h("button", { type: "button", onclick: () => setPaused(pause.textContent === "Pause") });
-	const [times, chart, note, saving] = ["period", "histogram", "scope", "saving"].map((name) => h("div", { class: name }));
-	const save = (/** @type {"csv" | "jsonl" | "extract"} */ format) => () => saveAs(format, asked);
-	/** @param {"csv" | "jsonl" | "extract"} format @param {Record<string, string>} query */
-	function saveAs(format, query) {
-		saveEnd.abort();
-		saveEnd = new AbortController();
-		saveAll(saving, query, format, saveEnd);
-	}
-	const complete = h(
-		"button",
-		{
-			class: "save",
-			type: "button",
-			"aria-label": "Download complete extract",
-			title: "All events of this workspace, with a proof that none is missing",
-			onclick: () => saveAs("extract", completeQuery(asked)),
-		},
-		"Complete extract",
-	);
+	const [times, chart, note] = ["period", "histogram", "scope"].map((name) => h("div", { class: name }));
+	/** @param {string} label @param {() => unknown} onclick */
+	const rare = (label, onclick) => h("button", { class: "rare", type: "button", onclick }, label);
 	const buttons = [
 		pause,
-		h("button", { class: "save", type: "button", "aria-label": "Download all as CSV", onclick: save("csv") }, "CSV"),
-		h("button", { class: "save", type: "button", "aria-label": "Download all as JSON", onclick: save("jsonl") }, "JSON"),
-		h(
-			"button",
-			{
-				class: "save",
-				type: "button",
-				"aria-label": "Download extract",
-				title: "These entries with their proofs",
-				onclick: save("extract"),
-			},
-			"Extract",
-		),
-		complete,
-		hasFullRole("operator", "judge") &&
-			h("button", { class: "rare", type: "button", onclick: () => holdDialog(selection(asked)) }, "Hold…"),
-		hasFullRole("operator") &&
-			h("button", { class: "rare", type: "button", onclick: () => eraseDialog({ selection: selection(asked) }) }, "Erase…"),
+		rare("Columns…", () => columnsDialog(columnsOf(filter ?? route.query), list.payloads(), showColumns)),
+		rare("Download…", () => downloadDialog(asked)),
+		rare("Access request…", () => (location.hash = accessAddress(asked))),
+		hasFullRole("operator", "judge") && rare("Hold…", () => holdDialog(selection(asked))),
+		hasFullRole("operator") && rare("Erase…", () => eraseDialog({ selection: selection(asked) })),
 	];
 	const fields = filterForm((search) => (location.hash = address("", search)), buttons);
 	const [scroller, panel] = [h("div", { class: "list" }), h("article", { class: "entry", tabindex: -1, "aria-label": "Entry" })];
-	root.append(
-		h("h1", { class: "unseen" }, "Events"),
-		h("div", { class: "search" }, fields.form, times, chart, note, saving),
-		scroller,
-		panel,
-	);
+	root.append(h("h1", { class: "unseen" }, "Events"), h("div", { class: "search" }, fields.form, times, chart, note), scroller, panel);
+
+	/** @param {string[]} paths */
+	function showColumns(paths) {
+		const search = changed(filter, { column: "" });
+		for (const path of paths) search.append("column", path);
+		location.hash = address(item, search);
+	}
 
 	/**
 	 * Resuming starts again at the newest entry.
@@ -106,11 +80,10 @@ export function show(root, route, signal) {
 			fields.set((filter = to.query));
 			periodChoices(times, filter, change, fields.edit);
 			asked = parameters(filter);
-			complete.hidden = !asked.workspace || asked.workspace === "system";
 			setPaused(false);
 			chartEnd.abort();
 			chartEnd = new AbortController();
-			histogram(chart, asked, clockOf(filter), chartEnd.signal, (from, before) => change(period(to.query, from, before)), change);
+			histogram(chart, asked, filter, chartEnd.signal, (from, before) => change(period(to.query, from, before)), change);
 		}
 		const closed = item && !to.item;
 		item = to.item;

@@ -14,7 +14,7 @@ export function decisionForm(sequence, signal) {
 	const key = keyLine(signal, () => draw());
 	const note = h("p");
 	const signIn = h("div", { class: "buttons" });
-	const form = reasonForm(sequence, signIn, note, key.element);
+	const form = reasonForm(sequence, [signIn, note, key.element]);
 	let draw = () => {};
 
 	/** @param {v1.Description} d @param {string} digest  That of the event on screen, or "" if there is none. */
@@ -73,7 +73,7 @@ async function decide({ sequence, expiresUnixNano }, digest, word, reason) {
 	if (word === "approve" && document.querySelector(".pane :is(.deletion, .report) > .loading")) {
 		throw new ApiError(
 			"unseen",
-			"The node is still counting what this would delete, so nothing was signed",
+			"The node is still counting what this would erase, so nothing was signed",
 			"wait for the count, and read it",
 		);
 	}

@@ -47,8 +47,7 @@ async function letThrough({ workspace, source, id }, signal) {
 export function showReview(pane, sequence, signal) {
 	const verdict = h("input", { name: "verdict", autocomplete: "off", placeholder: "justified, abuse, …" });
 	const note = h("p");
-	const form = reasonForm(`review/${sequence}`, note);
-	form.element.querySelector("label")?.before(h("label", { class: "short" }, h("span", null, "Verdict"), verdict));
+	const form = reasonForm(`review/${sequence}`, [note], h("label", { class: "short" }, h("span", null, "Verdict"), verdict));
 	/** @type {HTMLElement | undefined} */
 	let declared;
 	/** @param {string} reviewId @param {string} reason */
@@ -123,7 +122,7 @@ async function permitted(act, signal) {
 	if (!hasRole("reader", "auditor")) return notAllowed("see the arguments", ["reader", "auditor"]);
 	const { entry } = await rpc("LedgerService/Get", { sequence: call, form: "ENTRY_FORM_READABLE" }, signal);
 	const text = entry.readable.event?.text;
-	if (!text) return h("p", null, "The arguments in entry ", entryLink(call), " were redacted, have expired or are lost.");
+	if (!text) return h("p", null, "The arguments in entry ", entryLink(call), " were erased, have expired or are lost.");
 	const { command } = JSON.parse(text);
 	return [typeof command === "string" && h("pre", { class: "code whole runs" }, exact(command, true)), block(text)];
 }

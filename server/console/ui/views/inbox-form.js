@@ -2,6 +2,7 @@
 
 import { ApiError } from "../api.js";
 import { h, patch } from "../dom.js";
+import { permanentNote } from "../permanent.js";
 import { session } from "../session.js";
 import { failure } from "../states.js";
 import { refresh } from "./inbox-docket.js";
@@ -12,14 +13,15 @@ import { refresh } from "./inbox-docket.js";
  */
 const drafts = new Map();
 
-/** @param {string} item @param {HTMLElement[]} notes  They stand below the buttons. */
-export function reasonForm(item, ...notes) {
+/** @param {string} item @param {HTMLElement[]} notes  They stand below the buttons. @param {HTMLElement} [first]  A field before the reason. */
+export function reasonForm(item, notes = [], first = undefined) {
 	// There is no form element, so Enter in this field decides nothing.
 	const input = h("input", { name: "reason", autocomplete: "off", placeholder: "Reason", value: drafts.get(item) });
 	input.oninput = () => drafts.set(item, input.value);
 	const buttons = h("div", { class: "buttons" });
 	// The frame disables the outer fieldset while no node answers.
-	const controls = h("fieldset", { class: "controls" }, h("label", null, h("span", null, "Reason, for the record"), input), buttons);
+	const controls = h("fieldset", { class: "controls" }, first, h("label", null, h("span", null, "Reason"), input), buttons);
+	controls.append(permanentNote(controls.querySelectorAll("input")));
 	const result = h("div", { class: "result", role: "status", tabindex: -1 });
 	const element = h("div", { class: "decide", "data-key": "decide" }, result, h("fieldset", { "data-writes": true }, controls), notes);
 
@@ -30,6 +32,8 @@ export function reasonForm(item, ...notes) {
 			patch(result, failure(new ApiError("bad_field", "The chain records it with your decision"), `${verb} needs a reason`));
 			return input.focus();
 		}
+		/** @type {HTMLElement} */
+		let next = result;
 		controls.disabled = true;
 		try {
 			patch(result, h("p", null, await run(reason)));
@@ -37,10 +41,11 @@ export function reasonForm(item, ...notes) {
 			input.value = "";
 		} catch (error) {
 			patch(result, failure(error));
+			if (error instanceof ApiError && error.field === "reason") next = input;
 		}
 		if (session.state === "connected") await refresh();
 		controls.disabled = false;
-		result.focus();
+		next.focus();
 	}
 
 	/**

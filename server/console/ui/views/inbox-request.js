@@ -217,7 +217,7 @@ function requestHistory({ decisions = [], rejection }, o) {
  */
 function callArguments(call, end) {
 	if (call.lost) return h("p", null, "The call's arguments are lost.", end);
-	if (call.redacted) return h("p", null, call.expired ? "The call's arguments have expired." : "The call's arguments were redacted.", end);
+	if (call.redacted) return h("p", null, call.expired ? "The call's arguments have expired." : "The call's arguments were erased.", end);
 	const parts = elements(textOf(call.arguments) ?? "");
 	const pairs = parts.flatMap((name, i) => (i % 2 ? [] : [[JSON.parse(name), parts[i + 1]]]));
 	const command = pairs.find(([name, value]) => name === "command" && value[0] === '"');
@@ -234,9 +234,17 @@ function callArguments(call, end) {
 	];
 }
 
+/** The console's words for some of the API's details. */
+const detailNames = new Map([
+	["id", "ID"],
+	["deletes", "Erases"],
+]);
+
 /** @param {v1.Detail[]} details */
 const detailList = (details) =>
-	facts(...details.map(({ name, value }) => [name === "id" ? "ID" : sentence(name).slice(0, -1), name === "data" ? block(value) : value]));
+	facts(
+		...details.map(({ name, value }) => [detailNames.get(name) ?? sentence(name).slice(0, -1), name === "data" ? block(value) : value]),
+	);
 
 /** @param {v1.Description} d @param {v1.Event} event @param {AbortSignal} signal @param {HTMLElement} end  It follows what is decided. */
 function eventSections(d, event, signal, end) {
@@ -378,7 +386,7 @@ function standing({ request: r, held, findings = [], conditions = [], deciders =
 	const states = {
 		open: blocker && [
 			h("a", { href: `#inbox/${blocker}` }, `Request ${blocker}`),
-			r.vetoBy ? ` by ${r.vetoBy} would veto this one.` : " would veto this one or delete its event.",
+			r.vetoBy ? ` by ${r.vetoBy} would veto this one.` : " would veto this one or erase its event's payload.",
 		],
 		ready: "Approved. It commits now.",
 		over: "It can no longer take effect: it expired, or circumstances changed.",
@@ -386,7 +394,7 @@ function standing({ request: r, held, findings = [], conditions = [], deciders =
 		stayed: [
 			"Blocked until ",
 			h("a", { href: `#inbox/${blocker ?? ""}` }, "another request"),
-			" is decided, which would veto it or delete its event.",
+			" is decided, which would veto it or erase its event's payload.",
 		],
 	};
 	const open = r.state === "open";

@@ -32,6 +32,7 @@ export function show(root, _, signal) {
 			),
 		);
 	root.classList.add("page");
+	root.tabIndex = 0; // it may scroll, and have no control
 	/** @type {NodeHealth[]} */
 	let nodes = [];
 	const [top, table, facts, waiting, space, error] = [

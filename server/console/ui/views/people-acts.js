@@ -102,7 +102,7 @@ export const revokeKey = (principal, keyId) => ({
 	verb: "Revoke",
 	title: `Revoke key ${keyId}`,
 	effect: "Its approvals of pending requests stop counting, and a new key needs a voucher. This can't be undone.",
-	fields: () => [field("Reason, for the record", "reason", { required: true })],
+	fields: () => [field("Reason", "reason", { required: true })],
 	run: ({ reason }) => call("RevokeKey", { principal, keyId, reason }),
 	done: "The key is revoked",
 });

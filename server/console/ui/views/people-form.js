@@ -3,6 +3,7 @@
 import { ApiError } from "../api.js";
 import { copyButton, download, h, patch, prose } from "../dom.js";
 import { entryLink } from "../format.js";
+import { permanentNote } from "../permanent.js";
 import { failure } from "../states.js";
 import { refresh } from "./inbox-docket.js";
 
@@ -15,6 +16,8 @@ export function actForm(act, reload, close) {
 		!act.unavailable && [act.fields?.(), h("button", { class: "main", "data-writes": true }, act.button ?? act.verb.split(" ")[0])],
 		h("button", { type: "button", onclick: close }, "Cancel"),
 	);
+	const texts = controls.querySelectorAll("input");
+	if (texts.length > 0) controls.append(permanentNote(texts));
 	const form = h(
 		"form",
 		{ class: "act", tabindex: -1, "aria-label": act.title, "data-key": Math.random(), onsubmit, onkeydown },

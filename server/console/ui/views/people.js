@@ -3,6 +3,7 @@
 import { poll, rpc } from "../api.js";
 import { h, patch } from "../dom.js";
 import { list as inWords, plural } from "../format.js";
+import { permanentNote } from "../permanent.js";
 import { hasRole, session } from "../session.js";
 import { failure, loading, notAllowed, state } from "../states.js";
 import { governing, isMe, refresh, updates } from "./inbox-docket.js";
@@ -137,6 +138,7 @@ function summary(people) {
 			]),
 		);
 	const teams = roles.filter((role) => role.startsWith("team:"));
+	const name = h("input", { name: "name", required: true, autocomplete: "off", autocapitalize: "none" });
 	/** @param {SubmitEvent} event */
 	const onsubmit = (event) => {
 		event.preventDefault();
@@ -156,8 +158,9 @@ function summary(people) {
 				? h(
 						"form",
 						{ class: "act-fields", onsubmit },
-						h("label", null, "Name", h("input", { name: "name", required: true, autocomplete: "off", autocapitalize: "none" })),
+						h("label", null, "Name", name),
 						h("button", null, "Continue"),
+						permanentNote([name], "The chain keeps this name for ever."),
 					)
 				: h("p", { class: "aside" }, "To add a principal, you need the role operator."),
 		),

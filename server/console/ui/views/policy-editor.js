@@ -6,6 +6,7 @@ import { previewDeletion, question } from "../deletion.js";
 import { tick } from "../dialog.js";
 import { h, patch, prose, visible } from "../dom.js";
 import { entryLink, number, plural } from "../format.js";
+import { permanentNote } from "../permanent.js";
 import { hasRole } from "../session.js";
 import { failure, loading, notAllowed, state } from "../states.js";
 import { notes } from "./policy-operations.js";
@@ -87,8 +88,9 @@ export function editor(policy, signal) {
 	const controls = h(
 		"fieldset",
 		{ disabled: true },
-		h("label", null, h("span", null, "Reason, for the record"), reason),
+		h("label", null, h("span", null, "Reason"), reason),
 		h("button", { class: "main", "data-writes": true }, "Propose"),
+		permanentNote([reason, area], "The chain keeps the policy and the reason for ever, so leave out personal data."),
 	);
 
 	/** Withdraws the result on screen, which no longer belongs to the text. */
@@ -120,7 +122,7 @@ export function editor(policy, signal) {
 			);
 			const preview = await deletion;
 			current.throwIfAborted();
-			patch(questions, preview && [question(preview), preview.deletes && tick("I understand that deleted payloads can't be brought back")]);
+			patch(questions, preview && [question(preview), preview.deletes && tick("I understand that erased payloads can't be brought back")]);
 			if (c.differences)
 				candidate = { policy: c.canonical, fromRevision: c.from_revision, id: crypto.getRandomValues(new Uint32Array(4)).join("-") };
 			controls.disabled = !candidate;

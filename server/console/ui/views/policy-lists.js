@@ -121,7 +121,7 @@ export function retention(p, words = {}) {
 			h(
 				"p",
 				null,
-				"Payloads are deleted after these periods; headers stay. A narrower item overrides a wider one. Otherwise, the longest period applies. ",
+				"Payloads are erased after these periods; headers stay. A narrower item overrides a wider one. Otherwise, the longest period applies. ",
 				h("a", { href: "#records" }, "See what expires next"),
 			),
 			table(

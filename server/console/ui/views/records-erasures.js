@@ -68,7 +68,7 @@ export function erasureTable(erasures, signal) {
 			results.get(e),
 			visible(e.reason),
 			time(e.time),
-			rowButton("Show result", `Show the result of erasure ${numberOf(e)}`, () => resultDialog(e)),
+			rowButton("Show result", `erasure ${numberOf(e)}`, () => resultDialog(e)),
 		]),
 	);
 }

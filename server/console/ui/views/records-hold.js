@@ -55,7 +55,7 @@ async function preview(dialog, selection, extended) {
 			state("There is nothing to hold", "Check the spelling. A hold with these filters covers only the entries that match now."),
 		);
 	}
-	const name = textInput({ placeholder: "Such as case-7, without personal data" });
+	const name = textInput({ placeholder: "Such as case-7" });
 	const fallback = extended?.id ?? `hold-${randomId()}`; // a retry uses the same
 
 	/** @param {string} reason */

@@ -65,7 +65,7 @@ export function show(root, _route, signal) {
 		async (draw) => {
 			const found = await readErasures(erasurePages, signal);
 			const rows = [
-				erasureTable(found.erasures, signal) || remarks(["None. An erasure deletes chosen payloads now, such as those of one person."]),
+				erasureTable(found.erasures, signal) || remarks(["None. You can erase chosen payloads now, such as those of one person."]),
 				found.more && h("p", null, h("button", { type: "button", onclick: showOlder }, "Show older erasures")),
 			];
 			draw(rows);
@@ -101,10 +101,21 @@ export function show(root, _route, signal) {
 			"header",
 			{ class: "lead" },
 			headline,
-			h("p", null, "Expiry and erasure delete an event's payload, unless a hold covers it. The entry's header stays for ever."),
+			h("p", null, "A payload is erased on request, or when it expires, unless a hold covers it. The entry's header stays for ever."),
 		),
 		restoredBanner(signal),
 		waiting,
+		h(
+			"section",
+			{ "aria-label": "Access requests" },
+			h(
+				"header",
+				null,
+				h("h2", null, "Access requests"),
+				h("button", { type: "button", onclick: () => (location.hash = "#access") }, "Answer an access request…"),
+			),
+			h("div", { class: "report" }, remarks(["Give a person a readable page of their entries: when, what and by whom."])),
+		),
 		...parts.map((p) => p.element),
 		failed.element,
 	);
@@ -154,10 +165,8 @@ function holdList({ holds = [], coverage = [], partial }) {
 		visible(hold.reason),
 		holdScope(hold, coverage[i]),
 		[
-			hold.listed &&
-				hasFullRole("operator", "judge") &&
-				rowButton("Add entries…", `Add entries to hold ${hold.id}`, () => extendDialog(hold)),
-			hasFullRole("judge") && rowButton("Release…", `Release hold ${hold.id}`, () => releaseDialog(hold)),
+			hold.listed && hasFullRole("operator", "judge") && rowButton("Add entries…", `hold ${hold.id}`, () => extendDialog(hold)),
+			hasFullRole("judge") && rowButton("Release…", `hold ${hold.id}`, () => releaseDialog(hold)),
 		],
 	]);
 	return [
@@ -172,7 +181,7 @@ function holdList({ holds = [], coverage = [], partial }) {
 function holdScope(hold, coverage) {
 	if (hold.listed) {
 		return [
-			rowButton(plural(hold.listed, "listed entry"), `Show the entries of hold ${hold.id}`, () => heldEntriesDialog(hold)),
+			rowButton(plural(hold.listed, "listed entry"), `hold ${hold.id}`, () => heldEntriesDialog(hold)),
 			h("small", null, "Later entries aren't covered until you add them."),
 		];
 	}
@@ -193,8 +202,8 @@ function periodList({ periods, paused, notes, offers }) {
 		h("b", null, p.for),
 		...periodCounts(p),
 		hasFullRole("legislator") && [
-			rowButton("Change…", `Change the period of ${p.what}`, () => periodDialog(p)),
-			rowButton("Remove…", `Remove the period of ${p.what}`, () => removalDialog(p)),
+			rowButton("Change…", `period of ${p.what}`, () => periodDialog(p)),
+			rowButton("Remove…", `period of ${p.what}`, () => removalDialog(p)),
 		],
 	]);
 	if (rows.length === 0) return remarks(["None, so payloads are kept for ever."]);

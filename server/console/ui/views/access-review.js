@@ -1,0 +1,128 @@
+// The entries of an access request, in groups. The officer decides what the page has of each.
+
+import { h, patch, visible } from "../dom.js";
+import { number, plural } from "../format.js";
+import { cut } from "../outline.js";
+import { table } from "../table.js";
+import { fieldLine, showings, whatOf, whenOf } from "./access-choices.js";
+import { subjectOffer } from "./events-people.js";
+
+/** How many rows a group shows at first, and how many more on request. */
+const [firstRows, moreRows] = [10, 200];
+/** A payload with more characters is folded. */
+const maxUnfolded = 400;
+
+/** @type {[group: Item["group"], title: string, advice: string][]} */
+const groups = [
+	["own", "About this person", "The person is the subject. A payload can still name others, such as a relative."],
+	["acted", "Done by this person", "The person is the actor. The subject and the payload may be someone else's."],
+	["none", "Without a subject", "A payload names the person. Check that it names nobody else before you include it."],
+	["other", "With another subject", ""],
+];
+
+/**
+ * Returns the function that draws the groups.
+ * @param {HTMLElement} root @param {import("./access-choices.js").Choices} choices
+ * @param {(value: string) => void} add  Adds an ID to the search. @param {() => void} changed
+ */
+export function review(root, choices, add, changed) {
+	const rowsOf = { own: firstRows, acted: firstRows, none: firstRows, other: firstRows };
+
+	/** @param {string} label @param {Item[]} items */
+	function select(label, items) {
+		const all = new Set(items.map(choices.showing));
+		/** @param {{target: {value: Showing}}} event */
+		function onchange({ target }) {
+			for (const item of items) choices.choose(item, target.value);
+			changed();
+		}
+		return h(
+			"select",
+			{ "aria-label": label, "data-value": all.size === 1 ? [...all][0] : "", onchange },
+			Object.entries(showings).map(([value, words]) => h("option", { value }, words)),
+			all.size > 1 && h("option", { value: "", disabled: true }, "Mixed"),
+		);
+	}
+
+	/**
+	 * The officer needs all fields to decide. If the page lists the entry, those that it lacks are struck out.
+	 * @param {Item} item
+	 */
+	function payload(item) {
+		const kept = new Set(choices.fields(item));
+		const struck = (/** @type {ItemField} */ field) => choices.showing(item) !== "none" && !kept.has(field);
+		const lines = item.fields.map((field) => h("div", null, struck(field) ? h("s", null, fieldLine(field)) : fieldLine(field)));
+		const text = lines.map((line) => line.textContent).join(", ");
+		if (text.length <= maxUnfolded) return lines;
+		return h(
+			"details",
+			{ "data-key": item.sequence },
+			h("summary", null, item.fields.every(struck) ? h("s", null, cut(text, 80)) : cut(text, 80)),
+			lines,
+		);
+	}
+
+	/** @param {Item} item */
+	function row(item) {
+		return [
+			whenOf(item),
+			h("bdi", null, whatOf(item)),
+			h(choices.namesActors ? "bdi" : "s", null, visible(item.by)),
+			payload(item),
+			select(`Entry ${item.sequence} on the page`, [item]),
+		];
+	}
+
+	/** @param {Item[]} items */
+	function ownIDs(items) {
+		/** @type {Map<string, number>} */
+		const subjects = new Map();
+		for (const { subject } of items) subjects.set(subject, (subjects.get(subject) ?? 0) + 1);
+		return subjectOffer("These may be about other people.", subjects, add);
+	}
+
+	/** @param {Item[]} items @param {typeof groups[0]} group */
+	function section(items, [group, title, advice]) {
+		const hidden = items.length - rowsOf[group];
+		function showMore() {
+			rowsOf[group] += moreRows;
+			changed();
+		}
+		return h(
+			"section",
+			{ class: "report", "data-key": group, "aria-label": title },
+			h("header", null, h("h3", null, `${title}: ${plural(items.length, "entry")}`), select(`${title}: all entries on the page`, items)),
+			advice ? h("p", { class: "remark" }, advice) : ownIDs(items),
+			table(["When", "What", "By whom", "Payload", "On the page"], items.slice(0, rowsOf[group]).map(row)),
+			hidden > 0 &&
+				h(
+					"p",
+					null,
+					h(
+						"button",
+						{ type: "button", onclick: showMore },
+						`Show ${hidden > moreRows ? `${moreRows} of ` : ""}the other ${number(hidden)}`,
+					),
+				),
+		);
+	}
+
+	/** @param {Item[]} items @param {typeof groups[0]} group */
+	function jump(items, [group, title]) {
+		function onclick() {
+			const target = root.querySelector(`section[data-key="${group}"]`);
+			target?.scrollIntoView();
+			target?.querySelector("select")?.focus({ preventScroll: true });
+		}
+		return h("button", { type: "button", class: "as-link", onclick }, `${number(items.length)} ${title.toLowerCase()}`);
+	}
+
+	return (/** @type {Item[]} */ all) => {
+		const parts = groups.map((group) => ({ group, items: all.filter((item) => item.group === group[0]) }));
+		const filled = parts.filter(({ items }) => items.length > 0);
+		const jumps = filled.map(({ items, group }) => jump(items, group));
+		const sections = filled.map(({ items, group }) => section(items, group));
+		patch(root, h("p", { class: "jumps", hidden: jumps.length < 2 }, jumps), sections);
+		for (const element of root.querySelectorAll("select")) element.value = element.dataset.value ?? "";
+	};
+}

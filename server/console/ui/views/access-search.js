@@ -1,0 +1,123 @@
+// Finds the entries for an access request, and says of each whom it is about.
+
+import { ApiError, get } from "../api.js";
+import { actorOf, concerns, content, happened, pages, roleWords } from "../entries.js";
+import { number } from "../format.js";
+import { flattened, parts } from "../outline.js";
+import { nodeName } from "../session.js";
+import { isID } from "./events-marks.js";
+import { peopleCounts, uncheckedSpellings } from "./events-people.js";
+import { repeatsOf } from "./events-repeats.js";
+
+/** The limits of a page, which the browser builds in memory. */
+const maxEntries = 20_000;
+const maxBytes = 50e6;
+
+const tooMany = () =>
+	new ApiError(
+		"too_large",
+		`A page has at most ${number(maxEntries)} entries and ${maxBytes / 1e6} MB`,
+		"answer in parts, such as one for each year",
+	);
+
+/**
+ * Searches the whole chain, as the leader has it now.
+ * @param {Filter} filter @param {AbortSignal} signal @param {(done: number, total: number, notice?: string) => void} report
+ * @returns {Promise<Findings>}
+ */
+export async function findPerson(filter, signal, report) {
+	const people = peopleCounts();
+	const hints = new Set();
+	let [size, matches, undecided] = [0, 0, 0];
+	/** @type {Counted | undefined} */
+	let page;
+	do {
+		page = /** @type {Counted} */ (await get("/v1/histogram", { ...filter, to: page?.from }, signal));
+		size ||= page.to;
+		people.add(page);
+		for (const hint of page.hints ?? []) hints.add(hint);
+		if (!page.near_misses) hints.add(uncheckedSpellings);
+		undecided += page.undecided ?? 0;
+		matches += page.buckets.reduce((sum, { count }) => sum + count, 0);
+		if (matches > maxEntries) throw tooMany();
+		report(size - page.from, 2 * size, page.notice);
+	} while (!page.complete);
+	const items = matches > 0 ? await readItems({ ...filter, to: String(size) }, signal, (done) => report(size + done, 2 * size)) : [];
+	return { items, spellings: people.spellings, hints, undecided, partial: Boolean(page.partial), at: new Date() };
+}
+
+/**
+ * Reads the matches, in the order in which they happened.
+ * @param {Filter} filter  It has the parameter to. @param {AbortSignal} signal @param {(scanned: number) => void} report
+ */
+export async function readItems(filter, signal, report = () => {}) {
+	const items = [];
+	let bytes = 0;
+	const sought = new Set(filter.person.split("\n").map(comparable));
+	for await (const { texts, scanned } of pages({ ...filter, limit: 1000, consistency: "linearizable" }, signal)) {
+		bytes += texts.reduce((sum, text) => sum + text.length, 0);
+		if (bytes > maxBytes) throw tooMany();
+		items.push(...texts.map((text) => itemOf(text, sought)));
+		report(scanned);
+	}
+	return items.sort((a, b) => a.when.getTime() - b.when.getTime() || a.sequence - b.sequence);
+}
+
+/**
+ * As in the node, case matters only in IDs.
+ * @param {string} value
+ */
+function comparable(value) {
+	const text = value.normalize().trim().replace(/\s+/g, " ");
+	return isID(text) ? text : text.toLowerCase();
+}
+
+/**
+ * A subject must equal a searched value, since one that only contains it, such as patient/7/mother, may be another person.
+ * @param {string} subject @param {string} actor @param {Set<string>} sought @returns {Item["group"]}
+ */
+function groupOf(subject, actor, sought) {
+	if (subject && sought.has(comparable(subject))) return "own";
+	if (actor && sought.has(comparable(actor))) return "acted";
+	return subject ? "other" : "none";
+}
+
+/** @param {string} json  An entry. @param {Set<string>} sought  The person's IDs and names. @returns {Item} */
+function itemOf(json, sought) {
+	/** @type {Entry} */
+	const e = JSON.parse(json);
+	const event = concerns(e);
+	const subject = event.subject || String(e.extra.extensions?.subject ?? "");
+	const sender = e.principal.replace(/^node:(.*)/, (_, id) => `node ${nodeName(id)}`);
+	const group = groupOf(subject, actorOf(e), sought);
+	return {
+		sequence: e.sequence,
+		group,
+		subject,
+		when: new Date(happened(e)),
+		kind: event.kind,
+		role: event.kind === e.kind ? "" : roleWords[e.kind],
+		by: actorOf(e) || `Not stated (sent by ${sender})`,
+		fields: [...(subject && group !== "own" ? [{ name: "subject", path: "subject", text: subject }] : []), ...fieldsOf(e, json)],
+	};
+}
+
+/**
+ * Returns a payload's fields in full, without those that repeat the entry's other cells.
+ * @param {Entry} e @param {string} json @returns {ItemField[]}
+ */
+function fieldsOf(e, json) {
+	const whole = (/** @type {string} */ text) => (text ? [{ name: "", path: "", text }] : []);
+	if (e.payload.lost) return whole("(lost)");
+	if (e.payload.redacted) return whole(e.payload.expired ? "(expired)" : "(erased)");
+	if (e.workspace === "system" && e.kind in roleWords && !e.beside) return []; // the payload is the cluster's own
+	const { text, form } = content(json, e.beside ? "beside" : "payload");
+	if (form === "base64") return whole("(binary data, which this page can't show)");
+	if (form === "text") return whole(text);
+	const repeats = repeatsOf(e, happened(e));
+	return (text[0] === "{" ? parts(text) : [["", text]]).flatMap(([name, value]) =>
+		[...flattened(String(name), value, 1, 64)]
+			.filter(([path, shown]) => !["subject", "actor", "time", "kind"].includes(repeats(path, shown) ?? ""))
+			.map(([path, shown]) => ({ name: String(name), path, text: shown })),
+	);
+}

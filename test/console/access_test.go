@@ -1,0 +1,198 @@
+package console
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/chaos/lab"
+)
+
+// openPractice starts a node with a year of events. Ottilie is patient/71. Five staff have viewed her chart 12 times, a reminder
+// spells her name differently, a list has her among other patients, and her son's chart names her.
+func openPractice(t *testing.T, view string) (*cluster, *page) {
+	c := start(t, lab.Config{Nodes: 1, Policy: []byte(erasablePolicy + "  clinic.reminder: {}\n  clinic.list: {}\n")})
+	var lines strings.Builder
+	n := 0
+	add := func(kind, names, data string) {
+		n++
+		fmt.Fprintf(&lines, `{"specversion":"1.0","source":"emr","id":"e%d","time":"2025-%02d-%02dT09:%02d:00Z","type":"clinic.%s",%s"data":%s}`+"\n",
+			n, 1+n*5%12, 1+n%28, n%60, kind, names, data)
+	}
+	for i := range 12 {
+		names := fmt.Sprintf(`"authid":%q,"subject":"patient/71",`, []string{"dr.okafor", "nurse.lind", "dr.okafor", "desk.rao", "dr.weiss", "lab.kim"}[i%6])
+		add("chart", names, fmt.Sprintf(`{"patient_name":"Ottilie Ravenscroft","purpose":%q,"device":{"ward":"B%d","address":"10.0.0.%[2]d"}}`,
+			[]string{"Treatment", "Billing", "Review of laboratory results"}[i%3], i))
+	}
+	add("reminder", "", `{"to":"Ravenscroft, Ottilie","channel":"letter"}`)
+	add("list", `"authid":"desk.rao",`, `{"waiting":["Ottilie Ravenscroft","Hugo Brandt"]}`)
+	add("chart", `"authid":"dr.weiss","subject":"patient/72",`, `{"patient_name":"Emil Ravenscroft","mother":"Ottilie Ravenscroft","purpose":"Asthma"}`)
+	for i := range 40 {
+		add("chart", fmt.Sprintf(`"authid":"dr.weiss","subject":"patient/%d",`, 100+i), `{"patient_name":"Hugo Brandt","purpose":"Treatment"}`)
+	}
+	submit := c.command("", "submit")
+	submit.Stdin = strings.NewReader(lines.String())
+	if out, err := submit.CombinedOutput(); err != nil {
+		t.Fatalf("submit: %v\n%s", err, out)
+	}
+	return c, c.open("", view)
+}
+
+// answer downloads the page for the person, and checks that it has some texts and lacks others.
+func (p *page) answer(entries string, has, lacks []string) string {
+	p.t.Helper()
+	file := p.download("Download page with " + entries)
+	for _, text := range has {
+		if !strings.Contains(file, text) {
+			p.t.Errorf("the page lacks %q:\n%s", text, file)
+		}
+	}
+	for _, text := range lacks {
+		if strings.Contains(file, text) {
+			p.t.Errorf("the page has %q:\n%s", text, file)
+		}
+	}
+	return file
+}
+
+// tick clicks the checkbox whose label starts with a text.
+func (p *page) tick(label string) {
+	p.t.Helper()
+	p.until(`window.target = [...document.querySelectorAll("label.stay")].find((e) => e.checkVisibility() && e.textContent.startsWith(%s))`, label)
+	p.eval(nil, `target.click()`)
+}
+
+func TestAnswerAccessRequest(t *testing.T) {
+	t.Parallel()
+	c, p := openPractice(t, "records")
+	p.click("Answer an access request…")
+	p.fill("Person", " Ottilie Ravenscroft; ")
+	p.click("Search")
+	p.sees("14 entries with", "The search misses 1 similar spelling", "Download page with 1 entry")
+	p.looks("access-by-name")
+	p.click("Add “patient/71” (12 entries)")
+	p.sees("About this person: 12 entries")
+	p.click("Add “Ravenscroft, Ottilie” (1 entry)")
+	p.sees("15 entries with")
+	p.until(`document.activeElement.matches(".workbench h2")`)
+	p.fill("Title", "Ihre Auskunft "+planted)
+	p.fill("Reference", "DSR-2026/7")
+	p.looks("access")
+
+	// By default, nothing about other people is on the page.
+	others := []string{"Hugo", "Emil", "Asthma", "patient/72"}
+	p.answer("14 entries", []string{"Ihre Auskunft &lt;", "DSR-2026/7", "dr.okafor", "Review of laboratory results", "Device › ward", "Clinic reminder",
+		"1 entry is left out", "2 entries are listed without", "Europe/Berlin"}, append(others, planted))
+	p.savedAs(`access-request-dsr-2026-7-ottilie-ravenscroft-.*DATE.html`)
+
+	p.fill("Title", "Your access request")
+	p.fill("With another subject: all", "brief")
+	p.click("Choose payload fields")
+	p.tick("Device")
+	p.click("Reword the kinds")
+	p.fill("clinic.chart", "Chart viewed")
+	p.looks("access-choices")
+	printed := display(t, p.answer("15 entries", []string{"Chart viewed"}, append(others, "10.0.0.", "is left out")))
+	printed.until(`[...document.querySelectorAll("td:first-child")].every((td, i, all) => !i || Date.parse(all[i - 1].innerText) <= Date.parse(td.innerText))`)
+	printed.looks("access-page")
+
+	p.fill("With another subject: all", "full")
+	p.tick("Say who acted")
+	p.answer("15 entries", []string{"Asthma", "patient/72", "“By whom” is left out"}, []string{"dr.okafor", "Hugo"})
+	p.neverSent("DSR")
+
+	// The last day counts, and the page says that it covers a period.
+	p.fill("First day", "2025-06-02")
+	p.lacks("Download page")
+	p.fill("Last day", "2025-06-02")
+	p.click("Search")
+	p.answer("1 entry", []string{"from 2 June 2025 up to and including 2 June 2025", "2 Jun 2025, 11:01:00"}, nil)
+
+	// A colleague's page lists what she did, but not whose chart it was.
+	p.show("access?person=nurse.lind")
+	p.sees("Done by this person: 2 entries")
+	p.lacks("Add “patient")
+	p.answer("2 entries", []string{"Chart viewed"}, []string{"patient/71", "Ottilie"})
+
+	// The next person starts with no choices, and the open view drops what is erased.
+	p.show("access?person=patient/72")
+	p.answer("1 entry", []string{"Asthma", "dr.weiss"}, []string{"DSR"})
+	c.run("", "redact", "--subject", "patient/72", "--reason", "ticket 9", "--yes")
+	p.answer("0 entries", []string{"lists 0 entries"}, []string{"Asthma", "<table"})
+}
+
+func TestAccessRequestLimits(t *testing.T) {
+	t.Parallel()
+	c, p := openPractice(t, "access?person=patient/71&from=soon")
+	p.sees("The search didn't work", `"soon"`)
+
+	// A long payload is folded on screen, but whole on the page.
+	long := strings.Repeat("word ", 2000) + planted
+	c.chart("--subject=patient/5", fmt.Sprintf(`--data={"note":%q,"large":12345678901234567890,"lines":"one\r\ntwo\u202e","a":[[[[[[[[[[{"b":"deep"}]]]]]]]]]]}`, long))
+	p.show("access?person=patient/5")
+	p.sees("About this person: 1 entry")
+	p.looks("access-long")
+	display(t, p.answer("1 entry", nil, nil)).sees(long, "12345678901234567890", "deep", "one\ntwo\\u{202e}")
+
+	c.chart("--subject=patient/6", "--actor=dr.who", `--data={"note":"seen by dr.who"}`)
+	c.chart("--subject=patient/6/mother", `--data={"note":"hers"}`)
+	p.show("access?person=patient/6")
+	p.tick("Say who acted")
+	p.sees("still has the actor “dr.who”")
+	p.answer("1 entry", nil, []string{"hers"})
+
+	p.eval(nil, `{
+		const real = fetch;
+		window.fetch = async (url, options) => !url.includes("/v1/histogram") ? real(url, options) :
+			Response.json({buckets: [{start: "2020-01-01T00:00:00Z", count: 20001}], from: 0, to: 30000, complete: true});
+	}`)
+	p.click("Search")
+	p.sees("A page has at most 20,000 entries")
+}
+
+func TestWhoViewedAChart(t *testing.T) {
+	t.Parallel()
+	_, p := openPractice(t, "events?person="+url.QueryEscape("Ottilie Ravenscroft"))
+	p.sees("13 of these have a subject that you didn't search for")
+	p.looks("events-by-name")
+	p.click("Add “Ravenscroft, Ottilie” (1 entry)")
+	p.counts([]int{15})
+	p.click("Add “patient/71” (12 entries)")
+	p.sees("1 of these has a subject", "none stated: 1")
+	p.lacks("similar spelling")
+
+	p.show("events?subject=patient/71")
+	p.until(`[...document.querySelectorAll("[aria-label='Matches by actor'] [data-key]")].map((b) => b.textContent).join() == %s`,
+		"dr.okafor 4,desk.rao 2,dr.weiss 2,lab.kim 2,nurse.lind 2")
+	p.click("Columns…")
+	p.tick("purpose")
+	p.tick("device.ward")
+	p.looks("events-choose-columns")
+	p.click("Show columns")
+	p.until(`[...document.querySelectorAll("tbody tr:first-child .chosen")].map((td) => td.textContent).join() == "Review of laboratory results,B11"`)
+	p.sees("dr.okafor")
+	p.looks("events-columns")
+	p.click("dr.okafor 4")
+	p.until(rows + `.length == 4 && document.querySelectorAll("td.chosen").length == 8 && document.activeElement.dataset.key == "dr.okafor"`)
+	if got := len(cells(t, p.downloadMatches("Download CSV"))); got != 5 {
+		t.Errorf("the file has %d lines, want the header and 4 entries", got)
+	}
+	p.savedAs(`entries-patient-71-by-dr-okafor-DATE.csv`)
+
+	p.show("events?last=9999d")
+	p.sees("55 entries in the last 9,999 days")
+
+	// A wide search counts actors only on request.
+	p.eval(nil, `{
+		const real = fetch;
+		window.fetch = async (url, options) => {
+			const response = await real(url, options);
+			if (!url.includes("top=")) return response;
+			return Response.json({...await response.json(), buckets: [{start: "2020-01-01T00:00:00Z", count: 20001}]});
+		};
+	}`)
+	p.show("events")
+	p.click("Count by actor")
+	p.click("dr.weiss 43")
+}
