@@ -59,7 +59,7 @@ LAZYGC := GOGC=400 GOMEMLIMIT=3GiB
 
 # With a profile, every package is compiled a second time, which takes two minutes on two cores. Only releases
 # and measurements are worth that. The profile isn't named default.pgo, because go install would then use it.
-PGO ?= $(if $(filter bench bench-peers bench-distant bench-long sizing,$(MAKECMDGOALS)),cmd/exonode/release.pgo,off)
+PGO ?= $(if $(filter bench bench-against bench-peers bench-distant bench-long sizing,$(MAKECMDGOALS)),cmd/exonode/release.pgo,off)
 
 # "make lint" runs vet, and nobody debugs test binaries from here. This halves the time for linking.
 GOTEST := $(GO) test -vet=off -ldflags='-s -w'
@@ -432,7 +432,7 @@ integrations: ## run the recipes of docs/connect with real programs, and kill th
 	cd test/integrations && $(GO) vet . && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v . -args -kills=$(KILLS)
 
 ##@ Measurements
-.PHONY: bench guard-bench siem-bench bench-smoke bench-peers bench-distant bench-long sizing pgo
+.PHONY: bench guard-bench siem-bench bench-smoke bench-peers bench-against bench-distant bench-long sizing pgo
 
 bench: build ## measure throughput and latency of three node processes, verification, and the limits of the machine
 	$(BIN) bench $(ARGS)
@@ -449,10 +449,16 @@ bench-smoke: ## run each Go benchmark once, to check that it still works, and te
 	set -o pipefail && scripts/packages.sh benchmarks | xargs -n 1 -P 2 $(GOTEST) -run '^$$' -bench . -benchtime 1x
 	cd bench/peers && $(GOTEST) -count=1 .
 
-bench-peers: build $(AGAINST:%=bin/peers/%) bin/peers/etcd bin/peers/nats-server ## measure writes beside PostgreSQL, NATS, etcd and raft alone, then questions beside PostgreSQL, and print Markdown (ARGS="-parts writes"; AGAINST=HASH adds a commit)
+bench-peers: build $(AGAINST:%=bin/peers/%) bin/peers/etcd bin/peers/nats-server ## measure writes beside PostgreSQL, NATS and etcd, then questions beside PostgreSQL, and print Markdown (ARGS="-parts writes"; AGAINST=HASH adds a commit)
 	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
 	@bin/peers/peers -exonode $(BIN) $(AGAINST:%=-against bin/peers/%) -etcd bin/peers/etcd -nats bin/peers/nats-server \
 		-s3-tools "$$(scripts/s3.sh)" $(ARGS)
+
+# Each round is one segment, so that both builds compress as much as they write.
+bench-against: build $(AGAINST:%=bin/peers/%) ## compare writes, memory and disk with the commit AGAINST=HASH in twelve rounds, and print Markdown (ARGS="-rows stream -rounds 3")
+	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
+	@bin/peers/peers -exonode $(BIN) -against bin/peers/$(or $(AGAINST),$(error name a commit with AGAINST=HASH)) -parts writes -systems '' \
+		-rows 1024,stream,batch,mixed-256,256,64,1 -rounds 12 -round-events 65536 -duration 6s $(ARGS)
 
 bench-distant: build ## measure searches, verify, backup and a new node with 100 ms per request to the archive, and print Markdown (needs micromamba)
 	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
@@ -479,7 +485,7 @@ sizing: build ## measure throughput, memory, disk, snapshots, restarts and catch
 
 pgo: build ## write cmd/exonode/release.pgo from the benchmark; releases are optimised for it
 	rm -rf bin/profiles
-	$(BIN) bench --only to=leader/gate=yes --profile bin/profiles $(ARGS)
+	$(BIN) bench --only to=leader/gate=yes,batch,mixed --profile bin/profiles $(ARGS)
 	$(GO) run ./bench/pgo bin/profiles/*_leader-*.cpu bin/profiles/*_follower-*.cpu bin/profiles/client-go*_clients.cpu >bin/release.pgo
 	mv bin/release.pgo cmd/exonode
 

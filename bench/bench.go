@@ -33,15 +33,19 @@ type Config struct {
 	// Duration is how long each cell is measured. Before that, it warms up for a quarter of that
 	// time, and at most a second.
 	Duration time.Duration
+	// Events also ends a measurement after this many events, of which a quarter warm up. 0 means no limit.
+	// With a multiple of 65,536, each measurement gives Exonode the same number of segments to compress.
+	Events int
 	// Writers are the numbers of concurrent writers.
 	Writers []int
 	// Payload is the size of an event's payload in bytes.
 	Payload int
 	// Only selects what to measure: cells and limits whose names contain one of these texts. If it
-	// is empty, everything is measured.
+	// is empty, everything is measured, except for batches and mixed events. Those need a text with
+	// "batch" or "mixed".
 	Only []string
 	// ProfileDir receives a CPU profile per process and cell, and heap profiles at the end. ""
-	// disables profiles.
+	// disables profiles. Those of the nodes last until the nodes are idle again.
 	ProfileDir string
 
 	// Progress is called before each measurement. It may be nil.
@@ -74,6 +78,8 @@ func (cfg *Config) setDefaults() error {
 		return fmt.Errorf("a duration of %v is too short to measure anything", cfg.Duration)
 	case cfg.Payload < minPayload || cfg.Payload > 1<<20:
 		return fmt.Errorf("a payload of %d bytes is out of range: use %d to %d", cfg.Payload, minPayload, 1<<20)
+	case cfg.Events < 0:
+		return fmt.Errorf("%d events per measurement are out of range: use 0 for no limit", cfg.Events)
 	case len(cfg.Writers) == 0:
 		return errors.New("the number of writers is missing")
 	}
@@ -88,6 +94,11 @@ func (cfg *Config) setDefaults() error {
 // wanted reports whether Only selects a name.
 func (cfg *Config) wanted(name string) bool {
 	return len(cfg.Only) == 0 || slices.ContainsFunc(cfg.Only, func(part string) bool { return strings.Contains(name, part) })
+}
+
+// named reports whether Only selects a name by a text that contains a word.
+func (cfg *Config) named(name, word string) bool {
+	return slices.ContainsFunc(cfg.Only, func(part string) bool { return strings.Contains(name, part) && strings.Contains(part, word) })
 }
 
 // Setting describes the conditions of a run. Every kind of report begins with it.

@@ -132,6 +132,29 @@ func TestOnly(t *testing.T) {
 	}
 }
 
+// TestNamedCells runs the cells that only their names select. Each ends after its number of events.
+func TestNamedCells(t *testing.T) {
+	cfg := config(serve(t, servertest.NewLedger().Node("n1")))
+	cfg.Only = []string{"client=http-batch", "mixed"}
+	cfg.Duration = time.Hour
+	cfg.Events = 200
+	report, err := bench.Run(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, r := range report.Rows {
+		got = append(got, r.Name)
+	}
+	want := []string{"client=http-batch/to=leader/gate=yes/writers=8/batch=500", "client=go/to=leader/gate=mixed/writers=3"}
+	if d := cmp.Diff(want, got); d != "" {
+		t.Errorf("cells (-want +got):\n%s", d)
+	}
+	if c := report.Check; c.InChain < 400 || c.ReadBack == 0 {
+		t.Errorf("the check says %+v", c)
+	}
+}
+
 // TestForkIsFound benches two ledgers that pretend to be one.
 func TestForkIsFound(t *testing.T) {
 	a, b := servertest.New(), servertest.New()

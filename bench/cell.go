@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
-	"github.com/oklog/ulid/v2"
 
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/internal/helpers/wait"
@@ -67,7 +66,7 @@ func (m *Millis) UnmarshalJSON(text []byte) error {
 
 // begin starts counting the events of a run, and returns a client for its cluster.
 func (b *bench) begin() (*client.Client, error) {
-	b.acked = &acked{source: "urn:exonode:bench:" + ulid.Make().String()}
+	b.acked = newAcked()
 	return client.New(client.Config{Addresses: b.addrs, TLS: b.cfg.TLS, Workspace: workspace, Source: b.acked.source})
 }
 
@@ -83,7 +82,7 @@ func (b *bench) measure(ctx context.Context, cells []Cell, comparisons []Compari
 			return err
 		}
 		b.next(c.Name())
-		row, err := b.cell(ctx, c, fmt.Sprintf("%02d-", i))
+		row, err := b.profiledCell(ctx, c, fmt.Sprintf("%02d-", i))
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.Name(), err)
 		}
@@ -148,7 +147,7 @@ func (b *bench) leaderFirst(ctx context.Context, admin *client.Client) error {
 	}
 }
 
-// cell measures one cell. prefix makes the ids of its events unique.
+// cell measures one cell. prefix is the seed of its events, and must be new to the cluster.
 func (b *bench) cell(ctx context.Context, c Cell, prefix string) (Row, error) {
 	d, err := b.connect(c)
 	if err != nil {
@@ -160,21 +159,20 @@ func (b *bench) cell(ctx context.Context, c Cell, prefix string) (Row, error) {
 // drive measures one cell with a driver, and closes the driver.
 func (b *bench) drive(ctx context.Context, d *driver, c Cell, prefix string) (row Row, err error) {
 	defer func() { err = errors.Join(err, d.close()) }()
-	l := &load{prefix: prefix, took: hdrhistogram.New(1, time.Minute.Microseconds(), 3), acked: b.acked, some: make(chan struct{})}
+	l := &load{quota: newQuota(b.cfg.Events), took: hdrhistogram.New(1, time.Minute.Microseconds(), 3), acked: b.acked, some: make(chan struct{})}
+	l.events = func(w int) *events { return newEvents(c, b.acked.source, b.cfg.Payload, fmt.Sprint(prefix, w)) }
 	ctx, l.fail = context.WithCancel(ctx)
 	defer l.fail()
 	stop := l.start(ctx, c, d)
 	// The error of a writer says more than the end of ctx that it caused.
 	defer func() { err = cmp.Or(stop(), err) }()
-	if !wait.For(ctx, min(b.cfg.Duration/4, time.Second)) {
+	if !waitUntil(ctx, l.quota.warm, min(b.cfg.Duration/4, time.Second)) {
 		return row, ctx.Err()
 	}
-	profiles := b.startProfiles(ctx, c)
-	defer func() { err = errors.Join(err, profiles(&row)) }()
 	before := b.sample()
 	started := time.Now()
 	l.measuring.Store(true)
-	if !wait.For(ctx, b.cfg.Duration) {
+	if !waitUntil(ctx, l.quota.spent, b.cfg.Duration) {
 		return row, ctx.Err()
 	}
 	select { // if the time is too short for one event, the cell takes longer
@@ -195,6 +193,16 @@ func (b *bench) drive(ctx context.Context, d *driver, c Cell, prefix string) (ro
 		row.CPU = b.cpu(before, after, events)
 	}
 	return row, err
+}
+
+// waitUntil waits until done is closed, or for at most a time. It reports whether ctx is still alive.
+func waitUntil(ctx context.Context, done <-chan struct{}, limit time.Duration) bool {
+	select {
+	case <-done:
+	case <-time.After(limit):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
 }
 
 // sample returns the processor time that each process has used so far.

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"time"
 
+	"github.com/oklog/ulid/v2"
+
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
@@ -25,6 +27,8 @@ type acked struct {
 	count   uint64
 	samples []receipt
 }
+
+func newAcked() *acked { return &acked{source: "urn:exonode:bench:" + ulid.Make().String()} }
 
 // Check is the result of the checks after the cells.
 type Check struct {
@@ -120,12 +124,12 @@ func (b *bench) readBack(ctx context.Context, admin *client.Client, c *Check) er
 		if err != nil {
 			return err
 		}
-		found, err := r.At(client.Session).Lookup(ctx, chain.Key{Workspace: workspace, Source: b.acked.source, ID: s.id})
+		found, err := r.At(client.Session).Lookup(ctx, s.key)
 		if err != nil {
-			return fmt.Errorf("look up %s: %w", s.id, err)
+			return fmt.Errorf("look up %s: %w", s.key.ID, err)
 		}
 		if found.State != client.Sealed || found.Entry.Sequence != s.sequence || found.Entry.Hash != s.hash {
-			return lost("event %s was acknowledged as entry %d, but is now %v", s.id, s.sequence, found.State)
+			return lost("event %s was acknowledged as entry %d, but is now %v", s.key.ID, s.sequence, found.State)
 		}
 		c.ReadBack++
 	}
@@ -135,7 +139,7 @@ func (b *bench) readBack(ctx context.Context, admin *client.Client, c *Check) er
 // count counts the events of this run in the chain. In a cluster that this run started, these are
 // all entries except the few in workspace system.
 func (b *bench) count(ctx context.Context, admin *client.Client, head client.Head) (uint64, error) {
-	filter := chain.Filter{Workspace: workspace, Source: b.acked.source}
+	filter := chain.Filter{Source: b.acked.source}
 	if b.lab != nil {
 		filter = chain.Filter{Workspace: "system"}
 	}

@@ -66,7 +66,6 @@ type contender struct {
 func (b *bench) contender(admin *client.Client, gated bool) contender {
 	short := *b
 	short.cfg.Duration /= roundsInCell
-	short.cfg.ProfileDir = ""
 	return contender{&short, admin, Cell{Client: GoClient, Target: Leader, Gated: gated, Writers: slices.Max(b.cfg.Writers)}}
 }
 

@@ -4,19 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/exonode/exonode/bench/limits"
 )
 
 // Contest is the result of measuring several systems in turns.
 type Contest struct {
 	Setting
-	Rounds   int       `json:"rounds"`
+	Rounds int `json:"rounds"`
+	// Events is Config.Events.
+	Events   int       `json:"events_per_round,omitempty"`
 	Systems  []Entrant `json:"systems"`
 	Heats    []Heat    `json:"cells"`
 	Warnings []string  `json:"warnings,omitempty"`
@@ -28,8 +26,9 @@ type Entrant struct {
 	Version string `json:"version"`
 	// Check is only present for builds of Exonode.
 	Check *Check `json:"check,omitempty"`
-	// DurablePeer is copied from the System.
-	DurablePeer bool `json:"durable_peer,omitempty"`
+	// DurablePeer and RejectsDuplicates are copied from the System.
+	DurablePeer       bool `json:"durable_peer,omitempty"`
+	RejectsDuplicates bool `json:"rejects_duplicates,omitempty"`
 }
 
 // Heat has the results of all systems in one cell.
@@ -54,6 +53,13 @@ type Result struct {
 	// are not separate processes on Linux.
 	NodeCPU   float64 `json:"node_cpu_us_per_event,omitempty"`
 	ClientCPU float64 `json:"client_cpu_us_per_event,omitempty"`
+	// Sustained is the number of events in all rounds, divided by the time from each warm-up until the nodes
+	// were idle and their files on disk. It is absent if NodeCPU is.
+	Sustained float64 `json:"sustained_events_per_second,omitempty"`
+	// PeakMemory is the resident memory of the largest node during a round, and DiskPerEvent the growth of
+	// its ledger. They are only present for builds of Exonode.
+	PeakMemory   uint64  `json:"peak_resident_bytes,omitempty"`
+	DiskPerEvent float64 `json:"ledger_bytes_per_event,omitempty"`
 	// Ratio is absent for the first system.
 	Ratio *Ratio `json:"ratio,omitempty"`
 }
@@ -63,6 +69,9 @@ type Ratio struct {
 	PerSecond float64 `json:"events_per_second"`
 	P50       float64 `json:"p50"`
 	NodeCPU   float64 `json:"node_cpu,omitempty"`
+	// These compare the two systems round by round. They need at least two rounds.
+	PairedRate    Estimate `json:"paired_events_per_second,omitzero"`
+	PairedNodeCPU Estimate `json:"paired_node_cpu,omitzero"`
 }
 
 // Alternate starts a cluster of each system, and measures them in turns, cell by cell. Other load on
@@ -96,7 +105,7 @@ func alternate(ctx context.Context, cfg Config, rounds int, cells func(*bench) [
 	if err != nil {
 		return nil, err
 	}
-	c := &Contest{Rounds: rounds}
+	c := &Contest{Rounds: rounds, Events: cfg.Events}
 	err = errors.Join(c.run(ctx, b, cells(b), systems), b.close())
 	c.Setting = b.report.Setting
 	c.Warnings = b.report.Warnings
@@ -127,15 +136,15 @@ func (c *Contest) run(ctx context.Context, b *bench, cells []Cell, systems []Sys
 	}
 	for i, cell := range cells {
 		b.next(cell.Name())
-		rounds := make([][]Result, len(entrants))
-		for round := range c.Rounds {
+		rounds := make([][]round, len(entrants))
+		for n := range c.Rounds {
 			for turn := range entrants {
 				// Every second round runs backwards, so a steady drift of the machine cancels out.
-				if round%2 == 1 {
+				if n%2 == 1 {
 					turn = len(entrants) - 1 - turn
 				}
 				e := entrants[turn]
-				r, err := e.turn(ctx, b.dir, cell, fmt.Sprintf("%02d-%d-", i, round))
+				r, err := e.turn(ctx, b.dir, cell, fmt.Sprintf("%02d-%d-", i, n))
 				if err == nil {
 					rounds[turn] = append(rounds[turn], r)
 				} else if err != errors.ErrUnsupported { //nolint:errorlint // a wrapped one is a failure
@@ -151,87 +160,4 @@ func (c *Contest) run(ctx context.Context, b *bench, cells []Cell, systems []Sys
 		}
 	}
 	return nil
-}
-
-// turn measures one round of a cell. It then waits for the system's background work, which would
-// otherwise be missing from its processor time and slow down the next system.
-func (e *entrant) turn(ctx context.Context, dir string, c Cell, prefix string) (Result, error) {
-	d, err := e.open(ctx, c)
-	if err != nil {
-		return Result{}, err
-	}
-	self := &process{pid: os.Getpid()}
-	events := e.acked.count
-	nodeCPU := cpuOf(e.servers)
-	clientCPU := self.cpu()
-	row, err := e.drive(ctx, d, c, prefix)
-	if err != nil {
-		return Result{}, err
-	}
-	if e.cfg.Row != nil {
-		row.Name = e.Name
-		e.cfg.Row(row)
-	}
-	if row.P50 < c.RoundTrip {
-		return Result{}, fmt.Errorf("the median latency of %s ms is below the round trip between the nodes", row.P50.text())
-	}
-	r := Result{System: e.Name, PerSecond: row.PerSecond, P50: row.P50, P99: row.P99}
-	if len(e.servers) == 0 {
-		return r, nil
-	}
-	events = e.acked.count - events
-	r.ClientCPU = microsPer(self.cpu()-clientCPU, events)
-	if err := e.awaitIdle(ctx, e.Name, e.servers); err != nil {
-		return r, err
-	}
-	used := cpuOf(e.servers) - nodeCPU
-	if used < 0 {
-		return r, errors.New("a node has ended")
-	}
-	r.NodeCPU = microsPer(used, events)
-	return r, limits.Flush(dir)
-}
-
-// newHeat summarises the rounds of each system.
-func newHeat(c Cell, systems [][]Result) Heat {
-	h := Heat{Cell: c, Name: c.Name(), Results: make([]*Result, len(systems))}
-	for i, rounds := range systems {
-		if len(rounds) == 0 {
-			continue
-		}
-		var rates []float64
-		for _, r := range rounds {
-			rates = append(rates, r.PerSecond)
-		}
-		r := &Result{
-			System: rounds[0].System, Slowest: slices.Min(rates), Fastest: slices.Max(rates),
-			PerSecond: median(rounds, func(r Result) float64 { return r.PerSecond }),
-			P50:       Millis(median(rounds, func(r Result) float64 { return float64(r.P50) })),
-			P99:       Millis(median(rounds, func(r Result) float64 { return float64(r.P99) })),
-			NodeCPU:   perEvent(rounds, func(r Result) float64 { return r.NodeCPU }),
-			ClientCPU: perEvent(rounds, func(r Result) float64 { return r.ClientCPU }),
-		}
-		if first := h.Results[0]; first != nil {
-			r.Ratio = &Ratio{PerSecond: first.PerSecond / r.PerSecond, P50: float64(first.P50) / float64(r.P50)}
-			if r.NodeCPU > 0 {
-				r.Ratio.NodeCPU = first.NodeCPU / r.NodeCPU
-			}
-		}
-		h.Results[i] = r
-	}
-	return h
-}
-
-// perEvent returns the mean of a cost over the events of all rounds, which are equally long. A median would leave
-// out work that only some rounds cause, such as compressing a segment.
-func perEvent(rounds []Result, cost func(Result) float64) float64 {
-	var sum, events float64
-	for _, r := range rounds {
-		sum += cost(r) * r.PerSecond
-		events += r.PerSecond
-	}
-	if events == 0 {
-		return 0
-	}
-	return sum / events
 }

@@ -22,12 +22,22 @@ const (
 )
 
 // SVG draws the rates of the first system and the durable peers as a bar chart, with a panel per cell.
-// Each panel has its own scale, which starts at zero.
+// Each panel has its own scale, which starts at zero. The rates are the sustained ones, if all systems have them.
 func (c *Contest) SVG(w io.Writer) error {
 	var shown []int
 	for i, s := range c.Systems {
 		if i == 0 || s.DurablePeer {
 			shown = append(shown, i)
+		}
+	}
+	rate := sustainedRate
+	caption := "Sustained events per second"
+	for _, h := range c.Heats {
+		for _, i := range shown {
+			if r := h.Results[i]; r != nil && r.Sustained == 0 {
+				rate = burstRate
+				caption = "Events per second"
+			}
 		}
 	}
 	var body []byte
@@ -42,7 +52,7 @@ func (c *Contest) SVG(w io.Writer) error {
 		fastest := 0.0
 		for _, i := range shown {
 			if r := h.Results[i]; r != nil {
-				fastest = max(fastest, r.PerSecond)
+				fastest = max(fastest, rate(r))
 			}
 		}
 		for _, i := range shown {
@@ -61,14 +71,14 @@ func (c *Contest) SVG(w io.Writer) error {
 				text(x, y, style, "-")
 				continue
 			}
-			length := max(1, int(longestBar*r.PerSecond/fastest+.5))
+			length := max(1, int(longestBar*rate(r)/fastest+.5))
 			body = fmt.Appendf(body, "<rect x=\"%d\" y=\"%d\" width=\"%d\" height=\"12\"%s/>\n", x, y-10, length, barStyle)
-			text(x+length+4, y, style, number(r.PerSecond))
+			text(x+length+4, y, style, number(rate(r)))
 		}
 	}
 	bottom := 12 + (len(c.Heats)+panelsPerRow-1)/panelsPerRow*panelHeight
-	text(chartNames, bottom, "", fmt.Sprintf("Events per second that a quorum of %d nodes has synced; %d bytes each, %d CPUs in all. Each panel has its own scale.",
-		c.Config.Nodes, c.Config.Payload, c.Machine.CPUs))
+	text(chartNames, bottom, "", fmt.Sprintf("%s that a quorum of %d nodes has synced; %d bytes each, %d CPUs in all. Each panel has its own scale.",
+		caption, c.Config.Nodes, c.Config.Payload, c.Machine.CPUs))
 	_, err := fmt.Fprintf(w, `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" role="img" `+
 		`font-family="Helvetica, Arial, sans-serif" font-size="12" fill=%q>`+"\n<title>Events per second, by load and system</title>\n%s</svg>\n",
 		chartNames+panelsPerRow*panelWidth, bottom+8, chartGrey, body)

@@ -102,7 +102,7 @@ func TestAlternate(t *testing.T) {
 			return &bench.Result{System: name, PerSecond: rate, Slowest: rate, Fastest: rate, P50: ms(latency), P99: ms(latency), Ratio: ratio}
 		}
 		want := [][]*bench.Result{
-			{result("a", 8000, .5, nil), result("b", 4000, 1, &bench.Ratio{PerSecond: 2, P50: .5})},
+			{result("a", 8000, .5, nil), result("b", 4000, 1, &bench.Ratio{PerSecond: 2, P50: .5, PairedRate: bench.Estimate{Mean: 2, Low: 2, High: 2}})},
 			{result("a", 2000, .5, nil), nil},
 		}
 		var got [][]*bench.Result
@@ -136,6 +136,23 @@ func TestAlternateCells(t *testing.T) {
 	})
 }
 
+// TestEventsPerRound checks that every kind of writer stops after exactly the number of events.
+func TestEventsPerRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &steady{name: "a", latency: time.Millisecond, streams: true}
+		cfg := contestConfig(t)
+		cfg.Duration = time.Hour
+		cfg.Events = 1003
+		cells := []bench.Cell{
+			{Client: bench.GoClient, Writers: 4}, {Client: bench.GoStream, Writers: 1},
+			{Client: bench.HTTPBatch, Target: bench.Leader, Writers: 2, Batch: 10},
+		}
+		if _, err := bench.AlternateCells(t.Context(), cfg, 2, cells, a.system()); err != nil || a.stored.Load() != 3*2*1003 {
+			t.Errorf("%d events, %v; want 1,003 in each of 6 rounds", a.stored.Load(), err)
+		}
+	})
+}
+
 func TestAlternateFails(t *testing.T) {
 	broken := errors.New("broken")
 	for want, other := range map[string]bench.System{
@@ -160,7 +177,7 @@ func TestPrintContest(t *testing.T) {
 		c := bench.Cell{Client: client, Target: bench.Leader, Gated: true, Writers: writers}
 		return bench.Heat{Cell: c, Name: c.Name(), Results: results}
 	}
-	ours := &bench.Result{System: "new", PerSecond: 40_000, Slowest: 38_000, Fastest: 42_000, P50: ms(20), P99: ms(50), NodeCPU: 30, ClientCPU: 6.5}
+	ours := &bench.Result{System: "new", PerSecond: 40_000, Slowest: 38_000, Fastest: 42_000, P50: ms(20), P99: ms(50), NodeCPU: 30, ClientCPU: 6.5, Sustained: 30_000}
 	c := &bench.Contest{
 		Setting: setting(), Rounds: 2,
 		Systems: []bench.Entrant{
@@ -186,20 +203,25 @@ func TestPrintPeers(t *testing.T) {
 		for i, rate := range rates {
 			if rate > 0 {
 				h.Results[i] = &bench.Result{PerSecond: rate, Slowest: rate, Fastest: rate, P50: ms(float64(1+i*i*4) / 2), P99: ms(1234)}
+				h.Results[i].Sustained = rate * float64(6+i) / 10
 			}
 		}
+		ours, old := h.Results[0], h.Results[1]
+		ours.NodeCPU, ours.ClientCPU, ours.PeakMemory, ours.DiskPerEvent = 40, 4, 210e6, 245
+		old.NodeCPU, old.ClientCPU, old.PeakMemory, old.DiskPerEvent = 50, 4, 200e6, 240
+		old.Ratio = &bench.Ratio{PairedRate: bench.Estimate{Mean: 1, Low: .9, High: 1.11}, PairedNodeCPU: bench.Estimate{Mean: .8, Low: .78, High: .82}}
 		return h
 	}
 	saved := &bench.Contest{
 		Setting: setting(), Rounds: 1,
 		Systems: []bench.Entrant{
 			{Name: "new", Version: "5", Check: new(bench.Check)}, {Name: "old", Version: "4", Check: new(bench.Check)},
-			{Name: "a", Version: "3", DurablePeer: true}, {Name: "b & c", Version: "2", DurablePeer: true}, {Name: "unsafe", Version: "1"},
+			{Name: "a", Version: "3", DurablePeer: true, RejectsDuplicates: true}, {Name: "b & c", Version: "2", DurablePeer: true}, {Name: "unsafe", Version: "1"},
 		},
 		Heats: []bench.Heat{
 			heat(bench.Cell{Client: bench.GoClient, Writers: 1, RoundTrip: ms(20)}, 48, 24, 40, 32, 50),
 			heat(bench.Cell{Client: bench.HTTPBatch, Writers: 4, Batch: 1000}, 30_000, 40_000, 100, 60_000, 90_000),
-			heat(bench.Cell{Client: bench.GoStream, Writers: 1}, 1000, 1000, 0, 0, 2000),
+			heat(bench.Cell{Client: bench.GoStream, Writers: 1, Mixed: true}, 1000, 1000, 0, 0, 2000),
 		},
 	}
 	var text bytes.Buffer

@@ -3,17 +3,20 @@ package bench
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"github.com/exonode/exonode/chain"
 )
 
 // load is the state that the writers of a cell share.
 type load struct {
-	prefix string // of the ids
+	// events returns the events of a writer.
+	events func(w int) *events
+	quota  *quota
 
 	// measuring is set while completed events count. stop ends the writers.
 	measuring, stop atomic.Bool
@@ -33,6 +36,23 @@ type load struct {
 // quantile returns a quantile of the latencies, between 0 and 100.
 func (l *load) quantile(q float64) Millis {
 	return Millis(time.Duration(l.took.ValueAtQuantile(q)) * time.Microsecond)
+}
+
+// take returns how many of n further events a writer may submit. It returns 0 at the end of the cell.
+func (l *load) take(n int) int {
+	if l.stop.Load() {
+		return 0
+	}
+	allowed := l.quota.take(n)
+	if allowed == n {
+		return n
+	}
+	select {
+	case <-l.some:
+		return allowed
+	default: // if the quota is too small to measure one event, the cell gets more
+		return n
+	}
 }
 
 // latencyBatch is the number of latencies that a writer collects before it takes the lock.
@@ -84,12 +104,12 @@ func (t *ackCounter) flush(end bool) {
 func (l *load) write(ctx context.Context, submit submitter, w int) error {
 	mine := ackCounter{load: l, latencies: make([]int64, 0, latencyBatch)}
 	defer mine.flush(true)
-	id := append([]byte(l.prefix), strconv.Itoa(w)...)
-	id = append(id, '-')
-	for n := 0; !l.stop.Load(); n++ {
+	events := l.events(w)
+	for n := 0; l.take(1) > 0; n++ {
+		e := events.next()
 		started := time.Now()
 		counts := l.measuring.Load()
-		r, err := submit(ctx, w, string(strconv.AppendInt(id, int64(n), 10)))
+		r, err := submit(ctx, w, e)
 		if err != nil {
 			return fmt.Errorf("writer %d, event %d: %w", w, n, err)
 		}
@@ -102,16 +122,19 @@ func (l *load) write(ctx context.Context, submit submitter, w int) error {
 func (l *load) writeBatches(ctx context.Context, submit batcher, w, size int) error {
 	mine := ackCounter{load: l, latencies: make([]int64, 0, latencyBatch)}
 	defer mine.flush(true)
-	id := append([]byte(l.prefix), strconv.Itoa(w)...)
-	id = append(id, '-')
-	ids := make([]string, size)
-	for n := 0; !l.stop.Load(); n++ {
-		for i := range ids {
-			ids[i] = string(strconv.AppendInt(id, int64(n*size+i), 10))
+	events := l.events(w)
+	batch := make([]chain.Event, size)
+	for n := 0; ; n++ {
+		batch = batch[:l.take(size)]
+		if len(batch) == 0 {
+			return nil
+		}
+		for i := range batch {
+			batch[i] = events.next()
 		}
 		started := time.Now()
 		counts := l.measuring.Load()
-		receipts, err := submit(ctx, ids)
+		receipts, err := submit(ctx, batch)
 		if err != nil {
 			return fmt.Errorf("writer %d, batch %d: %w", w, n, err)
 		}
@@ -120,7 +143,6 @@ func (l *load) writeBatches(ctx context.Context, submit batcher, w, size int) er
 			mine.count(r, counts, took)
 		}
 	}
-	return nil
 }
 
 // StreamWindow is the number of unanswered events on a stream, the default of Pump.
@@ -134,17 +156,17 @@ func (l *load) pump(ctx context.Context, stream streamer, w int) error {
 	// The stream can have taken StreamWindow events without an answer, and a few more that are on
 	// their way through the client.
 	var taken [2 * StreamWindow]atomic.Int64
-	id := append([]byte(l.prefix), strconv.Itoa(w)...)
-	id = append(id, '-')
-	ids := func(yield func(string) bool) {
-		for n := 0; !l.stop.Load(); n++ {
+	events := l.events(w)
+	all := func(yield func(chain.Event) bool) {
+		for n := 0; l.take(1) > 0; n++ {
+			e := events.next()
 			taken[n%len(taken)].Store(time.Now().UnixNano())
-			if !yield(string(strconv.AppendInt(id, int64(n), 10))) {
+			if !yield(e) {
 				return
 			}
 		}
 	}
-	err := stream(ctx, w, ids, func(r receipt) {
+	err := stream(ctx, w, all, func(r receipt) {
 		mine.count(r, true, time.Duration(time.Now().UnixNano()-taken[mine.n%uint64(len(taken))].Load()))
 	})
 	if err != nil {

@@ -19,7 +19,7 @@ const (
 	GRPC Client = "grpc"
 	// HTTP is plain HTTP/1.1. It posts one CloudEvent in JSON to /v1/events at a time.
 	HTTP Client = "http"
-	// HTTPBatch is like HTTP, but posts Cell.Batch events at a time. Only AlternateCells measures it.
+	// HTTPBatch is like HTTP, but posts Cell.Batch events at a time.
 	HTTPBatch Client = "http-batch"
 )
 
@@ -38,6 +38,8 @@ type Cell struct {
 	Target Target `json:"target"`
 	// Gated selects a kind with a gate.
 	Gated bool `json:"gated"`
+	// Mixed spreads the events over eight kinds, with and without gates, and over a hundred workspaces.
+	Mixed bool `json:"mixed,omitempty"`
 	// Writers is the number of events that wait for an answer at any time. For GoStream, it is the
 	// number of streams, and for HTTPBatch the number of batches.
 	Writers int `json:"writers"`
@@ -49,11 +51,7 @@ type Cell struct {
 
 // Name returns the name of the cell for --only and benchstat.
 func (c Cell) Name() string {
-	gate := "no"
-	if c.Gated {
-		gate = "yes"
-	}
-	name := fmt.Sprintf("client=%s/to=%s/gate=%s/writers=%d", c.Client, c.Target, gate, c.Writers)
+	name := fmt.Sprintf("client=%s/to=%s/gate=%s/writers=%d", c.Client, c.Target, c.gate(), c.Writers)
 	if c.Batch > 0 {
 		name += fmt.Sprint("/batch=", c.Batch)
 	}
@@ -61,6 +59,17 @@ func (c Cell) Name() string {
 		name += fmt.Sprint("/round-trip=", time.Duration(c.RoundTrip))
 	}
 	return name
+}
+
+// gate says whether the cell's events pass a gate.
+func (c Cell) gate() string {
+	switch {
+	case c.Mixed:
+		return "mixed"
+	case c.Gated:
+		return "yes"
+	}
+	return "no"
 }
 
 // cells returns the cells to measure, in order. All of them use events with a gate, except for the
@@ -99,6 +108,14 @@ func (b *bench) cells() []Cell {
 		if nodes > 1 {
 			add(Cell{Client: c, Target: All, Gated: true, Writers: most})
 		}
+	}
+	batches := Cell{Client: HTTPBatch, Target: Leader, Gated: true, Writers: 8, Batch: 500}
+	if b.cfg.named(batches.Name(), "batch") {
+		all = append(all, batches)
+	}
+	mixed := Cell{Client: GoClient, Target: Leader, Mixed: true, Writers: most}
+	if b.cfg.named(mixed.Name(), "mixed") {
+		all = append(all, mixed)
 	}
 	return all
 }

@@ -102,11 +102,7 @@ func (p printer) line(format string, args ...any) {
 func (p printer) row(columns ...string) { fmt.Fprintln(p, strings.Join(columns, "\t")) }
 
 func (c Cell) columns() []string {
-	gate := "no"
-	if c.Gated {
-		gate = "yes"
-	}
-	return []string{string(c.Client), string(c.Target), gate, fmt.Sprint(c.Writers)}
+	return []string{string(c.Client), string(c.Target), c.gate(), fmt.Sprint(c.Writers)}
 }
 
 func (row Row) cells() []string {

@@ -1,16 +1,18 @@
 package bench
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"runtime/pprof"
 	"strings"
-	"sync"
+	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
 )
@@ -25,44 +27,88 @@ func (b *bench) pprofArgs(n lab.Node) []string {
 	return []string{"--pprof", addr}
 }
 
-// startProfiles takes a CPU profile of every process during a cell. wait waits for the profiles,
-// and adds their results to the row.
-func (b *bench) startProfiles(ctx context.Context, c Cell) (wait func(*Row) error) {
+// profiledCell measures a cell. If profiles are wanted, it takes a CPU profile of every process, from the warm-up
+// until the nodes have finished the work that they put off.
+func (b *bench) profiledCell(ctx context.Context, c Cell, prefix string) (Row, error) {
 	if b.cfg.ProfileDir == "" || b.lab == nil {
-		return func(*Row) error { return nil }
+		return b.cell(ctx, c, prefix)
 	}
 	base := filepath.Join(b.cfg.ProfileDir, strings.NewReplacer("/", "_", "=", "-").Replace(c.Name()))
-	var wg sync.WaitGroup
-	errs := make([]error, len(b.procs)+1)
-	var nodes []string
-	seconds := max(1, int(b.cfg.Duration.Seconds()))
-	for i, p := range b.procs {
-		if p.api == "" {
-			continue
-		}
+	var files []string
+	var profiles []nodeProfile
+	for _, p := range b.nodes() {
 		role := "follower"
 		if p.api == b.addrs[0] {
 			role = "leader"
 		}
-		file := fmt.Sprintf("%s_%s-%s.cpu", base, role, p.name)
-		nodes = append(nodes, file)
-		wg.Go(func() { errs[i] = b.fetchProfile(ctx, p.name, fmt.Sprintf("profile?seconds=%d", seconds), file) })
-	}
-	own, err := createFile(base + "_clients.cpu")
-	if err == nil {
-		err = pprof.StartCPUProfile(own)
-	}
-	return func(row *Row) error {
-		if err == nil {
-			pprof.StopCPUProfile()
-			err = own.Close()
+		profile, err := startNodeProfile(ctx, b.pprof[p.name])
+		if err != nil {
+			return Row{}, fmt.Errorf("profile of %s: %w", p.name, err)
 		}
-		wg.Wait()
-		if err = errors.Join(append(errs, err)...); err == nil && row.CPU != nil {
-			row.CPU.Checkpoints, err = shareOf(checkpointing, nodes...)
+		defer profile.Close()
+		profiles = append(profiles, profile)
+		files = append(files, fmt.Sprintf("%s_%s-%s.cpu", base, role, p.name))
+	}
+	row, err := b.profileClients(ctx, c, prefix, base+"_clients.cpu")
+	if err != nil {
+		return row, err
+	}
+	if err := b.awaitIdle(ctx, "the cluster", b.nodes()); err != nil {
+		return row, err
+	}
+	for i, profile := range profiles {
+		if err := profile.finish(files[i]); err != nil {
+			return row, fmt.Errorf("write %s: %w", files[i], err)
 		}
+	}
+	row.CPU.Checkpoints, err = shareOf(checkpointing, files...)
+	return row, err
+}
+
+// profileClients measures a cell, and writes the CPU profile of this process to a file.
+func (b *bench) profileClients(ctx context.Context, c Cell, prefix, path string) (_ Row, err error) {
+	f, err := createFile(path)
+	if err != nil {
+		return Row{}, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if err := pprof.StartCPUProfile(f); err != nil {
+		return Row{}, err
+	}
+	defer pprof.StopCPUProfile()
+	return b.cell(ctx, c, prefix)
+}
+
+// nodeProfile is a request for a CPU profile that a node is taking. Package net/http/pprof wants to know the
+// duration in advance, but it answers early once the caller has closed its half of the connection.
+type nodeProfile struct{ *net.TCPConn }
+
+func startNodeProfile(ctx context.Context, addr string) (nodeProfile, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/debug/pprof/profile?seconds=86400", nil)
+	if err != nil {
+		return nodeProfile{}, err
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return nodeProfile{}, err
+	}
+	if err := req.Write(conn); err != nil {
+		return nodeProfile{}, errors.Join(err, conn.Close())
+	}
+	return nodeProfile{conn.(*net.TCPConn)}, nil
+}
+
+// finish ends the profile, and writes it to a file.
+func (p nodeProfile) finish(path string) error {
+	if err := errors.Join(p.CloseWrite(), p.SetDeadline(time.Now().Add(stuckAfter))); err != nil {
 		return err
 	}
+	res, err := http.ReadResponse(bufio.NewReader(p), nil)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	return saveProfile(res, path)
 }
 
 // heapProfiles writes a heap profile of each node.
@@ -88,8 +134,15 @@ func (b *bench) fetchProfile(ctx context.Context, name, what, path string) error
 		return fmt.Errorf("profile of %s: %w", name, err)
 	}
 	defer res.Body.Close()
+	if err := saveProfile(res, path); err != nil {
+		return fmt.Errorf("profile of %s: %w", name, err)
+	}
+	return nil
+}
+
+func saveProfile(res *http.Response, path string) error {
 	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("profile of %s: %s", name, res.Status)
+		return errors.New(res.Status)
 	}
 	f, err := createFile(path)
 	if err != nil {

@@ -14,48 +14,23 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 )
 
-// The events of a benchmark. Both kinds are built in and have a schema, so the cluster validates
-// every payload. One of them has a gate.
-const (
-	workspace = "bench"
-	gatedKind = "agent.spawn"
-	plainKind = "agent.exit"
-)
-
-// payload returns a payload of the given size.
-func payload(gated bool, size int) []byte {
-	format := `{"agent_id":"%s","pid":4711,"exit_code":0}`
-	if gated {
-		format = `{"agent_id":"agent-1","pid":4711,"parent_pid":1,"program":"%s"}`
-	}
-	fixed := len(format) - len("%s")
-	return fmt.Appendf(nil, format, strings.Repeat("x", max(0, size-fixed)))
-}
-
-func (c Cell) kind() string {
-	if c.Gated {
-		return gatedKind
-	}
-	return plainKind
-}
-
-// submitter submits the payload as an event with an id, and waits for the answer. w is the number of
-// the writer. It is safe for concurrent use.
-type submitter func(ctx context.Context, w int, id string) (receipt, error)
-
-// streamer submits the payload once per id, with up to StreamWindow unanswered events. It calls acked
-// for each event, in order. w is the number of the stream.
-type streamer func(ctx context.Context, w int, ids iter.Seq[string], acked func(receipt)) error
-
-// batcher submits the payload once per id in one request, and waits for the answer. It is safe for
+// submitter submits an event, and waits for the answer. w is the number of the writer. It is safe for
 // concurrent use.
-type batcher func(ctx context.Context, ids []string) ([]receipt, error)
+type submitter func(ctx context.Context, w int, e chain.Event) (receipt, error)
+
+// streamer submits events, with up to StreamWindow unanswered ones. It calls acked for each event, in
+// order. w is the number of the stream.
+type streamer func(ctx context.Context, w int, events iter.Seq[chain.Event], acked func(receipt)) error
+
+// batcher submits events in one request, and waits for the answer. It is safe for concurrent use.
+type batcher func(ctx context.Context, events []chain.Event) ([]receipt, error)
 
 // driver connects the writers of a cell to a cluster. Cells of GoStream use stream, those of HTTPBatch
 // use batch, and others submit.
@@ -68,15 +43,9 @@ type driver struct {
 
 // receipt is the content of an acknowledgement.
 type receipt struct {
-	id       string
+	key      chain.Key
 	sequence uint64
 	hash     chain.Hash
-}
-
-// event has the fields that all events of a cell share.
-type event struct {
-	source, kind string
-	payload      []byte
 }
 
 // connections are the clients of a cell.
@@ -85,8 +54,8 @@ type connections struct {
 	transports []*http.Transport
 }
 
-func (c *connections) client(addrs []string, cfg *tls.Config, ev event, spread bool) (*client.Client, error) {
-	cl, err := client.New(client.Config{Addresses: addrs, TLS: cfg, Workspace: workspace, Source: ev.source, Spread: spread})
+func (c *connections) client(addrs []string, cfg *tls.Config, source string, spread bool) (*client.Client, error) {
+	cl, err := client.New(client.Config{Addresses: addrs, TLS: cfg, Workspace: workspace, Source: source, Spread: spread})
 	if err == nil {
 		c.clients = append(c.clients, cl)
 	}
@@ -111,19 +80,18 @@ func (c *connections) close() (err error) {
 // connect returns the driver for a cell. The caller must close it.
 func (b *bench) connect(c Cell) (d *driver, err error) {
 	conns := new(connections)
-	ev := event{source: b.acked.source, kind: c.kind(), payload: payload(c.Gated, b.cfg.Payload)}
 	d = &driver{close: conns.close}
 	switch c.Client {
 	case GoStream:
-		d.stream, err = b.streamer(conns, c, ev)
+		d.stream, err = b.streamer(conns, c)
 	case HTTPBatch:
 		plain := conns.http(&http.Transport{MaxIdleConnsPerHost: c.Writers, TLSClientConfig: b.cfg.TLS.Clone()})
 		leader := b.addrs[0]
-		d.batch = func(ctx context.Context, ids []string) ([]receipt, error) {
-			return postBatch(ctx, plain, leader, ev, ids)
+		d.batch = func(ctx context.Context, events []chain.Event) ([]receipt, error) {
+			return postBatch(ctx, plain, leader, events)
 		}
 	default:
-		d.submit, err = b.submitter(conns, c, ev)
+		d.submit, err = b.submitter(conns, c)
 	}
 	if err != nil {
 		return nil, errors.Join(err, conns.close())
@@ -131,17 +99,17 @@ func (b *bench) connect(c Cell) (d *driver, err error) {
 	return d, nil
 }
 
-func (b *bench) streamer(conns *connections, c Cell, ev event) (_ streamer, err error) {
+func (b *bench) streamer(conns *connections, c Cell) (_ streamer, err error) {
 	clients := make([]*client.Client, c.Writers)
 	for w := range clients {
-		if clients[w], err = conns.client(b.addrs[w%len(b.addrs):][:1], b.cfg.TLS, ev, false); err != nil {
+		if clients[w], err = conns.client(b.addrs[w%len(b.addrs):][:1], b.cfg.TLS, b.acked.source, false); err != nil {
 			return nil, err
 		}
 	}
-	return func(ctx context.Context, w int, ids iter.Seq[string], acked func(receipt)) error {
+	return func(ctx context.Context, w int, events iter.Seq[chain.Event], acked func(receipt)) error {
 		return pump(ctx, clients[w], acked, func(yield func(chain.Event, error) bool) {
-			for id := range ids {
-				if !yield(chain.Event{ID: id, Kind: ev.kind, Payload: ev.payload}, nil) {
+			for e := range events {
+				if !yield(e, nil) {
 					return
 				}
 			}
@@ -153,31 +121,31 @@ func (b *bench) streamer(conns *connections, c Cell, ev event) (_ streamer, err 
 func pump(ctx context.Context, c *client.Client, acked func(receipt), events iter.Seq2[chain.Event, error]) error {
 	_, err := c.Pump(ctx, events, client.PumpOptions{Window: StreamWindow, Acked: func(_ uint64, ack client.Ack, err error) error {
 		if err == nil {
-			acked(receipt{ack.Key.ID, ack.Sequence, ack.Hash})
+			acked(receipt{ack.Key, ack.Sequence, ack.Hash})
 		}
 		return err
 	}})
 	return err
 }
 
-func (b *bench) submitter(conns *connections, c Cell, ev event) (submitter, error) {
+func (b *bench) submitter(conns *connections, c Cell) (submitter, error) {
 	addrs := b.addrs
 	if c.Target == Leader {
 		addrs = addrs[:1]
 	}
 	switch c.Client {
 	case GRPC:
-		return grpcSubmitter(conns, addrs, b.cfg.TLS, ev, c.Writers), nil
+		return grpcSubmitter(conns, addrs, b.cfg.TLS, c.Writers), nil
 	case HTTP: // each writer has its own connection
 		plain := conns.http(&http.Transport{MaxIdleConnsPerHost: c.Writers, TLSClientConfig: b.cfg.TLS.Clone()})
-		return func(ctx context.Context, w int, id string) (receipt, error) {
-			return post(ctx, plain, addrs[w%len(addrs)], ev, id)
+		return func(ctx context.Context, w int, e chain.Event) (receipt, error) {
+			return post(ctx, plain, addrs[w%len(addrs)], &e)
 		}, nil
 	}
-	cl, err := conns.client(addrs, b.cfg.TLS, ev, c.Target == All)
-	return func(ctx context.Context, _ int, id string) (receipt, error) {
-		ack, err := cl.Append(ctx, chain.Event{ID: id, Kind: ev.kind, Payload: ev.payload})
-		return receipt{id, ack.Sequence, ack.Hash}, err
+	cl, err := conns.client(addrs, b.cfg.TLS, b.acked.source, c.Target == All)
+	return func(ctx context.Context, _ int, e chain.Event) (receipt, error) {
+		ack, err := cl.Append(ctx, e)
+		return receipt{e.Key(), ack.Sequence, ack.Hash}, err
 	}, err
 }
 
@@ -194,7 +162,7 @@ func baseURL(addr string) string {
 const writersPerConn = 64
 
 // grpcSubmitter uses gRPC over HTTP/2, with the client of Connect.
-func grpcSubmitter(conns *connections, addrs []string, cfg *tls.Config, ev event, writers int) submitter {
+func grpcSubmitter(conns *connections, addrs []string, cfg *tls.Config, writers int) submitter {
 	clients := make([]exonodev1connect.LedgerServiceClient, max(len(addrs), (writers+writersPerConn-1)/writersPerConn))
 	for i := range clients {
 		t := &http.Transport{Protocols: new(http.Protocols), TLSClientConfig: cfg.Clone()}
@@ -202,23 +170,28 @@ func grpcSubmitter(conns *connections, addrs []string, cfg *tls.Config, ev event
 		t.Protocols.SetUnencryptedHTTP2(true)
 		clients[i] = exonodev1connect.NewLedgerServiceClient(conns.http(t), baseURL(addrs[i%len(addrs)]), connect.WithGRPC())
 	}
-	return func(ctx context.Context, w int, id string) (receipt, error) {
-		res, err := clients[w%len(clients)].Append(ctx, &exonodev1.AppendRequest{Event: &exonodev1.Event{
-			Workspace: workspace, Source: ev.source, Id: id, Kind: ev.kind, Data: ev.payload, ContentType: "application/json",
-		}})
-		r := receipt{id: id, sequence: res.GetAck().GetSequence()}
+	return func(ctx context.Context, w int, e chain.Event) (receipt, error) {
+		e.ContentType = "application/json"
+		res, err := clients[w%len(clients)].Append(ctx, &exonodev1.AppendRequest{Event: api.EventToProto(&e)})
+		r := receipt{key: e.Key(), sequence: res.GetAck().GetSequence()}
 		hash := res.GetAck().GetHash()
 		if err == nil && copy(r.hash[:], hash) != len(r.hash) {
-			err = fmt.Errorf("the acknowledgement of %s has a hash with %d bytes", id, len(hash))
+			err = fmt.Errorf("the acknowledgement of %s has a hash with %d bytes", e.ID, len(hash))
 		}
 		return r, err
 	}
 }
 
-// appendJSON appends the event as a CloudEvent.
-func (ev event) appendJSON(b []byte, id string) []byte {
-	return fmt.Appendf(b, `{"specversion":"1.0","id":%q,"source":%q,"type":%q,"workspace":%q,"datacontenttype":"application/json","data":%s}`,
-		id, ev.source, ev.kind, workspace, ev.payload)
+// appendJSON appends an event as a CloudEvent. None of its texts needs escaping.
+func appendJSON(b []byte, e *chain.Event) []byte {
+	for _, piece := range [...]string{
+		`{"specversion":"1.0","id":"`, e.ID, `","source":"`, e.Source, `","type":"`, e.Kind, `","workspace":"`, e.Workspace,
+		`","subject":"`, e.Subject, `","` + chain.ActorExtension + `":"`, e.Actor(), `","datacontenttype":"application/json","data":`,
+	} {
+		b = append(b, piece...)
+	}
+	b = append(b, e.Payload...)
+	return append(b, '}')
 }
 
 // ackJSON is the answer for one event over HTTP.
@@ -227,25 +200,25 @@ type ackJSON struct {
 	Hash     chain.Hash  `json:"hash"`
 }
 
-func (a ackJSON) receipt(id string) (receipt, error) {
+func (a ackJSON) receipt(e *chain.Event) (receipt, error) {
 	seq, err := a.Sequence.Int64()
-	return receipt{id, uint64(seq), a.Hash}, err
+	return receipt{e.Key(), uint64(seq), a.Hash}, err
 }
 
 // post posts a CloudEvent in structured mode.
-func post(ctx context.Context, c *http.Client, addr string, ev event, id string) (receipt, error) {
+func post(ctx context.Context, c *http.Client, addr string, e *chain.Event) (receipt, error) {
 	var ack ackJSON
-	if err := postJSON(ctx, c, addr, "application/cloudevents+json", ev.appendJSON(nil, id), &ack); err != nil {
+	if err := postJSON(ctx, c, addr, "application/cloudevents+json", appendJSON(nil, e), &ack); err != nil {
 		return receipt{}, err
 	}
-	return ack.receipt(id)
+	return ack.receipt(e)
 }
 
-// postBatch posts a CloudEvent per id, in batched mode.
-func postBatch(ctx context.Context, c *http.Client, addr string, ev event, ids []string) (_ []receipt, err error) {
-	body := append(make([]byte, 0, len(ids)*(len(ev.payload)+256)), '[')
-	for _, id := range ids {
-		body = append(ev.appendJSON(body, id), ',')
+// postBatch posts CloudEvents in batched mode.
+func postBatch(ctx context.Context, c *http.Client, addr string, events []chain.Event) (_ []receipt, err error) {
+	body := append(make([]byte, 0, len(events)*(len(events[0].Payload)+320)), '[')
+	for i := range events {
+		body = append(appendJSON(body, &events[i]), ',')
 	}
 	body[len(body)-1] = ']'
 	var answer struct {
@@ -254,12 +227,12 @@ func postBatch(ctx context.Context, c *http.Client, addr string, ev event, ids [
 	if err := postJSON(ctx, c, addr, "application/cloudevents-batch+json", body, &answer); err != nil {
 		return nil, err
 	}
-	if len(answer.Results) != len(ids) {
-		return nil, fmt.Errorf("POST /v1/events: %d results for %d events", len(answer.Results), len(ids))
+	if len(answer.Results) != len(events) {
+		return nil, fmt.Errorf("POST /v1/events: %d results for %d events", len(answer.Results), len(events))
 	}
-	receipts := make([]receipt, len(ids))
+	receipts := make([]receipt, len(events))
 	for i, ack := range answer.Results {
-		if receipts[i], err = ack.receipt(ids[i]); err != nil {
+		if receipts[i], err = ack.receipt(&events[i]); err != nil {
 			return nil, err
 		}
 	}

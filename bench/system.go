@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"iter"
 	"os/exec"
+	"slices"
 	"strings"
 
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/internal/network/framed"
 )
@@ -23,6 +25,8 @@ type System struct {
 	// DurablePeer marks another program that acknowledges an event only once a quorum has synced it.
 	// Reports compare the first system with the fastest of these.
 	DurablePeer bool
+	// RejectsDuplicates marks a durable peer that stores an event only once, however often it is sent.
+	RejectsDuplicates bool
 	// Relay puts a proxy between Exonode's nodes. It may be nil. It gets the address at which the other
 	// nodes reach a node, and returns the address where that node listens instead. Both have the same port.
 	Relay func(addr string) (listen string, err error)
@@ -37,8 +41,8 @@ type Peer interface {
 	// PIDs returns the process ids of the nodes, or nil if they run in this process. A node's
 	// processor time includes that of its child processes.
 	PIDs() []int
-	// Connect connects writers to the leader. Every event has the same payload. It returns
-	// errors.ErrUnsupported to skip the cell.
+	// Connect connects writers to the leader. The payload is a typical one, for a Conn that takes
+	// only IDs. It returns errors.ErrUnsupported to skip the cell.
 	Connect(ctx context.Context, writers int, payload []byte) (Conn, error)
 	// Check returns an error unless the cluster holds the given number of events.
 	Check(ctx context.Context, acknowledged uint64) error
@@ -58,6 +62,42 @@ type Conn struct {
 	// Batch stores an event per id in one request, and waits for the answer. It must be safe for
 	// concurrent use. It is nil if the program has no batches.
 	Batch func(ctx context.Context, ids []string) error
+
+	// Events replaces Submit, Stream and Batch, unless its Submit is nil. Only with it does a peer store the same
+	// data as Exonode.
+	Events EventConn
+}
+
+// EventConn is like the same fields of Conn, but takes whole events.
+type EventConn struct {
+	Submit func(ctx context.Context, w int, e chain.Event) error
+	Stream func(ctx context.Context, events iter.Seq[chain.Event], acked func()) error
+	Batch  func(ctx context.Context, events []chain.Event) error
+}
+
+// events returns c.Events, or else functions that pass on only the IDs.
+func (c *Conn) events() (out EventConn) {
+	if c.Events.Submit != nil {
+		return c.Events
+	}
+	out.Submit = func(ctx context.Context, w int, e chain.Event) error { return c.Submit(ctx, w, e.ID) }
+	if c.Stream != nil {
+		out.Stream = func(ctx context.Context, events iter.Seq[chain.Event], acked func()) error {
+			return c.Stream(ctx, idsOf(events), acked)
+		}
+	}
+	if c.Batch != nil {
+		out.Batch = func(ctx context.Context, events []chain.Event) error {
+			return c.Batch(ctx, slices.Collect(idsOf(slices.Values(events))))
+		}
+	}
+	return out
+}
+
+func idsOf(events iter.Seq[chain.Event]) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		events(func(e chain.Event) bool { return yield(e.ID) })
+	}
 }
 
 // entrant is a running System.
@@ -73,7 +113,8 @@ type entrant struct {
 
 // enter starts a system in dir.
 func (b *bench) enter(ctx context.Context, s System, dir string) (*entrant, error) {
-	e := &entrant{bench: &bench{cfg: b.cfg, report: b.report, ports: b.ports}, Entrant: Entrant{Name: s.Name, DurablePeer: s.DurablePeer}}
+	e := &entrant{bench: &bench{cfg: b.cfg, report: b.report, ports: b.ports}}
+	e.Entrant = Entrant{Name: s.Name, DurablePeer: s.DurablePeer, RejectsDuplicates: s.RejectsDuplicates}
 	if s.Start != nil {
 		return e, e.startPeer(ctx, s, dir)
 	}
@@ -146,31 +187,32 @@ func (e *entrant) startPeer(ctx context.Context, s System, dir string) error {
 		return err
 	}
 	e.Version = p.Version()
-	e.acked = new(acked)
+	e.acked = newAcked()
 	e.stop = p.Close
 	for _, pid := range p.PIDs() {
 		e.servers = append(e.servers, &process{pid: pid, parent: true})
 	}
 	e.open = func(ctx context.Context, c Cell) (*driver, error) {
-		conn, err := p.Connect(ctx, c.Writers, payload(c.Gated, e.cfg.Payload))
+		conn, err := p.Connect(ctx, c.Writers, newEvents(c, "", e.cfg.Payload, "").next().Payload)
 		if err != nil {
 			return nil, err
 		}
-		if c.Client == GoStream && conn.Stream == nil || c.Client == HTTPBatch && conn.Batch == nil {
+		to := conn.events()
+		if c.Client == GoStream && to.Stream == nil || c.Client == HTTPBatch && to.Batch == nil {
 			if err := conn.Close(); err != nil {
 				return nil, err
 			}
 			return nil, errors.ErrUnsupported
 		}
 		return &driver{
-			submit: func(ctx context.Context, w int, id string) (receipt, error) {
-				return receipt{}, conn.Submit(ctx, w, id)
+			submit: func(ctx context.Context, w int, e chain.Event) (receipt, error) {
+				return receipt{}, to.Submit(ctx, w, e)
 			},
-			stream: func(ctx context.Context, _ int, ids iter.Seq[string], acked func(receipt)) error {
-				return conn.Stream(ctx, ids, func() { acked(receipt{}) })
+			stream: func(ctx context.Context, _ int, events iter.Seq[chain.Event], acked func(receipt)) error {
+				return to.Stream(ctx, events, func() { acked(receipt{}) })
 			},
-			batch: func(ctx context.Context, ids []string) ([]receipt, error) {
-				return make([]receipt, len(ids)), conn.Batch(ctx, ids)
+			batch: func(ctx context.Context, events []chain.Event) ([]receipt, error) {
+				return make([]receipt, len(events)), to.Batch(ctx, events)
 			},
 			close: conn.Close,
 		}, nil

@@ -100,33 +100,44 @@ func cpuOf(procs []*process) (sum time.Duration) {
 	return sum
 }
 
-// A cluster is idle if it uses at most idleCPU within idleEvery, idleTimes in a row. After a load, compression
-// can rest for longer than idleEvery.
+// A cluster is idle if it uses at most idleCPU within idleWindow. After a load, compression can rest for more
+// than half of that.
 const (
-	idleEvery    = 250 * time.Millisecond
-	idleTimes    = 2
-	idleCPU      = 20 * time.Millisecond
+	idleEvery    = 50 * time.Millisecond
+	idleWindow   = 500 * time.Millisecond
+	idleCPU      = 40 * time.Millisecond
 	idlePatience = time.Minute
 )
 
 // awaitIdle waits until a cluster has finished its background work, such as indexing and compaction.
 func (b *bench) awaitIdle(ctx context.Context, name string, nodes []*process) error {
-	times := 0
-	for range idlePatience / idleEvery {
-		before := cpuOf(nodes)
+	_, err := b.idleSince(ctx, name, func() time.Duration { return cpuOf(nodes) })
+	return err
+}
+
+// idleSince is like awaitIdle, and returns when the work ended. cpu returns the cluster's processor time so far.
+func (b *bench) idleSince(ctx context.Context, name string, cpu func() time.Duration) (time.Time, error) {
+	type sample struct {
+		at   time.Time
+		used time.Duration
+	}
+	started := time.Now()
+	quiet := []sample{{started, cpu()}}
+	for time.Since(started) < idlePatience {
 		if !wait.For(ctx, idleEvery) {
-			return ctx.Err()
+			return time.Time{}, ctx.Err()
 		}
-		times++
-		if cpuOf(nodes)-before > idleCPU {
-			times = 0
+		now := sample{time.Now(), cpu()}
+		quiet = append(quiet, now)
+		for now.used-quiet[0].used > idleCPU {
+			quiet = quiet[1:]
 		}
-		if times == idleTimes {
-			return nil
+		if now.at.Sub(quiet[0].at) >= idleWindow {
+			return quiet[0].at, nil
 		}
 	}
 	b.warn("%s was still busy %v after its last event", name, idlePatience)
-	return nil
+	return time.Now(), nil
 }
 
 // microsPer returns a time per event, in microseconds.

@@ -5,12 +5,13 @@ import (
 	"iter"
 
 	"github.com/exonode/exonode/bench"
+	"github.com/exonode/exonode/chain"
 )
 
-// inBatches makes a bench.Conn's Stream from its Batch. It keeps as many events in flight as Exonode's stream
+// inBatches makes a bench.EventConn's Stream from its Batch. It keeps as many events in flight as Exonode's stream
 // does. The batches are sent concurrently, so the system may store them in another order.
-func inBatches(size int, batch func(context.Context, []string) error) func(context.Context, iter.Seq[string], func()) error {
-	return func(ctx context.Context, ids iter.Seq[string], acked func()) error {
+func inBatches(size int, batch func(context.Context, []chain.Event) error) func(context.Context, iter.Seq[chain.Event], func()) error {
+	return func(ctx context.Context, events iter.Seq[chain.Event], acked func()) error {
 		type request struct {
 			events int
 			answer chan error
@@ -28,16 +29,16 @@ func inBatches(size int, batch func(context.Context, []string) error) func(conte
 			}
 			return nil
 		}
-		var next []string
+		next := make([]chain.Event, 0, size)
 		send := func() {
-			ids := next
+			full := next
 			answer := make(chan error, 1)
-			pending = append(pending, request{len(ids), answer})
-			next = nil
-			go func() { answer <- batch(ctx, ids) }()
+			pending = append(pending, request{len(full), answer})
+			next = make([]chain.Event, 0, size)
+			go func() { answer <- batch(ctx, full) }()
 		}
-		for id := range ids {
-			next = append(next, id)
+		for e := range events {
+			next = append(next, e)
 			if len(next) < size {
 				continue
 			}

@@ -17,7 +17,8 @@ import (
 const (
 	createTable = `CREATE TABLE TBL (seq bigint NOT NULL, time timestamptz NOT NULL, id text NOT NULL, workspace text NOT NULL,
 		source text NOT NULL, kind text NOT NULL, subject text NOT NULL, actor text NOT NULL, payload jsonb NOT NULL)`
-	createIndexes = `ALTER TABLE TBL ADD PRIMARY KEY (seq); CREATE INDEX ON TBL (time); CREATE INDEX ON TBL (subject);
+	createIndexes   = `ALTER TABLE TBL ADD PRIMARY KEY (seq); ` + questionIndexes
+	questionIndexes = `CREATE INDEX ON TBL (time); CREATE INDEX ON TBL (subject);
 		CREATE INDEX ON TBL (kind); CREATE INDEX ON TBL (actor, time); CREATE INDEX ON TBL (workspace, seq);
 		CREATE INDEX ON TBL (workspace, time)`
 )

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/exonode/exonode/bench"
+	"github.com/exonode/exonode/chain"
 )
 
 // etcdRequestBytes is the largest limit for requests that etcd recommends.
@@ -99,7 +100,7 @@ func (c *etcdCluster) leader(ctx context.Context) (leader string, _ error) {
 func (c *etcdCluster) Version() string { return "etcd " + c.version }
 
 // Connect implements bench.Peer. The writers share a connection, as they do with Exonode's client.
-func (c *etcdCluster) Connect(ctx context.Context, _ int, payload []byte) (bench.Conn, error) {
+func (c *etcdCluster) Connect(ctx context.Context, _ int, _ []byte) (bench.Conn, error) {
 	leader, err := c.leader(ctx)
 	if err != nil {
 		return bench.Conn{}, err
@@ -108,24 +109,19 @@ func (c *etcdCluster) Connect(ctx context.Context, _ int, payload []byte) (bench
 	if err != nil {
 		return bench.Conn{}, err
 	}
-	value := string(payload)
-	batch := func(ctx context.Context, ids []string) error {
-		puts := make([]clientv3.Op, len(ids))
-		for i, id := range ids {
-			puts[i] = clientv3.OpPut(id, value)
+	submit := func(ctx context.Context, _ int, e chain.Event) error {
+		_, err := client.Put(ctx, e.ID, string(record(&e)))
+		return err
+	}
+	batch := func(ctx context.Context, events []chain.Event) error {
+		puts := make([]clientv3.Op, len(events))
+		for i := range events {
+			puts[i] = clientv3.OpPut(events[i].ID, string(record(&events[i])))
 		}
 		_, err := client.Txn(ctx).Then(puts...).Commit()
 		return err
 	}
-	return bench.Conn{
-		Submit: func(ctx context.Context, _ int, id string) error {
-			_, err := client.Put(ctx, id, value)
-			return err
-		},
-		Batch:  batch,
-		Stream: inBatches(512, batch),
-		Close:  client.Close,
-	}, nil
+	return bench.Conn{Events: bench.EventConn{Submit: submit, Batch: batch, Stream: inBatches(512, batch)}, Close: client.Close}, nil
 }
 
 // Check implements bench.Peer.

@@ -1,4 +1,4 @@
-// Command peers measures Exonode, PostgreSQL, NATS JetStream, etcd and raft alone in turns, and then puts the same
+// Command peers measures Exonode, PostgreSQL, NATS JetStream and etcd in turns, and then puts the same
 // questions to Exonode and PostgreSQL. It prints the tables for docs/BENCHMARKS.md, and draws the chart for the README.
 // `make bench-peers` builds the servers and runs it.
 //
@@ -44,17 +44,18 @@ func run(ctx context.Context) error {
 		Row:      func(r bench.Row) { fmt.Fprintf(os.Stderr, "      %s\n", r.Line()) },
 	}}
 	flag.StringVar(&p.cfg.Binary, "exonode", "exonode", "`binary` of Exonode")
-	flag.StringVar(&p.against, "against", "", "another `binary` of Exonode to measure")
+	flag.StringVar(&p.against, "against", "", "other `binaries` of Exonode to measure, separated by commas")
 	flag.StringVar(&p.etcd, "etcd", "etcd", "`binary` of etcd")
 	flag.StringVar(&p.nats, "nats", "nats-server", "`binary` of NATS")
 	flag.StringVar(&p.postgres, "postgres", "", "`directory` with PostgreSQL's programs (default: Debian's, or in the PATH)")
-	flag.StringVar(&p.systems, "systems", allSystems, "`names` of the systems to measure beside Exonode; boltdb is Exonode with --raft-log boltdb")
-	flag.StringVar(&p.rows, "rows", allRows, "`loads` to measure: a number of writers, stream, batch, or far- and a number of writers")
+	flag.StringVar(&p.systems, "systems", usualSystems, "`names` of the systems to measure beside Exonode, which may be none; others are "+otherSystems)
+	flag.StringVar(&p.rows, "rows", allRows, "`loads` to measure: a number of writers, stream or batch; the prefix mixed- mixes kinds and workspaces, and far- delays replication")
 	flag.Func("writers", "`numbers` of writers; short for -rows NUMBERS,stream", func(list string) error { p.rows = list + ",stream"; return nil })
 	flag.IntVar(&p.batch, "batch", 500, "`events` per batch, in the row batch")
 	flag.IntVar(&p.inFlight, "in-flight", 8, "`batches` in flight, in the row batch")
 	flag.IntVar(&p.rounds, "rounds", 2, "measurements per row and system")
 	flag.DurationVar(&p.cfg.Duration, "duration", 5*time.Second, "time per measurement")
+	flag.IntVar(&p.cfg.Events, "round-events", 0, "also end a measurement after this `number` of events; 65536 is one of Exonode's segments")
 	flag.IntVar(&p.cfg.Payload, "payload", 256, "payload `bytes` per event")
 	flag.StringVar(&p.cfg.Dir, "dir", "", "parent `directory` of the temporary clusters (default: the system's)")
 	chart := flag.String("chart", "", "`file` for a chart of the results, as SVG")

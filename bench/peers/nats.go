@@ -15,19 +15,22 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/exonode/exonode/bench"
+	"github.com/exonode/exonode/chain"
 )
 
 type natsSystem struct {
 	binary string
 	// syncAlways makes the servers sync before they acknowledge. By default, they sync every two minutes.
 	syncAlways bool
-	net        *network
+	// withIDs gives each message an ID, by which the servers reject a duplicate within two minutes.
+	withIDs bool
+	net     *network
 }
 
-// natsCluster stores events in one stream, in files, with a replica per server. Messages have no ID,
-// so the servers don't spend time on detecting duplicates.
+// natsCluster stores events in one stream, in files, with a replica per server.
 type natsCluster struct {
 	processes
+	withIDs bool
 	urls    map[string]string // by server name
 	version string
 	batches atomic.Uint64 // the last ID of a batch
@@ -37,7 +40,7 @@ type natsCluster struct {
 const stream = "bench"
 
 func (s natsSystem) start(ctx context.Context, dir string, nodes int) (_ bench.Peer, err error) {
-	c := &natsCluster{urls: make(map[string]string)}
+	c := &natsCluster{withIDs: s.withIDs, urls: make(map[string]string)}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, c.Close())
@@ -134,7 +137,7 @@ func (c *natsCluster) info(ctx context.Context) (info *jetstream.StreamInfo, err
 func (c *natsCluster) Version() string { return "nats-server " + c.version }
 
 // Connect implements bench.Peer. The writers share a connection, as they do with Exonode's client.
-func (c *natsCluster) Connect(ctx context.Context, _ int, payload []byte) (bench.Conn, error) {
+func (c *natsCluster) Connect(ctx context.Context, _ int, _ []byte) (bench.Conn, error) {
 	info, err := c.info(ctx)
 	if err != nil {
 		return bench.Conn{}, err
@@ -143,30 +146,40 @@ func (c *natsCluster) Connect(ctx context.Context, _ int, payload []byte) (bench
 	if err != nil {
 		return bench.Conn{}, err
 	}
-	batch := func(ctx context.Context, ids []string) error {
-		return c.publishBatch(ctx, js.Conn(), payload, len(ids))
+	submit := func(ctx context.Context, _ int, e chain.Event) error {
+		m := &nats.Msg{Subject: stream, Header: nats.Header{}}
+		c.fill(m, &e)
+		_, err := js.PublishMsg(ctx, m)
+		return err
 	}
+	batch := func(ctx context.Context, events []chain.Event) error { return c.publishBatch(ctx, js.Conn(), events) }
 	return bench.Conn{
-		Submit: func(ctx context.Context, _ int, _ string) error {
-			_, err := js.Publish(ctx, stream, payload)
-			return err
-		},
-		Batch:  batch,
-		Stream: inBatches(1024, batch),
+		Events: bench.EventConn{Submit: submit, Batch: batch, Stream: inBatches(1024, batch)},
 		Close:  func() error { js.Conn().Close(); return nil },
 	}, nil
 }
 
-// publishBatch stores n messages as an atomic batch, for which the client library has no API. The server
+// fill puts an event into a message.
+func (c *natsCluster) fill(m *nats.Msg, e *chain.Event) {
+	m.Data = record(e)
+	if c.withIDs {
+		m.Header.Set(jetstream.MsgIDHeader, e.ID)
+	}
+}
+
+// publishBatch stores events as an atomic batch, for which the client library has no API. The server
 // only answers the last message, which commits the batch. Short IDs keep the headers small.
-func (c *natsCluster) publishBatch(ctx context.Context, conn *nats.Conn, payload []byte, n int) error {
-	m := &nats.Msg{Subject: stream, Data: payload, Header: nats.Header{"Nats-Batch-Id": {strconv.FormatUint(c.batches.Add(1), 36)}}}
+func (c *natsCluster) publishBatch(ctx context.Context, conn *nats.Conn, events []chain.Event) error {
+	n := len(events)
+	m := &nats.Msg{Subject: stream, Header: nats.Header{"Nats-Batch-Id": {strconv.FormatUint(c.batches.Add(1), 36)}}}
 	for i := 1; i < n; i++ {
+		c.fill(m, &events[i-1])
 		m.Header.Set("Nats-Batch-Sequence", strconv.Itoa(i))
 		if err := conn.PublishMsg(m); err != nil {
 			return err
 		}
 	}
+	c.fill(m, &events[n-1])
 	m.Header.Set("Nats-Batch-Sequence", strconv.Itoa(n))
 	m.Header.Set("Nats-Batch-Commit", "1")
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -182,11 +195,22 @@ func (c *natsCluster) publishBatch(ctx context.Context, conn *nats.Conn, payload
 	return nil
 }
 
+func (c *natsCluster) count(ctx context.Context) (uint64, error) {
+	info, err := c.info(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return info.State.Msgs, nil
+}
+
 // Check implements bench.Peer.
 func (c *natsCluster) Check(ctx context.Context, acknowledged uint64) error {
-	info, err := c.info(ctx)
+	stored, err := c.count(ctx)
 	if err != nil {
 		return err
 	}
-	return sameCount(info.State.Msgs, acknowledged)
+	if err := sameCount(stored, acknowledged); err != nil || !c.withIDs {
+		return err
+	}
+	return checkDuplicates(ctx, c, acknowledged, c.count)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/bench"
+	"github.com/exonode/exonode/chain"
 )
 
 // TestDelay checks that a byte doesn't wait for the delays of earlier ones, and that the end arrives too.
@@ -46,9 +47,9 @@ func TestStreamInBatches(t *testing.T) {
 		const size, events = bench.StreamWindow / 2, 2*bench.StreamWindow + 1 // five batches, two at a time
 		var stored atomic.Int64
 		var failure error
-		stream := inBatches(size, func(_ context.Context, ids []string) error {
+		stream := inBatches(size, func(_ context.Context, batch []chain.Event) error {
 			time.Sleep(time.Second) // in a bubble
-			stored.Add(int64(len(ids)))
+			stored.Add(int64(len(batch)))
 			return failure
 		})
 		start, acked := time.Now(), int64(0)
@@ -57,12 +58,12 @@ func TestStreamInBatches(t *testing.T) {
 				t.Errorf("event %d was acknowledged before it was stored", acked)
 			}
 		}
-		err := stream(t.Context(), slices.Values(make([]string, events)), count)
+		err := stream(t.Context(), slices.Values(make([]chain.Event, events)), count)
 		if took := time.Since(start); err != nil || acked != events || took != 3*time.Second {
 			t.Errorf("%d events in %v, %v; want %d in 3s", acked, took, err, events)
 		}
 		failure = errors.New("broken")
-		if err := stream(t.Context(), slices.Values(make([]string, 1)), count); err != failure || acked != events {
+		if err := stream(t.Context(), slices.Values(make([]chain.Event, 1)), count); err != failure || acked != events {
 			t.Errorf("after a failure: %d events, %v", acked, err)
 		}
 	})

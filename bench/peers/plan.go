@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	allSystems = "postgres,postgres-chain,nats,etcd,nats-default,raft"
-	allRows    = "1,64,256,1024,stream,batch,far-1,far-64"
+	usualSystems = "postgres-audit,nats-id,postgres,nats,etcd,nats-default"
+	otherSystems = "postgres-chain,raft,boltdb"
+	allRows      = "1,64,256,1024,mixed-256,stream,batch,far-1,far-64"
 	// farRoundTrip is the round trip between two nodes in the rows far-N.
 	farRoundTrip = 20 * time.Millisecond
 )
@@ -38,6 +39,7 @@ func (p *plan) cells() (map[time.Duration][]bench.Cell, error) {
 		if far {
 			c.RoundTrip = bench.Millis(farRoundTrip)
 		}
+		load, c.Mixed = strings.CutPrefix(load, "mixed-")
 		switch load {
 		case "stream":
 			c.Client = bench.GoStream
@@ -60,16 +62,18 @@ func (p *plan) cells() (map[time.Duration][]bench.Cell, error) {
 // entrants returns the systems, with a network between their nodes.
 func (p *plan) entrants(net *network) ([]bench.System, error) {
 	systems := []bench.System{{Name: "Exonode", Relay: net.relay}}
-	if p.against != "" {
-		systems = append(systems, bench.System{Name: filepath.Base(p.against), Binary: p.against, Relay: net.relay})
+	for binary := range strings.FieldsFuncSeq(p.against, func(r rune) bool { return r == ',' }) {
+		systems = append(systems, bench.System{Name: filepath.Base(binary), Binary: binary, Relay: net.relay})
 	}
 	postgres, missing := findPostgres(p.postgres)
 	known := map[string]bench.System{
+		"postgres-audit": {Name: "PostgreSQL, audit table", DurablePeer: true, RejectsDuplicates: true, Start: postgresSystem{postgres, auditTable, net}.start},
+		"nats-id":        {Name: "NATS with IDs", DurablePeer: true, RejectsDuplicates: true, Start: natsSystem{binary: p.nats, syncAlways: true, withIDs: true, net: net}.start},
 		"postgres":       {Name: "PostgreSQL", DurablePeer: true, Start: postgresSystem{postgres, plainTable, net}.start},
 		"postgres-chain": {Name: "PostgreSQL, chained", DurablePeer: true, Start: postgresSystem{postgres, chainedTable, net}.start},
-		"nats":           {Name: "NATS, sync always", DurablePeer: true, Start: natsSystem{p.nats, true, net}.start},
+		"nats":           {Name: "NATS, sync always", DurablePeer: true, Start: natsSystem{binary: p.nats, syncAlways: true, net: net}.start},
 		"etcd":           {Name: "etcd", DurablePeer: true, Start: etcdSystem{p.etcd, net}.start},
-		"nats-default":   {Name: "NATS default, not durable", Start: natsSystem{p.nats, false, net}.start},
+		"nats-default":   {Name: "NATS default, not durable", Start: natsSystem{binary: p.nats, net: net}.start},
 		"raft":           {Name: "raft alone", Start: raftSystem{net}.start},
 		"boltdb":         {Name: "Exonode, BoltDB", Args: []string{"--raft-log", "boltdb"}, Relay: net.relay},
 	}
@@ -77,7 +81,7 @@ func (p *plan) entrants(net *network) ([]bench.System, error) {
 		s, ok := known[name]
 		switch {
 		case !ok:
-			return nil, fmt.Errorf("-systems: %q is unknown: choose from %s,boltdb", name, allSystems)
+			return nil, fmt.Errorf("-systems: %q is unknown: choose from %s,%s", name, usualSystems, otherSystems)
 		case strings.HasPrefix(name, "postgres") && missing != nil:
 			return nil, missing
 		}

@@ -18,15 +18,22 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/exonode/exonode/bench"
+	"github.com/exonode/exonode/chain"
 )
 
+// eventColumns are the columns that a writer fills.
+var eventColumns = []string{"workspace", "source", "id", "kind", "subject", "actor", "payload"}
+
+const eventTypes = `time timestamptz NOT NULL DEFAULT now(), workspace text NOT NULL, source text NOT NULL, id text NOT NULL,
+	kind text NOT NULL, subject text NOT NULL, actor text NOT NULL, payload bytea NOT NULL`
+
 // plainSchema has no index of IDs, so the server doesn't spend time on detecting duplicates.
-const plainSchema = `CREATE TABLE events (seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, id text NOT NULL, payload bytea NOT NULL)`
+const plainSchema = `CREATE TABLE events (seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, ` + eventTypes + `)`
 
 // chainedSchema links each row to the previous one. A transaction holds the lock until it has committed, and
 // the next one then reads its last row. The primary key would refuse a fork.
 const chainedSchema = `
-CREATE TABLE events (seq bigint PRIMARY KEY, id text NOT NULL, payload bytea NOT NULL, hash bytea NOT NULL);
+CREATE TABLE events (seq bigint PRIMARY KEY, ` + eventTypes + `, hash bytea NOT NULL);
 CREATE FUNCTION link() RETURNS trigger LANGUAGE plpgsql AS $$
 DECLARE
 	last_seq bigint;
@@ -34,7 +41,8 @@ DECLARE
 BEGIN
 	SELECT seq, hash INTO last_seq, last_hash FROM events ORDER BY seq DESC LIMIT 1;
 	NEW.seq := coalesce(last_seq, 0) + 1;
-	NEW.hash := sha256(coalesce(last_hash, '') || textsend(NEW.id) || NEW.payload);
+	NEW.hash := sha256(coalesce(last_hash, '') || timestamptz_send(NEW.time) ||
+		textsend(concat_ws(' ', NEW.workspace, NEW.source, NEW.id, NEW.kind, NEW.subject, NEW.actor)) || NEW.payload);
 	RETURN NEW;
 END $$;
 CREATE FUNCTION take_turn() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -45,9 +53,13 @@ END $$;
 CREATE TRIGGER take_turn BEFORE INSERT ON events FOR EACH STATEMENT EXECUTE FUNCTION take_turn();
 CREATE TRIGGER link BEFORE INSERT ON events FOR EACH ROW EXECUTE FUNCTION link()`
 
+// auditSchema does Exonode's job: it links the rows, rejects duplicates, and has the indexes for the questions.
+var auditSchema = chainedSchema + `; CREATE UNIQUE INDEX ON events (id, source, workspace); ` + strings.ReplaceAll(questionIndexes, "TBL", "events")
+
 const brokenLinks = `
 SELECT count(*) FROM (
-	SELECT seq = row_number() OVER w AND hash = sha256(coalesce(lag(hash) OVER w, '') || textsend(id) || payload) AS linked
+	SELECT seq = row_number() OVER w AND hash = sha256(coalesce(lag(hash) OVER w, '') || timestamptz_send(time) ||
+		textsend(concat_ws(' ', workspace, source, id, kind, subject, actor)) || payload) AS linked
 	FROM events WINDOW w AS (ORDER BY seq)
 ) links WHERE linked IS NOT TRUE`
 
@@ -67,6 +79,8 @@ type table struct {
 	schema string
 	// broken is a query that counts the rows that aren't linked to the previous row, or "".
 	broken string
+	// unique is set if the table rejects duplicates.
+	unique bool
 	// connections is the size of the pool, and batch the number of rows per transaction in a stream.
 	connections, batch int
 }
@@ -75,6 +89,7 @@ var (
 	plainTable = table{schema: plainSchema, connections: 64, batch: 1024}
 	// One connection holds the lock, and the other is ready to take it. More would only compete for it.
 	chainedTable = table{schema: chainedSchema, broken: brokenLinks, connections: 2, batch: 2048}
+	auditTable   = table{schema: auditSchema, broken: brokenLinks, unique: true, connections: 2, batch: 2048}
 )
 
 type postgresSystem struct {
@@ -262,24 +277,26 @@ func (c *postgresCluster) Version() string { return "PostgreSQL " + c.version }
 
 // Connect implements bench.Peer. Each event or batch is a transaction. The driver prepares each statement
 // once per connection.
-func (c *postgresCluster) Connect(ctx context.Context, _ int, payload []byte) (bench.Conn, error) {
-	batch := func(ctx context.Context, ids []string) error {
-		row := []any{nil, payload}
-		_, err := c.pool.CopyFrom(ctx, pgx.Identifier{"events"}, []string{"id", "payload"}, pgx.CopyFromSlice(len(ids), func(i int) ([]any, error) {
-			row[0] = ids[i]
-			return row, nil
-		}))
+func (c *postgresCluster) Connect(ctx context.Context, _ int, _ []byte) (bench.Conn, error) {
+	insert := "INSERT INTO events (" + strings.Join(eventColumns, ", ") + ") VALUES ($1, $2, $3, $4, $5, $6, $7)"
+	submit := func(ctx context.Context, _ int, e chain.Event) error {
+		_, err := c.pool.Exec(ctx, insert, rowOf(&e)...)
+		return err
+	}
+	batch := func(ctx context.Context, events []chain.Event) error {
+		rows := pgx.CopyFromSlice(len(events), func(i int) ([]any, error) { return rowOf(&events[i]), nil })
+		_, err := c.pool.CopyFrom(ctx, pgx.Identifier{"events"}, eventColumns, rows)
 		return err
 	}
 	return bench.Conn{
-		Submit: func(ctx context.Context, _ int, id string) error {
-			_, err := c.pool.Exec(ctx, "INSERT INTO events (id, payload) VALUES ($1, $2)", id, payload)
-			return err
-		},
-		Batch:  batch,
-		Stream: inBatches(c.table.batch, batch),
+		Events: bench.EventConn{Submit: submit, Batch: batch, Stream: inBatches(c.table.batch, batch)},
 		Close:  func() error { return c.checkpoint(ctx) },
 	}, nil
+}
+
+// rowOf returns the values of eventColumns.
+func rowOf(e *chain.Event) []any {
+	return []any{e.Workspace, e.Source, e.ID, e.Kind, e.Subject, e.Actor(), e.Payload}
 }
 
 // checkpoint makes all servers write their tables. That work then counts as processor time, and the next
@@ -303,10 +320,11 @@ func (c *postgresCluster) checkpoint(ctx context.Context) error {
 
 // Check implements bench.Peer.
 func (c *postgresCluster) Check(ctx context.Context, acknowledged uint64) error {
-	var stored, broken uint64
-	if err := c.pool.QueryRow(ctx, "SELECT count(*) FROM events").Scan(&stored); err != nil {
-		return fmt.Errorf("count rows: %w", err)
+	stored, err := c.count(ctx)
+	if err != nil {
+		return err
 	}
+	var broken uint64
 	if c.table.broken != "" {
 		if err := c.pool.QueryRow(ctx, c.table.broken).Scan(&broken); err != nil {
 			return fmt.Errorf("verify the chain: %w", err)
@@ -315,7 +333,17 @@ func (c *postgresCluster) Check(ctx context.Context, acknowledged uint64) error 
 	if broken > 0 {
 		return fmt.Errorf("%d of %d rows aren't linked to the previous row", broken, stored)
 	}
-	return sameCount(stored, acknowledged)
+	if err := sameCount(stored, acknowledged); err != nil || !c.table.unique {
+		return err
+	}
+	return checkDuplicates(ctx, c, acknowledged, c.count)
+}
+
+func (c *postgresCluster) count(ctx context.Context) (stored uint64, _ error) {
+	if err := c.pool.QueryRow(ctx, "SELECT count(*) FROM events").Scan(&stored); err != nil {
+		return 0, fmt.Errorf("count rows: %w", err)
+	}
+	return stored, nil
 }
 
 // Close implements bench.Peer.

@@ -29,8 +29,10 @@ func benchCommand(a *cli.App) *cobra.Command {
 		Long: `Start a cluster on this machine, and measure its throughput and latency. The command also
 checks that every acknowledged event is in the chain. See docs/BENCHMARKS.md.
 
+HTTP batches and mixed events are measured only on request, with --only batch,mixed.
+
 With --addr, the command measures a running cluster instead. Its events stay in that
-cluster, in the workspace bench.
+cluster, in the workspace bench. Mixed events go to bench-0 to bench-99.
 
 With --against, it measures this build and another one alternately, and prints the ratios.
 
@@ -81,7 +83,7 @@ measures the disk space of events that arrive one by one.`,
 	flags.StringVar(&cfg.Dir, "dir", "", "parent `directory` of the temporary cluster (default: the system's)")
 	flags.BoolVar(&quick, "quick", false, "one second per measurement, with 1 and 256 writers")
 	flags.StringSliceVar(&cfg.Only, "only", nil, "run only measurements whose names contain one of these `texts`")
-	flags.StringVar(&cfg.ProfileDir, "profile", "", "`directory` for profiles of all processes; also reports the cost of checkpoints")
+	flags.StringVar(&cfg.ProfileDir, "profile", "", "`directory` for profiles of all processes, with their deferred work; also reports the cost of checkpoints")
 	flags.BoolVar(&benchstat, "benchstat", false, "print the format that benchstat reads")
 	flags.StringVar(&against, "against", "", "exonode `binary` to compare this build with")
 	flags.IntVar(&rounds, "rounds", 2, "how often --against repeats each measurement for each build")
