@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -199,6 +201,35 @@ func TestRedactionDuringDraft(t *testing.T) {
 	p.readsAll()
 	ok(t, p.compress())
 	p.hasRightFiles()
+}
+
+// TestCompressorKeepsNoPayload checks that the buffer for reads ends with its draft, since no erasure would reach it.
+func TestCompressorKeepsNoPayload(t *testing.T) {
+	p := newVictim(t, 600, nil)
+	p.closeSegment()
+	k := newCompressor(p.Store, Compression{})
+	var envelopes []weak.Pointer[byte]
+	compress := func(read segments.Source) error {
+		return p.withDraft(segments.Range{To: p.b.Head.Size}, func(from, to uint64, yield func(uint64, *segments.Entry)) error {
+			return read(from, to, func(seq uint64, e *segments.Entry) {
+				if envelope := e[segments.Envelope]; envelope != nil {
+					envelopes = append(envelopes, weak.Make(&envelope[0]))
+				}
+				yield(seq, e)
+			})
+		}, p.replace)
+	}
+	ok(t, compress(k.pacer.Source(t.Context())))
+	runtime.GC() // a sync.Pool would survive this
+	for i, envelope := range envelopes {
+		if envelope.Value() != nil {
+			t.Fatalf("envelope %d is still in memory", i)
+		}
+	}
+	if len(envelopes) < 500 {
+		t.Errorf("only %d envelopes were read", len(envelopes))
+	}
+	runtime.KeepAlive(k)
 }
 
 // TestCompressCrash crashes at every write while segments are compressed and rewritten.

@@ -56,9 +56,10 @@ func (p *pacer) Pace(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Source returns the store's own entries, and calls Pace before each batch.
+// Source returns the store's own entries, and calls Pace before each batch. It is for one draft or stub; see
+// segments.Files.BufferedSource.
 func (p *pacer) Source(ctx context.Context) segments.Source {
-	read := p.store.files.Source()
+	read := p.store.files.BufferedSource()
 	return func(from, to uint64, yield func(uint64, *segments.Entry)) error {
 		if err := p.Pace(ctx); err != nil {
 			return err

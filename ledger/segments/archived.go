@@ -256,6 +256,7 @@ func (f *Files) Expect(entries Range, name string, source Source) (*Stub, error)
 		gone:     f.gone,
 		losses:   f.losses(),
 		expected: old,
+		digests:  true,
 		emit:     func(half, Range, []byte) error { return nil },
 	}
 	if err := b.run(source); err != nil {

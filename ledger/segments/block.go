@@ -78,6 +78,8 @@ func newCodec() zstdCodec {
 	return zstdCodec{
 		encoder: sync.OnceValues(func() (*zstd.Encoder, error) {
 			return zstd.NewWriter(nil,
+				// The next level saves 3% of the bytes, but its tables take a megabyte of the processor's cache.
+				zstd.WithEncoderLevel(zstd.SpeedFastest),
 				zstd.WithEncoderConcurrency(1),
 				zstd.WithWindowSize(1<<20),
 				zstd.WithEncoderCRC(false),

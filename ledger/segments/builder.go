@@ -3,26 +3,13 @@ package segments
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/zeebo/blake3"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/proofs/lanes"
 )
-
-// Source calls yield for the entries from from on, with all their parts. It yields at least one entry, or
-// returns an error. It must not go beyond to.
-type Source func(from, to uint64, yield func(uint64, *Entry)) error
-
-// Source returns the files' own entries, without the envelopes that are lost.
-func (f *Files) Source() Source {
-	return func(from, to uint64, yield func(uint64, *Entry)) error {
-		r := f.reader()
-		r.allowLost = true
-		return r.Read(from, to, false, Tiles, blockBytes, yield)
-	}
-}
 
 // builder turns the entries of a range into the content of blocks, and describes them in a table. It leaves
 // out the envelopes that are gone.
@@ -33,6 +20,8 @@ type builder struct {
 	// expected is the stub that the table will replace, or nil. The table keeps expecting its lost envelopes, so that
 	// one that turns up again isn't taken for an erased one. The content is then useless.
 	expected *table
+	// digests is set if the table needs its Digests.
+	digests bool
 	// emit receives each complete block. It must not keep the content.
 	emit func(h half, entries Range, content []byte) error
 
@@ -43,26 +32,65 @@ type builder struct {
 
 	content [halves][]byte
 	first   [halves]uint64
-	oldest  map[[2]string]oldest
+	oldest  map[[2]string]*oldest
+	glancer glancer
 }
 
-func (b *builder) run(source Source) (err error) {
+func (b *builder) run(source Source) error {
 	b.first = [halves]uint64{b.From, b.From}
-	b.oldest = map[[2]string]oldest{}
+	b.oldest = map[[2]string]*oldest{}
 	b.table.Present = make([]byte, (b.To-b.From+3)/4)
-	for next := b.From; next < b.To && err == nil; {
-		failed := source(next, b.To, func(seq uint64, e *Entry) {
-			next++
-			if err == nil {
-				err = b.add(seq, *e)
-			}
-		})
-		err = cmp.Or(err, failed)
+	for next := b.From; next < b.To; {
+		var err error
+		if next, err = b.read(source, next); err != nil {
+			return err
+		}
 	}
-	b.table.Oldest = slices.SortedFunc(maps.Values(b.oldest), func(x, y oldest) int {
+	for _, o := range b.oldest {
+		b.table.Oldest = append(b.table.Oldest, *o)
+	}
+	slices.SortFunc(b.table.Oldest, func(x, y oldest) int {
 		return cmp.Or(cmp.Compare(x.Workspace, y.Workspace), cmp.Compare(x.Kind, y.Kind))
 	})
-	return err
+	return nil
+}
+
+// read adds the entries from one call of a source, and returns the next sequence. An error about an entry
+// precedes that of the source.
+func (b *builder) read(source Source, from uint64) (next uint64, err error) {
+	next = from
+	group := make([]Entry, 0, lanes.Width)
+	flush := func() {
+		if err == nil {
+			err = b.addGroup(next, group)
+		}
+		next += uint64(len(group))
+		group = group[:0]
+	}
+	failed := source(from, b.To, func(_ uint64, e *Entry) {
+		group = append(group, *e)
+		if len(group) == lanes.Width {
+			flush()
+		}
+	})
+	flush()
+	return next, cmp.Or(err, failed)
+}
+
+// addGroup adds up to lanes.Width entries. Their headers are hashed together, which is several times faster.
+func (b *builder) addGroup(first uint64, group []Entry) error {
+	var inputs [lanes.Width][]byte
+	var hashes [lanes.Width][hashSize]byte
+	for i := range group {
+		inputs[i] = group[i][Header]
+	}
+	headerHasher.SumAll(hashes[:], inputs[:len(group)])
+	for i := range group {
+		if err := b.add(first+uint64(i), group[i], hashes[i]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ErasablePlace returns the place of an erasable envelope.
@@ -73,7 +101,7 @@ func ErasablePlace(e *chain.Erasable) Place {
 	return Place{e.Sequence, Envelope}
 }
 
-func (b *builder) add(seq uint64, e Entry) error {
+func (b *builder) add(seq uint64, e Entry, hash chain.Hash) error {
 	_, lost := b.losses.Of(seq, false)
 	if lost && b.expected != nil {
 		for _, p := range [...]Part{Envelope, Beside} {
@@ -90,7 +118,7 @@ func (b *builder) add(seq uint64, e Entry) error {
 	if !linked {
 		return fmt.Errorf("entry %d does not link to the previous one", seq)
 	}
-	b.last = chain.HeaderHash(e[Header])
+	b.last = hash
 	if seq > b.first[payloads] && len(b.content[payloads])+len(e[Envelope])+len(e[Beside]) > blockBytes {
 		if err := b.endBlock(payloads, seq); err != nil {
 			return err
@@ -114,8 +142,10 @@ func (b *builder) add(seq uint64, e Entry) error {
 		b.table.Newest = h.Time
 	}
 	if (seq+1)%blockEntries == 0 || seq+1 == b.To {
-		digest := blake3.Sum256(b.content[headers])
-		b.table.Digests = append(b.table.Digests, digest[:]...)
+		if b.digests {
+			digest := blake3.Sum256(b.content[headers])
+			b.table.Digests = append(b.table.Digests, digest[:]...)
+		}
 		headersErr := b.endBlock(headers, seq+1)
 		payloadsErr := b.endBlock(payloads, seq+1)
 		return cmp.Or(headersErr, payloadsErr)
@@ -125,6 +155,13 @@ func (b *builder) add(seq uint64, e Entry) error {
 
 // dropIfGone removes an entry's erasable envelope if it is gone, and otherwise notes its time.
 func (b *builder) dropIfGone(seq uint64, e *Entry) error {
+	if len(e[Envelope]) > 0 {
+		// An emergency can only keep an envelope. So a glance can show that one stays, but not that it is gone.
+		if erasable := b.glancer.glance(seq, e[Header]); erasable != nil && !b.gone(erasable) {
+			b.noteTime(erasable)
+			return nil
+		}
+	}
 	erasable, ok, err := chain.ErasableOf(&chain.Record{Sequence: seq, Header: e[Header], Envelope: e[Envelope], Beside: e[Beside]})
 	p := ErasablePlace(&erasable).Part
 	if err != nil || !ok || len(e[p]) == 0 {
@@ -135,16 +172,21 @@ func (b *builder) dropIfGone(seq uint64, e *Entry) error {
 		b.dropped++
 		return nil
 	}
+	b.noteTime(&erasable)
+	return nil
+}
+
+// noteTime adds an envelope that stays to the table's Oldest.
+func (b *builder) noteTime(erasable *chain.Erasable) {
 	class := [2]string{erasable.Workspace, erasable.Kind}
-	o, known := b.oldest[class]
-	if !known {
-		o = oldest{Workspace: class[0], Kind: class[1], Time: erasable.Time}
+	o := b.oldest[class]
+	if o == nil {
+		o = &oldest{Workspace: class[0], Kind: class[1], Time: erasable.Time}
+		b.oldest[class] = o
 	}
 	// A recovery can set the time back.
 	o.Time = min(o.Time, erasable.Time)
 	o.Last = max(o.Last, erasable.Time)
-	b.oldest[class] = o
-	return nil
 }
 
 func (b *builder) addTiles(seq uint64, tiles []byte) error {

@@ -30,7 +30,7 @@ type Draft struct {
 
 	files *Files
 	names [halves]string
-	// digests is as in a stub's table.
+	// digests is as in a stub's table. It is empty if no stub had any of the entries when the draft began.
 	digests string
 	// cuts is Files.cuts when the draft began.
 	cuts uint64
@@ -92,7 +92,11 @@ func (d *Draft) write(source Source) (err error) {
 		_, err = out[h].Write(buf)
 		return err
 	}
-	b := builder{Range: d.Range, gone: f.gone, losses: f.losses(), emit: emit}
+	l, err := f.layout()
+	if err != nil {
+		return err
+	}
+	b := builder{Range: d.Range, gone: f.gone, losses: f.losses(), digests: len(l.stubsOver(d.Range)) > 0, emit: emit}
 	if f.hurry.Load() {
 		err = runPipelined(&b, source)
 	} else {

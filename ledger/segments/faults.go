@@ -293,6 +293,7 @@ func (f *Files) supplied(p *pack, r chain.Record) (e Entry, err error) {
 }
 
 // Matches returns an error unless the draft has the headers that the stub of its range expects, if there is one.
+// The stub must be older than the draft.
 func (d *Draft) Matches() error {
 	stub, err := d.files.stubOf(d.Range)
 	if err == nil && stub != nil && string(stub.Digests) != d.digests {

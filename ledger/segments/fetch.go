@@ -13,6 +13,8 @@ type Reader struct {
 	ctx context.Context
 	// allowLost is set if any envelope that is recorded as lost may be absent, and not only an erasable one.
 	allowLost bool
+	// buffer may be nil. Otherwise, Read overwrites the parts that it has yielded before.
+	buffer *readBuffer
 }
 
 // Waiting returns a reader that waits for the archive until ctx ends. Its error then wraps that of ctx. The download

@@ -78,7 +78,9 @@ func (r Reader) Read(from, to uint64, reverse bool, last Part, limit int64, yiel
 		if s.Tier != Plain {
 			return r.readPack(s.pack, left, reverse, last, limit, yield)
 		}
-		return f.readPlain(s.From, left.From, left.To, reverse, last, limit, func(seq uint64, e *Entry) {
+		first := r
+		r.buffer = nil // a repeated read must not overwrite the parts that this one has yielded
+		return first.readPlain(s.From, left.From, left.To, reverse, last, limit, func(seq uint64, e *Entry) {
 			// If the read is repeated, it continues after this entry.
 			if reverse {
 				to = seq
@@ -94,7 +96,8 @@ func (r Reader) Read(from, to uint64, reverse bool, last Part, limit int64, yiel
 const maxLocate = 1024
 
 // readPlain is Read for the plain segment that begins at first.
-func (f *Files) readPlain(first, from, to uint64, reverse bool, last Part, limit int64, yield func(uint64, *Entry)) error {
+func (r Reader) readPlain(first, from, to uint64, reverse bool, last Part, limit int64, yield func(uint64, *Entry)) error {
+	f := r.files
 	if reverse {
 		from = max(from, to-min(to, maxLocate))
 	} else {
@@ -113,8 +116,8 @@ func (f *Files) readPlain(first, from, to uint64, reverse bool, last Part, limit
 		}
 	}
 	base := found[0].offset
-	data, err := f.load(dataFile, first, base, found[len(found)-1].start(last+1))
-	if err != nil {
+	data := r.buffer.zeros(found[len(found)-1].start(last+1) - base)
+	if err := f.fill(data, dataFile, first, base); err != nil {
 		return loadError(dataFile.name(first), found[0].seq, Header, err)
 	}
 	var e Entry
@@ -154,6 +157,12 @@ func (f *Files) locate(first, from, to uint64) ([]location, error) {
 // bytes are zeros, so that the checksum of the first affected entry fails.
 func (f *Files) load(k file, first uint64, from, to int64) ([]byte, error) {
 	b := make([]byte, to-from)
+	return b, f.fill(b, k, first, from)
+}
+
+// fill is like load, for as many bytes as b has. They must be zeros.
+func (f *Files) fill(b []byte, k file, first uint64, from int64) error {
+	to := from + int64(len(b))
 	f.mu.Lock()
 	tail := f.tail[k]
 	written := f.written[k]
@@ -163,13 +172,13 @@ func (f *Files) load(k file, first uint64, from, to int64) ([]byte, error) {
 	}
 	f.mu.Unlock()
 	if to == from {
-		return b, nil
+		return nil
 	}
 	_, err := f.readAt(k.name(first), b[:to-from], from)
 	if errors.Is(err, io.EOF) || errors.Is(err, fs.ErrNotExist) {
-		err = nil
+		return nil
 	}
-	return b, err
+	return err
 }
 
 // maxOpen is the number of files that stay open for reading.

@@ -87,7 +87,8 @@ type tailing struct {
 func Open(fs vfs.FS, dir string) *Files { return OpenWith(fs, dir, nil, nil) }
 
 // OpenWith is like Open. archive has the archived segments. gone reports whether an envelope is redacted or
-// has expired, although it may still be stored. Both may be nil.
+// has expired, although it may still be stored. It must not keep its argument, and an emergency must never be its reason. Both
+// may be nil.
 func OpenWith(fs vfs.FS, dir string, archive Archive, gone func(*chain.Erasable) bool) *Files {
 	if gone == nil {
 		gone = func(*chain.Erasable) bool { return false }
