@@ -33,7 +33,9 @@ const (
 )
 
 // Validate checks the header's fields. The error is a [*FieldError].
-func (h *Header) Validate() error {
+func (h *Header) Validate() error { return h.validate(false) }
+
+func (h *Header) validate(verdictIsValid bool) error {
 	var c checker
 	if h.Version != FormatVersion {
 		c.fail(FieldError{Field: "version", Reason: Unsupported, Got: h.Version, Limit: FormatVersion})
@@ -49,7 +51,7 @@ func (h *Header) Validate() error {
 	c.text("on_behalf_of", h.OnBehalfOf, MaxPrincipal, false)
 	c.contentType(h.Envelope.ContentType)
 	c.text("data_schema", h.Envelope.DataSchema, MaxDataSchema, false)
-	if h.Verdict != nil {
+	if h.Verdict != nil && !verdictIsValid {
 		h.Verdict.check(&c)
 	}
 	c.causes(h.Causes)

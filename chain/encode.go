@@ -10,11 +10,12 @@ import (
 
 // AppendBinary appends the encoded header to b. If a field is invalid, it returns b unchanged and a
 // [*FieldError].
-func (h *Header) AppendBinary(b []byte) ([]byte, error) { return h.encode(b, new(Layout)) }
+func (h *Header) AppendBinary(b []byte) ([]byte, error) { return h.encode(b, new(Layout), nil) }
 
-// encode is like AppendBinary. If b is empty, it sets l to the header's layout.
-func (h *Header) encode(b []byte, l *Layout) ([]byte, error) {
-	if err := h.Validate(); err != nil {
+// encode is like AppendBinary. If b is empty, it sets l to the header's layout. verdict is nil, or the encoding
+// of h.Verdict, which is then known to be valid.
+func (h *Header) encode(b []byte, l *Layout, verdict []byte) ([]byte, error) {
+	if err := h.validate(verdict != nil); err != nil {
 		return b, fmt.Errorf("chain: encode header: %w", err)
 	}
 	if h.ErasableNames {
@@ -22,7 +23,7 @@ func (h *Header) encode(b []byte, l *Layout) ([]byte, error) {
 		h = &stored
 	}
 	start := len(b)
-	out := h.append(b, l)
+	out := h.append(b, l, verdict)
 	if n := len(out) - start; n > MaxHeaderSize {
 		// This is unreachable as long as the limits of all fields add up to less.
 		err := &FieldError{Field: "header", Reason: TooLong, Got: uint64(n), Limit: MaxHeaderSize}
@@ -34,7 +35,7 @@ func (h *Header) encode(b []byte, l *Layout) ([]byte, error) {
 // MarshalBinary implements encoding.BinaryMarshaler.
 func (h *Header) MarshalBinary() ([]byte, error) { return h.AppendBinary(nil) }
 
-func (h *Header) append(b []byte, l *Layout) []byte {
+func (h *Header) append(b []byte, l *Layout, verdict []byte) []byte {
 	*l = Layout{time: h.Time, eventTime: cmp.Or(h.ClientTime, h.Time), known: len(h.Causes) == 0 && h.ClientKeyID == "" && h.RaftIndex == 0}
 	l.hasNames = h.HasNames()
 	b = cbor.AppendMap(b, h.pairs())
@@ -63,8 +64,13 @@ func (h *Header) append(b []byte, l *Layout) []byte {
 	l.onBehalfOf = last(b, len(h.OnBehalfOf))
 	b = h.Envelope.append(append(b, 15))
 	if h.Verdict != nil {
-		at := len(b) + 1
-		b = h.Verdict.append(append(b, 16))
+		b = append(b, 16)
+		at := len(b)
+		if verdict != nil {
+			b = append(b, verdict...)
+		} else {
+			b = h.Verdict.append(b)
+		}
 		l.verdict = last(b, len(b)-at)
 		l.decision = h.Verdict.Decision
 		l.declared = h.Verdict.Declared != nil
@@ -196,7 +202,12 @@ func (e *Envelope) maxSize() int {
 	if e.Subject != "" {
 		n += 1 + 3 + len(e.Subject)
 	}
-	for _, x := range e.Extensions {
+	return n + extensionsSize(e.Extensions)
+}
+
+// extensionsSize returns an upper bound of the size of encoded extensions, with their key.
+func extensionsSize(exts []Extension) (n int) {
+	for _, x := range exts {
 		text, _ := x.Value.(string)
 		n += 2 + (1 + len(x.Name)) + (5 + len(text))
 	}

@@ -1,6 +1,9 @@
 package chain
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // SealInput is an event with everything else that its entry needs.
 type SealInput struct {
@@ -27,6 +30,8 @@ type SealInput struct {
 	Attestation                       []byte
 	// Verdict is nil if no gate was evaluated. Seal doesn't keep it.
 	Verdict *Verdict
+	// Decoded may be what a VerdictDecoder returned for Verdict. Seal ignores that of another verdict.
+	Decoded *DecodedVerdict
 	// SealingNode is the leader that stamped the event. RaftIndex is the log entry, if the state
 	// machine creates the entry. Only one of them is set.
 	SealingNode string
@@ -92,7 +97,8 @@ func Seal(in *SealInput) (Sealed, error) {
 		ErasableNames: in.ErasableNames,
 	}
 	var layout Layout
-	header, err := h.encode(make([]byte, 0, h.sizeHint()), &layout)
+	verdict := in.Decoded.encodingOf(in.Verdict)
+	header, err := h.encode(make([]byte, 0, h.sizeHint(len(verdict))), &layout, verdict)
 	if err != nil {
 		return Sealed{}, fmt.Errorf("chain: seal %d: %w", in.Prev.Size, err)
 	}
@@ -104,12 +110,15 @@ func Seal(in *SealInput) (Sealed, error) {
 	}, nil
 }
 
-// sizeHint estimates the size of the encoded header, so that one allocation is usually enough.
-func (h *Header) sizeHint() int {
-	n := 224 + len(h.Workspace) + len(h.Source) + len(h.ID) + len(h.Kind) + len(h.Subject) +
-		len(h.Principal) + len(h.Envelope.ContentType) + len(h.SealingNode) + len(h.Traceparent)
+// sizeHint estimates the size of the encoded header, so that one allocation is usually enough. verdict is the size of the
+// encoded verdict, or 0 if that is unknown.
+func (h *Header) sizeHint(verdict int) int {
+	// 176 bytes cover the hashes, the numbers, and the keys and heads of the usual fields.
+	n := 176 + len(h.Workspace) + len(h.Source) + len(h.ID) + len(h.Kind) + len(h.Subject) + len(h.Principal) + len(h.Credential) +
+		len(h.Envelope.ContentType) + len(h.Envelope.DataSchema) + len(h.SealingNode) + len(h.Traceparent) +
+		len(h.ClientKeyID) + len(h.Attestation) + 9*len(h.Causes) + extensionsSize(h.Extensions)
 	if h.Verdict != nil {
-		n += 192
+		n += cmp.Or(verdict, 192)
 	}
 	return n
 }

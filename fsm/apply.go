@@ -46,6 +46,8 @@ type applier struct {
 	overlay map[chain.Key]Slot
 	// wrapped is the envelope of the current proposal, or nil.
 	wrapped *chain.Wrapped
+	// verdict is the current proposal's verdict as it was decoded. It may be nil or zero.
+	verdict *chain.DecodedVerdict
 	// target and request are the Target and Request of the current proposal.
 	target, request []byte
 	// stage is nil unless the applier applies large commands.
@@ -126,7 +128,7 @@ func (a *applier) apply(p *prepared) (any, error) {
 		if p.command.Genesis != nil {
 			return a.genesis(p.command.Genesis)
 		}
-		return a.wrappedBatch(p.command.Batch, p.wrapped)
+		return a.wrappedBatch(p.command.Batch, p.wrapped, p.events.verdicts)
 	case raft.LogConfiguration:
 		c, err := DecodeConfiguration(l.Index, l.Data)
 		if err != nil {
@@ -166,11 +168,11 @@ func (a *applier) commit() error {
 }
 
 func (a *applier) batch(b *Batch) (*BatchResult, error) {
-	return a.wrappedBatch(b, wrap(nil, b.Events, a.state.policyErasesNames()))
+	return a.wrappedBatch(b, wrap(nil, b.Events, a.state.policyErasesNames()), make([]chain.DecodedVerdict, len(b.Events)))
 }
 
-// wrappedBatch applies a batch, given the envelopes of its events.
-func (a *applier) wrappedBatch(b *Batch, wrapped []chain.Wrapped) (*BatchResult, error) {
+// wrappedBatch applies a batch, given the envelopes and the decoded verdicts of its events.
+func (a *applier) wrappedBatch(b *Batch, wrapped []chain.Wrapped, verdicts []chain.DecodedVerdict) (*BatchResult, error) {
 	a.update.Entries = slices.Grow(a.update.Entries, len(b.Events))
 	r := &BatchResult{Results: make([]Result, len(b.Events))}
 	stored, err := a.findAll(b.Events)
@@ -179,6 +181,7 @@ func (a *applier) wrappedBatch(b *Batch, wrapped []chain.Wrapped) (*BatchResult,
 	}
 	for i := range b.Events {
 		a.wrapped = &wrapped[i]
+		a.verdict = &verdicts[i]
 		a.target = b.Events[i].Target
 		a.request = b.Events[i].Request
 		if err := a.event(b, &b.Events[i], stored[i], &r.Results[i]); err != nil {

@@ -256,13 +256,26 @@ func appendProposal(b []byte, p *Proposal) ([]byte, error) {
 // UnmarshalBinary decodes a command. It implements encoding.BinaryUnmarshaler. It accepts only what
 // AppendBinary writes, in this build or an older one. Byte strings in the result are slices of
 // data, which must not change. Consecutive proposals share equal strings and verdicts.
-func (c *Command) UnmarshalBinary(data []byte) error { return c.decode(data, nil) }
+func (c *Command) UnmarshalBinary(data []byte) error { return c.decode(data, new(decodedEvents)) }
 
-// decode is like UnmarshalBinary, but uses the capacity of spare for the proposals. Its elements must
-// be zero.
-func (c *Command) decode(data []byte, spare []Proposal) error {
+// decodedEvents is the memory for the events of a batch. Both lists have an element per event.
+type decodedEvents struct {
+	proposals []Proposal
+	verdicts  []chain.DecodedVerdict
+}
+
+// reset keeps the memory, but no reference to a command.
+func (d *decodedEvents) reset() {
+	clear(d.proposals)
+	clear(d.verdicts)
+	d.proposals = d.proposals[:0]
+	d.verdicts = d.verdicts[:0]
+}
+
+// decode is like UnmarshalBinary, but puts a batch's events into events, which must be new or reset.
+func (c *Command) decode(data []byte, events *decodedEvents) error {
 	r := cbor.NewReader(data)
-	decoded := readCommand(&r, spare)
+	decoded := readCommand(&r, events)
 	if err := r.Done(); err != nil {
 		return fmt.Errorf("%w: %w", ErrCommand, err)
 	}
@@ -279,7 +292,7 @@ func next(r *cbor.Reader, m *cbor.Fields, key uint64) {
 	}
 }
 
-func readCommand(r *cbor.Reader, spare []Proposal) Command {
+func readCommand(r *cbor.Reader, events *decodedEvents) Command {
 	start := r.Offset()
 	m := r.Map()
 	next(r, &m, keyVersion)
@@ -310,11 +323,13 @@ func readCommand(r *cbor.Reader, spare []Proposal) Command {
 		if n := r.Array(); n > MaxCommandEvents {
 			r.Fail(at, fmt.Sprintf("%d events, at most %d", n, MaxCommandEvents))
 		} else if n > 0 {
-			batch.Events = slices.Grow(spare[:0], n)[:n]
+			events.proposals = slices.Grow(events.proposals, n)[:n]
+			events.verdicts = slices.Grow(events.verdicts, n)[:n]
+			batch.Events = events.proposals
 			salts := make([][chain.SaltSize]byte, n)
-			var verdicts verdictReader
+			var verdicts chain.VerdictDecoder
 			for i := 0; i < n && r.Err() == nil; i++ {
-				readProposal(r, &batch.Events[i], &batch.Events[max(i-1, 0)], &salts[i], &verdicts)
+				events.verdicts[i] = readProposal(r, &batch.Events[i], &batch.Events[max(i-1, 0)], &salts[i], &verdicts)
 				if version < gates.ArchiveRules && batch.Events[i].Target != nil {
 					r.Fail(at, fmt.Sprintf("event %d carries a header, which needs version %d", i, gates.ArchiveRules))
 				}
@@ -391,7 +406,8 @@ func (r *fieldReader) uint() uint64 {
 	return v
 }
 
-func readProposal(cr *cbor.Reader, p, previous *Proposal, salt *[chain.SaltSize]byte, verdicts *verdictReader) {
+// readProposal fills p, and returns its verdict. p shares the strings that previous has too.
+func readProposal(cr *cbor.Reader, p, previous *Proposal, salt *[chain.SaltSize]byte, verdicts *chain.VerdictDecoder) (verdict chain.DecodedVerdict) {
 	r := fieldReader{Reader: cr, m: cr.Map()}
 	start := r.Offset()
 	required := 0
@@ -421,7 +437,8 @@ func readProposal(cr *cbor.Reader, p, previous *Proposal, salt *[chain.SaltSize]
 		case keyOnBehalfOf:
 			p.OnBehalfOf = r.text()
 		case keyVerdict:
-			p.Verdict = verdicts.read(cr)
+			verdict = readVerdict(cr, verdicts)
+			p.Verdict = verdict.Verdict()
 		case keyCauses:
 			p.Causes = readCauses(cr)
 			r.notEmpty(len(p.Causes) == 0)
@@ -466,6 +483,7 @@ func readProposal(cr *cbor.Reader, p, previous *Proposal, salt *[chain.SaltSize]
 	if required != 5 || (p.Salt != nil) == p.withheld() {
 		r.Fail(start, "a field of the proposal is missing")
 	}
+	return verdict
 }
 
 func readCauses(r *cbor.Reader) []uint64 {

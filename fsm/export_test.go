@@ -34,14 +34,14 @@ func RecodeProgress(data []byte) ([]byte, error) {
 
 // ReadVerdicts decodes verdicts as those of one command. It stops at the first error.
 func ReadVerdicts(encoded ...[]byte) (verdicts []*chain.Verdict, err error) {
-	var reader verdictReader
+	var decoder chain.VerdictDecoder
 	for _, b := range encoded {
 		r := cbor.NewReader(cbor.AppendBytes(nil, b))
-		v := reader.read(&r)
+		v := readVerdict(&r, &decoder)
 		if err := r.Done(); err != nil {
 			return verdicts, err
 		}
-		verdicts = append(verdicts, v)
+		verdicts = append(verdicts, v.Verdict())
 	}
 	return verdicts, nil
 }

@@ -19,8 +19,7 @@ type prepared struct {
 	err     error
 	// wrapped has an element for each event of a batch.
 	wrapped []chain.Wrapped
-	// proposals is the memory of the batch's events.
-	proposals []Proposal
+	events  decodedEvents
 }
 
 // aheadBytes is the size from which a command is worth another goroutine.
@@ -63,10 +62,8 @@ func (p *prepared) read(l *raft.Log, named bool) {
 	if l.Type != raft.LogCommand {
 		return
 	}
-	if p.err = p.command.decode(l.Data, p.proposals); p.err != nil {
-		p.proposals = nil // partly filled
-	} else if b := p.command.Batch; b != nil {
-		p.proposals = b.Events
+	p.err = p.command.decode(l.Data, &p.events)
+	if b := p.command.Batch; b != nil {
 		p.wrapped = wrap(p.wrapped, b.Events, named)
 	}
 }
@@ -74,8 +71,8 @@ func (p *prepared) read(l *raft.Log, named bool) {
 // reset keeps the memory, but no reference to the command.
 func (p *prepared) reset() {
 	clear(p.wrapped)
-	clear(p.proposals)
-	*p = prepared{wrapped: p.wrapped[:0], proposals: p.proposals[:0]}
+	p.events.reset()
+	*p = prepared{wrapped: p.wrapped[:0], events: p.events}
 }
 
 // wrapTogether is the number of envelopes that are hashed together.

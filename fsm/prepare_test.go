@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"strings"
 	"testing"
+	"weak"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
@@ -57,6 +59,27 @@ func TestDamagedCommandPreparedAhead(t *testing.T) {
 	if !errors.Is(halted, fsm.ErrCommand) || r.store.Meta() != before {
 		t.Errorf("halted with %v at %+v, want ErrCommand at %+v", halted, r.store.Meta(), before)
 	}
+}
+
+// TestNoCommandStaysInMemory checks that neither reused memory nor a result refers to an applied command, whose payloads may
+// be erased next.
+func TestNoCommandStaysInMemory(t *testing.T) {
+	r, h := begun(t, gates.Production)
+	logs := []*raft.Log{h.gatedCommand(r.View(), 100), h.gatedCommand(r.View(), 50)}
+	commands := []weak.Pointer[byte]{weak.Make(&logs[0].Data[0]), weak.Make(&logs[1].Data[0])}
+	results := r.ApplyBatch(logs)
+	if first := results[0].(*fsm.BatchResult).Results[0]; first.Status != fsm.Appended || first.Verdict == nil {
+		t.Fatalf("the first result is %+v", first)
+	}
+	clear(logs)
+	runtime.GC()
+	for i, command := range commands {
+		if command.Value() != nil {
+			t.Errorf("command %d is still in memory", i)
+		}
+	}
+	runtime.KeepAlive(results)
+	runtime.KeepAlive(r)
 }
 
 // TestVerdictsAfterAModel changes, inserts and removes every byte of a verdict. After a similar verdict,

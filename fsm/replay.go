@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -282,11 +281,10 @@ func (r *Replay) evaluatedAgain(o *chain.Outline) bool {
 	e.ErasableSubject = r.state.policyErasesNames()
 	v := &r.again
 	gated, err := r.memo.Verdict(&r.state.gates, e, v)
-	if err != nil || !gated || v.Decision > chain.Warn || facts.Of(v) != "" || r.state.gates.MustSign(*e) ||
-		slices.ContainsFunc(v.Rules, func(o chain.RuleOutcome) bool { return o.Severity == string(gates.Critical) }) {
+	if err != nil || !gated || v.Decision > chain.Warn || facts.Of(v) != "" || r.state.gates.MustSign(*e) || hasCriticalRule(v) {
 		return false
 	}
-	if r.key, err = v.AppendBinary(r.key[:0]); err != nil || !bytes.Equal(r.key, o.Verdict) {
+	if !v.Matches(o.Verdict) {
 		return false
 	}
 	r.state.count(r.owner, e.Workspace, e.Principal, v, o.Time)

@@ -47,6 +47,7 @@ func deriveSalt(previous chain.Hash, n uint64) (salt [chain.SaltSize]byte) {
 func (a *applier) sealEvent(b *Batch, p *Proposal) error {
 	in := b.input(p, &p.Event)
 	in.Wrapped = a.wrapped
+	in.Decoded = a.verdict
 	in.ErasableNames = a.state.erasesNames(p.Workspace, p.Kind, p.Verdict)
 	return a.seal(in, nil)
 }

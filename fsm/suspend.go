@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
@@ -11,7 +12,7 @@ import (
 // suspend seals the suspension that follows if a critical rule fired for the event just sealed.
 // Every replica derives it from the verdict, so a leader can neither leave it out nor make one up.
 func (a *applier) suspend(b *Batch, p *Proposal) error {
-	if p.Verdict == nil || len(p.Verdict.Rules) == 0 {
+	if p.Verdict == nil || !hasCriticalRule(p.Verdict) {
 		return nil
 	}
 	x, due := a.state.gates.Suspends(gateEvent(p, a.head.Time), p.Verdict, a.head.Time)
@@ -24,6 +25,11 @@ func (a *applier) suspend(b *Batch, p *Proposal) error {
 		return fmt.Errorf("suspend %s: %w", x.Principal, err)
 	}
 	return nil
+}
+
+// hasCriticalRule reports whether a critical rule has fired or failed.
+func hasCriticalRule(v *chain.Verdict) bool {
+	return slices.ContainsFunc(v.Rules, func(o chain.RuleOutcome) bool { return o.Severity == string(gates.Critical) })
 }
 
 func suspensionPayload(x *gates.Suspension) []byte {
