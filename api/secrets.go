@@ -20,9 +20,13 @@ var secrets = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(exo_[a-z0-9]{8,26}_)[^\s"'\\` + "`" + `]{32,}|(` + clusterSecret + `)[a-z2-7]{16,}|-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*?)(?:-----END [A-Z ]*PRIVATE KEY-----|$)|M[A-Za-z0-9]{2}CAQ[AE]` + keyBegins + `[A-Za-z0-9+/]+=*`)
 })
 
-// mayHave reports whether a text may contain a secret. It saves most texts the slow search.
+// mayHave reports whether a text may contain a secret. It saves most texts the slow search. A search for one rare
+// letter is faster still, so it comes first.
 func mayHave(text string) bool {
-	return strings.Contains(text, "exo_") || strings.Contains(text, clusterSecret) || strings.Contains(text, "-----BEGIN ") || strings.Contains(text, keyBegins)
+	if strings.IndexByte(text, 'x') >= 0 && (strings.Contains(text, "exo_") || strings.Contains(text, clusterSecret)) {
+		return true
+	}
+	return strings.IndexByte(text, 'B') >= 0 && (strings.Contains(text, "-----BEGIN ") || strings.Contains(text, keyBegins))
 }
 
 // Blank removes the secrets from a text. Errors, logs and records of refused requests quote the input of

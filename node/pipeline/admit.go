@@ -77,10 +77,10 @@ func checkSecrets(e *chain.Event) *api.Error {
 		}
 	}
 	for i := range e.Extensions {
-		if text, ok := e.Extensions[i].Value.(string); ok {
-			if err := checkSecret("extensions."+e.Extensions[i].Name, text); err != nil {
-				return err
-			}
+		text, _ := e.Extensions[i].Value.(string)
+		if err := checkSecret("extensions.", text); err != nil {
+			err.Field += e.Extensions[i].Name
+			return err
 		}
 	}
 	return nil
