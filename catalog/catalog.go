@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/exonode/exonode/internal/helpers/jsonscan"
 )
 
 //go:generate go run ./internal/gen
@@ -72,7 +74,15 @@ func (t Type) String() string {
 	if t < TypeString || t > TypeObject {
 		return "unknown"
 	}
-	return token(t).String()
+	return t.token().String()
+}
+
+// token returns the token of a valid type. Both lists have the same order.
+func (t Type) token() jsonscan.Token { return jsonscan.Token(t) }
+
+// fits reports whether a value with a token has the type.
+func (t Type) fits(got jsonscan.Token) bool {
+	return got != jsonscan.Null && got == t.token() || got == jsonscan.Integer && t == TypeNumber
 }
 
 // Gate is a named check on an action.

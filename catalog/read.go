@@ -1,6 +1,10 @@
 package catalog
 
-import "unicode/utf8"
+import (
+	"unicode/utf8"
+
+	"github.com/exonode/exonode/internal/helpers/jsonscan"
+)
 
 // ReadObject returns the text of each value in a JSON object, by key. Unlike encoding/json,
 // it matches keys exactly and rejects duplicate keys, so that all readers interpret a
@@ -11,18 +15,18 @@ func ReadObject(text []byte) (map[string][]byte, error) {
 		return nil, err
 	}
 	members := map[string][]byte{}
-	err = s.object(1, func(name []byte, escaped bool) error {
+	err = s.Object(1, func(name []byte, escaped bool) error {
 		key := str(name, escaped)
 		if _, ok := members[key]; ok {
-			return &syntaxError{offset: s.pos, what: "an object key twice"}
+			return &jsonscan.SyntaxError{Offset: s.Pos, What: "an object key twice"}
 		}
-		members[key], err = s.raw(2)
+		members[key], err = rawValue(s, 2)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return members, s.end()
+	return members, s.End()
 }
 
 // ReadArray returns the text of each element of a JSON array.
@@ -32,15 +36,15 @@ func ReadArray(text []byte) ([][]byte, error) {
 		return nil, err
 	}
 	var elements [][]byte
-	err = s.array(1, func(int) error {
-		e, err := s.raw(2)
+	err = s.Array(1, func(int) error {
+		e, err := rawValue(s, 2)
 		elements = append(elements, e)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return elements, s.end()
+	return elements, s.End()
 }
 
 // ReadString returns the value of a JSON string.
@@ -49,28 +53,28 @@ func ReadString(text []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	raw, escaped, err := s.str()
+	raw, escaped, err := s.Str()
 	if err != nil {
 		return "", err
 	}
-	return str(raw, escaped), s.end()
+	return str(raw, escaped), s.End()
 }
 
-func newReader(text []byte, first byte, otherwise string) (*scanner, error) {
+func newReader(text []byte, first byte, otherwise string) (*jsonscan.Scanner, error) {
 	if !utf8.Valid(text) {
-		return nil, &syntaxError{what: "not UTF-8"}
+		return nil, &jsonscan.SyntaxError{What: "not UTF-8"}
 	}
-	s := &scanner{text: text}
-	s.space()
-	if s.peek() != first {
-		return nil, &syntaxError{offset: s.pos, what: otherwise}
+	s := &jsonscan.Scanner{Text: text}
+	s.Space()
+	if s.Peek() != first {
+		return nil, &jsonscan.SyntaxError{Offset: s.Pos, What: otherwise}
 	}
 	return s, nil
 }
 
-// raw reads a value and returns its text.
-func (s *scanner) raw(depth int) ([]byte, error) {
-	start := s.pos
-	_, err := s.value(depth)
-	return s.text[start:s.pos], err
+// rawValue reads a value and returns its text.
+func rawValue(s *jsonscan.Scanner, depth int) ([]byte, error) {
+	start := s.Pos
+	_, err := s.Value(depth)
+	return s.Text[start:s.Pos], err
 }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
+
+	"github.com/exonode/exonode/internal/helpers/jsonscan"
 )
 
 // lazySchema compiles a registered schema when it validates the first payload. Registration can't
@@ -243,62 +245,62 @@ const (
 // decode decodes JSON for the schema validator. Unlike encoding/json, it rejects duplicate
 // keys, deep nesting and enormous numbers.
 func decode(text []byte) (any, error) {
-	s := scanner{text: text}
-	s.space()
-	v, err := s.decode(1)
+	s := jsonscan.Scanner{Text: text}
+	s.Space()
+	v, err := decodeValue(&s, 1)
 	if err != nil {
 		return nil, err
 	}
-	return v, s.end()
+	return v, s.End()
 }
 
-func (s *scanner) decode(depth int) (any, error) {
-	start := s.pos
-	switch s.peek() {
+func decodeValue(s *jsonscan.Scanner, depth int) (any, error) {
+	start := s.Pos
+	switch s.Peek() {
 	case '{':
 		object := map[string]any{}
-		return object, s.object(depth, func(raw []byte, escaped bool) error {
+		return object, s.Object(depth, func(raw []byte, escaped bool) error {
 			key := str(raw, escaped)
 			if _, ok := object[key]; ok {
-				return &syntaxError{offset: s.pos, what: "an object key twice"}
+				return &jsonscan.SyntaxError{Offset: s.Pos, What: "an object key twice"}
 			}
-			v, err := s.decode(depth + 1)
+			v, err := decodeValue(s, depth+1)
 			object[key] = v
 			return err
 		})
 	case '[':
 		array := []any{}
-		err := s.array(depth, func(int) error {
-			v, err := s.decode(depth + 1)
+		err := s.Array(depth, func(int) error {
+			v, err := decodeValue(s, depth+1)
 			array = append(array, v)
 			return err
 		})
 		return array, err
 	case '"':
-		raw, escaped, err := s.str()
+		raw, escaped, err := s.Str()
 		return str(raw, escaped), err
 	}
-	t, err := s.value(depth)
+	t, err := s.Value(depth)
 	if err != nil {
 		return nil, err
 	}
-	literal := s.text[start:s.pos]
+	literal := s.Text[start:s.Pos]
 	switch t {
-	case tokenNull:
+	case jsonscan.Null:
 		return nil, nil
-	case tokenBoolean:
+	case jsonscan.Boolean:
 		return literal[0] == 't', nil
 	}
 	if _, exponent, _ := strings.Cut(strings.ToLower(string(literal)), "e"); len(literal) > maxNumber ||
 		len(strings.TrimLeft(exponent, "+-0")) > maxExponent {
-		return nil, &syntaxError{offset: start, what: "a number too large"}
+		return nil, &jsonscan.SyntaxError{Offset: start, What: "a number too large"}
 	}
 	return json.Number(literal), nil
 }
 
 func str(raw []byte, escaped bool) string {
 	if escaped {
-		return unescape(raw)
+		return jsonscan.Unescape(raw)
 	}
 	return string(raw)
 }

@@ -336,7 +336,7 @@ func ValidName(name string) bool {
 	start := true
 	for i := range len(name) {
 		switch c := name[i]; {
-		case 'a' <= c && c <= 'z' || isDigit(c):
+		case 'a' <= c && c <= 'z' || '0' <= c && c <= '9':
 			if start {
 				words++
 			}

@@ -1,13 +1,14 @@
 package catalog
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"mime"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/exonode/exonode/internal/helpers/jsonscan"
 )
 
 // FieldError names the field of a payload that is wrong, so that the submitter can correct it.
@@ -62,18 +63,10 @@ func (e *FieldError) Mislabelled() bool { return e.Want == wantDeclared }
 // type, and events without a payload. If the content type is JSON, the payload must be valid
 // JSON. The error is a *FieldError.
 func ValidateAny(kind, contentType string, payload []byte) error {
-	if len(payload) > 0 && IsJSON(contentType) && !(utf8.Valid(payload) && wellFormed(payload)) {
+	if len(payload) > 0 && IsJSON(contentType) && !(utf8.Valid(payload) && jsonscan.Valid(payload)) {
 		return &FieldError{Kind: kind, Want: wantDeclared, Got: "other data"}
 	}
 	return nil
-}
-
-// wellFormed is json.Valid, but several times faster for valid text that isn't nested deeply.
-func wellFormed(text []byte) bool {
-	s := scanner{text: text}
-	s.space()
-	_, err := s.value(1)
-	return err == nil && s.end() == nil || json.Valid(text)
 }
 
 // IsJSON reports whether a media type is JSON: "" (the default of an event), application/json,
@@ -94,7 +87,7 @@ func (k *Kind) Validate(contentType string, payload []byte) error {
 	if err := k.checkText(contentType, payload); err != nil {
 		return err
 	}
-	v := validation{kind: k, scanner: scanner{text: payload}}
+	v := validation{kind: k, Scanner: jsonscan.Scanner{Text: payload}}
 	return v.run()
 }
 
@@ -119,23 +112,23 @@ func (k *Kind) checkText(contentType string, payload []byte) error {
 // the payload is valid and its keys have no escapes.
 type validation struct {
 	kind *Kind
-	scanner
+	jsonscan.Scanner
 	seen uint64 // bit i: Fields[i] was read
 }
 
 func (v *validation) run() error {
-	v.space()
-	if v.peek() != '{' {
-		t, err := v.value(1)
+	v.Space()
+	if v.Peek() != '{' {
+		t, err := v.Value(1)
 		if err != nil {
 			return v.syntax("", err)
 		}
 		return v.wrong("", "a JSON object", t.String())
 	}
-	if err := v.object(1, v.member); err != nil {
+	if err := v.Object(1, v.member); err != nil {
 		return v.syntax("", err)
 	}
-	if err := v.end(); err != nil {
+	if err := v.End(); err != nil {
 		return v.syntax("", err)
 	}
 	var missing []*Field
@@ -174,7 +167,7 @@ func nothing(others []string) string {
 func (v *validation) member(key []byte, escaped bool) error {
 	i := v.field(key, escaped)
 	if i < 0 {
-		_, err := v.value(2)
+		_, err := v.Value(2)
 		return err
 	}
 	f := &v.kind.Fields[i]
@@ -182,10 +175,10 @@ func (v *validation) member(key []byte, escaped bool) error {
 		return v.wrong(f.Name, "one value", "the field twice")
 	}
 	v.seen |= 1 << i
-	if f.Elem == 0 || v.peek() != '[' {
+	if f.Elem == 0 || v.Peek() != '[' {
 		return v.typed(f.Name, f.Type, 2)
 	}
-	return v.array(2, func(n int) error {
+	return v.Array(2, func(n int) error {
 		// Build the path only if there is an error.
 		if err := v.typed("", f.Elem, 3); err != nil {
 			path := f.Name + "[" + strconv.Itoa(n) + "]"
@@ -201,7 +194,7 @@ func (v *validation) member(key []byte, escaped bool) error {
 // field returns the index of the kind's field with that key, or -1.
 func (v *validation) field(key []byte, escaped bool) int {
 	if escaped {
-		key = []byte(unescape(key))
+		key = []byte(jsonscan.Unescape(key))
 	}
 	for i := range v.kind.Fields {
 		if v.kind.Fields[i].Name == string(key) {
@@ -213,21 +206,21 @@ func (v *validation) field(key []byte, escaped bool) int {
 
 // typed reads a value that must have type want.
 func (v *validation) typed(path string, want Type, depth int) error {
-	start := v.pos
-	t, err := v.value(depth)
+	start := v.Pos
+	t, err := v.Value(depth)
 	if err != nil {
 		return v.syntax(path, err)
 	}
-	if !t.fits(want) {
+	if !want.fits(t) {
 		return v.wrong(path, want.String(), t.String())
 	}
 	switch want {
 	case TypeInteger:
-		if !fitsInt64(v.text[start:v.pos]) {
+		if !fitsInt64(v.Text[start:v.Pos]) {
 			return v.wrong(path, "an integer of 64 bits", "a larger one")
 		}
 	case TypeNumber:
-		if _, err := strconv.ParseFloat(string(v.text[start:v.pos]), 64); err != nil {
+		if _, err := strconv.ParseFloat(string(v.Text[start:v.Pos]), 64); err != nil {
 			return v.wrong(path, "a number of double precision", "a larger one")
 		}
 	}

@@ -7,9 +7,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/internal/helpers/jsonscan"
 )
 
-// encoding/json validates a text once. The other functions in this file then split it without decoding or
+// A text is validated once. The other functions in this file then split it without decoding or
 // copying anything. They must get only valid JSON.
 
 // byteOrderMark starts a text that some Windows programs write.
@@ -21,7 +22,7 @@ func validate(text []byte) ([]byte, *api.Error) {
 	if !utf8.Valid(text) {
 		return nil, malformed("the text is not valid UTF-8")
 	}
-	if json.Valid(text) {
+	if jsonscan.Valid(text) {
 		return bytes.TrimLeft(text, " \t\r\n"), nil
 	}
 	if err := json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage)); err != nil {
