@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+	"sync"
 
 	"github.com/exonode/exonode/chain"
 )
@@ -64,12 +65,15 @@ var (
 	})
 )
 
-func numbered[T any](n int, item func(int) T) []T {
-	list := make([]T, n)
-	for i := range list {
-		list[i] = item(i)
-	}
-	return list
+// numbered returns a function that makes a list when it is first needed, since every command links this package.
+func numbered[T any](n int, item func(int) T) func() []T {
+	return sync.OnceValue(func() []T {
+		list := make([]T, n)
+		for i := range list {
+			list[i] = item(i)
+		}
+		return list
+	})
 }
 
 // events makes the events of one writer. They are typical of an audit log: each has a random UUID, a subject, an actor
@@ -87,12 +91,12 @@ func newEvents(c Cell, source string, size int, seed string) *events {
 }
 
 func (g *events) next() chain.Event {
-	e := chain.Event{Workspace: workspace, Source: g.source, ID: g.uuid(), Extensions: pick(g.random, actors)}
+	e := chain.Event{Workspace: workspace, Source: g.source, ID: g.uuid(), Extensions: pick(g.random, actors())}
 	k := plainKind
 	switch {
 	case g.cell.Mixed:
 		k = pick(g.random, mixedKinds)
-		e.Workspace = pick(g.random, mixedWorkspaces)
+		e.Workspace = pick(g.random, mixedWorkspaces())
 	case g.cell.Gated:
 		k = gatedKind
 	}
