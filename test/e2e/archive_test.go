@@ -25,28 +25,8 @@ func TestArchive(t *testing.T) {
 		must(t, err)
 		return file != ""
 	}
-	// Nodes keep the segments with the newest 4,096 entries, and each closes its segments at other times.
-	outgrow := func(source string) {
-		for _, name := range c.running() {
-			c.await(name+" to close the segment", func(ctx context.Context) (bool, error) {
-				if _, err := c.on(name).Get(ctx, kept.sequence); err != nil {
-					return false, err
-				}
-				plain := c.entryFiles(name, "*.data")
-				return len(plain) == 0 || plain[0] > fmt.Sprintf("%016d.data", kept.sequence), fmt.Errorf("it has %q", plain)
-			})
-		}
-		c.pump(source, 4200, 10)
-	}
-	evicted := func(name string) {
-		c.await(name+" to evict", func(context.Context) (bool, error) {
-			files := c.entryFiles(name, "*")
-			file, err := residue.Find(filepath.Join(c.DataDir(name), "ledger"), kept.payload)
-			return file == "" && err == nil && slices.ContainsFunc(files, func(f string) bool { return strings.HasSuffix(f, ".archived") }), fmt.Errorf("it has %q", files)
-		})
-	}
 	c.await("the upload", func(context.Context) (bool, error) { return inArchive(gone) && inArchive(kept), nil })
-	outgrow("newer")
+	c.outgrow("newer", kept)
 	load := c.startLoad("archive", 1)
 	leader := c.leader()
 	c.kill(leader)
@@ -54,7 +34,7 @@ func TestArchive(t *testing.T) {
 	load.progress(300) // Raft's log loses its beginning
 	load.stop()
 	for _, name := range c.running() {
-		evicted(name)
+		c.awaitEviction(name, kept)
 	}
 
 	if report := c.redact("n1", gone.sequence); !report.Complete || inArchive(gone) || !inArchive(kept) {
@@ -64,14 +44,37 @@ func TestArchive(t *testing.T) {
 	must(t, err)
 	c.client = c.newClient(0)
 	c.start(joiner.Name)
-	outgrow("newest") // the new node has put all earlier entries into one segment
-	evicted(joiner.Name)
+	c.outgrow("newest", kept) // the new node has put all earlier entries into one segment
+	c.awaitEviction(joiner.Name, kept)
 	if e, err := c.on(joiner.Name).Get(c.ctx, kept.sequence); err != nil || e.Envelope == nil || string(e.Envelope.Payload) != kept.payload {
 		t.Errorf("the new node reads %+v, %v", e.Envelope, err)
 	}
 	load.check()
 	c.checkIdentical()
 	c.checkDisks()
+}
+
+// outgrow submits enough events for an entry to be evicted. Nodes keep the segments with the newest 4,096 entries, and each
+// closes its segments at other times.
+func (c *cluster) outgrow(source string, s secret) {
+	for _, name := range c.running() {
+		c.await(name+" to close the segment", func(ctx context.Context) (bool, error) {
+			if _, err := c.on(name).Get(ctx, s.sequence); err != nil {
+				return false, err
+			}
+			plain := c.entryFiles(name, "*.data")
+			return len(plain) == 0 || plain[0] > fmt.Sprintf("%016d.data", s.sequence), fmt.Errorf("it has %q", plain)
+		})
+	}
+	c.pump(source, 4200, 10)
+}
+
+func (c *cluster) awaitEviction(name string, s secret) {
+	c.await(name+" to evict", func(context.Context) (bool, error) {
+		files := c.entryFiles(name, "*")
+		file, err := residue.Find(filepath.Join(c.DataDir(name), "ledger"), s.payload)
+		return file == "" && err == nil && slices.ContainsFunc(files, func(f string) bool { return strings.HasSuffix(f, ".archived") }), fmt.Errorf("it has %q", files)
+	})
 }
 
 // entryFiles returns the names of a node's files of entries that match a pattern.
