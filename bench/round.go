@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -98,9 +99,9 @@ func (e *entrant) ledgerBytes() (largest float64) {
 	for _, p := range e.ownNodes() {
 		dir := filepath.Join(e.lab.DataDir(p.name), "ledger")
 		size := float64(fileBytes(dir))
-		logs, _ := filepath.Glob(filepath.Join(dir, "db", "*.log")) // a bad pattern only leaves the logs in
+		logs, _ := fs.Glob(os.DirFS(dir), "db/*.log") // the pattern is valid
 		for _, log := range logs {
-			size -= float64(fileBytes(log))
+			size -= float64(fileBytes(filepath.Join(dir, log)))
 		}
 		largest = max(largest, size)
 	}

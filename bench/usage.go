@@ -129,6 +129,9 @@ func (b *bench) idleSince(ctx context.Context, name string, cpu func() time.Dura
 		}
 		now := sample{time.Now(), cpu()}
 		quiet = append(quiet, now)
+		if b.compressing() {
+			quiet = []sample{now}
+		}
 		for now.used-quiet[0].used > idleCPU {
 			quiet = quiet[1:]
 		}
@@ -138,6 +141,21 @@ func (b *bench) idleSince(ctx context.Context, name string, cpu func() time.Dura
 	}
 	b.warn("%s was still busy %v after its last event", name, idlePatience)
 	return time.Now(), nil
+}
+
+// compressing reports whether a node of this run is writing a segment anew. It may then wait for the disk, or rest, and
+// so seem idle.
+func (b *bench) compressing() bool {
+	if b.lab == nil {
+		return false
+	}
+	for _, p := range b.nodes() {
+		drafts, _ := fs.Glob(os.DirFS(b.lab.DataDir(p.name)), "ledger/entries/*.tmp") // the pattern is valid
+		if len(drafts) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // microsPer returns a time per event, in microseconds.
