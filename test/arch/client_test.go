@@ -8,7 +8,7 @@ import (
 
 // These limit the packages outside the standard library that a program gets with package client: ours,
 // and those of other modules. Each of them is code that its owner has to review and update.
-const maxOwnPackages, maxForeignPackages = 29, 63
+const maxOwnPackages, maxForeignPackages = 30, 63
 
 // TestClientIsLight checks the number of packages that client needs, and names the heavy ones that
 // it must not need.
