@@ -141,7 +141,7 @@ func (b *builder) add(seq uint64, e Entry, hash chain.Hash) error {
 		}
 		b.table.Newest = h.Time
 	}
-	if (seq+1)%blockEntries == 0 || seq+1 == b.To {
+	if b.endsBlock(seq) {
 		if b.digests {
 			digest := blake3.Sum256(b.content[headers])
 			b.table.Digests = append(b.table.Digests, digest[:]...)
@@ -153,9 +153,13 @@ func (b *builder) add(seq uint64, e Entry, hash chain.Hash) error {
 	return nil
 }
 
+// endsBlock reports whether an entry is the last in its block of headers.
+func (b *builder) endsBlock(seq uint64) bool { return (seq+1)%blockEntries == 0 || seq+1 == b.To }
+
 // dropIfGone removes an entry's erasable envelope if it is gone, and otherwise notes its time.
 func (b *builder) dropIfGone(seq uint64, e *Entry) error {
-	if len(e[Envelope]) > 0 {
+	// The next header's link covers the bytes that a glance skips. The builder checks no link between blocks.
+	if len(e[Envelope]) > 0 && !b.endsBlock(seq) {
 		// An emergency can only keep an envelope. So a glance can show that one stays, but not that it is gone.
 		if erasable := b.glancer.glance(seq, e[Header]); erasable != nil && !b.gone(erasable) {
 			b.noteTime(erasable)

@@ -29,6 +29,19 @@ func TestBrokenLink(t *testing.T) {
 	}
 }
 
+// TestMalformedHeader cuts off the end of a header. No link covers the last header of a block.
+func TestMalformedHeader(t *testing.T) {
+	const n = blockEntries + 5
+	for _, seq := range []int{1, blockEntries - 2, blockEntries - 1, blockEntries, n - 1} {
+		list := typical(n)
+		header := list[seq][Header]
+		list[seq][Header] = header[:len(header)-1]
+		if _, err := Open(vfs.NewMem(), "").Draft(Range{To: n}, sourceOf(list)); err == nil {
+			t.Errorf("the header of entry %d is malformed, but was compressed", seq)
+		}
+	}
+}
+
 // varied returns entries that differ from their predecessors in all that an erasure depends on.
 func varied(n int) (list []Entry) {
 	events := []chain.Event{
@@ -123,6 +136,34 @@ func TestBufferHidesNoDamage(t *testing.T) {
 	err := source(0, 10, func(uint64, *Entry) {})
 	if damage, ok := errors.AsType[*DamageError](err); !ok || damage.Sequence != 1 {
 		t.Errorf("got %v, want damage in entry 1", err)
+	}
+}
+
+// TestRepeatedReadKeepsParts meets damage in a segment that is closed meanwhile, so that the read is repeated.
+func TestRepeatedReadKeepsParts(t *testing.T) {
+	disk := vfs.NewMem()
+	list := typical(11)
+	f := Open(disk, "")
+	must(t, f.Cut(0))
+	for i := range 10 {
+		must(t, f.Append(&list[i]))
+	}
+	must(t, f.Sync())
+	file := sure(disk.OpenReadWrite(f.path(dataFile.name(0)), vfs.WriteCategoryUnspecified))
+	sure(file.WriteAt([]byte("damage"), sure(f.locate(0, 5, 6))[0].offset))
+	must(t, file.Close(), f.Reopen())
+	var got []Entry
+	err := f.BufferedSource()(0, 10, func(seq uint64, e *Entry) {
+		got = append(got, *e)
+		if seq == 0 {
+			must(t, f.CloseSegment(), f.Append(&list[10]))
+		}
+	})
+	if !errors.As(err, new(*DamageError)) {
+		t.Errorf("got %v, want damage", err)
+	}
+	if !cmp.Equal(got, list[:5]) {
+		t.Errorf("%d entries were yielded, which are not the first 5 any more", len(got))
 	}
 }
 

@@ -11,24 +11,31 @@ const (
 	kindCall        = "governance.call"
 )
 
+// These are keys of an encoded header.
+const (
+	keyTime      = 5
+	keyWorkspace = 6
+	keySource    = 7
+	keyKind      = 9
+)
+
 // glancer reads the beginnings of successive headers. That takes a third of the time of chain.ErasableOf.
 type glancer struct{ last chain.Erasable }
 
 // glance is like chain.ErasableOf, but doesn't know the entry's emergency. The result is valid until the next call. It is nil
 // unless the entry is an ordinary event.
 func (g *glancer) glance(seq uint64, header []byte) *chain.Erasable {
-	const keyKind = 9
 	e := &g.last
 	e.Sequence = seq
 	found := 0
 	in := cbor.NewReader(header)
 	for m := in.Map(); m.Key() < keyKind && m.Next(); {
 		switch m.Key() {
-		case 5:
+		case keyTime:
 			e.Time = int64(in.Uint())
-		case 6:
+		case keyWorkspace:
 			setText(&e.Workspace, in.TextBytes())
-		case 7:
+		case keySource:
 			setText(&e.Source, in.TextBytes())
 		case keyKind:
 			setText(&e.Kind, in.TextBytes())
@@ -38,7 +45,8 @@ func (g *glancer) glance(seq uint64, header []byte) *chain.Erasable {
 		}
 		found++
 	}
-	if found < 4 || in.Err() != nil || e.Workspace == systemWorkspace || e.Kind == kindCall {
+	complete := found == 4 && in.Err() == nil
+	if !complete || e.Workspace == systemWorkspace || e.Kind == kindCall {
 		return nil
 	}
 	return e

@@ -3,7 +3,7 @@ package segments
 import "slices"
 
 // Source calls yield for the entries from from on, with all their parts. It yields at least one entry, or
-// returns an error. It must not go beyond to, and must leave the parts unchanged until it returns.
+// returns an error. It must not go beyond to, and must leave the parts unchanged until its next call.
 type Source func(from, to uint64, yield func(uint64, *Entry)) error
 
 // Source returns the files' own entries, without the envelopes that are lost. yield may keep the parts.
