@@ -2,7 +2,10 @@ package chain_test
 
 import (
 	"bytes"
+	"iter"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/exonode/exonode/chain"
@@ -65,6 +68,53 @@ func TestVerdictDecoder(t *testing.T) {
 	}
 	for i := range got {
 		checkDecoded(t, got[i], want[i])
+	}
+}
+
+// TestOnlyCanonicalVerdictsDecode checks that Seal may copy all bytes that the decoder accepts. Version 0.4 encodes
+// each verdict again, so a second encoding of any verdict would fork a mixed cluster.
+func TestOnlyCanonicalVerdictsDecode(t *testing.T) {
+	full := countingVerdict("a.b", 200)
+	full.Rules[0].Failed = true
+	full.Request = 1
+	full.Permit = 2
+	full.Emergency = 3
+	model := encodeVerdict(t, full)
+	accepted := 0
+	for variant := range variantsOf(model) {
+		var decoder chain.VerdictDecoder
+		if _, err := decoder.Decode(model); err != nil {
+			t.Fatal(err)
+		}
+		got, err := decoder.Decode(variant)
+		if err != nil {
+			continue
+		}
+		accepted++
+		if again := encodeVerdict(t, got.Verdict()); !bytes.Equal(again, variant) {
+			t.Fatalf("%x is accepted, but its verdict is encoded as %x", variant, again)
+		}
+		checkDecoded(t, got, got.Verdict())
+	}
+	if accepted < 1000 {
+		t.Errorf("only %d variants were accepted", accepted)
+	}
+}
+
+// variantsOf inserts and replaces each byte of an encoding. It also replaces each run of bytes with each empty item.
+func variantsOf(model []byte) iter.Seq[[]byte] {
+	const emptyItems = "\x00\x60\x80\xf4"
+	return func(yield func([]byte) bool) {
+		for from := range len(model) + 1 {
+			for to := from; to <= len(model); to++ {
+				for b := range 256 {
+					wanted := to-from <= 1 || strings.IndexByte(emptyItems, byte(b)) >= 0
+					if wanted && !yield(slices.Concat(model[:from], []byte{byte(b)}, model[to:])) {
+						return
+					}
+				}
+			}
+		}
 	}
 }
 
