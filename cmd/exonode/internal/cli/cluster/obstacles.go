@@ -82,7 +82,7 @@ func transferObstacle(s *client.Status, nodeID string) string {
 	if s.Leader == "" {
 		return noLeader(s)
 	}
-	const advice = "; only a voter with all entries can lead, so retry once `exonode status` shows no lag"
+	const advice = "; only a voter with all entries can lead, so retry once `exonode cluster members` shows no lag"
 	node, isMember := memberOf(s, nodeID)
 	trouble := ""
 	switch {
@@ -125,13 +125,23 @@ const usualLag = 250
 
 // troubleOf says that a member doesn't answer or lags behind. Otherwise, it returns "".
 func troubleOf(s *client.Status, m client.Member) string {
+	most := mostEntries(s)
 	switch {
 	case m.State == "":
 		return nameOrID(m) + " doesn't answer"
-	case m.Entries+usualLag < s.Head.Size:
-		return fmt.Sprintf("%s is still catching up, with %d of %d entries", nameOrID(m), m.Entries, s.Head.Size)
+	case m.Entries+usualLag < most:
+		return fmt.Sprintf("%s is still catching up, with %d of %d entries", nameOrID(m), m.Entries, most)
 	}
 	return ""
+}
+
+// mostEntries returns the size of the longest chain. The node that has answered may be the one that lags.
+func mostEntries(s *client.Status) uint64 {
+	most := s.Head.Size
+	for _, m := range s.Members {
+		most = max(most, m.Entries)
+	}
+	return most
 }
 
 func memberOf(s *client.Status, nodeID string) (client.Member, bool) {

@@ -20,6 +20,10 @@ func TestObstacles(t *testing.T) {
 		{"a healthy transfer", transferObstacle, "n2", func(_ *client.Status, n2, _ *client.Member) { n2.Entries -= 20 }, ""},
 		{"a transfer to a node that lags", transferObstacle, "n2", func(_ *client.Status, n2, _ *client.Member) { behind(n2) },
 			"n2 is still catching up, with 200 of 3000 entries; only a voter"},
+		{"a transfer through the node that lags", transferObstacle, "n2", func(s *client.Status, n2, _ *client.Member) {
+			behind(n2)
+			s.Head.Size = n2.Entries
+		}, "n2 is still catching up, with 200 of 3000 entries; only a voter"},
 		{"a transfer beside a node that lags", transferObstacle, "n3", func(_ *client.Status, n2, _ *client.Member) { behind(n2) }, ""},
 		{"a transfer to any node", transferObstacle, "", func(_ *client.Status, n2, n3 *client.Member) {
 			silent(n2)
