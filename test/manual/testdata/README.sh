@@ -4,7 +4,6 @@ fails 1 'exonode export'
 run 'chaos up'
 says 'reach another cluster, at 127.0.0.1:7482'
 says 'sealed as entry|a duplicate of entry'
-unset EXONODE_ADDR
 [ "$(exonode list --kind refund.issue -o json | wc -l)" = 1 ] || die "the write during the partition has reached the demo"
 stop dev
 
