@@ -39,6 +39,10 @@ func supervised(t *testing.T) (dir string, told func() string) {
 	}
 	words := make(chan string, 1)
 	s := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost { // a command also asks for the status
+			http.NotFound(w, r)
+			return
+		}
 		b, _ := io.ReadAll(r.Body) // an incomplete body fails the test
 		words <- string(b)
 	})}
