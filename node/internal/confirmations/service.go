@@ -85,7 +85,16 @@ func (s *Service) find(ctx context.Context, redaction uint64) *Statement {
 	ctx, cancel := briefly(ctx)
 	defer cancel()
 	reaches := func(p *payload) bool { return uint64(p.ToSeq) >= redaction }
-	p, err := firstStatement(ctx, s.cfg.Chain, redaction, s.cfg.Chain.View().Head().Size, false, reaches)
+	size := s.cfg.Chain.View().Head().Size
+	from := gallop(redaction, func(at uint64) (uint64, bool) {
+		e, found, _ := firstEntry(ctx, s.cfg.Chain, statements, at, size, false) // the scan below meets any error again
+		if !found {
+			return 0, false
+		}
+		p, ok := statementIn(&e)
+		return e.Header.Sequence, ok && !reaches(&p)
+	})
+	p, err := firstStatement(ctx, s.cfg.Chain, from, size, false, reaches)
 	if err != nil {
 		s.cfg.Log.Debug("failed to read an erasure's confirmation; asking the members", "redaction", redaction, "error", err)
 	}
@@ -93,6 +102,20 @@ func (s *Service) find(ctx context.Context, redaction uint64) *Statement {
 		return nil
 	}
 	return p.Erased
+}
+
+// gallop returns the position after the last statement that is about earlier redactions. After an upgrade, thousands of those
+// can follow a redaction. next returns the first statement from a position on, and whether it is such a statement.
+func gallop(from uint64, next func(at uint64) (entry uint64, earlier bool)) uint64 {
+	for step := uint64(1); step > 0; {
+		if entry, earlier := next(from + step - 1); earlier {
+			from = entry + 1
+			step *= 2
+		} else {
+			step /= 2
+		}
+	}
+	return from
 }
 
 // ask returns the members' answers about a redaction.
