@@ -54,10 +54,11 @@ func (s *Service) erase(ctx context.Context, req api.ErasureRequest, preview boo
 		}
 		targets.AtMost = req.AtMost
 		warning = erasurereport.NameWarning(req.Selection, "", req.Reason)
-		if warning == "" && s.Reader.RepeatsName(ctx, req.Reason, slices.Values(targets.Sequences)) {
+		targets.InReason = erasurereport.NewReason(req.Reason).HasSearched(req.Selection) ||
+			s.Reader.RepeatsName(ctx, req.Reason, slices.Values(targets.Sequences))
+		if warning == "" && targets.InReason {
 			warning = repeatsName
 		}
-		targets.InReason = warning != ""
 		if preview {
 			return s.Eraser.PreviewErasure(ctx, s.Reader.Caller(ctx), targets, req.Reason)
 		}
