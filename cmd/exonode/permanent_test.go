@@ -13,7 +13,8 @@ import (
 // TestPermanentTextSaysSo checks the description of each flag whose text can never be erased.
 func TestPermanentTextSaysSo(t *testing.T) {
 	others := map[string][]string{
-		"submit": {"id", "extension"}, "hold add": {"id"}, "exec": {"subject"}, "token issue": {"name"}, "token register": {"name"},
+		"submit": {"id", "extension", "run"}, "hold add": {"id"}, "exec": {"subject"}, "token issue": {"name"}, "token register": {"name"},
+		"review close": {"verdict"},
 	}
 	eachCommand(newApp(nil, nil, nil).Root(), func(c *cobra.Command, words string) {
 		for _, f := range flagsOf(c.LocalFlags()) {

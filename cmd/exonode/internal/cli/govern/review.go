@@ -84,7 +84,7 @@ docs/govern/APPROVALS.md has the exceptions.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&verdict, "verdict", "", "verdict, such as justified or abuse")
+	cmd.Flags().StringVar(&verdict, "verdict", "", "verdict, such as justified or abuse"+cli.Permanent)
 	cli.ReasonFlag(cmd, &reason)
 	return cmd
 }

@@ -146,7 +146,7 @@ event is still committed once that request is approved. To wait for the decision
 	flags.BoolVar(&f.check, "check", false, "read all lines first, and submit none if one is malformed")
 	flags.BoolVar(&f.preview, "preview", false, "show the kind, ID, subject, actor and time of the first records, and submit nothing; needs no cluster")
 	flags.BoolVar(&f.follow, "follow", false, "keep submitting the lines that are added to --file, even if it is rotated; needs --resume")
-	flags.StringVar(&f.run, "run", "", "`name` of the run; repeat it to skip lines that were already submitted (default: a new one)")
+	flags.StringVar(&f.run, "run", "", "`name` of the run; repeat it to skip lines that were already submitted (default: a new one)"+cli.Permanent)
 	flags.StringVar(&f.resume, "resume", "", "`file` that records the progress; if it exists, the command continues from there")
 	flags.BoolVar(&f.acks, "acks", false, "print each acknowledged line with the sequence of its entry")
 	flags.StringVar(&f.wait, "wait", cli.WaitCommitted, "`state` to wait for: committed; decided (approved or rejected; there is no time limit unless you set --timeout); final (in a checkpoint that a quorum cosigned); or witnessed (also cosigned by outside witnesses)")
