@@ -21,7 +21,8 @@ type ErasureVerdict struct {
 	// Deleted is when the last member had deleted the payloads. It is zero while the outcome is pending, and if no record
 	// of that time is left. Summary then says when the erasure ran.
 	Deleted time.Time `json:"deleted,omitzero"`
-	// ConfirmedIn is the entry that has recorded the members' confirmation, or 0. With it, the outcome is never pending again.
+	// ConfirmedIn is the entry that has recorded the members' confirmation, or 0. With it, the outcome is pending again
+	// only while a later request erases the rest of the entries.
 	ConfirmedIn uint64 `json:"confirmed_in,omitempty"`
 	// BackupsUntil is when the last reported backup with the payloads is due for deletion, or zero if that is unknown.
 	// Backups says so in words. Both are empty while the outcome is pending.

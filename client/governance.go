@@ -164,7 +164,7 @@ func (r Reader) RequestedCall(ctx context.Context, sequence uint64) (request Ent
 // Decision is an approval or a rejection.
 type Decision struct {
 	// Approve approves the request. Otherwise it is rejected, which requires a Reason. The chain
-	// records the reason in both cases.
+	// records the reason in both cases, unless it repeats a name that the request would erase.
 	Approve bool
 	Reason  string
 	// Key signs the decision. It must be registered for the caller. A chain without principals

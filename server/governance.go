@@ -188,12 +188,7 @@ func (s *service) Decide(ctx context.Context, req *exonodev1.DecideRequest) (*ex
 	if !req.GetApprove() && req.GetReason() == "" {
 		return nil, &api.Error{Code: api.BadField, Field: "reason", Message: "reason is required to reject a request"}
 	}
-	reason := req.GetReason()
-	if !req.GetApprove() {
-		reason = s.reasonToStop(ctx, req.GetSequence(), reason)
-	} else if err := s.checkApproval(ctx, req.GetSequence(), reason); err != nil {
-		return nil, err
-	}
+	reason := s.reasonToRecord(ctx, req.GetSequence(), req.GetReason())
 	seq, decided, err := s.node.Decide(ctx, callerOf(ctx), Decision{
 		Request: req.GetSequence(), Approve: req.GetApprove(), Reason: reason,
 		Branch: req.GetBranch(), KeyID: req.GetKeyId(), Signature: req.GetSignature(), Message: req.GetMessage(),
@@ -203,7 +198,7 @@ func (s *service) Decide(ctx context.Context, req *exonodev1.DecideRequest) (*ex
 
 // Withdraw implements exonodev1connect.GovernanceServiceHandler.
 func (s *service) Withdraw(ctx context.Context, req *exonodev1.WithdrawRequest) (*exonodev1.WithdrawResponse, error) {
-	reason := s.reasonToStop(ctx, req.GetSequence(), req.GetReason())
+	reason := s.reasonToRecord(ctx, req.GetSequence(), req.GetReason())
 	seq, err := s.node.Withdraw(ctx, callerOf(ctx), req.GetSequence(), reason)
 	return &exonodev1.WithdrawResponse{Sequence: seq}, s.tooLate(ctx, req.GetSequence(), err)
 }
@@ -213,7 +208,7 @@ func (s *service) Veto(ctx context.Context, req *exonodev1.VetoRequest) (*exonod
 	if req.GetReason() == "" {
 		return nil, &api.Error{Code: api.BadField, Field: "reason", Message: "reason is required"}
 	}
-	reason := s.reasonToStop(ctx, req.GetSequence(), req.GetReason())
+	reason := s.reasonToRecord(ctx, req.GetSequence(), req.GetReason())
 	seq, confirmed, err := s.node.Veto(ctx, callerOf(ctx), req.GetSequence(), reason)
 	return &exonodev1.VetoResponse{Sequence: seq, Confirmed: confirmed}, s.tooLate(ctx, req.GetSequence(), err)
 }

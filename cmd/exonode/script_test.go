@@ -481,7 +481,7 @@ func runAs(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-var newRequest = regexp.MustCompile(`(?:requires approval: request|valid once request|requested by entry) (\d+)`)
+var newRequest = regexp.MustCompile(`(?:requires approval: request|valid once request|the veto, which is request|requested by entry) (\d+)`)
 
 // tail implements `tail FLAGS…`. It runs the command tail in this process, submits an event once
 // the newest entry was printed, and interrupts the command once the new one was. The command must

@@ -1412,7 +1412,9 @@ type DecideRequest struct {
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	// Whether it is approved; else it is rejected.
 	Approve bool `protobuf:"varint,2,opt,name=approve,proto3" json:"approve,omitempty"`
-	// The reason, for the record. A rejection requires one.
+	// The reason, which the chain keeps for ever. A rejection requires one. If it repeats a name
+	// from entries that the request would erase, the decision counts without the text, and the
+	// response has the header Exonode-Warning. The signature doesn't cover it.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// For which branch, as GetRequest says.
 	Branch string `protobuf:"bytes,4,opt,name=branch,proto3" json:"branch,omitempty"`
@@ -1566,7 +1568,7 @@ type WithdrawRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The request's number.
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// Why.
+	// The reason. It is recorded like that of DecideRequest.
 	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1667,7 +1669,7 @@ type VetoRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The request's number.
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// Why.
+	// The reason. It is recorded like that of DecideRequest.
 	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

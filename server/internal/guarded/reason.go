@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"iter"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/internal/records/about"
 	"github.com/exonode/exonode/internal/records/erasurereport"
@@ -53,7 +55,7 @@ func (g *Reader) RepeatsName(ctx context.Context, reason string, entries iter.Se
 	return false
 }
 
-// RepeatsRequestedName is RepeatsName for the entries of a request, if that asks for an erasure or a redaction.
+// RepeatsRequestedName is RepeatsName for the entries of a request, if that asks for an erasure or a redaction, or vetoes one.
 func (g *Reader) RepeatsRequestedName(ctx context.Context, reason string, request uint64) bool {
 	if reason == "" {
 		return false
@@ -63,7 +65,12 @@ func (g *Reader) RepeatsRequestedName(ctx context.Context, reason string, reques
 		defer cancel()
 		_, _ = g.node.Await(soon, nodeapi.Consistency{}) // if that fails, so does the decision
 	}
-	pending, ok := g.View().Gates().Request(request)
+	state := g.View().Gates()
+	pending, ok := state.Request(request)
+	if ok && gates.IsVeto(pending.Workspace, pending.Kind) {
+		request, _ = strconv.ParseUint(pending.Subject, 10, 64) // the fold has checked it
+		pending, ok = state.Request(request)
+	}
 	erases := pending.Kind == catalog.KindChainErase || pending.Kind == chain.RedactKind
 	if !ok || !erases || pending.Workspace != catalog.SystemWorkspace {
 		return false
