@@ -62,6 +62,8 @@ func (c forwardChain) Expiry() *chain.Expiry { return c.View().Expiry() }
 
 func (c forwardChain) LostBy(r *chain.Record) uint64 { return c.acts.LostBy(r) }
 
+func (c forwardChain) RedactedBy(target uint64) (uint64, error) { return c.acts.RedactedBy(target) }
+
 // Scan leaves out lost entries, which would hold up all later ones for ever.
 func (c forwardChain) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	var warned chain.Loss

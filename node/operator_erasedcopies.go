@@ -343,15 +343,28 @@ func (s *copySearch) configurations(ctx context.Context) (archives []string) {
 		if !ok {
 			continue
 		}
-		may, confirmed := s.forwarder.ReceivedErased(ctx, name, settings, s.first, s.last, s.store.view().Gates().HadErasableNames())
+		may, confirmed := s.received(ctx, name, settings)
 		switch {
 		case may && confirmed:
 			s.leave(erasurereport.Forwarded, "the destination %s at %s, to which the entries were forwarded", name, target)
-		case may || s.restored != 0:
+		case may:
 			s.leave(erasurereport.Forwarded, "the destination %s at %s, if it got entries that it has not confirmed", name, target)
 		}
 	}
 	return archives
+}
+
+// received reports whether a destination may have the payloads, and whether it has confirmed that.
+func (s *copySearch) received(ctx context.Context, name, settings string) (may, confirmed bool) {
+	names := s.store.view().Gates().HadErasableNames()
+	may, confirmed = s.forwarder.ReceivedErased(ctx, name, settings, s.first, s.last, names)
+	if may || s.restored == 0 {
+		return may, confirmed
+	}
+	if s.restored < s.last { // the lost entries may have recorded other settings, while the payloads still existed
+		return true, false
+	}
+	return s.forwarder.SelectsErased(ctx, name, settings, s.first, s.last, names), false
 }
 
 // sourcesInChain returns the settings that nodes had between the first entry and the last redaction: see recordedSources.

@@ -1,8 +1,11 @@
 package forward
 
 import (
+	"math"
 	"testing"
 	"testing/synctest"
+
+	"github.com/exonode/exonode/chain"
 )
 
 // TestReceivedNames checks that an erasure names a destination that got only the names, even if it selected by them.
@@ -22,4 +25,38 @@ func TestReceivedNames(t *testing.T) {
 			}
 		}
 	})
+}
+
+// erasedChain is a chain whose first payload is gone.
+type erasedChain struct {
+	*testChain
+	redaction uint64
+	expiry    *chain.Expiry
+}
+
+func (c erasedChain) RedactedBy(uint64) (uint64, error) { return c.redaction, nil }
+
+func (c erasedChain) Expiry() *chain.Expiry { return c.expiry }
+
+func TestLaterDeletionsNameNoDestination(t *testing.T) {
+	const last = 5
+	all := chain.NewExpiry([]*chain.Sweep{{Size: 1, Rules: []chain.Cutoff{{What: "*", Before: math.MaxInt64}}}})
+	for name, c := range map[string]struct {
+		erasedChain
+		want bool
+	}{
+		"redacted":             {erasedChain{redaction: last}, true},
+		"redacted and expired": {erasedChain{redaction: last, expiry: all}, true},
+		"unexplained":          {erasedChain{}, true},
+		"redacted later":       {erasedChain{redaction: last + 1}, false},
+		"only expired":         {erasedChain{expiry: all}, false},
+	} {
+		c.testChain = newChain(t)
+		c.add("chart.view", "{}", "{}", "{}", "{}", "{}")
+		c.records[0].Envelope = nil
+		f := &Forwarder{chain: c.erasedChain}
+		if may, _ := f.erasedAmong(t.Context(), chain.Filter{}, erasure{last: last}, last); may != c.want {
+			t.Errorf("%s: got %t", name, may)
+		}
+	}
 }
