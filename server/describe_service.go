@@ -173,7 +173,7 @@ func (s *service) describeEvent(ctx context.Context, out *exonodev1.DescribeRequ
 		out.Unseen = "the event has expired"
 		return nil
 	case errors.Is(err, fsm.ErrRedacted):
-		out.Unseen = "the event's payload was erased"
+		out.Unseen = "the event was redacted"
 		return nil
 	case err != nil:
 		return err

@@ -47,7 +47,7 @@ func LostCall() []Detail { return []Detail{{"runs", "unknown: the call's argumen
 // is redacted.
 func Call(arguments *chain.Envelope) []Detail {
 	if arguments == nil {
-		return []Detail{{"runs", "unknown: the call's arguments were erased"}}
+		return []Detail{{"runs", "unknown: the call's arguments were redacted"}}
 	}
 	command, others, context := Arguments(arguments.Payload)
 	first := Detail{"runs", command}

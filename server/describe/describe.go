@@ -73,7 +73,7 @@ var titles = map[string]string{
 // Title names a request in one line, given the workspace, kind and subject of its event.
 func Title(workspace, kind, subject string) string {
 	if gates.ActOf(workspace, kind).Redacts {
-		return "Erase the payload of entry " + subject
+		return "Redact entry " + subject
 	}
 	if title, ok := titles[kind]; ok && workspace == catalog.SystemWorkspace {
 		first, rest, _ := strings.Cut(subject, " ")

@@ -13,7 +13,7 @@ func TestTitle(t *testing.T) {
 		{"system", "governance.permit", `prod app.deploy "ci" billing 2.30`, "app.deploy: billing 2.30"},
 		{"system", "auth.grant", "operator dan", "Grant operator to dan"},
 		{"system", "auth.grant", "$2 $1", "Grant $2 to $1"},
-		{"system", "chain.redact", "57", "Erase the payload of entry 57"},
+		{"system", "chain.redact", "57", "Redact entry 57"},
 		{"system", "chain.erase", "1550 entries", "Erase the payloads of 1550 entries"},
 		{"prod", "auth.grant", "operator dan", "auth.grant: operator dan"}, // only acts take effect
 	} {

@@ -21,8 +21,8 @@ const (
 	maxValue   = 120
 )
 
-// Redacted is the summary of arguments or a payload that were redacted.
-const Redacted = "(erased)"
+// Redacted is the summary of arguments or a payload that were redacted. Programs may compare it, so only the console rewords it.
+const Redacted = "(redacted)"
 
 // Expired is the summary of arguments or a payload that have expired.
 const Expired = "(expired)"

@@ -23,7 +23,7 @@ protect:
 `
 
 // answer has the members of a permit and of an error.
-type answer struct{ Permit, Sequence uint64 }
+type answer struct{ Permit, Call, Sequence uint64 }
 
 func (o *office) post(path string, body any) (a answer) {
 	o.t.Helper()
@@ -82,6 +82,23 @@ func TestReasonAndRetraction(t *testing.T) {
 	p.sees("The rejection was taken back")
 	p.show(fmt.Sprint("inbox/", o.call("b", "rm -rf src").Sequence))
 	p.sees("Still needs")
+}
+
+// Programs may compare the API's "(redacted)", so only the console says "erased".
+func TestErasedCall(t *testing.T) {
+	t.Parallel()
+	c := start(t, lab.Config{Nodes: 1, Principals: true, Policy: []byte(agentPolicy)})
+	o := &office{c, c.open("auditor", "overview")}
+	permitted := o.call("a", "go test ./...")
+	o.report(permitted.Permit, api.Succeeded)
+	c.run("operator", "redact", fmt.Sprint(permitted.Call), "--reason", "ticket 9", "--yes")
+	o.p.show("agents")
+	o.p.sees("(erased)")
+	var summary string
+	o.p.eval(&summary, `import("./api.js").then(({get}) => get("/v1/calls", {})).then(({calls}) => calls[0].summary)`)
+	if summary != "(redacted)" {
+		t.Errorf("the API's summary is %q, want (redacted)", summary)
+	}
 }
 
 // TestApproverOnPhone follows links to requests, decides them, and then reads the agent's session.

@@ -6,6 +6,7 @@ import { h, patch } from "../dom.js";
 import { ago, entryLink, plural, time } from "../format.js";
 import { hasRole, session } from "../session.js";
 import { failure, loading, narrowed, notAllowed, state } from "../states.js";
+import { summaryOf } from "../wording.js";
 import { heading, outcomeWord, panes, row, unsettled } from "./inbox-parts.js";
 import { exact } from "./inbox-text.js";
 
@@ -179,7 +180,7 @@ function call({ sequence, time: when, kind, subject, summary, verdict: v, decisi
 		time(when),
 		h("span", null, h("b", null, exact(subject || kind)), hasRole("reader", "auditor") && h("small", null, " entry ", entryLink(sequence))),
 		o ? outcomeWord(o.state) : h("span"),
-		summary && h("code", { class: "whole" }, exact(summary, true)),
+		summary && h("code", { class: "whole" }, exact(summaryOf({ summary }), true)),
 		lines.map((line) => line && h("p", null, line)),
 	);
 }

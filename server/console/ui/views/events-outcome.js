@@ -4,6 +4,7 @@ import { get, local, rpc } from "../api.js";
 import { concerns } from "../entries.js";
 import { list } from "../format.js";
 import { oldEventSequence } from "../oldnodes.js";
+import { summaryOf } from "../wording.js";
 import { oneLine } from "./events-summary.js";
 import { unsettled } from "./inbox-parts.js";
 import { textOf } from "./inbox-text.js";
@@ -51,7 +52,7 @@ const andThen = (says, state) =>
  * Summarises a request's event like any other, if it is JSON. The node's summary doesn't take nested values apart.
  * @param {v1.Event | undefined} event
  */
-function summaryOf(event) {
+function eventSummary(event) {
 	const text = event?.data && event.workspace !== "system" && textOf(event.data)?.trim();
 	try {
 		return text && JSON.parse(text) ? oneLine(text) : "";
@@ -86,7 +87,7 @@ async function ofRequest(sequence, signal) {
 	return {
 		says,
 		event: concerns(r),
-		summary: summaryOf(event) || r.summary,
+		summary: eventSummary(event) || summaryOf(r),
 		request: r.sequence,
 		pending: !ending || unsettled.includes(state),
 	};
@@ -99,7 +100,8 @@ async function ofCall(sequence, signal) {
 		calls: [call],
 	} = await get("/v1/calls", { from: sequence, to: sequence + 1, consistency: "stale" }, signal);
 	if (!call) return {};
-	const { verdict, outcome: { state = "" } = {}, summary } = call;
+	const { verdict, outcome: { state = "" } = {} } = call;
+	const summary = summaryOf(call);
 	if (verdict?.decision === "escalate") return ofRequest(verdict.sequence, signal);
 	return { says: verdict ? andThen(verdicts[verdict.decision], state) : outcomes[state], summary, pending: unsettled.includes(state) };
 }

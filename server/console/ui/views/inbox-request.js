@@ -15,6 +15,7 @@ import { oldEventSequence } from "../oldnodes.js";
 import { hasFullRole, hasRole, session } from "../session.js";
 import { failure, loading, notAllowed, state } from "../states.js";
 import { folded } from "../verdict.js";
+import { titleOf, unseenOf } from "../wording.js";
 import { decisionForm } from "./inbox-decide.js";
 import { digest } from "./inbox-digest.js";
 import { docket, governing, isMe, rivalsOf } from "./inbox-docket.js";
@@ -73,7 +74,7 @@ export function showRequest(pane, sequence, signal) {
 		form.element.classList.toggle("pinned", !ending);
 		patch(
 			pane,
-			heading(exact(r.title), lead({ ...d, event: genuine ? event : undefined }), genuine && claim(event, r.actor)),
+			heading(exact(titleOf(r)), lead({ ...d, event: genuine ? event : undefined }), genuine && claim(event, r.actor)),
 			stuckNotice(r),
 			d.outcome && requestHistory(d, d.outcome),
 			genuine
@@ -83,7 +84,9 @@ export function showRequest(pane, sequence, signal) {
 						h(
 							"p",
 							{ class: event && "alarm" },
-							prose(sentence(d.unseen ?? "the event that this node sent does not match the request. Check the node with `exonode verify`")),
+							prose(
+								sentence(unseenOf(d) ?? "the event that this node sent does not match the request. Check the node with `exonode verify`"),
+							),
 						),
 					),
 			!ending && standing(d),

@@ -6,6 +6,7 @@ import { ago, date, duration, number, plural } from "../format.js";
 import { askForToken, session, tokenless } from "../session.js";
 import { stayBox } from "../signin.js";
 import { failure, loading, narrowed, state } from "../states.js";
+import { summaryOf, titleOf } from "../wording.js";
 import { docket, isMe, mayClose, refresh, updates } from "./inbox-docket.js";
 import { showPermit, showReview } from "./inbox-followup.js";
 import { heading, panes, row } from "./inbox-parts.js";
@@ -146,8 +147,8 @@ function entries() {
 	return [
 		...docket.requests.map((r) => ({
 			item: r.sequence,
-			title: r.title,
-			summary: r.summary,
+			title: titleOf(r),
+			summary: summaryOf(r),
 			mine: r.awaitsCaller,
 			by: `${who(r.actor)} asked ${ago(r.openedUnixNano)}`,
 			due: requestDue(r),

@@ -5,6 +5,7 @@ import { date, entryLink, list, time } from "../format.js";
 import { hasRole } from "../session.js";
 import { state } from "../states.js";
 import { tableHead } from "../table.js";
+import { titleOf } from "../wording.js";
 import { docket, governing, isMe } from "./inbox-docket.js";
 import { keyLine } from "./inbox-key.js";
 import { heading, section } from "./inbox-parts.js";
@@ -126,7 +127,7 @@ export function showPerson(pane, name, people, signal) {
 					"ul",
 					null,
 					pending.map((r) =>
-						h("li", null, h("a", { href: `#inbox/${r.sequence}` }, exact(r.title)), h("small", null, r.lacks && ` needs ${r.lacks}`)),
+						h("li", null, h("a", { href: `#inbox/${r.sequence}` }, exact(titleOf(r))), h("small", null, r.lacks && ` needs ${r.lacks}`)),
 					),
 				),
 			),

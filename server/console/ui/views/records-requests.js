@@ -7,6 +7,7 @@ import { ago, sentence, time } from "../format.js";
 import { oldEventSequence } from "../oldnodes.js";
 import { remarks } from "../states.js";
 import { table } from "../table.js";
+import { titleOf } from "../wording.js";
 import { docket, rivalsOf } from "./inbox-docket.js";
 
 const requestKinds = [...retentionActs, "chain.erase", "chain.redact", "chain.expire.resume", "chain.loss"];
@@ -18,7 +19,7 @@ export const waitingRequests = () =>
 	docket.requests.filter((r) => r.workspace === "system" && r.state !== "over" && requestKinds.includes(r.kind));
 
 /** @param {v1.Request} r */
-const link = (r) => h("a", { href: `#inbox/${r.sequence}` }, visible(r.title));
+const link = (r) => h("a", { href: `#inbox/${r.sequence}` }, visible(titleOf(r)));
 
 /** @param {v1.Request} r */
 export const requestLine = (r) => h("li", null, link(r), h("span", null, `${r.actor} asked ${ago(r.openedUnixNano)}. `, prospect(r)));
