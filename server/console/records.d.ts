@@ -183,10 +183,14 @@ type Heading = { title: string; reference: string };
 /** name is that of the payload's member that has the field. */
 type ItemField = { name: string; path: string; text: string };
 
-/** An entry of an access request. Its group says whether the person is its subject or its actor, or else whether it has a subject. */
+/**
+ * An entry of an access request. Its group says whether the person is its subject or its actor, or else whether it has a subject.
+ * "shared" is like "own", but the payload has an ID that may be another person's.
+ */
 type Item = {
 	sequence: number;
-	group: "own" | "acted" | "none" | "other";
+	group: "own" | "shared" | "acted" | "none" | "other";
+	/** It is "" for the cluster's own entries, whose subjects, such as "22 entries", are nobody's ID. */
 	subject: string;
 	when: Date;
 	kind: string;
@@ -200,4 +204,12 @@ type Item = {
 type Showing = "full" | "brief" | "none";
 
 /** The result of the search for an access request. */
-type Findings = { items: Item[]; spellings: Map<string, number>; hints: Set<string>; undecided: number; partial: boolean; at: Date };
+type Findings = {
+	items: Item[];
+	spellings: Map<string, number>;
+	hints: Set<string>;
+	undecided: number;
+	partial: boolean;
+	at: Date;
+	size: number;
+};

@@ -70,6 +70,7 @@ func TestAnswerAccessRequest(t *testing.T) {
 	p.fill("Person", " Ottilie Ravenscroft; ")
 	p.click("Search")
 	p.sees("14 entries with", "The search misses 1 similar spelling", "Download page with 1 entry")
+	p.until(`document.querySelector(".groups section").ariaLabel == "With another subject"`)
 	p.looks("access-by-name")
 	p.click("Add “patient/71” (12 entries)")
 	p.sees("About this person: 12 entries")
@@ -149,6 +150,30 @@ func TestAccessRequestLimits(t *testing.T) {
 	}`)
 	p.click("Search")
 	p.sees("A page has at most 20,000 entries")
+}
+
+// Nothing about another person reaches the page unless the officer has seen it.
+func TestAccessRequestAboutOthers(t *testing.T) {
+	t.Parallel()
+	c, p := openPractice(t, "access")
+	c.chart("--subject=patient/71", `--data={"note":"merged with patient/7, who has diabetes"}`)
+	c.chart("--subject=patient/71", `--data={"note":"see patient/71."}`)
+	c.chart("--subject=patient/71", `--data={"carer":"Hugo Brandt"}`)
+	p.show("access?person=patient/71")
+	p.sees("Perhaps about two people: 1 entry", "About this person: 14 entries", "Hugo Brandt", "Show the other 2", "Add the name above")
+	p.looks("access-shared")
+	p.answer("15 entries", []string{"see patient/71.", "Not shown"}, []string{"diabetes"})
+
+	p.fill("Person", "patient/71; patient/72; Ottilie Ravenscroft")
+	p.click("Search")
+	p.sees("“patient/71” and “patient/72” may be two people", "Add “Ravenscroft, Ottilie”")
+	p.lacks("Add the name above")
+
+	// After an erasure, the view drops the erased spelling, and takes in no newer entry.
+	c.chart("--subject=patient/71", `--data={"note":"unreviewed"}`)
+	c.run("", "redact", "--person", "patient/72", "--person", "Ravenscroft, Ottilie", "--reason", "ticket 9", "--yes")
+	p.until(`!/Asthma|Ravenscroft, Ottilie/.test(document.body.innerText)`)
+	p.answer("16 entries", nil, []string{"unreviewed", "Asthma"})
 }
 
 func TestWhoViewedAChart(t *testing.T) {

@@ -9,7 +9,7 @@ export const showings = { full: "With payload", brief: "Without payload", none: 
  * Until the officer decides, the page has only payloads that are about the person.
  * @type {Record<Item["group"], Showing>}
  */
-const defaults = { own: "full", acted: "brief", none: "brief", other: "none" };
+const defaults = { own: "full", shared: "brief", acted: "brief", none: "brief", other: "none" };
 
 const timeFormat = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
 

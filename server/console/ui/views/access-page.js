@@ -79,6 +79,8 @@ export function accessPage(search, found, choices, heading) {
 	const listed = found.items.filter((item) => choices.showing(item) !== "none");
 	const detailed = listed.some((item) => item.group === "other" || choices.fields(item).length > 0);
 	const titles = ["When", "What", choices.namesActors && "By whom", detailed && "What was recorded"];
+	/** @param {Item} item */
+	const isWithheld = (item) => item.group !== "other" && item.fields.length > 0 && choices.fields(item).length === 0;
 	const rows = listed.map((item) =>
 		h(
 			"tr",
@@ -92,6 +94,7 @@ export function accessPage(search, found, choices, heading) {
 					null,
 					item.group === "other" && h("i", null, "You appear in an entry about someone or something else."),
 					choices.fields(item).map((field) => h("div", null, fieldLine(field))),
+					isWithheld(item) && h("i", null, "Not shown"),
 				),
 		),
 	);

@@ -15,10 +15,26 @@ const maxUnfolded = 400;
 /** @type {[group: Item["group"], title: string, advice: string][]} */
 const groups = [
 	["own", "About this person", "The person is the subject. A payload can still name others, such as a relative."],
+	["shared", "Perhaps about two people", "The person is the subject, but the payload has another ID of the same sort."],
 	["acted", "Done by this person", "The person is the actor. The subject and the payload may be someone else's."],
 	["none", "Without a subject", "A payload names the person. Check that it names nobody else before you include it."],
 	["other", "With another subject", ""],
 ];
+
+/**
+ * Returns the first entries, and the first of each other sort of payload. A rare sort is the most likely to name somebody else, so it
+ * must not reach the page unseen.
+ * @param {Item[]} items @param {number} first
+ */
+function onScreen(items, first) {
+	const sorts = new Set();
+	return items.filter(({ kind, fields }, i) => {
+		const sort = JSON.stringify([kind, ...new Set(fields.map(({ path }) => path.replace(/\[\d+\]/g, "")))]);
+		const isNew = !sorts.has(sort) && sorts.size < moreRows;
+		if (isNew) sorts.add(sort);
+		return isNew || i < first;
+	});
+}
 
 /**
  * Returns the function that draws the groups.
@@ -26,7 +42,7 @@ const groups = [
  * @param {(value: string) => void} add  Adds an ID to the search. @param {() => void} changed
  */
 export function review(root, choices, add, changed) {
-	const rowsOf = { own: firstRows, acted: firstRows, none: firstRows, other: firstRows };
+	const rowsOf = { own: firstRows, shared: firstRows, acted: firstRows, none: firstRows, other: firstRows };
 
 	/** @param {string} label @param {Item[]} items */
 	function select(label, items) {
@@ -78,12 +94,14 @@ export function review(root, choices, add, changed) {
 		/** @type {Map<string, number>} */
 		const subjects = new Map();
 		for (const { subject } of items) subjects.set(subject, (subjects.get(subject) ?? 0) + 1);
+		subjects.delete("");
 		return subjectOffer("These may be about other people.", subjects, add);
 	}
 
 	/** @param {Item[]} items @param {typeof groups[0]} group */
 	function section(items, [group, title, advice]) {
-		const hidden = items.length - rowsOf[group];
+		const shown = onScreen(items, rowsOf[group]);
+		const hidden = items.length - shown.length;
 		function showMore() {
 			rowsOf[group] += moreRows;
 			changed();
@@ -93,7 +111,7 @@ export function review(root, choices, add, changed) {
 			{ class: "report", "data-key": group, "aria-label": title },
 			h("header", null, h("h3", null, `${title}: ${plural(items.length, "entry")}`), select(`${title}: all entries on the page`, items)),
 			advice ? h("p", { class: "remark" }, advice) : ownIDs(items),
-			table(["When", "What", "By whom", "Payload", "On the page"], items.slice(0, rowsOf[group]).map(row)),
+			table(["When", "What", "By whom", "Payload", "On the page"], shown.map(row)),
 			hidden > 0 &&
 				h(
 					"p",
@@ -120,6 +138,8 @@ export function review(root, choices, add, changed) {
 	return (/** @type {Item[]} */ all) => {
 		const parts = groups.map((group) => ({ group, items: all.filter((item) => item.group === group[0]) }));
 		const filled = parts.filter(({ items }) => items.length > 0);
+		// After a search by name alone, the person's own entries are in the last group, with the button that adds their ID.
+		if (all.every(({ group }) => group === "none" || group === "other")) filled.reverse();
 		const jumps = filled.map(({ items, group }) => jump(items, group));
 		const sections = filled.map(({ items, group }) => section(items, group));
 		patch(root, h("p", { class: "jumps", hidden: jumps.length < 2 }, jumps), sections);

@@ -5,7 +5,7 @@ import { actorOf, concerns, content, happened, pages, roleWords } from "../entri
 import { number } from "../format.js";
 import { flattened, parts } from "../outline.js";
 import { nodeName } from "../session.js";
-import { isID } from "./events-marks.js";
+import { isID, literal } from "./events-marks.js";
 import { peopleCounts, uncheckedSpellings } from "./events-people.js";
 import { repeatsOf } from "./events-repeats.js";
 
@@ -21,7 +21,7 @@ const tooMany = () =>
 	);
 
 /**
- * Searches the whole chain, as the leader has it now.
+ * Searches the chain as the leader has it now, up to any parameter to.
  * @param {Filter} filter @param {AbortSignal} signal @param {(done: number, total: number, notice?: string) => void} report
  * @returns {Promise<Findings>}
  */
@@ -32,7 +32,7 @@ export async function findPerson(filter, signal, report) {
 	/** @type {Counted | undefined} */
 	let page;
 	do {
-		page = /** @type {Counted} */ (await get("/v1/histogram", { ...filter, to: page?.from }, signal));
+		page = /** @type {Counted} */ (await get("/v1/histogram", { ...filter, to: page?.from ?? filter.to }, signal));
 		size ||= page.to;
 		people.add(page);
 		for (const hint of page.hints ?? []) hints.add(hint);
@@ -43,14 +43,14 @@ export async function findPerson(filter, signal, report) {
 		report(size - page.from, 2 * size, page.notice);
 	} while (!page.complete);
 	const items = matches > 0 ? await readItems({ ...filter, to: String(size) }, signal, (done) => report(size + done, 2 * size)) : [];
-	return { items, spellings: people.spellings, hints, undecided, partial: Boolean(page.partial), at: new Date() };
+	return { items, spellings: people.spellings, hints, undecided, partial: Boolean(page.partial), at: new Date(), size };
 }
 
 /**
  * Reads the matches, in the order in which they happened.
  * @param {Filter} filter  It has the parameter to. @param {AbortSignal} signal @param {(scanned: number) => void} report
  */
-export async function readItems(filter, signal, report = () => {}) {
+async function readItems(filter, signal, report) {
 	const items = [];
 	let bytes = 0;
 	const sought = new Set(filter.person.split("\n").map(comparable));
@@ -82,6 +82,40 @@ function groupOf(subject, actor, sought) {
 	return subject ? "other" : "none";
 }
 
+/** Matches what an ID shares with others of its sort: "patient/" in patient/7, or "MRN-" in MRN-0042. */
+const idPrefix = /^(?:(?<path>.*\p{L}[/:#])|\p{L}+[-_]?(?=\d))/u;
+
+/**
+ * Returns two IDs of the same sort, if there are any. They may be two people's.
+ * @param {string[]} values
+ */
+export function rivalIDs(values) {
+	/** @type {Map<string, string>} */
+	const byPrefix = new Map();
+	for (const id of values.filter(isID)) {
+		const prefix = idPrefix.exec(id)?.[0].toLowerCase();
+		if (!prefix) continue;
+		const first = byPrefix.get(prefix) ?? id;
+		if (first.toLowerCase() !== id.toLowerCase()) return [first, id];
+		byPrefix.set(prefix, first);
+	}
+	return undefined;
+}
+
+/**
+ * Reports whether a payload has an ID that looks like the subject, but isn't the person's. A merge of two charts does.
+ * @param {ItemField[]} fields @param {string} subject @param {Set<string>} sought
+ */
+function hasSimilarID(fields, subject, sought) {
+	const prefix = idPrefix.exec(subject);
+	if (!prefix) return false;
+	const letter = "[\\p{L}\\p{N}]";
+	const first = prefix.groups?.path ? letter : "\\d";
+	const similar = new RegExp(`(?<!${letter})${literal(prefix[0])}${first}(?:[-_.@]?${letter})*`, "giu");
+	const known = new Set([...sought].map((value) => value.toLowerCase()));
+	return fields.some(({ text }) => text.match(similar)?.some((id) => !known.has(id.toLowerCase())));
+}
+
 /** @param {string} json  An entry. @param {Set<string>} sought  The person's IDs and names. @returns {Item} */
 function itemOf(json, sought) {
 	/** @type {Entry} */
@@ -90,15 +124,16 @@ function itemOf(json, sought) {
 	const subject = event.subject || String(e.extra.extensions?.subject ?? "");
 	const sender = e.principal.replace(/^node:(.*)/, (_, id) => `node ${nodeName(id)}`);
 	const group = groupOf(subject, actorOf(e), sought);
+	const fields = fieldsOf(e, json);
 	return {
 		sequence: e.sequence,
-		group,
-		subject,
+		group: group === "own" && hasSimilarID(fields, subject, sought) ? "shared" : group,
+		subject: e.workspace === "system" ? "" : subject,
 		when: new Date(happened(e)),
 		kind: event.kind,
 		role: event.kind === e.kind ? "" : roleWords[e.kind],
 		by: actorOf(e) || `Not stated (sent by ${sender})`,
-		fields: [...(subject && group !== "own" ? [{ name: "subject", path: "subject", text: subject }] : []), ...fieldsOf(e, json)],
+		fields: [...(subject && group !== "own" ? [{ name: "subject", path: "subject", text: subject }] : []), ...fields],
 	};
 }
 

@@ -6,12 +6,12 @@ import { h, patch, visible } from "../dom.js";
 import { readers } from "../entries.js";
 import { plural } from "../format.js";
 import { hasRole } from "../session.js";
-import { doubts, failure, loading, narrowed, notAllowed } from "../states.js";
+import { doubts, failure, loading, narrowed, notAllowed, remarks } from "../states.js";
 import { suggestions } from "../suggest.js";
 import { answerPanel } from "./access-answer.js";
 import { Choices } from "./access-choices.js";
 import { review } from "./access-review.js";
-import { findPerson, readItems } from "./access-search.js";
+import { findPerson, rivalIDs } from "./access-search.js";
 import { anyOf, pasteLines, personExample, personValue } from "./events-filter.js";
 import { spellingOffer } from "./events-people.js";
 
@@ -86,10 +86,9 @@ export function show(root, route, signal) {
 		followDeletions(current, async ({ affects }) => {
 			await searched;
 			if (!found?.items.some((item) => affects(item.sequence))) return;
-			const sequences = found.items.map((item) => item.sequence);
-			const range = { from: String(Math.min(...sequences)), to: String(Math.max(...sequences) + 1) };
 			try {
-				found = { ...found, items: await readItems({ ...filter, ...range }, current) };
+				// The similar spellings may be erased too. Newer entries must not reach the page unseen.
+				found = { ...(await findPerson({ ...filter, to: String(found.size) }, current, () => {})), at: found.at };
 				if (!current.aborted) work.show(search, found);
 			} catch (error) {
 				failed(error);
@@ -149,6 +148,17 @@ function parameters(search) {
 }
 
 /**
+ * Says what else to search for. The node can suggest a name's ID, but not an ID's name.
+ * @param {string} person @param {Findings} found
+ */
+function advice(person, { items }) {
+	if (items.length === 0) return "Check the spelling, and try the person's other IDs, names and addresses.";
+	const hasName = person.split("\n").some((value) => !/[\d/:_@]/.test(value));
+	if (!hasName) return "This search misses entries that have only the person's name. Add the name above.";
+	return "If your systems keep first names and surnames in separate fields, search for the surname too.";
+}
+
+/**
  * Returns the results' element, which holds the officer's choices for one person.
  * @param {(value: string) => void} add  Adds an ID or a name to the search.
  */
@@ -163,16 +173,18 @@ function workbench(add) {
 		/** @param {URLSearchParams} search @param {Findings} found */
 		show(search, found) {
 			const offer = spellingOffer(found.spellings, add);
+			const rivals = rivalIDs(personOf(search).split("\n"));
 			patch(
 				lead,
 				h("h2", { tabindex: -1 }, visible(`${plural(found.items.length, "entry")} with ${anyOf(personOf(search))}`)),
 				h("p", { class: "to-answer" }, h("button", { type: "button", class: "as-link", onclick: panel.reveal }, "Go to the download")),
 				offer && h("div", { class: "warning" }, offer),
+				remarks([rivals && `“${rivals[0]}” and “${rivals[1]}” may be two people. Check that both IDs are this person's.`], "warning"),
 				doubts(found),
 				search.has("workspace") &&
 					h("small", { class: "of-approvals" }, "Requests and denials are in the workspace system, so this search leaves them out."),
 				found.partial && narrowed("Entries"),
-				found.items.length === 0 && h("p", { class: "remark" }, "Check the spelling, and try the person's other IDs, names and addresses."),
+				remarks([advice(personOf(search), found)]),
 			);
 			redraw = () => {
 				drawGroups(found.items);

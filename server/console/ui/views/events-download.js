@@ -53,7 +53,7 @@ export function downloadDialog(filter) {
 			{ class: "report" },
 			countedHeading(filter, "of this search", dialog.signal, (to) => (counted.to = String(to))),
 			Object.keys(selection(filter)).length > 0 && selectionFacts(selection(filter)),
-			filter.person &&
+			Boolean(filter.person || filter.subject) &&
 				h(
 					"p",
 					null,
@@ -61,7 +61,7 @@ export function downloadDialog(filter) {
 					h("a", { href: accessAddress(filter) }, "make a page that they can read"),
 					".",
 				),
-			file("Download CSV", "For a spreadsheet.", matches("csv", "entries", "csv")),
+			file("Download CSV", "For a spreadsheet. It has whole payloads, whichever columns you chose.", matches("csv", "entries", "csv")),
 			file("Download JSON", "For programs, with one entry per line.", matches("jsonl", "entries", "jsonl")),
 			file(
 				"Download extract",

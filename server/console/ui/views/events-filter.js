@@ -1,7 +1,7 @@
 // The search fields of the Events view. The address holds their values under the names of the API's parameters.
 
 import { h, visible } from "../dom.js";
-import { fullTime } from "../format.js";
+import { fullTime, list } from "../format.js";
 import { suggestions } from "../suggest.js";
 import { bounds, clockOf, preset } from "./events-period.js";
 
@@ -109,11 +109,10 @@ export const selection = ({ user_events, ...chosen }) => chosen;
  * Quotes each value of the filter person, so that the reader sees where it was split.
  * @param {string} person
  */
-export const anyOf = (person) =>
-	person
-		.split("\n")
-		.map((value) => `“${value}”`)
-		.join(" or ");
+export function anyOf(person) {
+	const quoted = person.split("\n").map((value) => `“${value}”`);
+	return list(quoted, "or");
+}
 
 /**
  * Returns the label and value of each parameter of a selection, including those without a field.

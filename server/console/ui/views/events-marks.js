@@ -7,7 +7,7 @@ import { h, visible } from "../dom.js";
 const lead = 16;
 
 /** @param {string} text */
-const literal = (text) =>
+export const literal = (text) =>
 	text
 		.normalize()
 		.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")

@@ -46,7 +46,7 @@ export const spellingOffer = (spellings, add) =>
 		"div",
 		{ class: "additions" },
 		h("p", null, h("b", null, `The search misses ${plural(spellings.size, "similar spelling")}.`), " Add any that means the same person."),
-		addButtons(mostFrequent(spellings), add),
+		h("div", { class: "offers" }, addButtons(mostFrequent(spellings), add)),
 	);
 
 /**
