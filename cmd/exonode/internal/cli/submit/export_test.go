@@ -118,7 +118,7 @@ func TestDamagedExports(t *testing.T) {
 		"cut extract":      {chosen[:len(chosen)/2], "cut off"},
 		"removed entry":    {withoutLine(text, 50), "entry 49: .*entry 50 is in its place"},
 		"removed from one": {withoutLine(chosen, 5), "a line was removed"},
-		"edited view":      {bytes.Replace(text, []byte(`"kind":"fix.order"`), []byte(`"kind":"fix.other"`), 1), "view does not match"},
+		"edited view":      {bytes.Replace(text, []byte(`"kind":"fix.order"`), []byte(`"kind":"fix.other"`), 1), "the line was edited"},
 		"edited payload":   {edited(entries[76].Envelope.Payload), `entry \d+: envelope: `},
 		"edited header":    {otherID(entries[76]), "entry 77 doesn't link"},
 		"edited last":      {otherID(entries[93]), "the last entry or a hash was altered"},
