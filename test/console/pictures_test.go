@@ -46,7 +46,7 @@ func TestPictureOfReport(t *testing.T) {
 	p.shoot("report")
 }
 
-// TestPictureOfPeers draws the first table of BENCHMARKS.md, so that the chart always has the published figures.
+// TestPictureOfPeers draws the sustained rates in the first table of BENCHMARKS.md, so that the chart always has the published figures.
 func TestPictureOfPeers(t *testing.T) {
 	onlyForPictures(t)
 	rows := firstTable(t, "../../docs/BENCHMARKS.md")
@@ -63,9 +63,12 @@ func TestPictureOfPeers(t *testing.T) {
 	}
 	for _, row := range rows[2:] {
 		heat := bench.Heat{Cell: loadOf(t, row[0])}
+		if heat.RoundTrip > 0 && heat.Writers == 1 {
+			continue // all systems wait for the network alike
+		}
 		for _, figures := range row[1:end] {
 			result := new(bench.Result)
-			scanFigures(t, figures, "%f", &result.PerSecond)
+			scanFigures(t, figures, "%f", &result.Sustained)
 			heat.Results = append(heat.Results, result)
 		}
 		c.Heats = append(c.Heats, heat)
@@ -102,6 +105,7 @@ func loadOf(t *testing.T, label string) (c bench.Cell) {
 	default:
 		scanFigures(t, label, "%d writer", &c.Writers)
 	}
+	c.Mixed = strings.Contains(label, "mixed")
 	if strings.HasSuffix(label, "RTT") {
 		var ms int
 		scanFigures(t, label[strings.LastIndex(label, ","):], "%d ms", &ms)
