@@ -25,6 +25,7 @@ var readsMessages = map[string]map[string]int{
 		"cmd/exonode/internal/cli/audit/findings.go": 1, "server/console/ui/views/events-outcome.js": 1,
 	},
 	"it looks for the user's command, not for our words": {"cmd/exonode/internal/cli/govern/requestview.go": 1},
+	"it only rewords a fixed label for people":           {"server/console/ui/wording.js": 1},
 	"it looks for a flag, not for our words":             {"cmd/exonode/internal/cli/submit/lines.go": 1},
 }
 
