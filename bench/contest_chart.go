@@ -8,7 +8,8 @@ import (
 
 // The chart's measures, in pixels.
 const (
-	chartNames   = 142 // the width of the systems' names
+	chartNames   = 160 // the width of the systems' names
+	chartMargin  = 8
 	panelWidth   = 178
 	longestBar   = 112
 	chartLine    = 18
@@ -64,7 +65,7 @@ func (c *Contest) SVG(w io.Writer) error {
 				barStyle = fmt.Sprintf(` fill=%q`, chartBlue)
 			}
 			if n%panelsPerRow == 0 {
-				text(x-8, y, style+` text-anchor="end"`, c.Systems[i].Name)
+				text(x-chartMargin, y, style+` text-anchor="end"`, c.Systems[i].Name)
 			}
 			r := h.Results[i]
 			if r == nil {
@@ -77,7 +78,7 @@ func (c *Contest) SVG(w io.Writer) error {
 		}
 	}
 	bottom := 12 + (len(c.Heats)+panelsPerRow-1)/panelsPerRow*panelHeight
-	text(chartNames, bottom, "", fmt.Sprintf("%s that a quorum of %d nodes has synced; %d bytes each, %d CPUs in all. Each panel has its own scale.",
+	text(chartMargin, bottom, "", fmt.Sprintf("%s that a quorum of %d nodes has synced; %d bytes each, %d CPUs in all. Each panel has its own scale.",
 		caption, c.Config.Nodes, c.Config.Payload, c.Machine.CPUs))
 	_, err := fmt.Fprintf(w, `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" role="img" `+
 		`font-family="Helvetica, Arial, sans-serif" font-size="12" fill=%q>`+"\n<title>Events per second, by load and system</title>\n%s</svg>\n",
