@@ -48,6 +48,9 @@ func TestUpgradeFromReleaseKeepsErasureTimes(t *testing.T) {
 	verdict := func(node string) api.ErasureVerdict {
 		var result struct{ Verdict api.ErasureVerdict }
 		must(t, json.Unmarshal([]byte(c.cli(0, node, "redact", "--kind=app.view", "--dry-run", "-o=json")), &result))
+		// The two builds word these sentences differently.
+		result.Verdict.Summary = ""
+		result.Verdict.Backups = ""
 		return result.Verdict
 	}
 	c.cli(0, "n1", "submit", "--kind=app.view", "--data={}")
