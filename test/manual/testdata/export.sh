@@ -3,7 +3,7 @@ production
 refund first
 refund may --workspace acme
 run 'trust export'
-run 'acme --out may.jsonl'
+run 'acme --steps --out may.jsonl'
 run 'jq -c'
 says note-may
 if grep -q note-first may.jsonl; then die "the extract has another workspace's event"; fi

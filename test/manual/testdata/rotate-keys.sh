@@ -9,7 +9,7 @@ says rotated
 run rotate-log-key
 refund after
 final
-eventually run 'trust follow'
+eventually exonode trust follow --trust trust.txt --out new-trust.txt
 if cmp -s trust.txt new-trust.txt; then die "the keys are the same"; fi
 mv new-trust.txt trust.txt
 eventually exonode verify --trust trust.txt --full-coverage
