@@ -410,7 +410,7 @@ mcp-test: build ## test exoguard mcp with the official MCP clients and reference
 interop: ## test with other tools for transparency logs: x/mod, formats, tessera, torchwood, transparency-dev/witness
 	cd test/interop && $(GO) vet . && $(GOTEST) -count=1 .
 
-TRIALS ?= 10
+takeovers: TRIALS = 10
 takeovers: build test/js/node_modules ## destroy a site under each durable sender, TRIALS=10 times with a standby and with a backup (needs PostgreSQL and Node.js)
 	$(INMEM) $(GOTEST) -count=1 -timeout 60m -v -run TestTakeover ./test/bridges -args -trials=$(TRIALS)
 	cd test/sqlbox && $(INMEM) $(GOTEST) -count=1 -timeout 60m -v -run TestTakeover . -args -trials=$(TRIALS)
