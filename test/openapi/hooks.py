@@ -35,11 +35,12 @@ REFUSALS = [
     ("POST /v1/deletion-preview", 'name exactly one change|cannot unmarshal number|"field":"(policy|loss|request)"'),
     ("POST /v1/lab/actions", "invalid action"),
     ("POST /witness/add-checkpoint", "not an add-checkpoint request"),
-    # The cluster's state: its kinds, hooks, secret and faults
+    # The cluster's state: its kinds, hooks, witnesses, secret and faults
     ("POST /v1/(events|logs|hooks/.*|permits.*)", '"code":"(unknown_kind|payload_invalid)"'),
     ("POST /v1/permits", "has no gate in workspace"),
     ("POST /v1/(events|logs)", "X-Exonode-Mapping: "),
     ("(GET|POST) /v1/extract", 'goes beyond its end|"field":"previous_size"'),
+    ("(GET|POST) /v1/extract", "no quorum of outside witnesses is configured"),
     ("POST /v1/erasure.*", "this entry cannot be redacted"),
     ("POST /v1/secret", "pass the newest cluster file"),
     ("GET /v1/lab/scenario", "the lab has had no fault yet"),
