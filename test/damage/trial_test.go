@@ -222,7 +222,7 @@ func (s *scene) retry(count int) error {
 	return errors.Join(s.submit(from, min(from+run, count)), s.submit(max(0, count-run), count+newEvents))
 }
 
-// whole returns nil if all nodes are voters that serve, and the damaged ones have nothing left to repair.
+// whole returns nil if all nodes serve as voters or standbys, and the damaged ones have nothing left to repair.
 func (s *scene) whole() error {
 	if err := s.settled(); err != nil {
 		return err
@@ -235,7 +235,8 @@ func (s *scene) whole() error {
 		if files := st.Storage; !st.Ready || files == nil || files.Unrepaired > 0 || files.Rejoining || files.Forked != "" {
 			return fmt.Errorf("%s: %s %+v", name, st.NotReady, files)
 		}
-		if len(st.Members) != len(s.names()) || !slices.ContainsFunc(st.Members, func(m client.Member) bool { return m.NodeID == st.NodeID && m.Suffrage == "voter" }) {
+		inPlace := func(m client.Member) bool { return m.NodeID == st.NodeID && (m.Suffrage == "voter" || m.Standby) }
+		if len(st.Members) != len(s.names()) || !slices.ContainsFunc(st.Members, inPlace) {
 			return fmt.Errorf("%s has the ID %s, and the members are %+v", name, st.NodeID, st.Members)
 		}
 		if _, err := os.Stat(filepath.Join(s.DataDir(name), "damaged")); err == nil {
