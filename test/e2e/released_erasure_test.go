@@ -3,6 +3,7 @@ package e2e
 import (
 	"encoding/json"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/exonode/exonode/api"
@@ -48,9 +49,6 @@ func TestUpgradeFromReleaseKeepsErasureTimes(t *testing.T) {
 	verdict := func(node string) api.ErasureVerdict {
 		var result struct{ Verdict api.ErasureVerdict }
 		must(t, json.Unmarshal([]byte(c.cli(0, node, "redact", "--kind=app.view", "--dry-run", "-o=json")), &result))
-		// The two builds word these sentences differently.
-		result.Verdict.Summary = ""
-		result.Verdict.Backups = ""
 		return result.Verdict
 	}
 	c.cli(0, "n1", "submit", "--kind=app.view", "--data={}")
@@ -59,6 +57,9 @@ func TestUpgradeFromReleaseKeepsErasureTimes(t *testing.T) {
 	if want.Outcome != api.OutcomeDone {
 		t.Fatalf("0.4.0 says %+v", want)
 	}
+	todaysWords := strings.NewReplacer("The content", "The payload", "the content", "the payloads", "server", "node")
+	want.Summary = todaysWords.Replace(want.Summary)
+	want.Backups = todaysWords.Replace(want.Backups)
 
 	_, err := c.Add()
 	must(t, err)
