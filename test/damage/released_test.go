@@ -27,6 +27,8 @@ type release struct {
 	// Entry is a known entry, and Hash its hash.
 	Entry uint64
 	Hash  string
+	// Standby names the lab's standby, if it has one.
+	Standby string
 }
 
 // TestReleased checks that the data directories of released commits open in full and gain their checksums.
@@ -35,12 +37,12 @@ func TestReleased(t *testing.T) {
 	needTrials(t)
 	t.Parallel() // beside the building of the templates, which mostly waits
 	for _, r := range []release{
-		{"51b0d3d", "city", 93, "008cb5fc8ce73dcda7e5255e0b986f8341cb2bc21d8e1f8fbc53a84d0bd7e88f"},
-		{"79cdd75", "harbour", 272, "60764684cc3ae52f633f491a667ecc366fe7918c95850e6b4f1c9e2a368e2f09"},
-		{"a88cfd9c", "orchard", 4726, "a97fc05f18f2e4f5f8c40c1922f057ce8bfc892c1c7fb80cd396ccd86454465c"},
-		{"4c3aa112", "meadow", 4778, "6f3194864f96ef1c9d39a31af0c66dbd8420cd72ca37b4c11d26cf1d4362a323"},
-		{"64c7dd96", "vineyard", 4679, "afc60b82d10876f772afffd5bda7fdca4b13a9f7146c1499806dfdbd8a1bbcf0"},
-		{"e94d53ec", "quarry", 4696, "72c5705704b1d279333a4023ab2dded6fe36289d6aec020f712bcd4426c2cda5"},
+		{"51b0d3d", "city", 93, "008cb5fc8ce73dcda7e5255e0b986f8341cb2bc21d8e1f8fbc53a84d0bd7e88f", ""},
+		{"79cdd75", "harbour", 272, "60764684cc3ae52f633f491a667ecc366fe7918c95850e6b4f1c9e2a368e2f09", ""},
+		{"a88cfd9c", "orchard", 4726, "a97fc05f18f2e4f5f8c40c1922f057ce8bfc892c1c7fb80cd396ccd86454465c", ""},
+		{"4c3aa112", "meadow", 4778, "6f3194864f96ef1c9d39a31af0c66dbd8420cd72ca37b4c11d26cf1d4362a323", ""},
+		{"64c7dd96", "vineyard", 4679, "afc60b82d10876f772afffd5bda7fdca4b13a9f7146c1499806dfdbd8a1bbcf0", ""},
+		{"e94d53ec", "quarry", 4696, "72c5705704b1d279333a4023ab2dded6fe36289d6aec020f712bcd4426c2cda5", "n4"},
 	} {
 		t.Run(r.Commit, func(t *testing.T) {
 			t.Parallel()
@@ -62,7 +64,7 @@ func TestReleased(t *testing.T) {
 }
 
 func (r release) run(t *testing.T, j job) {
-	s := &scene{cluster: openCluster(t, j, family{Nodes: 3, Backend: "wal"}), victim: "n2"}
+	s := &scene{cluster: openCluster(t, j, family{Nodes: 3, Backend: "wal"}), victim: "n2", standby: r.Standby}
 	s.truth = truth{Sequences: []uint64{r.Entry}, IDs: make(map[string]string)}
 	s.start(s.names()...)
 	for _, name := range s.names() {

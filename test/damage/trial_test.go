@@ -33,6 +33,9 @@ const promised = time.Minute
 
 // scene is a trial in progress.
 type scene struct {
+	// standby names the node that must not vote, if there is one.
+	standby string
+
 	*cluster
 	trial
 	random *rand.Rand
@@ -222,7 +225,7 @@ func (s *scene) retry(count int) error {
 	return errors.Join(s.submit(from, min(from+run, count)), s.submit(max(0, count-run), count+newEvents))
 }
 
-// whole returns nil if all nodes serve as voters or standbys, and the damaged ones have nothing left to repair.
+// whole returns nil if all nodes serve, all but the standby are voters, and the damaged ones have nothing left to repair.
 func (s *scene) whole() error {
 	if err := s.settled(); err != nil {
 		return err
@@ -235,7 +238,11 @@ func (s *scene) whole() error {
 		if files := st.Storage; !st.Ready || files == nil || files.Unrepaired > 0 || files.Rejoining || files.Forked != "" {
 			return fmt.Errorf("%s: %s %+v", name, st.NotReady, files)
 		}
-		inPlace := func(m client.Member) bool { return m.NodeID == st.NodeID && (m.Suffrage == "voter" || m.Standby) }
+		suffrage := "voter"
+		if name == s.standby {
+			suffrage = "nonvoter"
+		}
+		inPlace := func(m client.Member) bool { return m.NodeID == st.NodeID && m.Suffrage == suffrage }
 		if len(st.Members) != len(s.names()) || !slices.ContainsFunc(st.Members, inPlace) {
 			return fmt.Errorf("%s has the ID %s, and the members are %+v", name, st.NodeID, st.Members)
 		}
