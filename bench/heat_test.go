@@ -29,7 +29,7 @@ func TestPairedRatio(t *testing.T) {
 		}
 		return list
 	}
-	// The ratios are 1, 2 and 4. So their logarithms have a mean and a deviation of log 2.
+	// The ratios are 1, 2 and 4, so the mean and the standard deviation of their logarithms are both log 2.
 	got := pairedRatio(rounds(10, 40, 120), rounds(10, 20, 30), round.rate)
 	factor := math.Pow(2, 4.30/math.Sqrt(3))
 	if math.Abs(got.Mean-2)+math.Abs(got.Low-2/factor)+math.Abs(got.High-2*factor) > 1e-9 {
