@@ -17,6 +17,9 @@ exempt:
   reason: Raft's log and snapshots, from which entries are made
 - in: ./outbox/... ./client.Durable ./bridge/sqlbox/...
   reason: the queues in which events wait until they are in the chain
+- in: ./internal/resend/kept
+  effect: file
+  reason: a queue's copies of delivered events, which it sends again after the loss of a site
 - in: ./node/... ./membership/... ./transport/... ./internal/durable ./internal/storage/datadir
   effect: file
   reason: a node's own directory; boot.* and cluster.* entries record what comes of it
