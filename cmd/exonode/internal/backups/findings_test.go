@@ -55,6 +55,23 @@ func TestUnreadableSeriesBlocksNoOther(t *testing.T) {
 	}
 }
 
+// A listing shows such a part, and no round probes it.
+func TestRestartFindsUnreadableMiddle(t *testing.T) {
+	for _, cause := range []error{bucket.ErrFrozen, fs.ErrPermission} {
+		inWorld(t, func(w *world) {
+			w.keep = 0
+			w.start()
+			w.add("a", "b")
+			w.stop()
+			middle := w.list()[0].name("data", 1)
+			w.store.edit(func() { w.store.unreadable[middle] = cause })
+			w.start()
+			w.add("c")
+			w.restores("genesis a b c")
+		})
+	}
+}
+
 func TestUnreadableStoreIsNotFilled(t *testing.T) {
 	for _, denied := range []string{"Z-", "/data/"} {
 		inWorld(t, func(w *world) {

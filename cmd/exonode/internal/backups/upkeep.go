@@ -38,7 +38,8 @@ type chores struct {
 // upkeep is the state of one goroutine. Its times are monotonic.
 type upkeep struct {
 	*Follower
-	// listed is the ID of the series whose files were last listed. nextCheck is when to check all parts.
+	// listed is the ID of the series whose files were last listed. nextCheck is when to check all parts. It starts at
+	// zero, or else a writer that restarts each day would never check them.
 	listed    string
 	nextCheck time.Time
 	// passes and deletions pause after failures.
@@ -64,7 +65,7 @@ func (b *backoff) fail(first, longest time.Duration) {
 }
 
 func (f *Follower) runUpkeep(ctx context.Context) {
-	u := &upkeep{Follower: f, nextCheck: time.Now().Add(checkEvery)}
+	u := &upkeep{Follower: f}
 	for ctx.Err() == nil {
 		u.next = time.Now().Add(checkEvery)
 		if s := u.settledSituation(); s != nil && u.reached(u.passes.until) {
@@ -169,7 +170,7 @@ func (u *upkeep) verdict(s *Series, result error) (intact bool, _ error) {
 	return false, nil
 }
 
-// check lists the files of a series that is new to this process. Daily, it also probes them.
+// check lists the files of a series that is new to this process. At the start and then daily, it also probes them.
 func (u *upkeep) check(ctx context.Context, s *Series, today time.Time) error {
 	daily := u.reached(u.nextCheck)
 	if !daily && u.listed == s.ID {
