@@ -100,6 +100,9 @@ func (o *operator) transferHere(_ context.Context, caller nodeapi.Caller, nodeID
 	if nodeID != "" && !member {
 		return none, &api.Error{Code: api.NotFound, Field: "node_id", Message: "no member has the node id " + nodeID}
 	}
+	if nodeID == o.id {
+		return none, &api.Error{Code: api.Precondition, Message: "node " + nodeID + " is already the leader"}
+	}
 	if o.members.Standby(nodeID) {
 		return none, &api.Error{Code: api.Precondition, Message: "a standby can't lead", Hint: "first make it a voter with `exonode cluster promote`"}
 	}

@@ -3,6 +3,7 @@ package node_test
 import (
 	"context"
 	"crypto/ed25519"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -55,6 +56,11 @@ func TestOperationsAtFollower(t *testing.T) {
 		}
 		if err := follower.Transfer(ctx, local, follower.NodeID()); err != nil || leader(t, ctx, nodes) != follower {
 			t.Errorf("the follower doesn't lead: %v", err)
+		}
+		for _, n := range nodes {
+			if err := n.Transfer(ctx, local, follower.NodeID()); err == nil || !strings.Contains(err.Error(), "is already the leader") {
+				t.Errorf("a transfer to the leader: %v", err)
+			}
 		}
 	})
 }
