@@ -280,7 +280,7 @@ example: ## test examples/kernel: its scripted day on three nodes, with killed l
 	cd examples/kernel && $(GO) vet . && $(GOTEST) -count=1 .
 
 properties: ## run property tests with random inputs (CHECKS=1000 SEED=0, which picks one); make test-full has fixed ones
-	scripts/properties.sh $(CHECKS) $(SEED)
+	$(INMEM) scripts/properties.sh $(CHECKS) $(SEED)
 
 fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")
 	scripts/fuzz.sh $(FUZZTIME) $(FUZZ)
