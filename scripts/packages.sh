@@ -3,8 +3,12 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# containing prints the packages in which git grep finds its arguments.
-containing() { git grep -lE "$@" | xargs -n1 dirname | sort -u | sed 's|^|./|'; }
+# containing prints the packages of this module in which git grep finds a pattern: containing PATTERN -- PATH...
+containing() {
+	local others
+	others=$(git ls-files '*/go.mod' | sed 's|^|:!|; s|go[.]mod$||')
+	xargs git grep -lE "$@" <<<"$others" | xargs -n1 dirname | sort -u | sed 's|^|./|'
+}
 
 case ${1-} in
 test)
@@ -48,18 +52,18 @@ race)
 	echo ./test/client
 	;;
 race-long)
-	# Packages that start goroutines, except other modules, the commands, and tests of separate processes.
+	# Packages that start goroutines, except the commands, and tests of separate processes.
 	# The Makefile adds audit/source.
-	processes='bridges|console|crash|damage|e2e|gaps|integrations|interop|kills|netns|nightly|planted|python|sqlbox|takeover|web'
+	processes='bridges|crash|damage|e2e|gaps|kills|netns|nightly|planted|python|takeover|web'
 	containing 'go func|[.]Go\(|wait[.]Spawn\(|[.]Parallel\(|RunParallel|^[[:space:]]+go [a-z]' -- '*.go' ':!*/testdata/*' |
-		grep -vE "^./(audit/source|bench/peers|cmd/exonode\$|cmd/exonode/internal/(cli|years)|cmd/exoguard\$|scripts|examples|test/($processes))(/|\$)"
+		grep -vE "^./(audit/source|cmd/exonode\$|cmd/exonode/internal/(cli|years)|cmd/exoguard\$|scripts|examples|test/($processes))(/|\$)"
 	printf '%s\n' ./node/internal/access ./node/internal/reads # their callers start the goroutines
 	;;
 properties)
 	containing 'property[.]Check\(' -- '*_test.go'
 	;;
 benchmarks)
-	containing '^func Benchmark' -- ':!test/integrations' ':!test/interop' ':!test/console'
+	containing '^func Benchmark' -- '*_test.go'
 	;;
 *)
 	echo 'usage: scripts/packages.sh test|test-full|test-rest|race|race-long|properties|benchmarks' >&2
