@@ -70,10 +70,8 @@ func TestMixedArchitectures(t *testing.T) {
 	dir := t.TempDir()
 	result, err := chaos.Run(t.Context(), chaos.RunConfig{Scenario: scenario, Seed: 1, Binary: program, Dir: dir, Environment: "development"})
 	must(t, err)
-	for _, step := range result.History.Missed {
-		if !strings.Contains(step.Why, "is already the leader") { // it may have won an election
-			t.Errorf("a step did not happen: %+v", step)
-		}
+	if missed := result.History.Missed; len(missed) > 0 {
+		t.Errorf("steps that did not happen: %+v", missed)
 	}
 	verdicts, _ := check.Evaluate(result.History, result.Final, scenario.Limits)
 	for _, v := range verdicts {
