@@ -39,20 +39,22 @@ exec "$native" "$@"
 
 // mixedScenario kills each node, and lets both architectures lead. It limits no rate, since emulation is slow.
 // A transfer fails until its target has caught up. On a 2 GHz Xeon, an emulated node needs 13 s for that after a restart.
+// A transfer to the leader fails too, so each target is first isolated or killed, and another node leads.
 const mixedScenario = `
 title: Nodes of two architectures
 nodes: 3
-length: 110s
+length: 130s
 args: ["--snapshot-logs", "200", "--timing", "lan", "--segment-age", "5s"]
 workload: {pause: 100ms}
 steps:
-- {at: 2s, do: transfer n1}
-- {at: 10s, do: kill n1, for: 3s}
-- {at: 20s, do: kill n2, for: 3s}
-- {at: 65s, do: transfer n2}
-- {at: 72s, do: isolate leader, for: 5s}
-- {at: 85s, do: kill n2, for: 3s}
-- {at: 95s, do: kill n3, for: 3s}
+- {at: 1s, do: isolate n1, for: 5s}
+- {at: 22s, do: transfer n1}
+- {at: 30s, do: kill n1, for: 3s}
+- {at: 40s, do: kill n2, for: 3s}
+- {at: 85s, do: transfer n2}
+- {at: 92s, do: isolate leader, for: 5s}
+- {at: 105s, do: kill n2, for: 3s}
+- {at: 115s, do: kill n3, for: 3s}
 limits:
   overall: {rate: 0, silence: 1h}
   fault: {rate: 0, silence: 1h}
