@@ -127,6 +127,11 @@ func (c claims) listing() listing {
 	}
 	l.api = cmp.Or(own.api, l.gossip.Meta.APIAddr, c.recorded.api)
 
+	movedSinceCard := c.card.peer != "" && c.card.peer != own.peer
+	if movedSinceCard {
+		return l // the seat and the card's source are where the process was before
+	}
+
 	// This node may reach the process at another address than the announced one.
 	leadsThere := c.dialled != "" && slices.Contains([]string{own.peer, c.seat, c.card.source}, c.dialled)
 	switch {

@@ -81,6 +81,10 @@ func TestAddressesFollowMembers(t *testing.T) {
 		c.net.begin(wall)
 		far.restartElsewhere()
 		expectPlaces("after a move behind a partition", 15*time.Second, all...)
+		for range 10 { // the follower dials the old and the new address in turn
+			time.Sleep(time.Second)
+			expectPlaces("while the partition lasts", 0, near)
+		}
 		c.net.end(wall)
 
 		far.stopAndWait()
