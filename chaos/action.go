@@ -45,6 +45,8 @@ type Action struct {
 	For time.Duration
 	// Fault is the ID of the only fault that heal undoes. With 0, it undoes all.
 	Fault int
+	// Status is the HTTP status with which refuse answers.
+	Status int
 	// Archive is the fault of the archive: down, slow, full, changed, damaged, missing or empty.
 	Archive string
 
@@ -66,8 +68,12 @@ const (
 // and the lab itself. Actions that don't name it leave its links alone.
 const App = "app"
 
-// loseAnswers is the verb for faults.Plan.LoseAnswers.
-const loseAnswers = "lose-answers"
+// The verbs for LoseAnswers, Refuse and HangConnects in faults.Plan.
+const (
+	loseAnswers  = "lose-answers"
+	verbRefuse   = "refuse"
+	hangConnects = "hang-connects"
+)
 
 // selectors lists all selectors, for messages.
 var selectors = []string{Leader, Follower, Any, Minority, Majority, All}
@@ -140,9 +146,20 @@ var verbs = map[string]verb{
 		a.Groups = [][]string{{App}}
 		return cmp.Or(oneGroup(a, w[1:]), overlap(a.Groups, true))
 	}},
-	loseAnswers: {"lose-answers NODES", oneGroup},
-	"kill":      {"kill NODES", oneGroup},
-	"pause":     {"pause NODES", oneGroup},
+	loseAnswers:  {"lose-answers NODES", oneGroup},
+	hangConnects: {"hang-connects NODES", oneGroup},
+	verbRefuse: {"refuse NODES 503|429", func(a *Action, w []string) (err error) {
+		if w, err = a.take(w); err != nil || len(w) != 1 {
+			return cmp.Or(err, errWords)
+		}
+		if w[0] != "503" && w[0] != "429" {
+			return fmt.Errorf("%q is invalid: use 503 or 429", w[0])
+		}
+		a.Status, err = strconv.Atoi(w[0])
+		return err
+	}},
+	"kill":  {"kill NODES", oneGroup},
+	"pause": {"pause NODES", oneGroup},
 	"disk": {"disk NODES slow DELAY|hang|eio|enospc|emfile [raft-log|raft-vote|ledger]", func(a *Action, w []string) (err error) {
 		if w, err = a.take(w); err != nil || len(w) == 0 {
 			return cmp.Or(err, errWords)
@@ -372,7 +389,7 @@ func ParseAction(words ...string) (Action, error) {
 	if err == nil {
 		err = v.parse(&a, rest)
 	}
-	if err == nil && a.namesApp() && (a.link() == faults.Link{} || a.Verb == "reorder") {
+	if err == nil && a.namesApp() && !a.killsApp() && (a.link() == faults.Link{} || a.Verb == "reorder") {
 		err = errors.New("app is no node: its links can be cut, slowed, throttled or reset, or lose packets")
 	}
 	if err == nil { // also reject parameters that package faults would reject later
@@ -388,6 +405,9 @@ func ParseAction(words ...string) (Action, error) {
 // namesApp reports whether the action concerns the application's links.
 func (a *Action) namesApp() bool { return slices.Contains(slices.Concat(a.Groups...), App) }
 
+// killsApp reports whether the action kills the program of an AppTest.
+func (a *Action) killsApp() bool { return a.Verb == "kill" && slices.Equal(a.Groups[0], []string{App}) }
+
 // Verbs returns all verbs, sorted.
 func Verbs() []string { return slices.Sorted(maps.Keys(verbs)) }
 
@@ -402,9 +422,8 @@ func (a *Action) fits(n int) error {
 	for _, selector := range slices.Concat(a.Groups...) {
 		need := map[string]int{Follower: 2, Minority: 3}[selector]
 		if need == 0 && selector != App && !slices.Contains(selectors, selector) {
-			digits, named := strings.CutPrefix(selector, "n")
-			number, err := strconv.Atoi(digits)
-			if !named || err != nil || number < 1 || strconv.Itoa(number) != digits {
+			number := nodeNumber(selector)
+			if number == 0 {
 				return fmt.Errorf("%q is neither a node, such as n1, nor one of %s", selector, strings.Join(selectors, ", "))
 			}
 			need = number
@@ -424,6 +443,15 @@ func (a *Action) fits(n int) error {
 		return fmt.Errorf("%s: with %s, %s", a, plural.Of(n, "node"), why)
 	}
 	return nil
+}
+
+// nodeNumber returns the number in a node's name, such as 2 for n2, or 0 if it is no such name.
+func nodeNumber(name string) int {
+	number, err := strconv.Atoi(strings.TrimPrefix(name, "n"))
+	if err != nil || number < 1 || name != "n"+strconv.Itoa(number) {
+		return 0
+	}
+	return number
 }
 
 // link returns the fault for each affected link.
@@ -501,6 +529,8 @@ func (a Action) String() string {
 		if a.runsCopy() {
 			words = words[:1]
 		}
+	case verbRefuse:
+		words = append(words, strconv.Itoa(a.Status))
 	case "clock":
 		words = append(words, a.Offset.String())
 	case "crash":

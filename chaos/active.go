@@ -23,6 +23,7 @@ type Active struct {
 	Until time.Time
 
 	groups  [][]string // the resolved groups of the action
+	leader  string     // the node that led when the action began, or "" if that isn't certain
 	since   time.Time
 	objects []*spoiled // of a fault that changes or removes objects of the archive
 	copy    *snapshot  // of a fault that runs one
@@ -43,6 +44,29 @@ func (c *Controller) Active() []Active {
 		list = append(list, a)
 	}
 	return list
+}
+
+// include extends the faults that name all nodes, or the majority, to a new node. It doesn't kill or pause that node.
+// The caller holds c.mu, and then writes the plans.
+func (c *Controller) include(name string) {
+	c.untold = true
+	for i, act := range c.active {
+		if act.Verb == "kill" || act.Verb == "pause" || act.runsCopy() {
+			continue
+		}
+		wider := *act
+		wider.groups = slices.Clone(act.groups)
+		for k, selectors := range act.Groups[:len(act.groups)] {
+			if slices.Contains(selectors, All) || slices.Contains(selectors, Majority) {
+				wider.groups[k] = append(slices.Clone(act.groups[k]), name)
+			}
+		}
+		wider.Nodes = nodesOf(wider.groups)
+		if len(wider.Nodes) > len(act.Nodes) {
+			wider.Text = wider.say(c.members())
+			c.active[i] = &wider
+		}
+	}
 }
 
 // isActive reports whether a fault hasn't been healed. The caller holds c.mu.

@@ -93,6 +93,7 @@ func (t *AppTest) Run(ctx context.Context, l *lab.Lab) (_ *AppResult, err error)
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.control.Close()) }()
+	defer r.control.startMeasuring(ctx, true)()
 	r.control.careful = t.Scenario.Random != nil
 	r.say("started %s in %s", plural.Of(len(l.Nodes()), "node"), l.Dir())
 

@@ -70,7 +70,7 @@ func (c *Controller) archiveFaults() (f faults.Archive) {
 		f.Down = f.Down || a.Archive == archiveDown
 		f.Full = f.Full || a.Archive == archiveFull
 		if a.Archive == archiveSlow {
-			f.Slow = max(f.Slow, faults.Duration(a.Delay))
+			f.Slow += faults.Duration(a.Delay)
 		}
 	}
 	return f

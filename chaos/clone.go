@@ -38,7 +38,7 @@ func (c *Controller) clone(original string) (string, error) {
 		return "", err
 	}
 	c.ids[n.Name] = c.ids[original]
-	c.untold = true
+	c.include(n.Name)
 	connectErr := c.connect()
 	writeErr := c.write()
 	startErr := c.lab.Start(n.Name)
@@ -58,14 +58,6 @@ func (c *Controller) noticeCopies() {
 // twins returns the other members that have a node's id. The caller holds c.mu.
 func (c *Controller) twins(name string) []string {
 	return slices.DeleteFunc(c.members(), func(n string) bool { return n == name || c.ids[n] == "" || c.ids[n] != c.ids[name] })
-}
-
-// alikeForTwins reports whether a node has the same links with another node as with its twins. Plans name links by id, so
-// only the far end can apply a fault that spares a twin. The caller holds c.mu.
-func (c *Controller) alikeForTwins(name, other string) bool {
-	return !slices.ContainsFunc(c.twins(other), func(twin string) bool {
-		return c.linkOf(name, twin) != c.linkOf(name, other) || c.linkOf(twin, name) != c.linkOf(other, name)
-	})
 }
 
 // sharedIdentity returns an error if two members have the same id.

@@ -79,6 +79,8 @@ type LabFault struct {
 	Nodes  []string `json:"nodes"`
 	// Until is when the fault heals by itself, if it does.
 	Until time.Time `json:"until,omitzero"`
+	// Effect is what the lab has measured. It is nil if the fault needs no measurement, like a kill.
+	Effect *history.Effect `json:"effect,omitempty"`
 }
 
 // ErrNoLab means that no lab runs in a directory. Start one first.
@@ -120,6 +122,7 @@ func Supervise(ctx context.Context, l *lab.Lab, hooks Hooks) error {
 			c.gone[name] = true // nothing else uses c yet
 		}
 	}
+	defer c.startMeasuring(ctx, false)()
 	s := newSession(c, hooks.Command)
 	defer s.start(ctx)()
 	stop, err := accept(socket(l.Dir()), controlHandler(l, c, s, cancel))
@@ -238,10 +241,13 @@ func controlHandler(l *lab.Lab, c *Controller, session *session, stop func()) ht
 		reply(w, []byte(text+"\n"), err)
 	})
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Has("measure") {
+			c.awaitMeasurements(r.Context())
+		}
 		s := LabStatus{Dir: l.Dir(), Nodes: l.Nodes(), Sample: c.Sample(r.Context()), Active: []string{}, Faults: []LabFault{}, Damaged: c.Damaged(), Gone: c.Gone(), Access: l.Access()}
 		for _, a := range c.Active() {
 			s.Active = append(s.Active, a.Text)
-			s.Faults = append(s.Faults, LabFault{ID: a.ID, Action: a.String(), Text: a.Text, Nodes: a.Nodes, Until: a.Until})
+			s.Faults = append(s.Faults, LabFault{ID: a.ID, Action: a.String(), Text: a.Text, Nodes: a.Nodes, Until: a.Until, Effect: c.effects.Effect(a.ID)})
 		}
 		s.Copies = slices.DeleteFunc(c.Gone(), func(name string) bool { return !l.Copied(name) })
 		for _, name := range c.ailing(&s.Sample) {
@@ -274,7 +280,7 @@ func (c *Controller) obey(ctx context.Context, request io.Reader) (string, error
 	if a.For > 0 {
 		text += fmt.Sprintf(" (for %v)", a.For)
 	}
-	return text, err
+	return text + a.imitation(), err
 }
 
 // Remote is a client for the supervisor of the lab in a directory.
@@ -311,8 +317,15 @@ func (r *Remote) Do(ctx context.Context, a Action) (string, error) {
 }
 
 // Status returns the state of the lab.
-func (r *Remote) Status(ctx context.Context) (s LabStatus, err error) {
-	text, err := r.call(ctx, http.MethodGet, "/status", "")
+func (r *Remote) Status(ctx context.Context) (LabStatus, error) { return r.status(ctx, "/status") }
+
+// Measure is Status after fresh measurements of the links and faults, which take up to two seconds.
+func (r *Remote) Measure(ctx context.Context) (LabStatus, error) {
+	return r.status(ctx, "/status?measure")
+}
+
+func (r *Remote) status(ctx context.Context, path string) (s LabStatus, err error) {
+	text, err := r.call(ctx, http.MethodGet, path, "")
 	if err != nil {
 		return s, err
 	}

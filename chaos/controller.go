@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/exonode/exonode/chaos/effects"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 )
@@ -15,6 +16,9 @@ import (
 type Controller struct {
 	lab  *lab.Lab
 	rand *rand.Rand // guarded by mu
+	// effects knows what the faults have done, from the measurements of meter.
+	effects effects.Tracker
+	meter   *meter
 
 	// mu guards the fields below. It is held while affected nodes are determined, and while
 	// processes are started or ended. It is never held during a request to a node.
@@ -32,6 +36,8 @@ type Controller struct {
 	last int
 	// crashed are the nodes that have reached the crash point of an action, by the action's ID.
 	crashed map[int][]string
+	// leader is the node that led at the last sample, or "".
+	leader string
 	// minority is the last minority that was selected.
 	minority []string
 	// timeless reports whether the clocks of a quorum were wrong at the same time.
@@ -67,6 +73,7 @@ type Controller struct {
 func NewController(l *lab.Lab, seed uint64) (*Controller, error) {
 	c := &Controller{
 		lab:      l,
+		meter:    newMeter(),
 		rand:     rand.New(rand.NewPCG(seed, 1)),
 		ids:      make(map[string]string),
 		gone:     make(map[string]bool),

@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,9 @@ func (c *Controller) Do(ctx context.Context, a Action) (*Active, string, error) 
 // The caller can then start the next action in its sequence. begun may be called twice.
 func (c *Controller) do(ctx context.Context, a Action, begun func()) (*Active, string, error) {
 	defer begun()
+	if a.killsApp() {
+		return nil, "", fmt.Errorf("%w: only `exonode chaos test --restart` runs a program that it can kill", ErrAction)
+	}
 	if changesMembers(a.Verb) {
 		begun()
 		text, err := c.change(ctx, a)
@@ -68,11 +72,16 @@ func (c *Controller) do(ctx context.Context, a Action, begun func()) (*Active, s
 	case "transfer":
 		return nil, act.Text, c.transfer(ctx, leader, act.Nodes[0])
 	case verbCloneCluster:
+		c.confirm(act)
 		return act, act.Text, errors.Join(err, act.copy.redactInCopy(ctx))
 	case "heal", "start":
 		return act, act.Text, errors.Join(err, c.tell(ctx, started))
 	}
-	return act, act.Text, errors.Join(err, c.tell(ctx, nil))
+	err = errors.Join(err, c.tell(ctx, nil))
+	if err == nil {
+		c.confirm(act)
+	}
+	return act, act.Text, err
 }
 
 // changesMembers reports whether a verb changes the cluster's members.
@@ -97,7 +106,7 @@ func (c *Controller) begin(a *Action, leader string) (act *Active, started []str
 	if stops && !slices.ContainsFunc(nodes, c.lab.Running) {
 		return nil, nil, fmt.Errorf("%w: %s", errDown, strings.Join(nodes, ", "))
 	}
-	act = &Active{Action: *a, groups: groups, Nodes: nodes, since: time.Now()}
+	act = &Active{Action: *a, groups: groups, Nodes: nodes, leader: cmp.Or(leader, c.steadyLeader()), since: time.Now()}
 	if a.Verb == verbArchive {
 		err = c.breakArchive(act)
 	} else if a.runsCopy() {
@@ -150,8 +159,8 @@ func (c *Controller) activate(act *Active) error {
 	return errors.Join(err, c.write())
 }
 
-// errOneEach means that a node can only have one disk fault, one clock fault and one crash point at
-// a time.
+// errOneEach means that a node can only have one disk fault, one clock fault, one crash point and one
+// kind of refusal at a time.
 var errOneEach = errors.New("a node can have only one fault of this kind at a time; heal the existing one first")
 
 // errDown means that a node can't be killed or paused because it isn't running.
@@ -160,7 +169,7 @@ var errDown = errors.New("already down")
 // inTheWay returns the existing fault that a new one would replace on some of the nodes, or nil.
 // The caller holds c.mu.
 func (c *Controller) inTheWay(verb string, nodes []string) *Active {
-	if !slices.Contains([]string{"disk", "clock", "crash"}, verb) {
+	if !slices.Contains([]string{"disk", "clock", "crash", verbRefuse}, verb) {
 		return nil
 	}
 	i := slices.IndexFunc(c.active, func(a *Active) bool {

@@ -3,6 +3,8 @@ package chaos
 import (
 	"slices"
 	"time"
+
+	"github.com/exonode/exonode/chaos/history"
 )
 
 // Live is the answer to GET /v1/lab: what the console's Lab view shows.
@@ -56,6 +58,8 @@ type LiveFault struct {
 	Since  time.Time  `json:"since"`
 	// Until is when the fault heals by itself, if it does.
 	Until time.Time `json:"until,omitzero"`
+	// Effect is that of LabFault.
+	Effect *history.Effect `json:"effect,omitempty"`
 }
 
 // Moment is an item of the timeline.
@@ -124,7 +128,10 @@ func (s *session) live() Live {
 	now := time.Now()
 	out := Live{Now: now, Nodes: []LiveNode{}, Faults: []LiveFault{}, Probes: s.probes.report(now)}
 	for _, a := range s.control.Active() {
-		out.Faults = append(out.Faults, LiveFault{ID: a.ID, Action: a.resolved().String(), Verb: a.Verb, Groups: a.groups, Text: a.Text, Since: a.since, Until: a.Until})
+		out.Faults = append(out.Faults, LiveFault{
+			ID: a.ID, Action: a.resolved().String(), Verb: a.Verb, Groups: a.groups, Text: a.Text, Since: a.since, Until: a.Until,
+			Effect: s.control.effects.Effect(a.ID),
+		})
 	}
 	names, addrs := s.control.Members()
 	damaged := s.control.Damaged()

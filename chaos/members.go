@@ -128,10 +128,13 @@ func (c *Controller) add(create func() (lab.Node, error)) (lab.Node, error) {
 	if err != nil {
 		return n, err
 	}
-	return n, errors.Join(c.connect(), c.lab.WritePlan(n.Name, c.planOf(n.Name)), c.lab.Start(n.Name))
+	c.include(n.Name)
+	connectErr := c.connect()
+	writeErr := c.write()
+	return n, errors.Join(connectErr, writeErr, c.lab.Start(n.Name))
 }
 
-// awaitRole waits until a node is a voter or a standby, and applies the current faults to it.
+// awaitRole waits until a node is a voter or a standby.
 func (c *Controller) awaitRole(ctx context.Context, n lab.Node) error {
 	return until(ctx, func() (bool, error) {
 		err := c.identify(ctx)
@@ -140,13 +143,7 @@ func (c *Controller) awaitRole(ctx context.Context, n lab.Node) error {
 			return false, err
 		}
 		members, err := c.configuration(ctx)
-		if err != nil || !hasRole(members, id) {
-			return false, err
-		}
-		c.mu.Lock()
-		err = c.write()
-		c.mu.Unlock()
-		return true, errors.Join(err, c.tell(ctx, nil))
+		return err == nil && hasRole(members, id), err
 	})
 }
 

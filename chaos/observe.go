@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/faults"
 )
 
 // This file finds out the nodes' ids and states, and which of them are members.
@@ -109,7 +108,7 @@ func (c *Controller) Sample(ctx context.Context) history.Sample {
 // sample is Sample for the nodes with known ids.
 func (c *Controller) sample(ctx context.Context) history.Sample {
 	nodes := c.lab.Nodes()
-	s := history.Sample{Nodes: make([]history.NodeSample, len(nodes)), Cut: make(map[string][]string), Bad: make(map[string][]string)}
+	s := history.Sample{Nodes: make([]history.NodeSample, len(nodes))}
 	addrs := make([]string, len(nodes))
 	c.mu.Lock()
 	before := maps.Clone(c.ids)
@@ -124,17 +123,7 @@ func (c *Controller) sample(ctx context.Context) history.Sample {
 			addrs[i] = n.API
 		}
 	}
-	ends := append(c.Names(), App)
-	for _, from := range ends {
-		for _, to := range ends {
-			switch l := c.linkOf(from, to); {
-			case l.Cut || l.Reset:
-				s.Cut[from] = append(s.Cut[from], to)
-			case l != faults.Link{}:
-				s.Bad[from] = append(s.Bad[from], to)
-			}
-		}
-	}
+	c.effects.Draw(&s, append(c.Names(), App))
 	c.mu.Unlock()
 	answers := statuses(ctx, c.client(), addrs)
 	for i, answer := range answers {
@@ -152,5 +141,8 @@ func (c *Controller) sample(ctx context.Context) history.Sample {
 		}
 	}
 	note(s.Nodes, answers, names)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.leader = leaderOf(s)
 	return s
 }

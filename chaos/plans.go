@@ -17,8 +17,10 @@ import (
 	"github.com/exonode/exonode/internal/helpers/wait"
 )
 
-// write writes each node's faults to disk, for its next start. The caller holds c.mu.
+// write writes each node's faults to disk, where a node finds them when it starts or wakes. Call it after each
+// change of the faults, before c.mu is released.
 func (c *Controller) write() error {
+	c.effects.Update(time.Now(), c.claims())
 	var errs []error
 	for _, n := range c.lab.Nodes() {
 		errs = append(errs, c.lab.WritePlan(n.Name, c.planOf(n.Name)))
@@ -80,15 +82,9 @@ func (c *Controller) planOf(name string) faults.Plan {
 	p := faults.Plan{Links: make(map[string]faults.Link), Archive: c.archiveFaults()}
 	for _, other := range append(c.Names(), App) {
 		l := c.linkOf(name, other)
-		id := c.ids[other]
-		if other == App { // the node delays its answers by the time of both directions
-			id = faults.App
-			l.Delay = 2 * l.Delay
-			l.Jitter = 2 * l.Jitter
-		}
 		l.Deaf = c.linkOf(other, name).Cut
-		if id != "" && l != (faults.Link{}) && c.alikeForTwins(name, other) {
-			p.Links[id] = l
+		if l != (faults.Link{}) {
+			p.Links[other] = l
 		}
 	}
 	for _, a := range c.active {
@@ -100,6 +96,10 @@ func (c *Controller) planOf(name string) faults.Plan {
 			p.Disk = a.disk()
 		case loseAnswers:
 			p.LoseAnswers = true
+		case verbRefuse:
+			p.Refuse = a.Status
+		case hangConnects:
+			p.HangConnects = true
 		case "clock":
 			p.Clock.Offset = faults.Duration(a.Offset)
 		case "crash":
@@ -113,7 +113,7 @@ func (c *Controller) planOf(name string) faults.Plan {
 func (c *Controller) linkOf(from, to string) (l faults.Link) {
 	for _, a := range c.active {
 		if from != to && a.concerns(from, to) {
-			l = worse(l, a.link())
+			l = l.Plus(a.link())
 		}
 	}
 	return l
@@ -141,20 +141,6 @@ func (a *Active) concerns(from, to string) bool {
 		return in(0, from) || in(0, to)
 	}
 	return false
-}
-
-// worse combines the faults of two links.
-func worse(a, b faults.Link) faults.Link {
-	a.Cut = a.Cut || b.Cut
-	a.Reset = a.Reset || b.Reset
-	a.Delay = max(a.Delay, b.Delay)
-	a.Jitter = max(a.Jitter, b.Jitter)
-	a.Drop = max(a.Drop, b.Drop)
-	a.Reorder = max(a.Reorder, b.Reorder)
-	if b.Rate > 0 && (a.Rate == 0 || b.Rate < a.Rate) {
-		a.Rate = b.Rate
-	}
-	return a
 }
 
 // tellLimit is the time limit for sending a plan. A node that was just started on a busy machine

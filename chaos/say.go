@@ -43,6 +43,9 @@ func (a *Active) say(all []string) string {
 	case "oneway":
 		return fmt.Sprintf("what %s %s does not reach %s", list(a.groups[0]), be(a.groups[0], "sends", "send"), list(a.groups[1]))
 	case "slow":
+		if a.Jitter > 0 {
+			return fmt.Sprintf("%s are %v to %v slower", links, a.Delay, a.Delay+a.Jitter)
+		}
 		return fmt.Sprintf("%s are %v slower", links, a.Delay)
 	case "drop":
 		return fmt.Sprintf("%s lose %.3g%%", links, 100*a.Part)
@@ -54,6 +57,10 @@ func (a *Active) say(all []string) string {
 		return fmt.Sprintf("connections of app to %s are reset", list(a.groups[1]))
 	case loseAnswers:
 		return fmt.Sprintf("%s %s some answers to new events", nodes, be(a.Nodes, "loses", "lose"))
+	case verbRefuse:
+		return fmt.Sprintf("%s %s events with status %d", nodes, be(a.Nodes, "refuses", "refuse"), a.Status)
+	case hangConnects:
+		return fmt.Sprintf("new connections to the API of %s don't open", nodes)
 	case "kill":
 		return nodes + " killed"
 	case "pause":
@@ -86,6 +93,19 @@ func (a *Active) say(all []string) string {
 		return "healed everything"
 	}
 	return a.String()
+}
+
+// imitation says how the lab's fault differs from the real one, in brackets after a space, or returns "".
+func (a *Action) imitation() string {
+	switch {
+	case a.link().Drop > 0:
+		return " (imitated: gossip packets vanish, and TCP segments wait as long as their retransmissions would)"
+	case a.link().Cut && a.namesApp():
+		return " (the application can still connect; to stop that too, use hang-connects)"
+	case a.Verb == hangConnects:
+		return " (this also resets the application's connections, and holds up the console's new ones)"
+	}
+	return ""
 }
 
 // crashedText describes which nodes of a crash action have reached their point.

@@ -60,6 +60,11 @@ type Step struct {
 	Do string `yaml:"do"`
 	// For is the time after which the fault is healed. 0 means the end of the run.
 	For time.Duration `yaml:"for"`
+	// Expect lists what must happen during the fault.
+	Expect Expected `yaml:"expect"`
+	// Leader is the name of the node that led when the step was recorded. From this step on, that name
+	// stands for the node that leads now, and the other way round.
+	Leader string `yaml:"leader"`
 }
 
 // Random describes a schedule that the seed determines.
@@ -141,7 +146,7 @@ func explainField(text string) string {
 	m := unknownField.FindStringSubmatch(text)
 	hint := ""
 	if m[2] == "chaos.Step" {
-		hint = `; inside braces, quote an action that contains a comma: do: "partition n1 n2,n3"`
+		hint = `; inside braces, quote a value that contains a comma: do: "partition n1 n2,n3"`
 	}
 	return fmt.Sprintf("there is no field %q%s", m[1], hint)
 }
@@ -155,8 +160,13 @@ func (s *Scenario) SetLength(length time.Duration) (dropped int) {
 	return before - len(s.Steps)
 }
 
-// SetFaults replaces the scenario's faults by random ones of the given kinds.
+// SetFaults replaces the scenario's random faults by those of the given kinds. Its steps lose their expectations,
+// since they no longer happen alone.
 func (s *Scenario) SetFaults(kinds []string) {
+	s.Steps = slices.Clone(s.Steps)
+	for i := range s.Steps {
+		s.Steps[i].Expect = nil
+	}
 	r := Random{Every: defaultEvery, For: defaultFor}
 	if s.Random != nil {
 		r = *s.Random
@@ -252,8 +262,15 @@ func (s *Scenario) validateStep(st *Step) error {
 	if st.Every > 0 {
 		last += (s.Length - st.At - 1) / st.Every * st.Every
 	}
-	if err := a.fits(s.nodesBy(last)); err != nil {
+	nodes := s.nodesBy(last)
+	if err := a.fits(nodes); err != nil {
 		return fmt.Errorf(".do: %w", err)
+	}
+	if st.Leader != "" && !isNode(st.Leader, nodes) {
+		return fmt.Errorf(".leader is %q, want a node from n1 to n%d", st.Leader, nodes)
+	}
+	if _, err := st.Expect.parse(&a, nodes); err != nil {
+		return fmt.Errorf(".expect: %w", err)
 	}
 	return nil
 }
@@ -330,6 +347,9 @@ type Planned struct {
 	At  time.Duration
 	For time.Duration // 0 means until the end
 	Action
+
+	expected []expected
+	leader   string // Step.Leader
 }
 
 // Schedule returns the scenario's actions for a seed, ordered by time. Selectors are only resolved
@@ -341,10 +361,18 @@ func (s *Scenario) Schedule(seed uint64) ([]Planned, error) {
 		if err != nil {
 			return nil, err
 		}
+		wanted, err := st.Expect.parse(&a, math.MaxInt)
+		if err != nil {
+			return nil, err
+		}
 		st.For = cmp.Or(st.For, a.For)
 		a.For = 0 // the run heals it
 		for at := st.At; at < s.Length; at += st.Every {
-			plan = append(plan, Planned{At: at, For: st.For, Action: a})
+			p := Planned{At: at, For: st.For, Action: a, expected: wanted, leader: st.Leader}
+			if at+st.For > s.Length { // the end of the run cuts it short
+				p.expected = slices.DeleteFunc(slices.Clone(wanted), expected.needsTime)
+			}
+			plan = append(plan, p)
 			if st.Every == 0 {
 				break
 			}

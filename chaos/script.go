@@ -26,7 +26,10 @@ type script struct {
 type step struct {
 	id     int // of the Active; 0 for an instantaneous action
 	action Action
-	text   string
+	// leader is Step.Leader.
+	leader string
+	// named is the action with the names of its nodes, and text describes it.
+	named, text string
 	// until is zero while the fault is in effect.
 	at, until time.Time
 }
@@ -42,19 +45,31 @@ func (a *Active) resolved() Action {
 // stepsOf returns the steps of a fault. Stopped nodes can be started one by one, so each gets its own step.
 func stepsOf(a Active, all []string) (steps []step) {
 	if !slices.Contains([]string{"kill", "pause", "crash"}, a.Verb) {
-		return []step{{id: a.ID, action: a.resolved(), text: a.Text, at: a.since}}
+		meant := byRole(a.resolved(), a.leader)
+		for i, selectors := range a.Groups {
+			if slices.Contains(selectors, All) {
+				meant.Groups[i] = selectors
+			}
+		}
+		return []step{{id: a.ID, action: meant, leader: a.leader, named: a.resolved().String(), text: a.Text, at: a.since}}
 	}
-	for _, name := range a.Nodes {
+	// The leader comes first, and only the first step names it. The others may find the cluster without one.
+	leader := a.leader
+	followers := without(a.Nodes, []string{leader})
+	for _, name := range append(without(a.Nodes, followers), followers...) {
 		one := a
 		one.Nodes = []string{name}
 		one.groups = [][]string{{name}}
-		steps = append(steps, step{id: a.ID, action: one.resolved(), text: one.say(all), at: a.since})
+		named := one.resolved()
+		steps = append(steps, step{id: a.ID, action: byRole(named, leader), leader: leader, named: named.String(), text: one.say(all), at: a.since})
+		leader = ""
 	}
 	return steps
 }
 
+// same reports whether two steps are the same fault. A fault of all nodes stays the same if one joins.
 func (s step) same(other step) bool {
-	return s.id == other.id && s.action.String() == other.action.String()
+	return s.id == other.id && (s.named == other.named || s.action.namesAll())
 }
 
 // follow compares the script with the faults in effect. It records and returns what has changed.
@@ -75,7 +90,7 @@ func (s *script) follow(now time.Time, active []Active, all []string) (moments [
 	for _, st := range current {
 		if !slices.ContainsFunc(s.steps, func(old step) bool { return old.until.IsZero() && st.same(old) }) {
 			s.add(st)
-			moments = append(moments, Moment{At: st.at, Kind: momentFault, Text: st.text, Action: st.action.String()})
+			moments = append(moments, Moment{At: st.at, Kind: momentFault, Text: st.text, Action: st.named})
 		}
 	}
 	return moments
@@ -120,6 +135,9 @@ func (s *script) file(now time.Time) ([]byte, error) {
 		file = fmt.Appendf(file, "- {at: %v, do: %q", offsets[st.at], st.action)
 		if lasts := offsets[st.until] - offsets[st.at]; lasts > 0 {
 			file = fmt.Appendf(file, ", for: %v", lasts)
+		}
+		if st.leader != "" {
+			file = fmt.Appendf(file, ", leader: %s", st.leader)
 		}
 		file = append(file, "}\n"...)
 	}

@@ -20,7 +20,7 @@ func (c *Controller) resolve(a *Action, leader string) (groups [][]string, err e
 	for _, g := range a.Groups {
 		var names []string
 		for _, selector := range g {
-			picked, err := c.pick(selector, leader, slices.Concat(groups...))
+			picked, err := c.pick(selector, leader, append(slices.Concat(groups...), names...))
 			if err != nil {
 				return nil, err
 			}
@@ -79,8 +79,8 @@ func without(all, some []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(n string) bool { return slices.Contains(some, n) })
 }
 
-// pick resolves one selector. A random selector never picks a node from another group of the
-// action.
+// pick resolves one selector. A random selector never picks a node that the action
+// has already taken.
 func (c *Controller) pick(selector, leader string, taken []string) ([]string, error) {
 	all := c.members()
 	free := without(all, taken)
@@ -139,14 +139,13 @@ func (c *Controller) waitLeader(ctx context.Context) (string, error) {
 	}
 }
 
-// leaderOf returns the node that claims to lead in the newest term.
-func leaderOf(s history.Sample) string {
-	best := ""
-	term := uint64(0)
+// leaderOf returns the name of the node that claims to lead in the newest term, or "".
+func leaderOf(s history.Sample) string { return leaderIn(s).Name }
+
+func leaderIn(s history.Sample) (best history.NodeSample) {
 	for _, n := range s.Nodes {
-		if n.Leads && n.Term >= term {
-			best = n.Name
-			term = n.Term
+		if n.Leads && n.Term >= best.Term {
+			best = n
 		}
 	}
 	return best

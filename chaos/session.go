@@ -79,6 +79,7 @@ func (s *session) watch() {
 		s.command = s.commandFor(s.control.lab.Dir())
 	}
 	s.watched = time.Now()
+	s.control.measureFor(watchedFor)
 }
 
 // attended reports whether somebody watches the lab. If not, it switches the probes off.
@@ -126,6 +127,7 @@ func (s *session) notice() {
 // obey is Controller.obey, and records the action.
 func (s *session) obey(ctx context.Context, request io.Reader) (string, error) {
 	var words strings.Builder
+	leader := s.control.currentLeader(ctx)
 	began := time.Now()
 	text, err := s.control.obey(ctx, io.TeeReader(request, &words))
 	s.notice()
@@ -134,7 +136,7 @@ func (s *session) obey(ctx context.Context, request io.Reader) (string, error) {
 	case err != nil || invalid != nil:
 	case a.breaks() && !a.lasts(): // the controller doesn't list them as active
 		s.mu.Lock()
-		s.script.add(step{action: a, at: began, until: began})
+		s.script.add(step{action: byRole(a, leader), leader: leader, at: began, until: began})
 		s.timeline.add(Moment{At: began, Kind: momentFault, Text: text, Action: a.String()})
 		s.mu.Unlock()
 	case a.breaks():

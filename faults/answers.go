@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// This file follows the application's events through a node. It loses answers if the plan says so, and
-// keeps a journal from which the lab learns what the application was told.
+// This file follows the application's events through a node. It refuses them or loses their answers if the
+// plan says so, and notes each step in the journal.
 
 // Request is a request of the application.
 type Request struct {
@@ -20,55 +20,62 @@ type Request struct {
 type connKey struct{}
 
 // RequestOf returns the application's request that ctx belongs to. It returns nil if the request is
-// another caller's, or if there is neither a journal to keep nor an answer to lose.
+// another caller's, or if there is neither a journal to keep nor an answer to lose or refuse.
 func RequestOf(ctx context.Context) *Request {
 	c, ok := ctx.Value(connKey{}).(*clientConn)
-	if !ok || c.spared.Load() {
+	if !ok || c.name() != App {
 		return nil
 	}
+	plan, _ := c.set.now()
 	c.set.mu.Lock()
 	defer c.set.mu.Unlock()
-	if c.set.journal == nil && !c.set.plan.LoseAnswers {
+	if c.set.journal == nil && !plan.LoseAnswers && plan.Refuse == 0 {
 		return nil
 	}
 	return &Request{c, c.set.journal}
 }
 
-// Receive notes events before the node submits them.
-func (r *Request) Receive(events []Event) error { return r.note(Received, events) }
-
-// Answer is called before the node answers. fresh reports whether the request has added an entry to
-// the chain. If Answer returns an error, the node must not send the answer.
-func (r *Request) Answer(ctx context.Context, events []Event, fresh bool) error {
-	if fresh && !r.conn.isClosed() && r.conn.set.loses() {
-		defer r.conn.reset()
-		return errors.Join(context.Canceled, r.note(Lost, events))
+// Receive notes events before the node submits them. If refuse isn't 0, the node must refuse them with that HTTP status.
+func (r *Request) Receive(events []Event) (refuse int, err error) {
+	plan, _ := r.conn.set.now()
+	if plan.Refuse != 0 {
+		r.conn.hit(HitRefusal)
 	}
-	// A cut link would buffer the answer. Wait here instead, to learn whether the client gives up first.
-	for {
-		l, changed := r.conn.current()
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if l.Reset || r.conn.isClosed() {
-			return context.Canceled
-		}
-		if !l.Cut || r.journal == nil {
-			return r.note(Answered, events)
-		}
-		select {
-		case <-changed:
-		case <-r.conn.closed:
-		case <-ctx.Done():
-		}
-	}
+	return plan.Refuse, r.note(Received, events, time.Duration(plan.Links[App].Delay))
 }
 
-func (r *Request) note(stage Stage, events []Event) error {
+// Answer is called before the node answers. fresh reports whether the request has added an entry to
+// the chain. If Answer returns an error, the node must not send the answer. The caller must not change events afterwards.
+func (r *Request) Answer(ctx context.Context, events []Event, fresh bool) error {
+	c := r.conn
+	if fresh && !c.gone() && c.set.loses() {
+		defer c.reset()
+		c.hit(HitLostAnswer)
+		return errors.Join(context.Canceled, r.note(Lost, events, 0))
+	}
 	if r.journal == nil {
 		return nil
 	}
-	line, err := json.Marshal(Note{At: time.Now(), Stage: stage, Events: events})
+	// A cut link would queue the answer. Wait here instead, to learn whether the client cancels its request first.
+	out := c.out.path
+	out.done = ctx.Done()
+	if _, ok := out.restored(); !ok || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	c.out.markNext(func(held time.Duration) error {
+		if c.gone() {
+			return nil
+		}
+		return r.note(Answered, events, held)
+	})
+	return nil
+}
+
+func (r *Request) note(stage Stage, events []Event, delay time.Duration) error {
+	if r.journal == nil {
+		return nil
+	}
+	line, err := json.Marshal(Note{At: time.Now(), Stage: stage, Events: events, Delay: delay})
 	if err == nil { // the line break comes first, so that it ends a note that a crash has torn
 		err = r.journal.write(append([]byte{'\n'}, line...))
 	}

@@ -2,63 +2,82 @@ package faults
 
 import (
 	"context"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"github.com/exonode/exonode/internal/helpers/backoff"
 )
 
 // App is the name in Plan.Links for the clients of the node's API. They inject no faults themselves,
-// so this link's Deaf, Rate and Reset also affect what they send.
+// so the node applies this link's faults in both directions. Deaf cuts the inbound one.
 const App = "app"
 
-// SpareHeader marks the requests of the web console and of the lab. Their connections have no faults.
-const SpareHeader = "X-Exonode-Console"
+const (
+	// SpareHeader marks the requests of the web console and of the lab. Their connections have no faults.
+	SpareHeader = "X-Exonode-Console"
+	// ProbeHeader marks the requests with which the lab measures link App. They have its faults, but are no hits.
+	ProbeHeader = "X-Exonode-Probe"
+)
 
 // Clients returns a listener for the API, and a wrapper for its handler. Together they subject the
 // application's connections to the faults of link App. Only a request shows whose connection it is,
-// so opening one always succeeds.
-func (s *Set) Clients(l net.Listener) (net.Listener, func(http.Handler) http.Handler) {
-	clients := &clients{Listener: l, set: s}
+// so opening one succeeds, unless Plan.HangConnects is set.
+func (s *Set) Clients(l *net.TCPListener) (net.Listener, func(http.Handler) http.Handler) {
+	clients := &clients{TCPListener: l, set: s}
+	clients.ctx, clients.cancel = context.WithCancel(context.Background())
+	go clients.watchBacklog() // ends with the listener
 	return clients, clients.handler
 }
 
 type clients struct {
-	net.Listener
+	*net.TCPListener
 	set *Set
+	// ctx ends when the listener is closed.
+	ctx    context.Context
+	cancel context.CancelFunc
 	// open maps the remote address of each open connection to its *clientConn.
 	open sync.Map
 }
 
 func (l *clients) Accept() (net.Conn, error) {
-	raw, err := l.Listener.Accept()
+	socket, err := l.AcceptTCP()
 	if err != nil {
 		return nil, err
 	}
-	c := &clientConn{conn: l.set.wrap(raw, "")}
-	c.ctx, c.end = context.WithCancel(context.Background())
-	addr := raw.RemoteAddr().String()
+	if !l.awaitHanging(false) {
+		_ = socket.Close() // it was never used
+		return nil, net.ErrClosed
+	}
+	c := &clientConn{conn: l.set.newConn(socket, ""), socket: socket, named: make(chan struct{}), arrived: make(chan struct{})}
+	addr := socket.RemoteAddr().String()
 	l.open.Store(addr, c)
-	go func() { // ends with the connection
-		c.run()
+	go func() { // ends with the socket
+		c.receive(socket)
+		if c.isProbe() {
+			c.reset() // or a long cut would collect them
+		}
+	}()
+	go func() { // likewise
+		c.watch()
 		l.open.CompareAndDelete(addr, c)
 	}()
 	return c, nil
 }
 
+func (l *clients) Close() error {
+	l.cancel()
+	return l.TCPListener.Close()
+}
+
 func (l *clients) handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c, ok := l.open.Load(r.RemoteAddr); ok {
-			if !c.(*clientConn).admit(r) {
-				panic(http.ErrAbortHandler) // the connection is gone
-			}
-			r = r.WithContext(context.WithValue(r.Context(), connKey{}, c))
+		c, open := l.open.Load(r.RemoteAddr)
+		if !open || !c.(*clientConn).admit(r) {
+			panic(http.ErrAbortHandler) // the connection is gone
 		}
-		next.ServeHTTP(w, r)
+		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), connKey{}, c)))
 	})
 }
 
@@ -75,113 +94,104 @@ func spared(r *http.Request) bool {
 // is spared.
 type clientConn struct {
 	*conn
-	spared atomic.Bool
-	// ctx ends when the server closes the connection. Buffered data may still be on its way.
-	ctx context.Context
-	end context.CancelFunc
+	socket *net.TCPConn
+	// named is closed by the first request, and arrived once that request has crossed the link.
+	named, arrived chan struct{}
+	first          sync.Once
 }
 
 // admit notes whose request it is, and waits until it has arrived. It returns false if it never does.
 func (c *clientConn) admit(r *http.Request) bool {
+	c.first.Do(func() {
+		if !spared(r) {
+			early := c.becomeApp(r.Header.Get(ProbeHeader) == "")
+			go c.cross(early) // ends with the connection
+		} else {
+			close(c.arrived)
+		}
+		close(c.named)
+	})
 	if spared(r) {
-		c.spared.Store(true)
+		c.mu.Lock()
+		c.peer = ""
+		c.hits = false
+		c.mu.Unlock()
 	}
-	peer := App
-	if c.spared.Load() {
-		peer = ""
+	if reset, _ := c.resetIfPlanned(); reset {
+		return false
 	}
-	Name(c.conn, peer)
-	return c.receive(r.Context()) == nil
+	select {
+	case <-c.arrived:
+		return true
+	case <-c.out.stop:
+		return false
+	}
 }
 
-// current returns the faults of the connection, and a channel that is closed when they may have changed.
-func (c *clientConn) current() (Link, <-chan struct{}) {
+// becomeApp gives the connection the faults of link App, and returns the number of bytes that have missed them.
+func (c *clientConn) becomeApp(hits bool) (early int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.set.link(c.peer)
+	c.peer = App
+	c.hits = hits
+	return c.unnamed
 }
 
-// receive waits until the client's data reaches the node.
-func (c *clientConn) receive(ctx context.Context) error {
+// cross closes arrived once some bytes that the node has already read would have crossed the link.
+func (c *clientConn) cross(size int) {
+	in := c.in.path
+	in.done = c.out.stop // a client that gives up doesn't take its request back
+	if _, ok := in.travel(time.Now(), rand.Float64()); !ok {
+		return
+	}
+	for size > 0 {
+		l, _ := in.faults()
+		n := min(size, l.packetSize())
+		size -= n
+		if !in.transmit(n, size > 0) {
+			return
+		}
+	}
+	close(c.arrived)
+}
+
+func (c *clientConn) isProbe() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.peer == App && !c.hits
+}
+
+// watch resets the connection when a plan says so. It returns when the socket is closed.
+func (c *clientConn) watch() {
+	select {
+	case <-c.named:
+	case <-c.out.stop:
+		return
+	}
 	for {
-		l, changed := c.current()
-		switch {
-		case l.Reset:
-			c.reset()
-			return net.ErrClosed
-		case !l.Deaf:
-			return nil
-		}
+		_, changed := c.resetIfPlanned()
 		select {
 		case <-changed:
-		case <-c.closed:
-			return net.ErrClosed
-		case <-ctx.Done():
-			return net.ErrClosed
-		}
-	}
-}
-
-// Read implements net.Conn. Data that a fault holds back is returned even after the deadline.
-func (c *clientConn) Read(p []byte) (int, error) {
-	n, err := c.conn.Read(p)
-	if n > 0 {
-		if err := c.receive(c.ctx); err != nil {
-			return 0, err
-		}
-		if l, _ := c.current(); l.Rate > 0 {
-			_ = backoff.Sleep(c.ctx, time.Duration(int64(n)*int64(time.Second)/l.Rate)) // see below
-		}
-	}
-	if c.ctx.Err() != nil {
-		return 0, net.ErrClosed
-	}
-	return n, err
-}
-
-// Close implements net.Conn. Buffered data is still delivered, since a server may close the
-// connection right after its response.
-func (c *clientConn) Close() error {
-	c.end()
-	_ = c.SetDeadline(time.Unix(1, 0)) // ends reads and writes; it fails after a reset
-	return nil
-}
-
-// run resets the connection when the plan says so. Otherwise it closes it after Close, once the
-// buffer is empty.
-func (c *clientConn) run() {
-	for closing := c.ctx.Done(); ; {
-		l, changed := c.current()
-		c.mu.Lock()
-		moved := c.moved
-		empty := !c.pumping || len(c.held) == 0 || c.err != nil
-		c.mu.Unlock()
-		switch {
-		case l.Reset:
-			c.reset()
-			return
-		case closing != nil:
-			moved = nil
-		case empty:
-			_ = c.conn.Close() // no caller is left to report an error to
-			return
-		}
-		select {
-		case <-changed:
-		case <-moved:
-		case <-closing:
-			closing = nil
-		case <-c.closed:
+		case <-c.out.stop:
 			return
 		}
 	}
 }
 
-// reset ends the connection with a TCP reset, and discards buffered data.
+// resetIfPlanned resets the connection if the current plan says so. An application that keeps its
+// connections would never meet Plan.HangConnects, so that resets them too.
+func (c *clientConn) resetIfPlanned() (reset bool, changed <-chan struct{}) {
+	plan, changed := c.set.now()
+	reset = c.name() == App && (plan.Links[App].Reset || plan.HangConnects)
+	if reset {
+		c.hit(HitReset)
+		c.reset()
+	}
+	return reset, changed
+}
+
+// reset ends the connection with a TCP reset, and discards queued data.
 func (c *clientConn) reset() {
-	if tcp, ok := c.Conn.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // it fails if the connection is closed already
-	}
-	_ = c.Conn.Close() // likewise
-	_ = c.conn.Close()
+	_ = c.socket.SetLinger(0) // it fails if the socket is closed already
+	c.fail(net.ErrClosed)
 }

@@ -18,19 +18,30 @@ type Archive struct {
 // Request is called before a request to the archive. It returns when the request may continue, or returns the error
 // with which the request fails. stores is set if the request stores an object.
 func (s *Set) Request(ctx context.Context, stores bool) error {
-	p, changed := s.now()
-	if p.Archive.Slow > 0 {
+	began := time.Now()
+	for {
+		p, changed := s.now()
+		left := time.Duration(p.Archive.Slow) - time.Since(began)
+		if left <= 0 {
+			return s.archiveError(&p.Archive, stores)
+		}
+		s.hit(HitArchiveSlow)
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-changed: // a long delay must not outlast its fault
-		case <-time.After(time.Duration(p.Archive.Slow)):
+		case <-changed:
+		case <-time.After(left):
 		}
 	}
+}
+
+func (s *Set) archiveError(a *Archive, stores bool) error {
 	switch {
-	case p.Archive.Down:
+	case a.Down:
+		s.hit(HitArchiveDown)
 		return errors.New("the archive is down (an injected fault)")
-	case p.Archive.Full && stores:
+	case a.Full && stores:
+		s.hit(HitArchiveFull)
 		return errors.New("the archive is full (an injected fault)")
 	}
 	return nil

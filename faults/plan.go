@@ -2,6 +2,7 @@ package faults
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -9,38 +10,19 @@ import (
 
 // Plan describes all faults of a node. The zero value has none.
 type Plan struct {
-	// Links are the faults of links to other nodes, by node id, and of the link to App.
+	// Links are the faults of links to other nodes, by their names in the lab, and of the link to App.
 	Links map[string]Link `json:"links,omitempty"`
 	Disk  Disk            `json:"disk,omitzero"`
 	Clock Clock           `json:"clock,omitzero"`
 	Crash Crash           `json:"crash,omitzero"`
 	// LoseAnswers makes the node commit some of the application's events, and then reset the connection
 	// instead of answering. The answer to a duplicate is never lost, so a retry with the same ID succeeds.
-	LoseAnswers bool    `json:"lose_answers,omitempty"`
-	Archive     Archive `json:"archive,omitzero"`
-}
-
-// Link describes the faults of what this node sends to another one. Connections lose and reorder
-// nothing, since TCP prevents that: dropped packets arrive late.
-type Link struct {
-	// Cut holds everything back, and no new connection can be opened. Buffered data arrives once
-	// the link is restored.
-	Cut bool `json:"cut,omitempty"`
-	// Deaf simulates that the other direction is cut: no new connection can be opened, since the
-	// answers don't arrive.
-	Deaf bool `json:"deaf,omitempty"`
-	// Delay is the delay of everything that is sent, and Jitter the maximum additional delay.
-	Delay  Duration `json:"delay,omitempty"`
-	Jitter Duration `json:"jitter,omitempty"`
-	// Drop is the share of packets that the network loses, from 0 to 1. Lost gossip packets
-	// disappear. Those of a connection arrive after a retransmission.
-	Drop float64 `json:"drop,omitempty"`
-	// Rate is the bandwidth of a connection in bytes per second; 0 means no limit.
-	Rate int64 `json:"rate,omitempty"`
-	// Reorder is the share of gossip packets that others overtake, from 0 to 1.
-	Reorder float64 `json:"reorder,omitempty"`
-	// Reset resets open connections, and new ones at their first request. Only link App supports it.
-	Reset bool `json:"reset,omitempty"`
+	LoseAnswers bool `json:"lose_answers,omitempty"`
+	// Refuse makes the node refuse the application's events with this HTTP status, 429 or 503, and ask for a retry.
+	Refuse int `json:"refuse,omitempty"`
+	// HangConnects keeps new connections to the API from opening, and resets the application's open ones.
+	HangConnects bool    `json:"hang_connects,omitempty"`
+	Archive      Archive `json:"archive,omitzero"`
 }
 
 // Disk describes the faults of what this node writes.
@@ -120,7 +102,7 @@ func (p *Plan) Validate() error {
 	for peer, l := range p.Links {
 		switch {
 		case peer == "":
-			return fmt.Errorf("links: a link has no node id")
+			return fmt.Errorf("links: a link has no name")
 		case l.Delay < 0 || l.Jitter < 0 || l.Rate < 0:
 			return fmt.Errorf("links[%s]: delay, jitter and rate must not be negative", peer)
 		case !(l.Drop >= 0 && l.Drop <= 1) || !(l.Reorder >= 0 && l.Reorder <= 1):
@@ -131,6 +113,9 @@ func (p *Plan) Validate() error {
 		if s != RaftLog && s != RaftVote && s != Ledger {
 			return fmt.Errorf("disk.stores: %q is invalid; use %s, %s or %s", s, RaftLog, RaftVote, Ledger)
 		}
+	}
+	if !slices.Contains([]int{0, http.StatusTooManyRequests, http.StatusServiceUnavailable}, p.Refuse) {
+		return fmt.Errorf("refuse: %d is invalid; use 429 or 503", p.Refuse)
 	}
 	if p.Disk.Slow < 0 {
 		return fmt.Errorf("disk.slow: it must not be negative")
@@ -152,9 +137,4 @@ func (p *Plan) Validate() error {
 		return fmt.Errorf("crash.after: it must not be negative")
 	}
 	return nil
-}
-
-// faulty reports whether the link has any faults.
-func (l *Link) faulty() bool {
-	return l.Cut || l.Delay > 0 || l.Jitter > 0 || l.Drop > 0 || l.Rate > 0
 }

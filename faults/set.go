@@ -2,8 +2,8 @@ package faults
 
 import (
 	"fmt"
+	"io"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"syscall"
@@ -12,9 +12,12 @@ import (
 
 // Config is what a Set needs from its node.
 type Config struct {
-	// Locate returns the id of the node that listens on a host:port, or "" if it is unknown. Links
-	// to unknown nodes have no faults. Locate must not block.
-	Locate func(addr string) (nodeID string)
+	// Name is this node's name in the lab.
+	Name string
+	// Locate returns the name of the lab's node that listens on a host:port, or "" if there is none. It may be nil.
+	Locate func(addr string) (name string)
+	// Hits gets a line for the first hit of each kind under each plan. It may be nil.
+	Hits io.Writer
 	// Die ends the process at once. If it is nil, the process sends itself SIGKILL.
 	Die func()
 }
@@ -27,10 +30,17 @@ type Set struct {
 	mu sync.Mutex // guards the fields below
 	// plan is never changed, only replaced.
 	plan *Plan
-	// passed counts how often the crash's point was reached under the current plan.
-	passed int
 	// changed is closed and replaced with every new plan.
 	changed chan struct{}
+	// newer may be nil. asked is when it was last called.
+	newer func() (Plan, bool)
+	asked time.Time
+	// passed counts how often the point of the plan's crash was reached.
+	passed int
+	// busyUntil has the time until which each lane is booked.
+	busyUntil map[lane]time.Time
+	// noted has the hits that were noted under the current plan.
+	noted map[Hit]bool
 	// lost counts the answers that Plan.LoseAnswers has lost, and delivered the answers since the last of them.
 	lost, delivered int
 	// journal may be nil.
@@ -38,37 +48,53 @@ type Set struct {
 }
 
 // New returns a Set without faults.
-func New(cfg Config) (*Set, error) {
-	if cfg.Locate == nil {
-		return nil, fmt.Errorf("faults: Config.Locate is required")
-	}
+func New(cfg Config) *Set {
 	if cfg.Die == nil {
 		cfg.Die = die
 	}
-	return &Set{cfg: cfg, plan: new(Plan), changed: make(chan struct{})}, nil
+	return &Set{cfg: cfg, plan: new(Plan), changed: make(chan struct{}), busyUntil: make(map[lane]time.Time), noted: make(map[Hit]bool)}
 }
 
 // Apply replaces the current plan.
 func (s *Set) Apply(p Plan) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.apply(p)
+}
+
+func (s *Set) apply(p Plan) error {
 	if err := p.Validate(); err != nil {
 		return fmt.Errorf("faults: %w", err)
 	}
 	p.Links = maps.Clone(p.Links)
 	p.Disk.Stores = slices.Clone(p.Disk.Stores)
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if err := exhaustFiles(p.Disk.Error == noFiles); err != nil {
 		return fmt.Errorf("faults: %w", err)
 	}
-	s.plan = &p
-	s.passed = 0
+	if p.Crash != s.plan.Crash {
+		s.passed = 0
+	}
 	if !p.LoseAnswers {
 		s.lost = 0
 		s.delivered = 0
 	}
+	maps.DeleteFunc(s.busyUntil, func(l lane, _ time.Time) bool { return p.faultsOf(l.direction).Rate != l.rate })
+	clear(s.noted)
+	s.plan = &p
 	close(s.changed)
 	s.changed = make(chan struct{})
 	return nil
+}
+
+// followEvery is the shortest time between two calls of the function that Follow sets.
+const followEvery = 10 * time.Millisecond
+
+// Follow makes the Set ask for a newer plan before it uses the current one. A paused process can't
+// be given a plan, and would otherwise act on its old one when it wakes.
+func (s *Set) Follow(newer func() (Plan, bool)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.newer = newer
 }
 
 // Plan returns the current plan. The caller must not change it.
@@ -81,13 +107,13 @@ func (s *Set) Plan() Plan {
 func (s *Set) now() (*Plan, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.newer != nil && time.Since(s.asked) >= followEvery {
+		s.asked = time.Now()
+		if p, ok := s.newer(); ok {
+			_ = s.apply(p) // the lab also sends the plan, and then gets the error
+		}
+	}
 	return s.plan, s.changed
-}
-
-// link returns the faults of the link to a node.
-func (s *Set) link(nodeID string) (Link, <-chan struct{}) {
-	p, changed := s.now()
-	return p.Links[nodeID], changed
 }
 
 // Now returns the time according to this node's clock.
@@ -139,58 +165,23 @@ func (s *Set) Write(store Store) error {
 	if s == nil {
 		return nil
 	}
+	began := time.Now()
 	for {
 		p, changed := s.now()
 		d := &p.Disk
 		if len(d.Stores) > 0 && !slices.Contains(d.Stores, store) {
 			return nil
 		}
-		if d.Hang {
+		err := diskErrors[d.Error]
+		if d.Hang || d.Slow > 0 || err != nil {
+			s.hit(HitDisk)
+		}
+		done := began.Add(time.Duration(d.Slow))
+		switch {
+		case d.Hang:
 			<-changed
-			continue
+		case !time.Now().Before(done) || !await(changed, done):
+			return err
 		}
-		if d.Slow > 0 {
-			time.Sleep(time.Duration(d.Slow))
-		}
-		return diskErrors[d.Error]
 	}
-}
-
-// Packet decides what happens to a gossip packet for an address: it is sent after a delay, or
-// dropped if ok is false.
-func (s *Set) Packet(addr string) (delay time.Duration, ok bool) {
-	l, _ := s.link(s.cfg.Locate(addr))
-	if l.Cut || rand.Float64() < l.Drop {
-		return 0, false
-	}
-	delay = l.delay()
-	if rand.Float64() < l.Reorder {
-		delay += reorderDelay
-	}
-	return delay, true
-}
-
-const (
-	// reorderDelay is the additional delay of a packet that others overtake.
-	reorderDelay = 50 * time.Millisecond
-	// retransmission is the delay after a loss: Linux's minimum (TCP_RTO_MIN). It doubles with each
-	// further loss.
-	retransmission = 200 * time.Millisecond
-)
-
-// delay returns a random delay for a packet.
-func (l *Link) delay() time.Duration {
-	d := time.Duration(l.Delay)
-	if l.Jitter > 0 {
-		d += rand.N(time.Duration(l.Jitter))
-	}
-	return d
-}
-
-// late returns the additional delay of a connection's packet for random losses.
-func (l *Link) late() (d time.Duration) {
-	for wait := retransmission; wait < time.Minute && rand.Float64() < l.Drop; wait *= 2 {
-		d += wait
-	}
-	return d
 }

@@ -63,7 +63,9 @@ type GossipConfig struct {
 	// OnEvent is called for every change that memberlist reports, in order, from a goroutine of
 	// its own. It may block, and may be nil.
 	OnEvent func(GossipEvent)
-	Log     *slog.Logger
+	// OnMessage gets what other nodes pass to Send. It must neither block nor keep the message, and may be nil.
+	OnMessage func(message []byte)
+	Log       *slog.Logger
 }
 
 // GossipState is the state of a node according to gossip.
@@ -299,7 +301,7 @@ func (g *Gossip) memberlistConfig(d *gossipDelegate) (*memberlist.Config, error)
 	// With port 0, memberlist advertises the port that it gets.
 	c.AdvertiseAddr = adv.Addr().String()
 	c.AdvertisePort = int(adv.Port())
-	s, err := newSockets(c, cmp.Or(g.cfg.Connections, 128), g.cfg.Log, c.Logger)
+	s, err := newSockets(c, cmp.Or(g.cfg.Connections, 128), g.cfg.Links, g.cfg.Log, c.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -312,6 +314,11 @@ func (g *Gossip) memberlistConfig(d *gossipDelegate) (*memberlist.Config, error)
 
 // Addr returns the address at which this node advertises its gossip.
 func (g *Gossip) Addr() netip.AddrPort { return g.current.Load().addr }
+
+// Send sends a message to a gossip address in one packet, which may be lost.
+func (g *Gossip) Send(addr string, message []byte) error {
+	return g.current.Load().list.SendToAddress(memberlist.Address{Addr: addr}, message)
+}
 
 // Join contacts gossip addresses (IP:port) one after the other, and returns how many of them
 // answered. It returns an error only if none did. Each address may take the profile's stream
@@ -475,7 +482,12 @@ func (d *gossipDelegate) NodeMeta(int) []byte {
 	return d.g.meta
 }
 
-func (*gossipDelegate) NotifyMsg([]byte)                {}
+func (d *gossipDelegate) NotifyMsg(message []byte) {
+	if hear := d.g.cfg.OnMessage; hear != nil {
+		hear(message)
+	}
+}
+
 func (*gossipDelegate) GetBroadcasts(int, int) [][]byte { return nil }
 func (*gossipDelegate) LocalState(bool) []byte          { return nil }
 func (*gossipDelegate) MergeRemoteState([]byte, bool)   {}

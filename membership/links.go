@@ -12,8 +12,10 @@ import (
 // Links injects faults into the gossip that this node sends. Its methods must be safe
 // for concurrent use.
 type Links interface {
-	// Packet returns how long to delay a packet to an address, and false if the packet is lost.
-	Packet(addr string) (delay time.Duration, ok bool)
+	// Packet calls send once a packet has crossed the link to an address, unless it is lost. It must not block.
+	Packet(addr string, size int, send func())
+	// Accepted returns a connection from another node with the faults of their link.
+	Accepted(net.Conn) net.Conn
 	// Dial returns dial with the faults of the links to the addresses that it connects to.
 	Dial(dial func(ctx context.Context, addr string) (net.Conn, error)) func(ctx context.Context, addr string) (net.Conn, error)
 }
@@ -34,15 +36,8 @@ func newFaultyTransport(s *sockets, links Links) *faultyTransport {
 
 // WriteTo implements memberlist.Transport.
 func (t *faultyTransport) WriteTo(b []byte, addr string) (time.Time, error) {
-	delay, ok := t.links.Packet(addr)
-	switch {
-	case !ok:
-		return time.Now(), nil
-	case delay == 0:
-		return t.sockets.WriteTo(b, addr)
-	}
-	late := slices.Clone(b)
-	time.AfterFunc(delay, func() { _, _ = t.sockets.WriteTo(late, addr) }) // ignore errors: packets may be lost
+	packet := slices.Clone(b)
+	t.links.Packet(addr, len(b), func() { _, _ = t.sockets.WriteTo(packet, addr) }) // ignore errors: packets may be lost
 	return time.Now(), nil
 }
 

@@ -18,6 +18,7 @@ import (
 type sockets struct {
 	*memberlist.NetTransport
 	pool     *conns.Pool
+	links    Links // may be nil
 	accepted chan net.Conn
 	stop     chan struct{}
 	done     chan struct{} // accept has returned
@@ -32,7 +33,7 @@ const listenAttempts = 10
 
 // newSockets listens as memberlist would by itself, and stores the chosen port in
 // its configuration.
-func newSockets(c *memberlist.Config, most int, log *slog.Logger, listLog *log.Logger) (*sockets, error) {
+func newSockets(c *memberlist.Config, most int, links Links, log *slog.Logger, listLog *log.Logger) (*sockets, error) {
 	var nt *memberlist.NetTransport
 	var err error
 	for range listenAttempts {
@@ -52,7 +53,7 @@ func newSockets(c *memberlist.Config, most int, log *slog.Logger, listLog *log.L
 		c.BindPort = nt.GetAutoBindPort()
 		c.AdvertisePort = c.BindPort
 	}
-	s := &sockets{NetTransport: nt, accepted: make(chan net.Conn), stop: make(chan struct{}), done: make(chan struct{})}
+	s := &sockets{NetTransport: nt, links: links, accepted: make(chan net.Conn), stop: make(chan struct{}), done: make(chan struct{})}
 	s.pool = conns.NewPool(most, streamPatience, func() {
 		log.Warn("too many gossip connections; closing silent ones", "connections", most)
 	})
@@ -82,6 +83,9 @@ func (s *sockets) accept() {
 	for {
 		select {
 		case c := <-s.NetTransport.StreamCh():
+			if s.links != nil {
+				c = s.links.Accepted(c)
+			}
 			held := s.pool.Add(c)
 			if held == nil {
 				continue

@@ -18,6 +18,8 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/discovery"
+	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/faults/probe"
 	"github.com/exonode/exonode/internal/logtail"
 	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/ledger"
@@ -69,6 +71,10 @@ type Config struct {
 	EagerTallies bool
 	// Chaos enables fault injection through Node.Faults.
 	Chaos bool
+	// Faults and Meter are set, besides Chaos, for a node with real sockets. Faults then also breaks the node's
+	// links, and Meter measures them.
+	Faults *faults.Set
+	Meter  *probe.Meter
 	// WrapStores, if not nil, wraps raft's stores to inject faults.
 	WrapStores func(raft.LogStore, raft.StableStore) (raft.LogStore, raft.StableStore)
 	// Platform replaces parts of the operating system. Nil fields keep the real ones.
@@ -204,6 +210,7 @@ type Repair struct {
 }
 
 func (c *Config) setDefaults() {
+	c.dialThroughFaults()
 	if c.Rehearsal {
 		c.isolate()
 	}

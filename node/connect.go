@@ -318,8 +318,8 @@ func (n *Node) assemble(p allParts) *prometheus.Registry {
 }
 
 // openServer creates the server of the assembled node, for a limited number of connections.
-func (n *Node) openServer(registry *prometheus.Registry, connections int) (err error) {
-	n.server, err = server.New(n.faultyAPI(server.Config{
+func (n *Node) openServer(registry *prometheus.Registry, connections int) error {
+	cfg, err := n.faultyAPI(server.Config{
 		Node:        n,
 		Access:      n.access,
 		PublicLog:   n.cfg.API.PublicLog,
@@ -340,6 +340,10 @@ func (n *Node) openServer(registry *prometheus.Registry, connections int) (err e
 
 		PrivateMetrics: n.cfg.API.PrivateMetrics,
 		WorkspaceRate:  n.cfg.API.WorkspaceRate,
-	}))
+	})
+	if err != nil {
+		return err
+	}
+	n.server, err = server.New(cfg)
 	return err
 }

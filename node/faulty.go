@@ -1,8 +1,7 @@
 package node
 
 import (
-	"crypto/tls"
-	"net"
+	"cmp"
 
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
@@ -10,8 +9,6 @@ import (
 	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/server"
-	"github.com/exonode/exonode/transport"
 )
 
 // This file connects fault injection to the node. Unless the node was started for chaos tests,
@@ -21,36 +18,14 @@ import (
 // chaos tests.
 func (p *process) Faults() *faults.Set { return p.faults }
 
-// faultyTransport adds link faults to a transport's configuration.
-func (p *process) faultyTransport(c *transport.Config) {
-	if p.faults == nil || c.Dial != nil {
-		return // a simulated network has its own faults
+// faultyGossip adds the faults of links, and their measurement, to gossip's configuration.
+func (p *process) faultyGossip(c *membership.GossipConfig) {
+	if p.cfg.Faults != nil {
+		c.Links = p.cfg.Faults
 	}
-	c.Listener = p.faults.Listen(c.Listener)
-	c.Dial = p.faults.Dial(transport.DialTCP)
-	// Name the connection beneath TLS, so that a cut link doesn't even let TLS's closing
-	// message through.
-	c.Conn = func(_ transport.Class, _, remote string, conn net.Conn) net.Conn {
-		faults.Name(conn.(*tls.Conn).NetConn(), remote)
-		return conn
+	if p.cfg.Meter != nil {
+		c.OnMessage = p.cfg.Meter.Hear
 	}
-}
-
-// faultyAPI adds the faults of links to clients to the server's configuration.
-func (n *Node) faultyAPI(c server.Config) server.Config {
-	if n.faults != nil && n.cfg.Platform.Listen == nil { // a simulated network has its own faults
-		c.Listener, c.Wrap = n.faults.Clients(c.Listener)
-		c.Node = labNode{n}
-	}
-	return c
-}
-
-// gossipLinks returns gossip's link faults, or nil.
-func (p *process) gossipLinks() membership.Links {
-	if p.faults == nil {
-		return nil
-	}
-	return p.faults
 }
 
 // ledgerWrite returns the function to call before each write of the ledger, or nil.
@@ -171,36 +146,10 @@ func (f tornFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 // openFaults enables fault injection if the node was started for chaos tests.
-func (n *Node) openFaults() (err error) {
+func (n *Node) openFaults() {
 	if !n.cfg.Chaos {
-		return nil
+		return
 	}
 	n.log.Warn("fault injection is enabled on this node")
-	n.faults, err = faults.New(faults.Config{Locate: n.locate, Die: n.cfg.Platform.Die})
-	return err
-}
-
-// locate implements faults.Config.Locate. It returns the ID of the node that listens on a peer
-// or gossip address, or "".
-func (n *Node) locate(addr string) string {
-	if n.net == nil {
-		return ""
-	}
-	if id := n.net.members.At(addr); id != "" {
-		return id
-	}
-	for _, rec := range n.store.view().Nodes() {
-		if rec.GossipAddr == addr || rec.PeerAddr == addr {
-			return rec.ID
-		}
-	}
-	if n.net.gossip == nil {
-		return ""
-	}
-	for _, g := range n.net.gossip.Members() {
-		if g.Addr == addr {
-			return g.NodeID
-		}
-	}
-	return ""
+	n.faults = cmp.Or(n.cfg.Faults, faults.New(faults.Config{Die: n.cfg.Platform.Die}))
 }

@@ -1,10 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/exonode/exonode/api"
@@ -14,7 +17,7 @@ import (
 )
 
 // labNode is the node that the server sees in chaos tests. Events of all protocols pass through its methods,
-// where package faults notes them and may lose their answers.
+// where package faults notes them and may refuse them or lose their answers.
 type labNode struct{ *Node }
 
 // Submit implements nodeapi.Writer.
@@ -28,14 +31,37 @@ func (n labNode) Submit(ctx context.Context, caller nodeapi.Caller, events []cha
 		e := &events[i]
 		noted[i] = faults.Event{Workspace: e.Workspace, Source: e.Source, ID: e.ID, Kind: e.Kind, Content: contentOf(e.Payload, e.Workspace, e.Source, e.Kind, e.Subject)}
 	}
-	if err := request.Receive(noted); err != nil {
-		return nil, err
+	err := receive(request, noted)
+	var pending nodeapi.Pending
+	if err == nil {
+		pending, err = n.Node.Submit(ctx, caller, events)
 	}
-	pending, err := n.Node.Submit(ctx, caller, events)
 	if err != nil {
-		return nil, err
+		return nil, refuseAll(ctx, request, noted, err)
 	}
 	return &labPending{pending, request, noted}, nil
+}
+
+// receive notes events, and returns the error with which a fault refuses them.
+func receive(request *faults.Request, noted []faults.Event) error {
+	status, err := request.Receive(noted)
+	if err != nil || status == 0 {
+		return err
+	}
+	code := api.NoLeader
+	if status == api.QueueFull.HTTPStatus() {
+		code = api.QueueFull
+	}
+	return &api.Error{
+		Code: code, Message: "the chaos lab refuses this request (an injected fault); nothing in it was written",
+		Hint: "retry with the same id after the given delay", RetryAfterMillis: 1000,
+	}
+}
+
+// refuseAll notes that a whole request has failed, and returns the error for the client.
+func refuseAll(ctx context.Context, request *faults.Request, noted []faults.Event, why error) error {
+	acks := slices.Repeat([]nodeapi.Ack{{Err: why}}, len(noted))
+	return cmp.Or(answer(ctx, request, noted, acks...), why)
 }
 
 // contentOf returns a number that only equal events share.
@@ -54,10 +80,10 @@ type labPending struct {
 // Wait implements nodeapi.Pending.
 func (p *labPending) Wait(ctx context.Context) ([]nodeapi.Ack, error) {
 	acks, err := p.Pending.Wait(ctx)
-	if err == nil {
-		err = answer(ctx, p.request, p.noted, acks...)
-	}
 	if err != nil {
+		return nil, refuseAll(ctx, p.request, p.noted, err)
+	}
+	if err := answer(ctx, p.request, p.noted, acks...); err != nil {
 		return nil, err
 	}
 	return acks, nil
@@ -65,6 +91,7 @@ func (p *labPending) Wait(ctx context.Context) ([]nodeapi.Ack, error) {
 
 // answer adds the acks to the received events, and returns an error if the client must not get them.
 func answer(ctx context.Context, request *faults.Request, noted []faults.Event, acks ...nodeapi.Ack) error {
+	noted = slices.Clone(noted) // the request keeps them until the answer has left
 	fresh := false
 	for i := range acks {
 		a := &acks[i]
@@ -75,6 +102,7 @@ func answer(ctx context.Context, request *faults.Request, noted []faults.Event, 
 			code := api.CodeOf(a.Err)
 			e.Error = a.Err.Error()
 			e.Open = code != api.Conflict && code != api.Escalated && code != api.GateDenied
+			e.Retry = code.Retryable() || code.HTTPStatus() > http.StatusInternalServerError || code == api.Canceled
 			continue
 		}
 		e.Sequence = a.Sequence
@@ -117,8 +145,8 @@ func noteCall(ctx context.Context, e faults.Event, step func() (nodeapi.Ack, err
 	}
 	e.Call = true
 	noted := []faults.Event{e}
-	if err := request.Receive(noted); err != nil {
-		return nodeapi.Ack{}, err
+	if err := receive(request, noted); err != nil {
+		return nodeapi.Ack{}, refuseAll(ctx, request, noted, err)
 	}
 	ack, err := step()
 	told := ack

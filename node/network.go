@@ -90,7 +90,7 @@ func (n *network) listen(share conns.Shares, gate *copies.CommitGate) (err error
 	}
 	n.peerListener = conns.NewPool(share.Peers, peerPatience, func() {
 		n.log.Warn("too many connections from other nodes; closing those that do not identify themselves", "connections", share.Peers)
-	}).Listen(n.peerListener)
+	}).Listen(n.faultyPeers(n.peerListener))
 	if n.secret, err = openSecret(n); err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (n *network) listen(share conns.Shares, gate *copies.CommitGate) (err error
 	if !n.cfg.Platform.Without.Runs {
 		trans.Runs = n.copies.Book()
 	}
-	n.faultyTransport(&trans)
+	n.meterTransport(&trans)
 	if n.trans, err = transport.New(trans); err != nil {
 		return err
 	}

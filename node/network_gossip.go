@@ -39,10 +39,10 @@ func (n *network) openGossip() (self membership.Member, err error) {
 		Bind:        bind,
 		Allowed:     n.members.Allowed,
 		OnEvent:     n.gossiped,
-		Links:       n.gossipLinks(),
 		Log:         n.log,
 		Connections: conns.Share(conns.FileLimit()).Gossip,
 	}
+	n.faultyGossip(&config)
 	if n.cfg.Timing == Loopback() {
 		config.Profile = membership.Loopback
 	}

@@ -131,9 +131,7 @@ func (n *Node) initialise(known []*damage.Error) (err error) {
 	}
 	n.id = n.store.dir.Identity.NodeID()
 	n.log = n.log.With("node", short(n.id))
-	if err := n.openFaults(); err != nil {
-		return err
-	}
+	n.openFaults()
 	if n.cfg.Name == "" {
 		if n.cfg.Name, err = os.Hostname(); err != nil {
 			n.cfg.Name = short(n.id)

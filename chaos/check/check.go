@@ -37,6 +37,8 @@ const (
 	Repairs       = "repairs"
 	Names         = "names"
 	Site          = "site"
+	Effects       = "effects"
+	Expectations  = "expectations"
 )
 
 // Limits are the minimum requirements for progress. The comment of each field gives its default.
@@ -100,7 +102,8 @@ func All(h *history.History, f *history.Final, l Limits) []history.Verdict {
 
 // Evaluate returns the verdicts of all checkers, and the pages that Porcupine drew, by name. Both have
 // a field in history.Result. It omits checkers without data if that was expected (History.Idle),
-// Repairs if no member was damaged, and Names if no event had any. It doesn't change h or f.
+// Effects if no fault was planned, Expectations if there were none, Repairs if no member was damaged, and Names if no
+// event had any. It doesn't change h or f.
 func Evaluate(h *history.History, f *history.Final, l Limits) ([]history.Verdict, map[string][]byte) {
 	l = l.withDefaults()
 	whole := read(h, f)
@@ -113,6 +116,12 @@ func Evaluate(h *history.History, f *history.Final, l Limits) ([]history.Verdict
 	}
 	if h.Site != nil {
 		verdicts = whole.withSite(verdicts, l)
+	}
+	if h.Planned > 0 {
+		verdicts = append(verdicts, whole.effects())
+	}
+	if len(h.Expectations) > 0 {
+		verdicts = append(verdicts, whole.expectations())
 	}
 	if damaged := r.damaged(); len(damaged) > 0 {
 		verdicts = append(verdicts, r.repairs(damaged))

@@ -153,7 +153,7 @@ func trim(rate float64) string { return strconv.FormatFloat(rate, 'f', 1, 64) }
 
 // workload checks that the run produced enough data for the other checkers.
 func (r *run) workload(l Limits) history.Verdict {
-	f := find(Workload, "Enough operations of each kind succeeded, and at least half of the planned faults happened.")
+	f := find(Workload, "Enough operations of each kind succeeded, and at least half of the planned faults were carried out.")
 	f.suffered(r.h)
 	type count struct{ ok, failed, unknown int }
 	counts := make(map[history.Kind]count)
@@ -190,8 +190,8 @@ func (r *run) workload(l Limits) history.Verdict {
 	return f.verdict()
 }
 
-// suffered compares a run with its plan. It fails if no planned fault happened, or if fewer than
-// half were carried out. A crash point that no node reached was carried out, but didn't happen. A
+// suffered compares a run with its plan. It fails if fewer than half of the planned faults
+// were carried out. A crash point that no node reached was carried out, but didn't happen. A
 // fault that another one prevented isn't part of the plan.
 func (f *collector) suffered(h *history.History) {
 	missed := make(map[history.Reason]int)
@@ -208,8 +208,6 @@ func (f *collector) suffered(h *history.History) {
 	switch {
 	case planned <= 0:
 		return
-	case notDone+never >= planned:
-		f.wrong("none of the %d planned faults happened; the first: %s", planned, first)
 	case 2*notDone > planned:
 		f.wrong("%d of the %d planned faults, more than half, were not carried out; the first: %s", notDone, planned, first)
 	}

@@ -159,6 +159,8 @@ type Fault struct {
 	Mends int `json:"mends,omitempty"`
 	// Moment marks an instantaneous fault, such as a transfer of leadership.
 	Moment bool `json:"moment,omitempty"`
+	// Effect is nil if the fault needs no measurement, like a kill.
+	Effect *Effect `json:"effect,omitempty"`
 }
 
 // Missed is a planned fault that didn't happen.
@@ -188,7 +190,7 @@ type Sample struct {
 	At time.Duration `json:"at"`
 	// Nodes are the nodes of the lab, in order.
 	Nodes []NodeSample `json:"nodes"`
-	// Cut maps each node to the nodes that don't receive what it sends. Here and in Bad, "app"
+	// Cut maps each node to the nodes that don't receive what it sends, as far as the lab has measured. Here and in Bad, "app"
 	// stands for the clients of the API.
 	Cut map[string][]string `json:"cut,omitempty"`
 	// Bad maps each node to the nodes that receive what it sends late, out of order or slowly.
@@ -341,6 +343,8 @@ type History struct {
 	// that didn't happen.
 	Planned int      `json:"planned,omitempty"`
 	Missed  []Missed `json:"missed,omitempty"`
+	// Expectations are what the scenario demands of its faults.
+	Expectations []Expectation `json:"expectations,omitempty"`
 	// Idle lists the checkers that may have no data, since the workload produced none for them.
 	Idle    []string `json:"idle,omitempty"`
 	Samples []Sample `json:"-"`
@@ -432,6 +436,8 @@ type Verdict struct {
 	// Claim is the promise that it checks, in a sentence.
 	Claim string `json:"claim"`
 	OK    bool   `json:"ok"`
+	// Inconclusive means that the verdict isn't OK only because the run proves nothing.
+	Inconclusive bool `json:"inconclusive,omitempty"`
 	// Checked is the number of checked items. A checker without any proves nothing, and isn't OK.
 	Checked int `json:"checked"`
 	// Evidence describes each problem in a line, with operations, sequences and times.

@@ -24,7 +24,7 @@ const claimFile = "exonode-lab.lock"
 
 // makeDir creates a lab's directory. The credentials and the nodes' directories have their own ignore files.
 func makeDir(dir string) error {
-	return secretdir.Make(dir, "cluster.json", labFile, caFile, pairFile, "hooks.yaml", "*.secret", "*.log", "archive/")
+	return secretdir.Make(dir, "cluster.json", labFile, peersFile, caFile, pairFile, "hooks.yaml", "*.secret", "*.log", "archive/")
 }
 
 // Claim creates an empty directory for a new lab, or removes the files of an earlier lab from it.

@@ -236,7 +236,7 @@ func (l *Lab) save(nodes []Node) error {
 	if err := outfile.WriteBytes(context.Background(), filepath.Join(l.cfg.Dir, labFile), 0o600, b); err != nil {
 		return fmt.Errorf("write the lab: %w", err)
 	}
-	return nil
+	return l.savePeers(nodes)
 }
 
 // Add adds a node. It joins the cluster when it is started.

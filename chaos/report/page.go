@@ -89,6 +89,10 @@ func newPage(s *Summary, pictures map[string][]byte) *page {
 		if s.Counts.Faults > 0 && s.Counts.Failed+s.Counts.Unknown > 0 {
 			p.Lead += " Some writes got an error or no answer, which is expected during faults."
 		}
+	case s.Inconclusive:
+		p.Word = "Inconclusive"
+		p.Class = "bad"
+		p.Lead = "No checker found a problem, but no fault had an effect. Let the faults last longer, or choose others."
 	case len(s.Verdicts) == 0:
 		p.Word = "Nothing was checked"
 		p.Class = "bad"

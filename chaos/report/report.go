@@ -44,6 +44,8 @@ func Line(r *history.Result) string {
 	switch failed := s.failed(); {
 	case s.Held:
 		b.WriteString("passed: ")
+	case s.Inconclusive:
+		b.WriteString("INCONCLUSIVE: no fault had an effect · ")
 	case len(failed) == 0:
 		b.WriteString("nothing was checked: ")
 	default:
@@ -80,6 +82,12 @@ func (c *Counts) missed() string {
 	}
 	if c.NeverReached > 0 {
 		parts = append(parts, plural.Long(c.NeverReached, "crash point")+" never reached")
+	}
+	if c.NoEffect > 0 {
+		parts = append(parts, plural.Grouped(c.NoEffect)+" without effect")
+	}
+	if c.Contradicted > 0 {
+		parts = append(parts, plural.Grouped(c.Contradicted)+" contradicted")
 	}
 	if len(parts) == 0 {
 		return ""

@@ -32,15 +32,16 @@ func Summarise(r *history.Result) Summary {
 		h = &history.History{}
 	}
 	s := Summary{
-		Format:   Format,
-		Held:     r.Held(),
-		Run:      Run{Title: r.Title, Command: r.Command, Seed: r.Seed, Version: r.Version, Began: r.Began, Length: Seconds(max(0, h.Length)), Nodes: nodeNames(r.Nodes, h.Samples), Joined: r.Joined},
-		Verdicts: nonNil(r.Verdicts),
-		Missed:   []Missed{},
-		Pictures: nonNil(slices.Sorted(maps.Keys(r.Pictures))),
-		States:   states(h.Samples, h.Length),
-		Cuts:     cuts(h.Samples, h.Length),
-		Replicas: replicas(r.Final, h.Samples),
+		Format:       Format,
+		Held:         r.Held(),
+		Inconclusive: r.Inconclusive(),
+		Run:          Run{Title: r.Title, Command: r.Command, Seed: r.Seed, Version: r.Version, Began: r.Began, Length: Seconds(max(0, h.Length)), Nodes: nodeNames(r.Nodes, h.Samples), Joined: r.Joined},
+		Verdicts:     nonNil(r.Verdicts),
+		Missed:       []Missed{},
+		Pictures:     nonNil(slices.Sorted(maps.Keys(r.Pictures))),
+		States:       states(h.Samples, h.Length),
+		Cuts:         cuts(h.Samples, h.Length),
+		Replicas:     replicas(r.Final, h.Samples),
 	}
 	s.Series = series(h)
 	s.Operations = operations(h.Ops)
@@ -66,7 +67,16 @@ func Summarise(r *history.Result) Summary {
 	}
 	s.Counts.Watches = len(h.Watches)
 	s.Counts.Deliveries = len(h.Deliveries)
-	s.Counts.Faults = len(s.Faults)
+	for _, f := range s.Faults {
+		switch {
+		case f.Effect == nil || f.Effect.State == history.Effective:
+			s.Counts.Faults++
+		case f.Effect.State == history.NoEffect:
+			s.Counts.NoEffect++
+		default:
+			s.Counts.Contradicted++
+		}
+	}
 	for _, m := range h.Missed {
 		s.Missed = append(s.Missed, Missed{Seconds(m.At), m.Text, m.Why, m.Reason})
 		if m.Reason == history.NeverReached {
@@ -254,7 +264,7 @@ func faults(h *history.History, w *history.Writes, s Series) []Fault {
 		if span.Mending {
 			continue
 		}
-		f := Fault{Interval: Interval{Seconds(span.At), Seconds(span.Until)}, Kind: span.Kind, Text: span.Text, Nodes: span.Nodes, Mended: span.Mended}
+		f := Fault{Interval: Interval{Seconds(span.At), Seconds(span.Until)}, Kind: span.Kind, Text: span.Text, Nodes: span.Nodes, Effect: span.Effect, Mended: span.Mended}
 		f.Acknowledged = w.Count(span.At, span.Until)
 		if d := f.Duration(); d > 0 {
 			f.PerSecond = float64(f.Acknowledged) / d.Seconds()

@@ -58,9 +58,11 @@ func (i Interval) Duration() time.Duration { return time.Duration(i.Until - i.Fr
 type Summary struct {
 	Format string `json:"format"`
 	// Held reports that there were checkers and that all of them passed.
-	Held   bool   `json:"held"`
-	Run    Run    `json:"run"`
-	Counts Counts `json:"counts"`
+	Held bool `json:"held"`
+	// Inconclusive reports that no checker found a problem, but that no fault had an effect.
+	Inconclusive bool   `json:"inconclusive,omitempty"`
+	Run          Run    `json:"run"`
+	Counts       Counts `json:"counts"`
 	// Longest is the longest time without a successful append, including the start and end of the
 	// run.
 	Longest Interval `json:"longest_without_a_write"`
@@ -108,12 +110,14 @@ type Counts struct {
 	Reads      int `json:"reads"`
 	Watches    int `json:"watches"`
 	Deliveries int `json:"deliveries"`
-	// Faults is the number of faults, without repairs. It doesn't include NotDone, the planned
-	// faults that could not be carried out, and NeverReached, the crash points that no node
-	// reached.
+	// Faults is the number of faults that had an effect, without repairs. It doesn't include NotDone, the
+	// planned faults that could not be carried out, NeverReached, the crash points that no node
+	// reached, NoEffect, the faults that touched nothing, and those that a measurement Contradicted.
 	Faults       int `json:"faults"`
 	NotDone      int `json:"not_done"`
 	NeverReached int `json:"never_reached"`
+	NoEffect     int `json:"no_effect"`
+	Contradicted int `json:"contradicted"`
 	// Elections is the number of terms in which a sample saw a leader, without the first one. Terms
 	// is by how much the term grew; it includes elections between two samples and those without a
 	// winner.
@@ -153,6 +157,8 @@ type Fault struct {
 	Kind  string   `json:"kind"`
 	Text  string   `json:"text"`
 	Nodes []string `json:"nodes,omitempty"`
+	// Effect is what the lab has measured. It is absent if the fault needs no measurement, like a kill.
+	Effect *history.Effect `json:"effect,omitempty"`
 	// Mended reports that the fault was healed before the run ended.
 	Mended bool `json:"mended"`
 	// Acknowledged is the number of successful appends during the fault, and PerSecond their rate.

@@ -10,9 +10,9 @@ workload: {pause: 10ms, watches: 0}
 steps:
 - {at: 5s, do: snapshot}
 - {at: 8s, do: snapshot}
-- {at: 20s, do: clone-cluster, for: 5s}
-- {at: 38s, do: rollback, for: 8s}
+- {at: 20s, do: clone-cluster, for: 5s, expect: no writes}
+- {at: 38s, do: rollback, for: 8s, expect: no writes}
 - {at: 52s, do: archive damaged, for: 5s}
-- {at: 60s, do: archive empty, for: 12s}
+- {at: 60s, do: archive empty, for: 12s, expect: writes}
 limits:
   replicas: 3

@@ -7,12 +7,12 @@ length: 40s
 args: ["--local-window", "1s"]
 workload: {pause: 10ms}
 steps:
-- {at: 3s, do: archive full, for: 4s}
-- {at: 9s, do: archive slow 300ms, for: 5s}
+- {at: 3s, do: archive full, for: 4s, expect: writes}
+- {at: 9s, do: archive slow 300ms, for: 5s, expect: writes}
 - {at: 11s, do: kill leader, for: 3s}
-- {at: 17s, do: archive changed, for: 5s}
-- {at: 24s, do: archive missing, for: 5s}
-- {at: 31s, do: archive down, for: 7s}
+- {at: 17s, do: archive changed, for: 5s, expect: writes}
+- {at: 24s, do: archive missing, for: 5s, expect: writes}
+- {at: 31s, do: archive down, for: 7s, expect: writes}
 - {at: 33s, do: kill leader, for: 3s}
 limits:
   replicas: 3

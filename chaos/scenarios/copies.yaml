@@ -9,7 +9,7 @@ workload: {pause: 10ms}
 steps:
 - {at: 1s, do: snapshot n1}
 - {at: 2s, do: clone leader}
-- {at: 7s, do: "partition n1,n2 n3", for: 12s}
+- {at: 7s, do: "partition n1,n2 n3", for: 12s, expect: [writes, no writes on n3]}
 - {at: 10s, do: clone n3}
 - {at: 27s, do: partition n1 n2, for: 4s}
 - {at: 28s, do: rollback n1}

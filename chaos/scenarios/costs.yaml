@@ -14,14 +14,14 @@ steps:
 - {at: 23s, do: drop any 10%, for: 3s}
 - {at: 28s, do: reorder all 30%, for: 3s}
 - {at: 33s, do: throttle leader 200000, for: 3s}
-- {at: 38s, do: partition minority majority, for: 8s}
-- {at: 48s, do: isolate leader, for: 8s}
-- {at: 58s, do: oneway leader all, for: 8s}
-- {at: 68s, do: kill leader, for: 8s}
-- {at: 78s, do: pause leader, for: 8s}
-- {at: 88s, do: crash leader after-append, for: 8s}
+- {at: 38s, do: partition minority majority, for: 8s, expect: no writes on minority}
+- {at: 48s, do: isolate leader, for: 8s, expect: [new leader, no writes on leader]}
+- {at: 58s, do: oneway leader all, for: 8s, expect: [new leader, no writes on leader]}
+- {at: 68s, do: kill leader, for: 8s, expect: new leader}
+- {at: 78s, do: pause leader, for: 8s, expect: new leader}
+- {at: 88s, do: crash leader after-append, for: 8s, expect: new leader}
 - {at: 98s, do: transfer follower}
-- {at: 102s, do: disk leader hang, for: 8s}
+- {at: 102s, do: disk leader hang, for: 8s, expect: new leader}
 # Last: until all clocks have come to where the leader's was, no checkpoint is final, and no
 # voter goes that signed the one before.
 - {at: 112s, do: clock leader 1h, for: 3s}

@@ -7,4 +7,4 @@ length: 1m40s
 steps:
 - {at: 1s, do: lose-disk follower}
 - {at: 45s, do: lose-disk leader}
-- {at: 90s, do: kill leader, for: 5s}
+- {at: 90s, do: kill leader, for: 5s, expect: [new leader, writes]}

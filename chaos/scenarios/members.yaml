@@ -10,6 +10,6 @@ steps:
 - {at: 1s, do: replace follower}
 - {at: 31s, do: replace leader}
 - {at: 4s, every: 26s, do: kill leader, for: 3s}
-- {at: 26s, every: 26s, do: isolate leader, for: 3s}
+- {at: 26s, every: 26s, do: isolate leader, for: 3s, expect: no writes on leader}
 limits:
   least: {append: 100, head: 1, lookup: 1, get: 1, member: 1}

@@ -9,9 +9,9 @@ args: ["--local-window", "1s", "--snapshot-logs", "500"]
 workload: {erasable_names: true, writers: 6, streams: 1, readers: 6, pause: 30ms}
 steps:
 - {at: 8s, every: 30s, do: kill leader, for: 4s}
-- {at: 20s, do: isolate leader, for: 5s}
+- {at: 20s, do: isolate leader, for: 5s, expect: [new leader, no writes on leader]}
 - {at: 28s, do: archive down, for: 5s}
-- {at: 48s, do: kill follower, for: 12s}
+- {at: 48s, do: kill follower, for: 12s, expect: writes}
 - {at: 80s, do: join}
 limits:
   replicas: 4

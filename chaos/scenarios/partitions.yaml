@@ -6,6 +6,6 @@ about: |
 nodes: 5
 length: 1m
 steps:
-- {at: 3s, every: 20s, do: partition minority majority, for: 6s}
-- {at: 11s, every: 20s, do: isolate leader, for: 5s}
-- {at: 18s, every: 20s, do: oneway leader follower, for: 4s}
+- {at: 3s, every: 20s, do: partition minority majority, for: 6s, expect: [writes, no writes on minority]}
+- {at: 11s, every: 20s, do: isolate leader, for: 5s, expect: [new leader, writes, no writes on leader]}
+- {at: 18s, every: 20s, do: oneway leader follower, for: 4s, expect: [writes, no writes on follower]}

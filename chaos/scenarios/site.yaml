@@ -8,5 +8,5 @@ length: 15s
 workload: {writers: 4, streams: 3, readers: 3, watches: 1, pause: 2ms}
 steps:
 - {at: 0s, do: standby}
-- {at: 3s, do: slow n4 80ms, for: 11s}
+- {at: 3s, do: slow n4 80ms, for: 11s, expect: writes}
 - {at: 13s, do: lose-site}

@@ -6,7 +6,7 @@ nodes: 3
 length: 25s
 args: ["--write-timeout", "2s"]
 steps:
-- {at: 2s, every: 12s, do: disk leader hang raft-log, for: 7s}
+- {at: 2s, every: 12s, do: disk leader hang raft-log, for: 7s, expect: [new leader, writes]}
 limits:
   overall: {silence: 15s}
   least: {append: 100, head: 10}

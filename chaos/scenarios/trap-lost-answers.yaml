@@ -4,7 +4,7 @@ about: |
 nodes: 3
 length: 20s
 steps:
-- {at: 2s, every: 6s, do: oneway leader follower, for: 3s}
+- {at: 2s, every: 6s, do: oneway leader follower, for: 3s, expect: [writes, no writes on follower]}
 limits:
   overall: {silence: 12s}
   least: {append: 100, head: 10}

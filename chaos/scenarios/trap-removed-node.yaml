@@ -5,7 +5,7 @@ about: |
 nodes: 5
 length: 25s
 steps:
-- {at: 1s, do: isolate n5, for: 9s}
+- {at: 1s, do: isolate n5, for: 9s, expect: [writes, no writes on n5]}
 - {at: 4s, do: remove n5}
 limits:
   overall: {silence: 12s}

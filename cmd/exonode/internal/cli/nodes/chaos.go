@@ -69,11 +69,13 @@ var chaosHelp = map[string]struct{ short, example string }{
 	"isolate":       {"Cut nodes off from all others", "isolate leader"},
 	"oneway":        {"Drop all traffic in one direction", "oneway n1 n2"},
 	"slow":          {"Delay the traffic of nodes, or only that between two groups", "slow n1 100ms 20ms\n  exonode chaos slow n1 n2 100ms"},
-	"drop":          {"Drop some packets of nodes, or only those between two groups", "drop n1 10%\n  exonode chaos drop n1 n2,n3 10%"},
+	"drop":          {"Drop some packets of nodes, or only those between two groups; for TCP, imitate the retransmissions", "drop n1 10%\n  exonode chaos drop n1 n2,n3 10%"},
 	"reorder":       {"Reorder the gossip packets of nodes, or only those between two groups", "reorder all 30%"},
 	"throttle":      {"Limit the bandwidth of nodes, or only that between two groups", "throttle n1 65536\n  exonode chaos throttle leader n2 65536"},
 	"reset":         {"Reset the application's connections to nodes, until healed", "reset app n1 --for 1s"},
 	"lose-answers":  {"Commit the application's events, but lose some of the answers", "lose-answers all --for 10s"},
+	"refuse":        {"Refuse the application's events with a status that asks for a retry", "refuse all 503 --for 5s\n  exonode chaos refuse n1 429"},
+	"hang-connects": {"Keep new connections to the API from opening, and reset the application's open ones", "hang-connects n1 --for 10s"},
 	"kill":          {"Kill nodes (SIGKILL)", "kill leader"},
 	"pause":         {"Pause nodes (SIGSTOP)", "pause leader"},
 	"disk":          {"Make disks slow, hang or fail", "disk leader hang"},
@@ -395,10 +397,10 @@ func chaosDownCommand(a *cli.App, dir *string) *cobra.Command {
 func chaosStatusCommand(a *cli.App, dir *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Show leader, progress and links",
+		Short: "Show leader and progress, and measure links and faults",
 		Args:  cobra.NoArgs,
 		RunE: onLab(a, dir, func(ctx context.Context, r *chaos.Remote, _ []string) error {
-			s, err := r.Status(ctx)
+			s, err := r.Measure(ctx)
 			if err != nil {
 				return err
 			}

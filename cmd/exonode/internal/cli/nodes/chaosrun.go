@@ -49,7 +49,13 @@ stay in that cluster, in the workspace chaos.
 
 Press Ctrl-C to stop the clients early. Press it again to skip the checks too.
 
-The exit status is 1 if a check or the run failed, and 2 if the run did not start.`,
+The lab measures what each fault does. A fault that touched nothing isn't counted.
+
+Exit status:
+- 0: All checks passed.
+- 1: A check or the run failed, or a measurement contradicted a fault.
+- 2: The run did not start.
+- 5: The run proved nothing, since none of its faults had an effect.`,
 		Example: `  exonode chaos run partitions --seed 7
   exonode chaos run --duration 3m --nodes 5 --faults partition,kill,pause
   exonode chaos run calm --against --addr n1.example:7482,n2.example:7482`,
@@ -180,6 +186,9 @@ func chaosRun(ctx context.Context, a *cli.App, f *chaosRunFlags, args []string) 
 	if err := a.Show(result.Verdicts, func(p *cli.Page) { printVerdicts(p, result, f.report) }); err != nil {
 		return err
 	}
+	if result.Inconclusive() {
+		return cli.WithStatus(exitInconclusive, cli.ErrSilent)
+	}
 	if !result.Held() {
 		return fmt.Errorf("the cluster failed a check\n  see %s; repeat the run with `%s`", f.report, result.Command)
 	}
@@ -248,7 +257,9 @@ func printVerdicts(p *cli.Page, result *history.Result, path string) {
 	lines := [][]string{{"CHECK", "VERDICT", "CHECKED", "REQUIREMENT"}}
 	for _, v := range result.Verdicts {
 		verdict := "passed"
-		if !v.OK {
+		if v.Inconclusive {
+			verdict = "INCONCLUSIVE"
+		} else if !v.OK {
 			verdict = "FAILED"
 		}
 		lines = append(lines, []string{v.Name, verdict, strconv.Itoa(v.Checked), v.Claim})
@@ -263,7 +274,7 @@ func printVerdicts(p *cli.Page, result *history.Result, path string) {
 			p.Printf("%s: %s\n", v.Name, e)
 		}
 		notes := result.Final.Unchecked[v.Name]
-		if v.Name == check.Site { // it can pass although events were lost
+		if v.Name == check.Site || v.Name == check.Effects { // they can pass although events were lost, or a fault did nothing
 			notes = v.Notes
 		}
 		for _, text := range notes {

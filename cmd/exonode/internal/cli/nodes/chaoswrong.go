@@ -13,7 +13,7 @@ import (
 
 // printWrong says what is wrong with a lab. Without a fault, the cluster may still be electing a leader, or be broken.
 func printWrong(p *cli.Page, s *chaos.LabStatus) {
-	wrong := slices.Concat(injected(s), s.Ailing, observed(s))
+	wrong := slices.Concat(injected(s), unexplained(s), s.Ailing, observed(s))
 	if len(wrong) == 0 {
 		p.Printf("\nNothing is wrong with the links, and all nodes are ready and agree on the leader.\n")
 		return
@@ -24,6 +24,21 @@ func printWrong(p *cli.Page, s *chaos.LabStatus) {
 	}
 }
 
+// unexplained describes the links that carry nothing, although no fault names either end.
+func unexplained(s *chaos.LabStatus) (lines []string) {
+	sound := func(name string) bool {
+		return !alreadyListed(s, name) && !slices.Contains(s.Gone, name) && name != chaos.App
+	}
+	for _, from := range s.Sample.Nodes {
+		for _, to := range s.Sample.Cut[from.Name] {
+			if sound(from.Name) && sound(to) {
+				lines = append(lines, fmt.Sprintf("no probe from %s reaches %s, although that link has no fault", from.Name, to))
+			}
+		}
+	}
+	return lines
+}
+
 // injected describes the faults in effect.
 func injected(s *chaos.LabStatus) (lines []string) {
 	for _, f := range s.Faults {
@@ -32,6 +47,9 @@ func injected(s *chaos.LabStatus) (lines []string) {
 			line += fmt.Sprintf(", heals in %v", max(time.Until(f.Until).Round(time.Second), time.Second))
 		}
 		lines = append(lines, line+")")
+		if e := f.Effect; e != nil {
+			lines = append(lines, "  "+e.Label()+": "+e.Text)
+		}
 	}
 	for _, name := range s.Damaged {
 		lines = append(lines, name+" is damaged, and has not completed its repair")

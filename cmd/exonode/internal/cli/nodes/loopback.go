@@ -2,7 +2,6 @@ package nodes
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,28 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/files/smallfile"
 )
-
-// serveFaults serves the endpoint for fault injection until ctx ends; "" serves none. Callers wait
-// for its end with wait. Anyone who reaches the endpoint can break the node, so the address must be
-// a loopback one. If the file plan exists, its faults apply from the start.
-func serveFaults(ctx context.Context, addr, plan string, set *faults.Set, logger *slog.Logger) (wait func(), err error) {
-	if addr == "" {
-		return func() {}, nil
-	}
-	if b, err := smallfile.Read(plan, smallfile.Settings); err == nil {
-		var p faults.Plan
-		if err := json.Unmarshal(b, &p); err != nil {
-			return nil, fmt.Errorf("%s: %w", plan, err)
-		}
-		if err := set.Apply(p); err != nil {
-			return nil, fmt.Errorf("%s: %w", plan, err)
-		}
-	}
-	return serveLocally(ctx, "--chaos", addr, set.Handler(), logger)
-}
 
 // serveLocally serves a handler until ctx ends, at an address that checkLoopback accepted; "" serves
 // nothing. Callers wait for its end with wait.

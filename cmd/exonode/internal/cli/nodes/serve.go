@@ -18,7 +18,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
 	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
@@ -137,9 +136,8 @@ docs/run/deploy.md.`,
 			cfg.Sources = cli.SettingSources(cmd, a.ConfigFile)
 			cfg.Settings = cli.ShownSettings(cmd)
 			cfg.LogTail = tail
-			cfg.Chaos = f.chaos != ""
-			if cfg.Chaos && f.chaosPlan != "" { // a lab keeps its plans beside its socket
-				cfg.API.Lab = chaos.Attach(filepath.Dir(f.chaosPlan))
+			if err := f.joinLab(&cfg); err != nil {
+				return err
 			}
 			tracer, stopTracing, err := startTracing(ctx, &a.Files, a.Version, logger)
 			if err != nil {
@@ -163,7 +161,7 @@ docs/run/deploy.md.`,
 			if err := keepJournal(f.chaosJournal, n.Faults()); err != nil {
 				return err
 			}
-			waitFaults, err := serveFaults(ctx, f.chaos, f.chaosPlan, n.Faults(), logger)
+			waitFaults, err := f.serveFaults(ctx, n, logger)
 			if err != nil {
 				return err
 			}
