@@ -3083,6 +3083,14 @@ components:
         text: {type: string}
         since: {$ref: '#/components/schemas/Time'}
         until: {$ref: '#/components/schemas/Time', description: When the fault heals by itself.}
+        effect: {$ref: '#/components/schemas/LabEffect'}
+    LabEffect:
+      type: object
+      description: What the lab has measured of a fault. A fault that needs no measurement, like a kill, has none.
+      required: [state, text]
+      properties:
+        state: {type: string, enum: [effective, none, contradicted]}
+        text: {type: string}
     LabMoment:
       type: object
       required: [at, kind, text]

@@ -13,7 +13,18 @@ type LabNode = {
 	states: { state: LabState; since: string }[];
 };
 
-type Fault = { id: number; action: string; verb: string; groups: string[][]; text: string; since: string; until?: string };
+type LabEffect = { state: "effective" | "none" | "contradicted"; text: string };
+
+type Fault = {
+	id: number;
+	action: string;
+	verb: string;
+	groups: string[][];
+	text: string;
+	since: string;
+	until?: string;
+	effect?: LabEffect;
+};
 
 type Moment = { at: string; kind: string; text: string; action?: string };
 

@@ -157,7 +157,7 @@ func TestLab(t *testing.T) {
 	if notice := p.text(".notice"); notice != "" {
 		t.Errorf("the page reports: %s", notice)
 	}
-	if file := p.download("Save as scenario"); strings.Count(file, "do:") != 10 || !strings.Contains(file, `do: "oneway n2 n1"`) {
+	if file := p.download("Save as scenario"); strings.Count(file, "do:") != 10 || !strings.Contains(file, `do: "oneway n2 n1"`) || !strings.Contains(file, ", leader: n") {
 		t.Errorf("the scenario doesn't have the session's ten faults:\n%s", file)
 	}
 }
@@ -172,7 +172,7 @@ func TestLabOfFive(t *testing.T) {
 	p.click("Start writing")
 	p.until(counted+` > 20`, "Acknowledged", "all")
 	c.run("", "chaos", "--dir", c.Dir(), "partition", "n1,n2", "n3,n4,n5")
-	p.sees("Cut in two. n3, n4 and n5 continue.", "exonode chaos partition n1,n2 n3,n4,n5")
+	p.sees("Cut in two. n3, n4 and n5 continue.", "exonode chaos partition n1,n2 n3,n4,n5", "Measured: none of ")
 	p.until(counted+` > 5 && /\b0 acknowledged writes lost\s+[1-9]/.test(document.body.innerText)`, "Refused", "n1")
 	file := filepath.Join(t.TempDir(), "session.yaml")
 	must(t, os.WriteFile(file, []byte(p.download("Save as scenario")), 0o600))

@@ -6,6 +6,11 @@ import { tableHead } from "../table.js";
 import { runs } from "./lab-api.js";
 import { brief, names } from "./lab-story.js";
 
+const effectLabels = { effective: "Measured", none: "No effect so far", contradicted: "The lab has failed to inject this" };
+
+/** @param {LabEffect} effect */
+const measured = ({ state, text }) => h("small", { class: state === "contradicted" && "alarm" }, `${effectLabels[state]}: ${text}`);
+
 /** @param {Live} live @param {boolean} allowed @param {(action: string) => void} send */
 export function effects({ faults, nodes, now }, allowed, send) {
 	const damaged = nodes
@@ -29,6 +34,7 @@ export function effects({ faults, nodes, now }, allowed, send) {
 								null,
 								brief(f.text),
 								h("small", null, f.until ? `heals in ${duration(-since(f.until))}` : `for ${duration(since(f.since))}`),
+								f.effect && measured(f.effect),
 							),
 							h(
 								"button",
