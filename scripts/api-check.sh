@@ -47,8 +47,9 @@ changes -allow-internal "$baseline.server" "$module/internal/nodeapi" >"$work/mo
 
 broken=$(
 	# A new RPC adds a method to the generated interfaces of its service, and a new rules version raises
-	# gates.NewestRules.
+	# gates.NewestRules. No user's program imports the lab's inner packages, or the interface for their faults.
 	sed -E \
+		-e '\#^- \./(faults|chaos(/(check|history|lab|report))?)\.#d' -e '\#^- \./membership\.Links\.#d' \
 		-e '\#^- \./api/exonode/v1/exonodev1connect\.[[:alnum:]]+\.[[:alnum:]]+: added$#d' \
 		-e '\#^- \./gates\.NewestRules: value changed #d' "$work/module"
 	# Some types of package server are aliases of those in internal/nodeapi, and apidiff doesn't follow an
