@@ -69,12 +69,12 @@ GOTEST := $(GO) test -vet=off -ldflags='-s -w'
 INMEM = dir="$(MEMDIR)"/exonode-$(firstword $(shell ls -di .))-$@ && trap 'rm -rf "$$dir"' EXIT && trap "exit 130" INT TERM HUP && mkdir -p "$$dir" && TMPDIR=$$dir
 
 # These tests of test/e2e limit pauses or rates, so make e2e leaves them to make e2e-limits.
-E2E_LIMITS := TestChaosExample|TestChaosAgainst|TestChaosAgainstPrincipals|TestChaosRunAhead|TestChaosTest|TestChaosUp
+E2E_LIMITS := TestChaosExample|TestChaosAgainst|TestChaosAgainstPrincipals|TestChaosRunAhead|TestChaosRunVerdicts|TestChaosTest|TestChaosUp
 # These repeat another test with the second Raft store or under load, so make e2e leaves them to make e2e-repeats.
 E2E_REPEATS := TestKillLeaderBoltDB|TestRedactBoltDB|TestRotationsUnderLoad
 
 # make smoke runs these tests of test/e2e and test/console, and these scripts of cmd/exonode/testdata/e2e.
-E2E_SMOKE := TestKillLeader|TestPauseLeader|TestFinal|TestMembers|TestRedactWAL|TestClonedNode|TestForkedFollower
+E2E_SMOKE := TestKillLeader|TestPauseLeader|TestFinal|TestMembers|TestRedactWAL|TestClonedNode|TestForkedFollower|TestInjectorOff
 CONSOLE_SMOKE := TestSignIn|TestEvents|TestTampering|TestInbox
 SCRIPTS_SMOKE := serve|verify
 
@@ -286,7 +286,7 @@ fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")
 	scripts/fuzz.sh $(FUZZTIME) $(FUZZ)
 
 ##@ Faults
-.PHONY: sim sim-gate sim-busy sim-disks sim-copies sim-clusters sim-archive sim-names sim-standby sim-operations sim-replay traps chaos crash damage netns bridges-kill
+.PHONY: sim sim-gate sim-busy sim-disks sim-copies sim-clusters sim-archive sim-names sim-standby sim-operations sim-replay traps chaos chaos-busy crash damage netns bridges-kill
 
 # Each seed runs in a process of its own, with the overlay for replay. CONTRIBUTING.md explains REPLAY, RUNS and BUG.
 SIM = REPLAY=$(REPLAY) TMPDIR=$(MEMDIR) scripts/sim.sh $(1) -seeds=$(SEEDS) -runs=$(RUNS) -bug=$(BUG) $(ARGS)
@@ -333,6 +333,9 @@ traps: ## reproduce known problems of our dependencies, with and without our fix
 
 chaos: build ## run a scenario of the chaos lab (SCENARIO=ci SEED=0, which picks one)
 	$(BIN) chaos run $(SCENARIO) --seed $(SEED) $(ARGS)
+
+chaos-busy: build ## play 20 runs beside four busy loops, and check that no measurement contradicts a fault
+	$(INMEM) $(call E2E_LONG,TestChaosBesideBusyLoops) -test.parallel=2
 
 crash: ## simulate power failures below raft's stores, with CRASHES=20 seeds (needs strace), and in the migration of a long ledger
 	$(GOTEST) -count=1 -timeout 60m ./test/crash -args -must -seeds=$(CRASHES)

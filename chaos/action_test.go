@@ -40,7 +40,7 @@ func TestNoActions(t *testing.T) {
 		"throttle n1 0", "partition n1,n2 n2,n3", "partition leader n1 leader", "partition all n1", "partition minority minority",
 		"oneway n1 n1", "oneway leader leader", "isolate all", "isolate n1,all", "slow n1 0s", "clock n1 0s", "slow n1 0s 0s", "disk n1 slow 0s", "disk n1 slow -1s",
 		"clock n1", "clock n1 noon", "crash n1", "crash n1 nowhere", "crash n1 after-vote -1", "join n4", "heal n1",
-		"reset n1", "reset n1 n2", "reset app", "reset app app", "kill app", "start app", "reorder app 5%", "partition app,n1 all", "slow app app 1s",
+		"reset n1", "reset n1 n2", "reset app", "reset app app", "kill app,n1", "refuse n1", "refuse n1 500", "refuse app 503", "hang-connects app", "start app", "reorder app 5%", "partition app,n1 all", "slow app app 1s",
 		"corrupt", "corrupt n1,n2", "corrupt all", "corrupt app", "corrupt n1 ../n2", "corrupt n1 /raft", "corrupt n1 raft/../..", "corrupt n1 [",
 		"corrupt n1 raft melt", "corrupt n1 seed 0", "corrupt n1 seed x", "corrupt n1 for 5s",
 		"archive", "archive n1 down", "archive down now", "archive slow", "archive slow 0s", "snapshot for 5s", "rollback n1 for 5s",

@@ -50,7 +50,6 @@ func (c *Controller) noticeCopies() {
 	for _, name := range c.members() {
 		if c.lab.Copied(name) {
 			c.gone[name] = true
-			c.untold = true
 		}
 	}
 }

@@ -34,8 +34,8 @@ func TestClone(t *testing.T) {
 	if c.sharedIdentity() == nil {
 		t.Error("two members share an identity, and a run wouldn't fail")
 	}
-	if c.planOf("n1").Links["id of n2"].Cut || !c.planOf("n2").Links["id of n1"].Cut || c.planOf("n3").Links["id of n1"].Cut {
-		t.Errorf("only n2 should cut its link: %+v, %+v, %+v", c.planOf("n1"), c.planOf("n2"), c.planOf("n3"))
+	if n1 := c.planOf("n1").Links; !n1["n2"].Cut || n1["n3"].Cut || !c.planOf("n2").Links["n1"].Cut || c.planOf("n3").Links["n1"].Cut {
+		t.Errorf("only the link between n1 and n2 should be cut: %+v, %+v, %+v", c.planOf("n1"), c.planOf("n2"), c.planOf("n3"))
 	}
 }
 
@@ -49,7 +49,7 @@ func TestRefusedClone(t *testing.T) {
 	if started, err := c.Revive(t.Context()); err != nil || len(started) > 0 || !slices.Equal(c.Gone(), []string{"n3"}) {
 		t.Errorf("started %v; gone: %v; %v", started, c.Gone(), err)
 	}
-	if err := c.sharedIdentity(); err != nil || !c.planOf("n1").Links["id of n2"].Cut {
+	if err := c.sharedIdentity(); err != nil || !c.planOf("n1").Links["n2"].Cut {
 		t.Errorf("n1 has %+v; %v", c.planOf("n1"), err)
 	}
 }

@@ -2,14 +2,19 @@ package chaos
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/faults"
 )
@@ -197,12 +202,74 @@ func TestPlanOfLinks(t *testing.T) {
 	mustDo(t, c, "oneway n3 n2")
 	delay := faults.Link{Delay: faults.Duration(100 * time.Millisecond)}
 	for name, want := range map[string]map[string]faults.Link{
-		"n1": {"id of n2": delay},
-		"n2": {"id of n1": delay, "id of n3": {Deaf: true}},
-		"n3": {"id of n2": {Cut: true}},
+		"n1": {"n2": delay},
+		"n2": {"n1": delay, "n3": {Deaf: true}},
+		"n3": {"n2": {Cut: true}},
 	} {
 		if got := c.planOf(name).Links; !maps.Equal(got, want) {
 			t.Errorf("%s is told %+v, want %+v", name, got, want)
+		}
+	}
+}
+
+func TestFaultsAddUp(t *testing.T) {
+	_, c := running(t, 2)
+	for _, text := range []string{"slow n1 100ms 10ms", "slow n1 n2 50ms 5ms", "drop n1 50%", "drop n2 50%", "throttle n1 2000", "throttle n2 1000"} {
+		mustDo(t, c, text)
+	}
+	want := faults.Link{Delay: faults.Duration(150 * time.Millisecond), Jitter: faults.Duration(15 * time.Millisecond), Drop: 0.75, Rate: 1000}
+	if got := c.planOf("n2").Links["n1"]; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+// TestFaultsReachNewNodes checks that a node has the faults that the words select, before it starts.
+func TestFaultsReachNewNodes(t *testing.T) {
+	_, c := running(t, 3)
+	for _, text := range []string{"slow all 1ms", "partition minority majority", "clock all 1h", "disk n1,n2,n3 slow 1ms", "refuse all 429", "oneway all app", "pause all"} {
+		mustDo(t, c, text)
+	}
+	if _, err := c.add(c.lab.Add); err != nil {
+		t.Fatal(err)
+	}
+	lonely := c.minority[0]
+	slow := faults.Link{Delay: faults.Duration(time.Millisecond)}
+	want := faults.Plan{Links: map[string]faults.Link{"n1": slow, "n2": slow, "n3": slow, App: {Cut: true}}, Clock: faults.Clock{Offset: faults.Duration(time.Hour)}, Refuse: 429}
+	want.Links[lonely] = slow.Plus(faults.Link{Cut: true, Deaf: true})
+	for _, name := range []string{"n4", lonely} {
+		var got faults.Plan
+		b, err := os.ReadFile(filepath.Join(c.lab.Dir(), name+".faults.json"))
+		if err != nil || json.Unmarshal(b, &got) != nil {
+			t.Fatalf("%s: %v", b, err)
+		}
+		if name == "n4" && !reflect.DeepEqual(got, want) || name == lonely && got.Links["n4"] != want.Links[lonely] {
+			t.Errorf("%s has %+v", name, got)
+		}
+	}
+	if c.paused("n4") {
+		t.Error("the new node counts as paused")
+	}
+}
+
+// TestEveryFaultIsMeasured checks that a fault which a node injects itself can't count without a measurement.
+func TestEveryFaultIsMeasured(t *testing.T) {
+	_, c := runningLab(t, lab.Config{Nodes: 3, Archive: true})
+	examples := map[string][]string{
+		"partition": {"n1 n2", "app n1"}, "isolate": {"n1", "app"}, "oneway": {"n1 n2"}, "slow": {"n1 1ms", "app 1ms"}, "drop": {"n1 1%", "app 1%"},
+		"reorder": {"n1 1%"}, "throttle": {"n1 1", "app 1"}, "reset": {"app n1"}, loseAnswers: {"n1"}, verbRefuse: {"n1 503"}, hangConnects: {"n1"},
+		"disk": {"n1 hang", "n1 eio", "n1 emfile"}, "clock": {"n1 1s"}, verbArchive: {"down", "slow 1s", "full"},
+	}
+	seenByTheLab := []string{"kill", "pause", "crash", verbRollback, verbCloneCluster}
+	for _, verb := range Verbs() {
+		if Lasts(verb) && examples[verb] == nil && !slices.Contains(seenByTheLab, verb) {
+			t.Errorf("%s has no example", verb)
+		}
+		for _, words := range examples[verb] {
+			act := mustDo(t, c, verb+" "+words)
+			if e := c.effects.Effect(act.ID); e == nil || e.State != history.NoEffect {
+				t.Errorf("%s %s, on nodes that do nothing: %+v", verb, words, e)
+			}
+			mustDo(t, c, "heal")
 		}
 	}
 }
@@ -327,7 +394,7 @@ func TestAppLinks(t *testing.T) {
 		"isolate app":           {cut, cut},
 		"oneway app n1":         {{Deaf: true}},
 		"oneway n1 app":         {{Cut: true}},
-		"slow app n1 200ms":     {{Delay: faults.Duration(400 * time.Millisecond)}},
+		"slow app n1 200ms":     {{Delay: faults.Duration(200 * time.Millisecond)}},
 		"reset app n2":          {{}, {Reset: true}},
 		"throttle app all 1000": {{Rate: 1000}, {Rate: 1000}},
 	} {

@@ -127,11 +127,8 @@ func TestFaultsFollowANewID(t *testing.T) {
 	}
 	c.rejoined("n1", "id of n1", "new")
 	c.rejoined("n1", "id of n1", "late")
-	if links := c.planOf("n2").Links; len(links) != 1 || !links["new"].Cut || !c.untold || !slices.Equal(c.Damaged(), []string{"n1"}) {
-		t.Errorf("the links of n2 are %v; untold: %v; damaged: %v", links, c.untold, c.Damaged())
-	}
-	if _, err := c.Revive(t.Context()); err != nil || c.untold {
-		t.Errorf("the plans were not sent again: %v", err)
+	if links := c.planOf("n2").Links; !links["n1"].Cut || c.IDs()["n1"] != "new" || !slices.Equal(c.Damaged(), []string{"n1"}) {
+		t.Errorf("the links of n2 are %v; IDs: %v; damaged: %v", links, c.IDs(), c.Damaged())
 	}
 }
 

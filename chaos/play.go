@@ -39,7 +39,11 @@ func (r *run) play(ctx context.Context, plan []Planned) error {
 			steps.Go(func() { r.killApp(playing, p) })
 			continue
 		}
-		p = names.apply(ctx, r.control, p)
+		leader := ""
+		if p.leader != "" {
+			leader = leaderOf(r.control.Sample(ctx))
+		}
+		p = names.apply(r.control, p, leader)
 		if p.Verb == verbLoseSite && r.load != nil { // a user's program continues instead
 			if err := r.loseSite(ctx); err != nil {
 				return err

@@ -63,7 +63,7 @@ func (c *Controller) Damaged() []string {
 	return c.damagedNodes()
 }
 
-// rejoined notes that a node has a new id. Plans name links by id, so Revive sends all of them again.
+// rejoined notes that a node has a new id.
 func (c *Controller) rejoined(name, was, id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,9 +71,7 @@ func (c *Controller) rejoined(name, was, id string) {
 		return
 	}
 	c.ids[name] = id
-	c.untold = true
 	c.admit(name).formerID = was
-	_ = c.write() // the next action writes the plans again, and reports the error
 }
 
 // retryRepairAfter is the time between a node's failure to repair its data and its next start.

@@ -68,12 +68,10 @@ type recasting struct{ nodes map[string]string }
 
 func (r *recasting) node(name string) string { return cmp.Or(r.nodes[name], name) }
 
-// apply returns a step with the nodes that its names stand for.
-func (r *recasting) apply(ctx context.Context, c *Controller, p Planned) Planned {
-	if p.leader != "" {
-		if leader := leaderOf(c.Sample(ctx)); leader != "" && c.alike(r.node(p.leader), leader) {
-			r.swap(p.leader, leader, c.Names())
-		}
+// apply returns a step with the nodes that its names stand for. leader is the node that leads now, or "".
+func (r *recasting) apply(c *Controller, p Planned, leader string) Planned {
+	if p.leader != "" && leader != "" && c.alike(r.node(p.leader), leader) {
+		r.swap(p.leader, leader, c.Names())
 	}
 	p.Action = p.renamed(r.node)
 	p.expected = slices.Clone(p.expected)

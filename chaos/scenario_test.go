@@ -60,7 +60,7 @@ func TestScenariosRefused(t *testing.T) {
 		`length: 0s`:                  `length is 0s, want more than 0`,
 		`limits: {replicas: -1}`:      `limits.replicas`,
 		`limits: {lest: {append: 1}}`: `line 1: there is no field "lest"`,
-		`steps: [{at: 1s, do: partition n1 n2,n3}]`: `line 1: there is no field "n3"; inside braces, quote an action that contains a comma`,
+		`steps: [{at: 1s, do: partition n1 n2,n3}]`: `line 1: there is no field "n3"; inside braces, quote a value that contains a comma`,
 	} {
 		if _, err := chaos.ParseScenario([]byte(text)); !errors.Is(err, chaos.ErrScenario) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\n is %v\n want %s", text, err, want)

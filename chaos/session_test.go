@@ -47,11 +47,55 @@ func TestSessionAsScenario(t *testing.T) {
 	for _, st := range scenario.Steps {
 		does, ends = append(does, st.Do), append(ends, st.At+st.For)
 	}
-	if want := []string{"partition n1 n2,n3", "kill n1", "kill n2", "disk n1,n2,n3 slow 50ms"}; !slices.Equal(does, want) || scenario.Nodes != 3 {
+	if want := []string{"partition n1 n2,n3", "kill n1", "kill n2", "disk all slow 50ms"}; !slices.Equal(does, want) || scenario.Nodes != 3 {
 		t.Fatalf("got:\n%s", file)
 	}
 	if !(ends[2] < scenario.Steps[3].At && ends[2] < ends[0] && ends[0] < ends[1] && ends[1] == ends[3] && ends[3] < scenario.Length) {
 		t.Errorf("the faults end in another order:\n%s", file)
+	}
+}
+
+// TestSessionKeepsRoles saves a session in which n1 led, and plays it on a cluster in which n3 leads.
+func TestSessionKeepsRoles(t *testing.T) {
+	_, c := running(t, 3)
+	s := newSession(c, nil)
+	for _, words := range []string{"isolate n1", "heal", "partition n1,n2 n3", "heal", "kill n3", "heal", "kill n2,n1", "disk n1 hang"} {
+		c.leader = "n1"
+		mustDo(t, c, words)
+		s.notice()
+	}
+	file, err := s.script.file(time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	scenario, err := ParseScenario(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	plan, err := scenario.Schedule(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, replay := fake(t, 3)
+	var names recasting
+	var got []string
+	for _, p := range plan {
+		got = append(got, names.apply(replay, p, "n3").Action.String())
+	}
+	// The last step came right after the leader's death, so it means that node, and not the next leader.
+	if want := []string{"isolate leader", "partition n3,n2 n1", "kill n1", "kill leader", "kill n2", "disk n3 hang"}; !slices.Equal(got, want) {
+		t.Errorf("got %q from:\n%s", got, file)
+	}
+}
+
+// A node that a fault has hit keeps its name, or a later step would miss it.
+func TestRolesStayDuringFaults(t *testing.T) {
+	_, c := running(t, 3)
+	mustDo(t, c, "slow n2 1ms")
+	p := planned(t, "kill n2", 0)
+	p.leader = "n1"
+	if got := new(recasting).apply(c, p, "n2").Action.String(); got != "kill n2" {
+		t.Error(got)
 	}
 }
 

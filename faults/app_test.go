@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"syscall"
@@ -23,13 +24,10 @@ type clientAPI struct {
 }
 
 func newClientAPI(t *testing.T) *clientAPI {
-	set, err := faults.New(faults.Config{Locate: func(string) string { return "" }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	set := faults.New(faults.Config{})
 	a := &clientAPI{t: t, set: set, arrived: make(chan string, 16), served: make(chan string, 16)}
 	s := httptest.NewUnstartedServer(nil)
-	listener, wrap := set.Clients(s.Listener)
+	listener, wrap := set.Clients(s.Listener.(*net.TCPListener))
 	inner := wrap(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a.served <- r.URL.Path
 		if r.URL.Path == "/stream" {
@@ -109,6 +107,24 @@ func TestAppLosesAnswers(t *testing.T) {
 	a.apply(faults.Link{})
 	if err := <-held; err != nil {
 		t.Error(err)
+	}
+}
+
+// TestSlowRequest checks that a request is delayed on its way in, and not only its response.
+func TestSlowRequest(t *testing.T) {
+	a := newClientAPI(t)
+	for name, l := range map[string]faults.Link{"delay": {Delay: faults.Duration(time.Hour)}, "rate": {Rate: 1}} {
+		a.apply(l)
+		held := a.get("/app", http.Header{})
+		<-a.arrived
+		if err, served := <-a.get("/ui/", http.Header{}), <-a.served; err != nil || served != "/ui/" {
+			t.Fatalf("%s: served %s, %v", name, served, err)
+		}
+		<-a.arrived
+		a.apply(faults.Link{})
+		if err, served := <-held, <-a.served; err != nil || served != "/app" {
+			t.Errorf("%s: after the repair, served %s, %v", name, served, err)
+		}
 	}
 }
 

@@ -12,10 +12,7 @@ import (
 // TestExhaustedFiles checks that the fault stops a node from opening files, but not from writing to
 // open ones.
 func TestExhaustedFiles(t *testing.T) {
-	s, err := faults.New(faults.Config{Locate: func(string) string { return "" }})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := faults.New(faults.Config{})
 	open := func() error {
 		f, err := os.Open(os.DevNull)
 		if err == nil {

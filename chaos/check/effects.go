@@ -14,7 +14,7 @@ func (r *run) effects() history.Verdict {
 	f := find(Effects, "No measurement contradicts a fault, and at least one fault had an effect.")
 	effective := 0
 	for _, s := range r.h.Spans() {
-		if s.Mending {
+		if s.Mending || s.Kind == "restart" || s.Kind == "snapshot" { // those disturb nothing
 			continue
 		}
 		f.Checked++

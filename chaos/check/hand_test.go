@@ -271,9 +271,9 @@ func TestWorkloadSuffers(t *testing.T) {
 		{planned: 4, notDone: 2, ok: true},
 		{planned: 4, notDone: 3},
 		{planned: 1, notDone: 1},
-		{planned: 1, never: 1},
+		{planned: 1, never: 1, ok: true}, // the check effects calls that inconclusive
 		{planned: 4, never: 3, ok: true},
-		{planned: 4, never: 2, notDone: 2},
+		{planned: 4, never: 2, notDone: 2, ok: true},
 		{planned: 4, busy: 3, ok: true},
 		{planned: 4, busy: 3, notDone: 1},
 	} {

@@ -400,17 +400,13 @@ func TestCrashAtCosign(t *testing.T) {
 		t.Run(string(at.point), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				died := make(chan struct{})
-				set, err := faults.New(faults.Config{
-					Locate: func(string) string { return "" },
+				set := faults.New(faults.Config{
 					Die: func() {
 						close(died)
 						<-t.Context().Done() // it no longer responds
 						runtime.Goexit()
 					},
 				})
-				if err != nil {
-					t.Fatal(err)
-				}
 				c := newCluster(t, 3, func(id string, cfg *Config) {
 					if id == "n2" {
 						cfg.Faults = set

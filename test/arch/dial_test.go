@@ -19,6 +19,7 @@ var mayDial = map[string]string{
 	"bridge/agent/listen.go":              "only finds out whether a local socket is in use",
 	"cmd/exonode/internal/cli/connect.go": "only finds out whether an address refuses connections",
 
+	"faults/backlog.go":            "only fills the node's own backlog",
 	"bench":                        "measures plain HTTP clients, at nodes that it has started",
 	"chaos":                        "reaches only its own lab",
 	"internal/testkit/strictproxy": "for tests",

@@ -133,7 +133,8 @@ var may = map[string][]string{
 	"membership":                      {"chain", "internal/cluster/standby", "internal/helpers/backoff", "internal/network/conns", "internal/durable", "internal/helpers/raftlog", "internal/helpers/wait"},
 	"transport":                       {"chain", "internal/cluster/standby", "internal/helpers/backoff", "internal/helpers/stall", "internal/network/conns", "internal/durable", "internal/files/smallfile", "internal/files/outfile"},
 	"discovery":                       {"internal/helpers/backoff"},
-	"faults":                          {"internal/helpers/backoff"},
+	"faults":                          {"faults/probe"},
+	"faults/probe":                    nil,
 	"outbox":                          {"internal/durable"},
 
 	// The parts of the server

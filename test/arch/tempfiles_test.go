@@ -21,6 +21,7 @@ func TestFilesComeFromOutfile(t *testing.T) {
 		"cmd/exonode/internal/cli/audit/testbinary.go os.MkdirTemp": "likewise",
 		"cmd/exonode/internal/cli/nodes/chaos.go os.OpenFile":       "a log in the lab's directory",
 		"cmd/exonode/internal/cli/nodes/chaos.go os.TempDir":        "one directory per user, which the next lab empties",
+		"cmd/exonode/internal/cli/nodes/chaosnode.go os.OpenFile":   "a log in the lab's directory",
 		"cmd/exonode/internal/cli/nodes/chaosapp.go os.OpenFile":    "a journal in the lab's directory",
 		"cmd/exonode/internal/cli/hangup.go os.OpenFile":            "the terminal",
 	}

@@ -16,8 +16,8 @@ func (c *cluster) cut(name string, others ...string) {
 	c.t.Helper()
 	links := make(map[string]faults.Link)
 	for _, other := range others {
-		links[c.ids[other]] = faults.Link{Cut: true}
-		c.faulty(other, faults.Plan{Links: map[string]faults.Link{c.ids[name]: {Cut: true}}})
+		links[other] = faults.Link{Cut: true}
+		c.faulty(other, faults.Plan{Links: map[string]faults.Link{name: {Cut: true}}})
 	}
 	c.faulty(name, faults.Plan{Links: links})
 }
@@ -112,8 +112,8 @@ func TestAdvicePartitions(t *testing.T) {
 	a.resolved()
 
 	all := make(map[string]faults.Link)
-	for _, id := range c.ids {
-		all[id] = faults.Link{Cut: true}
+	for name := range c.ids {
+		all[name] = faults.Link{Cut: true}
 	}
 	for _, name := range c.running() {
 		c.faulty(name, faults.Plan{Links: all})
@@ -155,7 +155,7 @@ func TestAdviceNodeBehind(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{Chaos: true})
 	c.lead("n1")
-	c.faulty("n1", faults.Plan{Links: map[string]faults.Link{c.ids["n3"]: {Rate: 15_000}}})
+	c.faulty("n1", faults.Plan{Links: map[string]faults.Link{"n3": {Rate: 15_000}}})
 	c.pump("load", 3000, 1000)
 	a := c.advice(health.CodeNodeBehind)
 	a.says("n3 is far behind", "check its memory, disk and network")
