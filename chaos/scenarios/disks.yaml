@@ -10,5 +10,7 @@ steps:
 - {at: 8s, every: 30s, do: disk leader hang raft-log, for: 5s}
 - {at: 15s, every: 30s, do: disk follower eio ledger, for: 3s, expect: writes}
 - {at: 20s, every: 30s, do: disk leader enospc raft-log, for: 3s}
-- {at: 25s, every: 30s, do: disk follower hang raft-vote, for: 4s}
+- {at: 25s, every: 30s, do: disk follower hang raft-vote, for: 3s}
+# A node only stores a vote in an election.
+- {at: 26s, every: 30s, do: transfer follower}
 - {at: 29s, every: 30s, do: disk follower emfile, for: 2s}
