@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/faults"
 )
 
 // This file carries out actions.
@@ -62,6 +63,9 @@ func (c *Controller) do(ctx context.Context, a Action, begun func()) (*Active, s
 	leader, err := c.leaderFor(ctx, &a, begun)
 	if err != nil {
 		return nil, "", err
+	}
+	if a.disk().Error == faults.NoFiles {
+		c.round(ctx) // opens the connections for measuring, while the nodes still accept them
 	}
 	act, started, err := c.begin(&a, leader)
 	if act == nil {

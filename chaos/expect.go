@@ -74,13 +74,18 @@ type awaited struct {
 	active int
 }
 
-// leadership returns the leader before a step, if the step expects something of it.
-func (r *run) leadership(ctx context.Context, p Planned) history.NodeSample {
+// leadership returns the leader before a step, if the step expects something of it. Like an action, it calls begun if it
+// has to wait for one.
+func (r *run) leadership(ctx context.Context, p Planned, begun func()) history.NodeSample {
 	aboutLeader := func(e expected) bool { return e.want == history.WantNewLeader || e.want == history.WantSameLeader }
 	if !slices.ContainsFunc(p.expected, aboutLeader) {
 		return history.NodeSample{}
 	}
-	return leaderIn(r.control.Sample(ctx))
+	if leader := leaderIn(r.control.Sample(ctx)); leader.Leads {
+		return leader
+	}
+	begun()
+	return r.control.awaitLeader(ctx)
 }
 
 // expect notes a step's expectations. act is nil if its fault didn't happen.
@@ -92,9 +97,6 @@ func (r *run) expect(p Planned, act *Active, before history.NodeSample) {
 		if act != nil {
 			a.active = act.ID
 			a.Fault = act.Text
-			if act.leader != "" && a.Leader == "" { // the action has waited for it
-				a.Leader = act.leader
-			}
 			if e.group > 0 {
 				a.On = act.groups[e.group-1]
 			}

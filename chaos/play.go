@@ -84,7 +84,7 @@ func (r *run) step(ctx context.Context, p Planned, begun func()) {
 		r.corrupt(ctx, p.Action, begun)
 		return
 	}
-	before := r.leadership(ctx, p)
+	before := r.leadership(ctx, p, begun)
 	act, text, err := r.control.do(ctx, p.Action, begun)
 	begun()
 	r.expect(p, act, before)

@@ -61,8 +61,6 @@ func byRole(a Action, leader string) Action {
 	})
 }
 
-func (a *Action) namesAll() bool { return slices.Contains(slices.Concat(a.Groups...), All) }
-
 // recasting maps the names in a scenario to the nodes of a run. The zero value maps each name to itself.
 type recasting struct{ nodes map[string]string }
 
@@ -90,12 +88,13 @@ func (r *recasting) swap(name, node string, all []string) {
 	r.nodes[other], r.nodes[name] = r.node(name), node
 }
 
-// alike reports whether two members have the same part in all current faults. Otherwise they can't swap their
+// alike reports whether two members have the same part in all current faults and snapshots. Otherwise they can't swap their
 // names, or a later step would miss the node that an earlier one has hit.
 func (c *Controller) alike(a, b string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	differ := func(group []string) bool { return slices.Contains(group, a) != slices.Contains(group, b) }
 	inFault := func(act *Active) bool { return slices.ContainsFunc(act.groups, differ) }
-	return !differ(c.members()) && !slices.ContainsFunc(c.active, inFault)
+	inSnapshot := func(s *snapshot) bool { return s.Blank(a) != s.Blank(b) }
+	return !differ(c.members()) && !slices.ContainsFunc(c.active, inFault) && !slices.ContainsFunc(c.snapshots, inSnapshot)
 }

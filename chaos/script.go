@@ -44,7 +44,7 @@ func (a *Active) resolved() Action {
 
 // stepsOf returns the steps of a fault. Stopped nodes can be started one by one, so each gets its own step.
 func stepsOf(a Active, all []string) (steps []step) {
-	if !slices.Contains([]string{"kill", "pause", "crash"}, a.Verb) {
+	if !stepPerNode(a.Verb) {
 		meant := byRole(a.resolved(), a.leader)
 		for i, selectors := range a.Groups {
 			if slices.Contains(selectors, All) {
@@ -67,9 +67,12 @@ func stepsOf(a Active, all []string) (steps []step) {
 	return steps
 }
 
-// same reports whether two steps are the same fault. A fault of all nodes stays the same if one joins.
+// stepPerNode reports whether each node of a fault gets its own step.
+func stepPerNode(verb string) bool { return slices.Contains([]string{"kill", "pause", "crash"}, verb) }
+
+// same reports whether two steps are the same fault. A fault stays the same if it reaches a node that joins.
 func (s step) same(other step) bool {
-	return s.id == other.id && (s.named == other.named || s.action.namesAll())
+	return s.id == other.id && (s.named == other.named || !stepPerNode(s.action.Verb))
 }
 
 // follow compares the script with the faults in effect. It records and returns what has changed.

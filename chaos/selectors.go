@@ -127,14 +127,19 @@ func (c *Controller) leaderFor(ctx context.Context, a *Action, begun func()) (st
 
 // waitLeader waits until there is a leader.
 func (c *Controller) waitLeader(ctx context.Context) (string, error) {
+	if leader := c.awaitLeader(ctx); leader.Leads {
+		return leader.Name, nil
+	}
+	return "", errNoLeader
+}
+
+// awaitLeader returns the leader's sample, or the zero value if there is none within leaderLimit.
+func (c *Controller) awaitLeader(ctx context.Context) history.NodeSample {
 	ctx, cancel := context.WithTimeout(ctx, leaderLimit)
 	defer cancel()
 	for {
-		if leader := leaderOf(c.sample(ctx)); leader != "" {
-			return leader, nil
-		}
-		if !wait.For(ctx, leaderEvery) {
-			return "", errNoLeader
+		if leader := leaderIn(c.sample(ctx)); leader.Leads || !wait.For(ctx, leaderEvery) {
+			return leader
 		}
 	}
 }

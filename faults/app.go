@@ -81,17 +81,22 @@ func (l *clients) handler(next http.Handler) http.Handler {
 	})
 }
 
-// spared reports whether a request comes from the console or the lab. A browser can't add a header
-// when it loads the page, or asks for permission to send that header.
+// spared reports whether a request shows that its connection is the console's or the lab's. A browser can't add a header
+// when it asks for permission to send that header.
 func spared(r *http.Request) bool {
-	path := r.URL.Path
 	return r.Header.Get(SpareHeader) != "" ||
-		strings.Contains(strings.ToLower(r.Header.Get("Access-Control-Request-Headers")), strings.ToLower(SpareHeader)) ||
-		r.Method == http.MethodGet && (path == "/" || path == "/ui" || strings.HasPrefix(path, "/ui/"))
+		strings.Contains(strings.ToLower(r.Header.Get("Access-Control-Request-Headers")), strings.ToLower(SpareHeader))
 }
 
-// clientConn is a connection to the API. Its peer is App from its first request on, until a request
-// is spared.
+// loadsConsole reports whether a request is for the console's files. It says nothing about its connection: a browser
+// can't add a header then, but an application may ask for / too.
+func loadsConsole(r *http.Request) bool {
+	path := r.URL.Path
+	return r.Method == http.MethodGet && (path == "/" || path == "/ui" || strings.HasPrefix(path, "/ui/"))
+}
+
+// clientConn is a connection to the API. Its peer is App from its first request on that isn't for the
+// console's files, until a request is spared.
 type clientConn struct {
 	*conn
 	socket *net.TCPConn
@@ -102,6 +107,9 @@ type clientConn struct {
 
 // admit notes whose request it is, and waits until it has arrived. It returns false if it never does.
 func (c *clientConn) admit(r *http.Request) bool {
+	if loadsConsole(r) {
+		return true
+	}
 	c.first.Do(func() {
 		if !spared(r) {
 			early := c.becomeApp(r.Header.Get(ProbeHeader) == "")

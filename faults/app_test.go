@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -125,6 +126,21 @@ func TestSlowRequest(t *testing.T) {
 		if err, served := <-held, <-a.served; err != nil || served != "/app" {
 			t.Errorf("%s: after the repair, served %s, %v", name, served, err)
 		}
+	}
+}
+
+// A program that checks a node's health with GET / must not lose its faults.
+func TestRootSparesNoConnection(t *testing.T) {
+	a := newClientAPI(t)
+	a.apply(faults.Link{Reset: true})
+	c, err := net.Dial("tcp", strings.TrimPrefix(a.url, "http://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: n1\r\n\r\nGET /app HTTP/1.1\r\nHost: n1\r\nConnection: close\r\n\r\n")
+	if _, err := io.ReadAll(c); !errors.Is(err, syscall.ECONNRESET) || len(a.served) != 1 {
+		t.Errorf("%d requests were served; %v", len(a.served), err)
 	}
 }
 

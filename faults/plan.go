@@ -123,7 +123,7 @@ func (p *Plan) Validate() error {
 	if p.Archive.Slow < 0 {
 		return fmt.Errorf("archive.slow: it must not be negative")
 	}
-	if _, ok := diskErrors[p.Disk.Error]; !ok && p.Disk.Error != "" && p.Disk.Error != noFiles {
+	if _, ok := diskErrors[p.Disk.Error]; !ok && p.Disk.Error != "" && p.Disk.Error != NoFiles {
 		return fmt.Errorf("disk.error: %q is invalid; use EIO, ENOSPC or EMFILE", p.Disk.Error)
 	}
 	if p.Crash.Point != "" && !slices.Contains(Points(), p.Crash.Point) {

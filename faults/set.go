@@ -68,7 +68,7 @@ func (s *Set) apply(p Plan) error {
 	}
 	p.Links = maps.Clone(p.Links)
 	p.Disk.Stores = slices.Clone(p.Disk.Stores)
-	if err := exhaustFiles(p.Disk.Error == noFiles); err != nil {
+	if err := exhaustFiles(p.Disk.Error == NoFiles); err != nil {
 		return fmt.Errorf("faults: %w", err)
 	}
 	if p.Crash != s.plan.Crash {
@@ -90,7 +90,7 @@ func (s *Set) apply(p Plan) error {
 const followEvery = 10 * time.Millisecond
 
 // Follow makes the Set ask for a newer plan before it uses the current one. A paused process can't
-// be given a plan, and would otherwise act on its old one when it wakes.
+// be given a plan, and would otherwise act on its old one when it wakes. newer may be nil.
 func (s *Set) Follow(newer func() (Plan, bool)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -153,8 +153,8 @@ func (s *Set) reached(at Point) bool {
 	return s.passed == s.plan.Crash.After+1
 }
 
-// noFiles is the Disk.Error for a process that can't open more files.
-const noFiles = "EMFILE"
+// NoFiles is the Disk.Error for a process that can't open more files.
+const NoFiles = "EMFILE"
 
 // diskErrors are the errors with which writes can fail.
 var diskErrors = map[string]error{"EIO": syscall.EIO, "ENOSPC": syscall.ENOSPC}

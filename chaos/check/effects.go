@@ -57,7 +57,10 @@ func (r *run) expectations() history.Verdict {
 func (r *run) unmet(e *history.Expectation) string {
 	first, tried := r.firstWrite(e.From, e.Until)
 	elected := r.elected(e)
+	aboutLeader := e.Want == history.WantNewLeader || e.Want == history.WantSameLeader
 	switch {
+	case aboutLeader && e.Leader == "":
+		return "no node led before the fault"
 	case e.Want == history.WantNewLeader && elected == "":
 		return "no other node was elected"
 	case e.Want == history.WantSameLeader && elected != "":
@@ -78,6 +81,11 @@ func (r *run) unmet(e *history.Expectation) string {
 	has := func(n history.NodeSample) bool { return slices.Contains(e.On, n.Name) && n.Size > first.Sequence }
 	if name := r.inSamples(e, has); name != "" {
 		return name + " committed " + tell(first)
+	}
+	for _, name := range e.On {
+		if r.inSamples(e, func(n history.NodeSample) bool { return n.Name == name && (n.Answered || !n.Up) }) == "" {
+			return name + " never told the lab its size, so nothing shows that"
+		}
 	}
 	return ""
 }

@@ -42,7 +42,7 @@ func TestExpectations(t *testing.T) {
 		return history.Sample{At: at, Nodes: []history.NodeSample{{Name: name, Leads: true, Term: term}}}
 	}
 	has := func(at time.Duration, size uint64) history.Sample {
-		return history.Sample{At: at, Nodes: []history.NodeSample{{Name: "n1", Size: size}, {Name: "n2", Size: 9}}}
+		return history.Sample{At: at, Nodes: []history.NodeSample{{Name: "n1", Up: true, Answered: true, Size: size}, {Name: "n2", Size: 9}}}
 	}
 	n1 := []string{"n1"}
 	for name, c := range map[string]struct {
@@ -52,21 +52,21 @@ func TestExpectations(t *testing.T) {
 		sample  history.Sample
 		instead string
 	}{
-		"writes":                   {want: history.WantWrites, ops: []history.Op{during}},
-		"a write after the repair": {want: history.WantWrites, ops: []history.Op{appended(1, 1, 3*s, 7*s, 1)}, instead: "no new event"},
-		"no writes":                {want: history.WantNoWrites, ops: []history.Op{appended(1, 1, 3*s, 7*s, 1)}},
-		"a retry of an older one":  {want: history.WantNoWrites, ops: retry},
-		"an unexpected write":      {want: history.WantNoWrites, ops: []history.Op{during}, instead: "the cluster acknowledged"},
-		"no client":                {want: history.WantNoWrites, instead: "no client tried"},
-		"only others commit":       {want: history.WantNoWrites, on: n1, ops: []history.Op{during}, sample: has(5*s, 1)},
-		"it catches up afterwards": {want: history.WantNoWrites, on: n1, ops: []history.Op{during}, sample: has(7*s, 2)},
-		"it commits too":           {want: history.WantNoWrites, on: n1, ops: []history.Op{during}, sample: has(5*s, 2), instead: "n1 committed"},
-		"a new leader":             {want: history.WantNewLeader, sample: leads(5*s, "n2", 3)},
-		"a late election":          {want: history.WantNewLeader, sample: leads(7*s, "n2", 3), instead: "no other node"},
-		"an older leader":          {want: history.WantNewLeader, sample: leads(5*s, "n2", 1), instead: "no other node"},
-		"the same leader":          {want: history.WantSameLeader, sample: leads(5*s, "n1", 2)},
-		"an unexpected leader":     {want: history.WantSameLeader, sample: leads(5*s, "n2", 3), instead: "n2 was elected"},
-		"no leader":                {want: history.WantSameLeader, sample: has(5*s, 1), instead: "no node led"},
+		"writes":                     {want: history.WantWrites, ops: []history.Op{during}},
+		"a write after the repair":   {want: history.WantWrites, ops: []history.Op{appended(1, 1, 3*s, 7*s, 1)}, instead: "no new event"},
+		"no writes":                  {want: history.WantNoWrites, ops: []history.Op{appended(1, 1, 3*s, 7*s, 1)}},
+		"a retry of an older one":    {want: history.WantNoWrites, ops: retry},
+		"an unexpected write":        {want: history.WantNoWrites, ops: []history.Op{during}, instead: "the cluster acknowledged"},
+		"no client":                  {want: history.WantNoWrites, instead: "no client tried"},
+		"only others commit":         {want: history.WantNoWrites, on: n1, ops: []history.Op{during}, sample: has(5*s, 1)},
+		"it answers only afterwards": {want: history.WantNoWrites, on: n1, ops: []history.Op{during}, sample: has(7*s, 2), instead: "never told"},
+		"it commits too":             {want: history.WantNoWrites, on: n1, ops: []history.Op{during}, sample: has(5*s, 2), instead: "n1 committed"},
+		"a new leader":               {want: history.WantNewLeader, sample: leads(5*s, "n2", 3)},
+		"a late election":            {want: history.WantNewLeader, sample: leads(7*s, "n2", 3), instead: "no other node"},
+		"an older leader":            {want: history.WantNewLeader, sample: leads(5*s, "n2", 1), instead: "no other node"},
+		"the same leader":            {want: history.WantSameLeader, sample: leads(5*s, "n1", 2)},
+		"an unexpected leader":       {want: history.WantSameLeader, sample: leads(5*s, "n2", 3), instead: "n2 was elected"},
+		"no leader":                  {want: history.WantSameLeader, sample: has(5*s, 1), instead: "no node led"},
 	} {
 		h, f := of([]int{1}, c.ops...)
 		h.Samples = []history.Sample{c.sample}

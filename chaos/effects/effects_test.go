@@ -127,6 +127,15 @@ func TestVerdicts(t *testing.T) {
 		return effects.Round{Requests: []effects.Request{{Node: "n1", Size: 1000, Sent: at, Connected: at, Answered: at.Add(took), Ended: at.Add(took)}}}
 	}
 	hang := effects.Claim{Nodes: []string{"n1"}, HangsConnects: true}
+	var many probe.Reading // of 200 packets, the prompt half has arrived
+	for i := range 200 {
+		p := probe.Probe{From: "n1", To: "n2", Packet: true, Sent: at.Add(time.Duration(i)), Arrived: at.Add(ms)}
+		many.Sent = append(many.Sent, p)
+		if i%2 == 0 {
+			many.Arrived = append(many.Arrived, p)
+		}
+	}
+	crowd := effects.Round{Readings: map[string]probe.Reading{"n1": {Sent: many.Sent}, "n2": {Arrived: many.Arrived}}}
 	unconfirmed := &lab{now: start}
 	unconfirmed.Update(start, map[int]effects.Claim{1: cut})
 	lessSlow := inject(slow(100*ms), slow(time.Second)).rounds(8, wire{delay: 1100 * ms})
@@ -160,6 +169,8 @@ func TestVerdicts(t *testing.T) {
 		"few losses, by chance":                {inject(drop).rounds(4, wire{}), none, "0 of 60 probes were lost"},
 		"no losses":                            {inject(drop).rounds(20, wire{}), contradicted, "probes arrived"},
 		"overtaking":                           {inject(reorder).rounds(20, wire{late: 10}), effective, "190 of 380"},
+		"late packets are still on their way":  {inject(reorder).rounds(1, wire{}).observe(crowd), none, ""},
+		"a cut hides the losses":               {inject(drop, cut).rounds(20, wire{lost: 20}), none, ""},
 		"no overtaking":                        {inject(reorder).rounds(20, wire{}), contradicted, "only 0 of"},
 		"a failed write":                       {inject(disk).observe(hit("n1", faults.HitDisk, at)), effective, "a write met it on n1"},
 		"another node's write":                 {inject(disk).observe(hit("n2", faults.HitDisk, at)), none, ""},

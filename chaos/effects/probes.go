@@ -133,14 +133,17 @@ func (t *Tracker) noteLost(f *fault, r *Round) {
 		receiver, answers := r.Readings[p.To]
 		if answers && receiver.Began.Sub(sent) > lossAfter+time.Duration(l.Delay+l.Jitter) {
 			delete(f.waiting, p)
-			f.lost++
+			if f.Link.Cut || !l.Cut { // a cut would have stopped it anyway
+				f.lost++
+			}
 		}
 	}
-	mayBeLost := f.lost + len(f.waiting)
-	if sent := f.arrived + mayBeLost; tooFew(mayBeLost, sent, f.Link.Drop) {
-		t.refuteAll(f, "%d of %d probes arrived", f.arrived, sent)
+	// A packet that is still on its way may turn out either way.
+	open := len(f.waiting)
+	if tooFew(f.lost+open, f.arrived+f.lost+open, f.Link.Drop) {
+		t.refuteAll(f, "%d of %d probes arrived", f.arrived, f.arrived+f.lost+open)
 	}
-	if tooFew(f.late, f.arrived, f.Link.Reorder) {
+	if tooFew(f.late+open, f.arrived+open, f.Link.Reorder) {
 		t.refuteAll(f, "only %d of %d probes were late enough to be overtaken", f.late, f.arrived)
 	}
 }

@@ -155,6 +155,9 @@ func TestChaosStatusMeasures(t *testing.T) {
 		resp.Body.Close()
 	}
 
+	do("disk", "n1", "emfile")
+	shows("measured: n1 failed to open a file")
+	do("heal")
 	do("oneway", "n1", "n2")
 	do("hang-connects", "n2")
 	shows("n1       x\n", "n2   ·    \n", "measured: none of", "measured: a connection to n2 didn't open")

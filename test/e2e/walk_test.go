@@ -164,6 +164,7 @@ var (
 		{regexp.MustCompile(`(?m)^(n\d +\w.*? (?:n\d|-)) +\d+ +\d+ +\d+ `), "$1 N N N "},
 		{regexp.MustCompile(`(?:sealed as|a duplicate of) entry \d+`), "sealed as entry N"},
 		{regexp.MustCompile(`(?m)^(  (?:id|hash|time)) +\S+$`), "$1 …"},
+		{regexp.MustCompile(`none of \d+ probes`), "none of N probes"},
 		{regexp.MustCompile(`(?m)^from .*$`), "matrix:"},
 	}
 )

@@ -20,7 +20,7 @@ import (
 // This file makes the node of `exonode serve --chaos` part of a lab.
 
 // joinLab prepares a node for faults, if the flags ask for that. The faults of its links apply at once, since a
-// starting node already talks to its peers.
+// starting node already talks to its peers, for a long time if it repairs itself.
 func (f *serveFlags) joinLab(cfg *node.Config) error {
 	if f.chaos == "" {
 		return nil
@@ -41,12 +41,26 @@ func (f *serveFlags) joinLab(cfg *node.Config) error {
 	cfg.Chaos = true
 	cfg.Faults = faults.New(own)
 	cfg.Meter = probe.NewMeter(own.Name)
-	file := planFile{path: f.chaosPlan}
+	return followPlan(cfg.Faults, f.chaosPlan, func(p faults.Plan) faults.Plan { return faults.Plan{Links: p.Links} })
+}
+
+// followPlan applies a part of the plan in a file, now and whenever the file changes.
+func followPlan(set *faults.Set, path string, part func(faults.Plan) faults.Plan) error {
+	set.Follow(nil)
+	file := planFile{path: path}
 	plan, _, err := file.readIfChanged()
 	if err != nil {
 		return err
 	}
-	return cfg.Faults.Apply(faults.Plan{Links: plan.Links})
+	if err := set.Apply(part(plan)); err != nil {
+		return err
+	}
+	set.Follow(func() (faults.Plan, bool) {
+		plan, changed, _ := file.readIfChanged() // the lab also sends the plan
+		// A node without free descriptors can only be healed over the connection that brings it that fault.
+		return part(plan), changed && plan.Disk.Error != faults.NoFiles
+	})
+	return nil
 }
 
 // serveFaults applies the rest of a node's faults, and serves the endpoint for injecting and measuring them until ctx
@@ -56,18 +70,9 @@ func (f *serveFlags) serveFaults(ctx context.Context, n *node.Node, logger *slog
 	if f.chaos == "" {
 		return func() {}, nil
 	}
-	file := planFile{path: f.chaosPlan}
-	plan, _, err := file.readIfChanged()
-	if err == nil {
-		err = n.Faults().Apply(plan)
-	}
-	if err != nil {
+	if err := followPlan(n.Faults(), f.chaosPlan, func(p faults.Plan) faults.Plan { return p }); err != nil {
 		return nil, err
 	}
-	n.Faults().Follow(func() (faults.Plan, bool) {
-		plan, changed, err := file.readIfChanged()
-		return plan, changed && err == nil
-	})
 	rounds, err := n.ProbeHandler(ctx)
 	if err != nil {
 		return nil, err
@@ -90,7 +95,6 @@ func (f *planFile) readIfChanged() (plan faults.Plan, changed bool, err error) {
 	if missing != nil || f.read != nil && os.SameFile(info, f.read) && info.ModTime().Equal(f.read.ModTime()) {
 		return plan, false, nil
 	}
-	f.read = info
 	b, err := smallfile.Read(f.path, smallfile.Settings)
 	if err == nil {
 		err = json.Unmarshal(b, &plan)
@@ -98,5 +102,6 @@ func (f *planFile) readIfChanged() (plan faults.Plan, changed bool, err error) {
 	if err != nil {
 		return plan, false, fmt.Errorf("%s: %w", f.path, err)
 	}
+	f.read = info
 	return plan, true, nil
 }
