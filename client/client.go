@@ -122,7 +122,7 @@ func (c *Client) observe(size uint64) {
 
 // userAgent names the release that this source is or leads to, and gates.NewestRules. A later release can then tell a
 // client that it is too old to verify the chain.
-const userAgent = "exonode-go/0.5.0 rules/7"
+const userAgent = "exonode-go/0.6.0 rules/7"
 
 // authorizeRequest adds the caller's token and the client's version to a request.
 func (c *Client) authorizeRequest(r *http.Request) error {

@@ -45,7 +45,7 @@
 # For an encrypted series, add `--identity -` to RESTORE_FLAGS, and `< backup.key` after both services' names.
 
 x-container: &container
-  image: ${EXONODE_IMAGE:-exonode:0.5.0}
+  image: ${EXONODE_IMAGE:-exonode:0.6.0-dev}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -111,7 +111,7 @@ spec:
                     - {key: app.kubernetes.io/name, operator: In, values: [exonode, exonode-standby]}
       containers:
         - name: backup
-          image: exonode:0.5.0
+          image: exonode:0.6.0-dev
           envFrom:
           - secretRef:
               name: exonode-backup-store
@@ -192,7 +192,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: exonode}
       containers:
         - name: exonode
-          image: exonode:0.5.0
+          image: exonode:0.6.0-dev
           resources:
             requests:
               cpu: 500m

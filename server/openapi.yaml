@@ -6,7 +6,7 @@
 openapi: 3.1.0
 info:
   title: Exonode
-  version: "0.5.0"
+  version: "0.6.0-dev"
   summary: A replicated, tamper-evident audit ledger.
   description: |
     These are the plain HTTP routes of a node. Every node serves all of them, and forwards writes to the leader.

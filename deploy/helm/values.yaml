@@ -4,7 +4,7 @@
 fullnameOverride: ""
 
 # No image is published. Push the one from `make release` to your registry, and name it here, with a tag or a digest.
-image: exonode:0.5.0
+image: exonode:0.6.0-dev
 imagePullSecrets: [] # such as [{name: registry}]
 
 # Your Secret with the key cluster.json, from `exonode init`. The default is NAME-cluster. The chart never changes it.

@@ -40,7 +40,7 @@ import { abortable, backoff, onAbort, pause, Slots } from "./waiting.js";
  */
 
 /** The release, and the newest rules that its verifier knows. */
-const userAgent = "exonode-js/0.5.0 rules/7";
+const userAgent = "exonode-js/0.6.0 rules/7";
 
 /** The milliseconds for a node's answer, which double when all nodes have failed. A sign of life comes after 5,000. */
 const firstSilence = 6000;

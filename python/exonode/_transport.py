@@ -29,7 +29,7 @@ T = TypeVar("T")
 Idle = list[tuple[object, http.client.HTTPConnection]]
 
 MAX_BODY = 8 << 20  # as on a node
-_AGENT = "exonode-python/0.5.0 rules/7"  # the release, and the newest rules that its verifier knows
+_AGENT = "exonode-python/0.6.0 rules/7"  # the release, and the newest rules that its verifier knows
 _MAX_ANSWER = 64 << 20
 _FIRST_LIMIT = 5.0  # seconds for a node's answer. The limit doubles when all nodes have failed.
 _MAX_IDLE = 8

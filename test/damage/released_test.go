@@ -43,6 +43,7 @@ func TestReleased(t *testing.T) {
 		{"4c3aa112", "meadow", 4778, "6f3194864f96ef1c9d39a31af0c66dbd8420cd72ca37b4c11d26cf1d4362a323", ""},
 		{"64c7dd96", "vineyard", 4679, "afc60b82d10876f772afffd5bda7fdca4b13a9f7146c1499806dfdbd8a1bbcf0", ""},
 		{"e94d53ec", "quarry", 4696, "72c5705704b1d279333a4023ab2dded6fe36289d6aec020f712bcd4426c2cda5", "n4"},
+		{"5bf1015f", "summit", 4687, "6e578b7e2f8c56acbe560a2cd73d76ecdb90de0f8755a7ec007ee14dba45700a", ""},
 	} {
 		t.Run(r.Commit, func(t *testing.T) {
 			t.Parallel()

@@ -11,7 +11,7 @@ import (
 )
 
 // Untagged is the version of a commit without a tag. The Makefile reads it.
-const Untagged = "0.5.0"
+const Untagged = "0.6.0-dev"
 
 // archived is replaced by git archive with the commit and its tags: see .gitattributes.
 const archived = "$Format:%H %D$"
