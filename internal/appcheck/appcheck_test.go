@@ -18,20 +18,39 @@ import (
 type step struct {
 	stage faults.Stage
 	event faults.Event
+	delay time.Duration
+}
+
+// after returns the step with a message that a fault held up for some seconds.
+func (s step) after(seconds float64) step {
+	s.delay = time.Duration(seconds * float64(time.Second))
+	return s
 }
 
 func sent(id string, content uint64) step {
-	return step{faults.Received, faults.Event{ID: id, Kind: "order.placed", Content: content}}
+	return step{stage: faults.Received, event: faults.Event{ID: id, Kind: "order.placed", Content: content}}
 }
 
 func acked(id string, sequence uint64) step {
-	return step{faults.Answered, faults.Event{ID: id, Sequence: sequence, Hash: 100 + sequence}}
+	return step{stage: faults.Answered, event: faults.Event{ID: id, Sequence: sequence, Hash: 100 + sequence}}
 }
 
-func lost(id string, sequence uint64) step { return step{faults.Lost, acked(id, sequence).event} }
+func lost(id string, sequence uint64) step {
+	return step{stage: faults.Lost, event: acked(id, sequence).event}
+}
 
 func refused(id string, open bool) step {
-	return step{faults.Answered, faults.Event{ID: id, Error: "refused", Open: open}}
+	return step{stage: faults.Answered, event: faults.Event{ID: id, Error: "refused", Open: open}}
+}
+
+// busy is a refusal that asks for a retry.
+func busy(id string) step {
+	return step{stage: faults.Answered, event: faults.Event{ID: id, Error: "busy", Retry: true}}
+}
+
+func call(s step) step {
+	s.event.Call = true
+	return s
 }
 
 // findings lists the IDs of each finding of a report.
@@ -54,16 +73,22 @@ func findings(r appcheck.Report) string {
 	add("unconfirmed", r.Unconfirmed.Examples)
 	add("changed", r.Changed.Examples)
 	add("not stored", r.NotStored.Examples)
+	add("dropped", r.Dropped.Examples)
+	add("overlaps", r.Overlaps.Examples...)
+	if r.Absent.Count > 0 {
+		found = append(found, fmt.Sprint("absent", r.Absent.Examples))
+	}
 	return strings.Join(found, " ")
 }
 
 func TestReport(t *testing.T) {
-	otherHash := step{faults.Answered, faults.Event{ID: "a", Sequence: 1, Hash: 7}}
+	otherHash := step{stage: faults.Answered, event: faults.Event{ID: "a", Sequence: 1, Hash: 7}}
 	for name, c := range map[string]struct {
-		steps []step
-		chain string // the IDs of entries 1, 2, ...
-		stop  int64  // the second at which the lab began to stop the program
-		want  string
+		steps  []step
+		chain  string // the IDs of entries 1, 2, ...
+		stop   int64  // the second at which the lab began to stop the program
+		expect string
+		want   string
 	}{
 		"acknowledged and stored":     {steps: []step{sent("a", 1), acked("a", 1)}, chain: "a"},
 		"a retry keeps its ID":        {steps: []step{sent("a", 1), lost("a", 1), sent("a", 1), acked("a", 1)}, chain: "a"},
@@ -80,12 +105,33 @@ func TestReport(t *testing.T) {
 		"no time to retry":            {steps: []step{sent("a", 1), lost("a", 1), sent("b", 2), lost("b", 2)}, chain: "a b", stop: 3, want: "unconfirmed[a]"},
 		"refused":                     {steps: []step{sent("a", 1), refused("a", false)}, want: "not stored[a]"},
 		"only looked up":              {steps: []step{acked("a", 1)}},
+
+		"retried after a 503":       {steps: []step{sent("a", 1), busy("a"), sent("a", 1), acked("a", 1)}, chain: "a"},
+		"dropped after a 503":       {steps: []step{sent("a", 1), busy("a")}, want: "not stored[a] dropped[a]"},
+		"dropped without an answer": {steps: []step{sent("a", 1)}, want: "not stored[a] dropped[a]"},
+		"a new ID after a 503":      {steps: []step{sent("a", 1), busy("a"), sent("b", 1), acked("b", 1)}, chain: "b", want: "not stored[a] dropped[a]"},
+		"stored despite a 503":      {steps: []step{sent("a", 1), lost("a", 1), sent("a", 1), busy("a")}, chain: "a", want: "unconfirmed[a]"},
+		"invalid after a 503":       {steps: []step{sent("a", 1), busy("a"), sent("a", 1), refused("a", true)}, want: "not stored[a]"},
+		"stopped after a 503":       {steps: []step{sent("a", 1), busy("a"), sent("b", 2), busy("b")}, stop: 3, want: "not stored[a b] dropped[a]"},
+		"does without a permit":     {steps: []step{call(sent("a", 1)), call(busy("a"))}, want: "not stored[a]"},
+
+		"equals during a slow answer":  {steps: []step{sent("a", 1), sent("b", 1), acked("a", 1).after(2), acked("b", 2)}, chain: "a b", want: "repeats[a b] overlaps[a b]"},
+		"the equal was held up too":    {steps: []step{sent("a", 1), acked("a", 1).after(1), sent("b", 1).after(1.5), acked("b", 2)}, chain: "a b", want: "repeats[a b] overlaps[a b]"},
+		"equals after a slow answer":   {steps: []step{sent("a", 1), acked("a", 1).after(1), sent("b", 1).after(0.5), acked("b", 2).after(1)}, chain: "a b", want: "repeats[a b]"},
+		"equals without a delay":       {steps: []step{sent("a", 1), sent("b", 1), acked("a", 1), acked("b", 2)}, chain: "a b", want: "repeats[a b]"},
+		"equals in one request":        {steps: []step{sent("a", 1), sent("b", 1).after(1), acked("a", 1).after(1), acked("b", 2).after(1)}, chain: "a b", want: "repeats[a b]"},
+		"only a second answer is slow": {steps: []step{sent("a", 1), acked("a", 1), sent("b", 1), acked("b", 2), sent("a", 1), acked("a", 1).after(1)}, chain: "a b", want: "repeats[a b]"},
+
+		"expected and stored":      {steps: []step{sent("a", 1), acked("a", 1)}, chain: "a", expect: "a a"},
+		"expected, but never sent": {steps: []step{sent("a", 1), acked("a", 1)}, chain: "a", expect: "c a b c", want: "absent[c b]"},
+		"expected, but refused":    {steps: []step{sent("a", 1), refused("a", false)}, expect: "a", want: "not stored[a] absent[a]"},
 	} {
 		for _, order := range []iter.Seq2[int, step]{slices.All(c.steps), slices.Backward(c.steps)} {
 			var checker appcheck.Checker
 			for i, s := range order {
-				checker.Note(&faults.Note{At: time.Unix(int64(i+1), 0), Stage: s.stage, Events: []faults.Event{s.event}})
+				checker.Note(&faults.Note{At: time.Unix(int64(i+1), 0), Stage: s.stage, Events: []faults.Event{s.event}, Delay: s.delay})
 			}
+			checker.Expect(strings.Fields(c.expect))
 			for i, id := range strings.Fields(c.chain) {
 				var hash chain.Hash
 				binary.BigEndian.PutUint64(hash[:], uint64(101+i))
