@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,11 @@ type AppTest struct {
 	Wait time.Duration
 	// Stop means that the program runs until it is stopped. The test stops it soon after the scenario.
 	Stop bool
+	// Restart allows the steps `kill app`, which kill the program and start it again. Without it, they are skipped.
+	Restart bool
+	// Expect names a file with the IDs that must be in the chain, one per line, or is "". The test reads the file
+	// after the program has ended.
+	Expect string
 	// Enough can be closed to stop the program early. The checks still run.
 	Enough <-chan struct{}
 	// Progress is called with a line for each event of the test, one call at a time.
@@ -52,12 +58,22 @@ const (
 // AppResult is the result of an AppTest.
 type AppResult struct {
 	Ending Ending
+	// State is that of the program's last run. Restarts counts the earlier runs, which the lab killed.
+	State    *os.ProcessState
+	Restarts int
 	// LeftChildren reports that the lab stopped processes that outlived the program.
 	LeftChildren bool
-	// Planned counts the scenario's faults. Met describes those that were in effect between the program's
-	// first request and its last answer.
+	// Planned counts the scenario's faults. Met describes those that had an effect between the program's
+	// first request and its last answer, and Unmet the others.
 	Planned int
 	Met     []string
+	Unmet   []UnmetFault
+	// Kills counts the scenario's steps `kill app`. Planned includes them only with AppTest.Restart.
+	Kills int
+	// Contradicted describes the faults that didn't work, according to the lab's measurements.
+	Contradicted []string
+	// ExpectError says why the file AppTest.Expect is unusable. A test with this error must not pass.
+	ExpectError error
 	// Troubles are problems of the cluster after it was healed.
 	Troubles []string
 	Events   appcheck.Report
@@ -97,33 +113,56 @@ func (t *AppTest) Run(ctx context.Context, l *lab.Lab) (_ *AppResult, err error)
 	r.control.careful = t.Scenario.Random != nil
 	r.say("started %s in %s", plural.Of(len(l.Nodes()), "node"), l.Dir())
 
-	result := &AppResult{Planned: countFaults(plan)}
-	// A program that never has to retry would pass whatever it does with its IDs. The added fault isn't counted,
-	// so the result still says whether the program met the scenario's own.
-	added := !slices.ContainsFunc(plan, func(p Planned) bool { return p.Verb == loseAnswers })
-	if added {
-		lose, err := ParseAction(loseAnswers + " all")
-		if err != nil {
-			return nil, err
-		}
-		plan = slices.Insert(plan, 0, Planned{Action: lose})
+	result := new(AppResult)
+	withoutKills := slices.DeleteFunc(slices.Clone(plan), func(p Planned) bool { return p.killsApp() })
+	result.Kills = len(plan) - len(withoutKills)
+	if !t.Restart {
+		plan = withoutKills
 	}
-	stopping, err := t.play(ctx, r, plan, result)
+	result.Planned = countFaults(plan)
+	played, err := withLostAnswers(plan)
+	if err != nil {
+		return nil, err
+	}
+	stopping, err := t.play(ctx, r, played, result)
 	if err != nil {
 		return nil, err
 	}
 	r.await(ctx)
+	r.measure(ctx)
+
 	r.say("comparing the nodes' answers with the chain")
-	checker, err := r.checkEvents(ctx)
-	if err != nil {
+	checker := new(appcheck.Checker)
+	if t.Expect != "" && result.Ending != Interrupted {
+		var ids []string
+		ids, result.ExpectError = readIDs(t.Expect)
+		checker.Expect(ids)
+	}
+	if err := r.checkEvents(ctx, checker); err != nil {
 		return nil, err
 	}
 	result.Events = checker.Report(stopping)
 	result.Troubles = r.troubles
+
+	var active activity
 	if first, last := checker.Active(); !first.IsZero() {
-		result.Met = met(r.rec.End().Faults, first.Sub(began), last.Sub(began), !added && result.Events.LostAnswers > 0)
+		active = activity{first: first.Sub(began), last: last.Sub(began), lostAnswers: result.Events.LostAnswers > 0}
 	}
+	h := r.rec.End()
+	result.Met, result.Unmet = meetings(plan, h, active)
+	result.Contradicted = contradictedFaults(h.Faults)
 	return result, nil
+}
+
+// withLostAnswers adds the fault lose-answers to a plan that lacks it. A program that never has to retry would pass
+// whatever it does with its IDs. The added fault isn't counted, so the result still says whether the program met the
+// scenario's own.
+func withLostAnswers(plan []Planned) ([]Planned, error) {
+	if slices.ContainsFunc(plan, func(p Planned) bool { return p.Verb == loseAnswers }) {
+		return plan, nil
+	}
+	lose, err := ParseAction(loseAnswers + " all")
+	return append([]Planned{{Action: lose}}, plan...), err
 }
 
 // play runs the program and the scenario, and ends both. If the program was cut short, play returns the time
@@ -132,45 +171,44 @@ func (t *AppTest) play(ctx context.Context, r *run, plan []Planned, result *AppR
 	// Faults that last for the whole scenario come first, since a program may be done in a millisecond.
 	var timed []Planned
 	for _, p := range plan {
-		if p.At == 0 && p.For == 0 && p.lasts() {
+		throughout := p.At == 0 && p.For == 0 && p.lasts() && !p.killsApp()
+		if throughout {
 			r.step(ctx, p, func() {})
 		} else {
 			timed = append(timed, p)
 		}
 	}
-	program, err := lab.StartProgram(t.Command)
+	program, err := startSupervisor(r, t.Command)
 	if err != nil {
 		return stopping, fmt.Errorf("start the program: %w", err)
 	}
 	r.say("started the program")
+	if t.Restart {
+		r.killApp = program.requestKill
+	}
 
 	running, cancel := context.WithCancel(ctx)
 	ending := make(chan Ending, 1)
 	var script sync.WaitGroup
 	heal := sync.OnceFunc(func() { r.healAll(ctx) })
 	script.Go(func() { ending <- t.script(running, r, timed, heal) })
-	select {
-	case <-program.Done():
-		result.Ending = Exited
-	case result.Ending = <-ending:
-	case <-t.Enough:
-		result.Ending = Interrupted
-	case <-ctx.Done():
-	}
+	result.Ending, err = program.supervise(ctx, ending, t.Enough)
 	cancel()
 	if result.Ending == Exited {
-		r.say("the program ended: %v", t.Command.ProcessState)
+		r.say("the program ended: %v", program.cmd.ProcessState)
 	} else {
 		r.say("stopping the program")
 		stopping = time.Now().Add(-retryTime)
 	}
-	result.LeftChildren = program.Stop(exitTime, ctx.Done()) && result.Ending == Exited
+	result.LeftChildren = program.process.Stop(exitTime, ctx.Done()) && result.Ending == Exited
+	result.State = program.cmd.ProcessState
+	result.Restarts = program.restarts
 	script.Wait()
 	r.changes.Wait()
 	if ctx.Err() == nil {
 		heal()
 	}
-	return stopping, context.Cause(ctx)
+	return stopping, cmp.Or(err, context.Cause(ctx))
 }
 
 // script plays the scenario from the program's first event on, so that a slow start doesn't use it up. It returns
@@ -200,8 +238,7 @@ func (t *AppTest) script(ctx context.Context, r *run, plan []Planned, heal func(
 }
 
 // checkEvents reads the nodes' journals, and then the chain, which must therefore have every event that they acknowledge.
-func (r *run) checkEvents(ctx context.Context) (*appcheck.Checker, error) {
-	checker := new(appcheck.Checker)
+func (r *run) checkEvents(ctx context.Context, checker *appcheck.Checker) error {
 	for _, n := range r.lab.Nodes() {
 		f, err := os.Open(journalFile(r.lab.Dir(), n))
 		if errors.Is(err, os.ErrNotExist) { // the node never started
@@ -211,7 +248,7 @@ func (r *run) checkEvents(ctx context.Context) (*appcheck.Checker, error) {
 			err = errors.Join(faults.ReadJournal(f, checker.Note), f.Close())
 		}
 		if err != nil {
-			return nil, fmt.Errorf("read the journal of %s: %w", n.Name, err)
+			return fmt.Errorf("read the journal of %s: %w", n.Name, err)
 		}
 	}
 	own := r.lab.OwnConfig()
@@ -219,31 +256,14 @@ func (r *run) checkEvents(ctx context.Context) (*appcheck.Checker, error) {
 	own.RetryFor = r.patience(readLimit)
 	reader, err := client.New(own)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { _ = reader.Close() }() // nothing is in flight
 	for e, err := range reader.List(ctx, client.ListQuery{PageSize: 1000}) {
 		if err != nil {
-			return nil, fmt.Errorf("read the chain: %w", err)
+			return fmt.Errorf("read the chain: %w", err)
 		}
 		checker.Entry(&e.Header, e.Hash)
 	}
-	return checker, nil
-}
-
-// met describes the faults that were in effect at some time from first to last. lose-answers counts only if lost
-// is true.
-func met(recorded []history.Fault, first, last time.Duration, lost bool) (texts []string) {
-	for i, f := range recorded {
-		healed := slices.ContainsFunc(recorded[i+1:], func(h history.Fault) bool {
-			return h.Kind == "heal" && (h.Mends == 0 || h.Mends == f.ID) && h.At < first
-		})
-		switch {
-		case f.Kind == "heal", f.Kind == "start", f.Kind == "restart":
-		case f.At > last, healed, f.Moment && f.At < first, f.Kind == loseAnswers && !lost:
-		default:
-			texts = append(texts, f.Text)
-		}
-	}
-	return texts
+	return nil
 }

@@ -30,6 +30,28 @@ func StartProgram(cmd *exec.Cmd) (*Program, error) {
 // Done is closed once the program has ended. Its children may still run.
 func (p *Program) Done() <-chan struct{} { return p.done }
 
+// killTime limits the wait for killed processes. An orphan stays in its group until init collects it, which the init
+// of a container may never do.
+const killTime = time.Second
+
+// Kill sends SIGKILL to the process group, and waits until its processes have released their files and ports.
+// It reports false if the program ended by itself first. A process that has left the group keeps running.
+func (p *Program) Kill() (killed bool) {
+	select {
+	case <-p.done:
+		return false
+	default:
+	}
+	pid := p.cmd.Process.Pid
+	signalGroup(pid, syscall.SIGKILL)
+	_ = p.cmd.Process.Kill() // it may have left its group
+	<-p.done
+	for limit := time.Now().Add(killTime); signalGroup(pid, 0) && time.Now().Before(limit); {
+		time.Sleep(10 * time.Millisecond)
+	}
+	return !p.cmd.ProcessState.Exited()
+}
+
 // Stop sends SIGTERM to the process group, and SIGKILL to what is left of it after grace, or once hurry is
 // closed. It reports whether any process was running. A process that has left the group keeps running.
 func (p *Program) Stop(grace time.Duration, hurry <-chan struct{}) (ran bool) {

@@ -44,6 +44,7 @@ var denied = []string{
 	"key new readonly/new", "key register file", "token register ann file", "catalog register a.b --schema file", "policy check file",
 	"policy new --template payments --out readonly/new", "login --id-token-file file", "redact --erasure 1 --confirmation readonly/new",
 	"chaos run --dir dir --report open/new", "chaos run --report readonly/new", "chaos test --scenario ./file -- true",
+	"chaos test --expect file -- true",
 }
 
 // TestPermissionDenied runs commands as the image's user, with files that belong to root.

@@ -17,7 +17,7 @@ type FlagGroup struct {
 var FlagGroups = map[string][]FlagGroup{
 	"audit report": {commonFlags("from to out payloads sample word")},
 	"bench":        {commonFlags("quick addr nodes writers payload duration")},
-	"chaos test":   {commonFlags("scenario seed duration nodes")},
+	"chaos test":   {commonFlags("restart expect stop scenario seed duration nodes")},
 	"check":        nodeFlags,
 	"dev":          {commonFlags("nodes data-dir port policy principals tls")},
 	"export":       {commonFlags("out format from to workspace complete"), filterGroup()},

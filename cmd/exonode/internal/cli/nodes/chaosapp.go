@@ -24,10 +24,10 @@ const exitInconclusive = cli.ExitIncomplete
 
 type chaosTestFlags struct {
 	chaosRunFlags
-	lab          labFlags
-	scenario     string
-	wait         time.Duration
-	stop, unique bool
+	lab                   labFlags
+	scenario, expect      string
+	wait                  time.Duration
+	stop, unique, restart bool
 }
 
 func chaosTestCommand(a *cli.App) *cobra.Command {
@@ -39,20 +39,21 @@ func chaosTestCommand(a *cli.App) *cobra.Command {
 program finds the nodes' addresses in EXONODE_ADDR, and may use any protocol. Its output
 goes to standard error.
 
-In the default scenario, nodes commit events, but their answers get lost. If your program
-then retries with a new ID, the event is recorded twice.
+The default scenario loses and delays answers, refuses requests with 503 and 429, lets
+connections hang, and kills the leader. With --restart, it also kills your program.
 
-When the program has ended, the lab reports acknowledged events that are missing from the
-chain. It also reports equal events under different IDs. If the program got an
-acknowledgement for each of the equal events, the lab assumes that it meant to repeat
-them, and accepts them. See docs/apps/test-your-program.md.
+The test fails if your program records an event twice by retrying with a new ID, or drops
+an event that it should have sent again. The lab can't see an event that never reached a
+node, so list the IDs that must arrive with --expect. Your program must keep working until
+it has met most of the faults. See docs/apps/test-your-program.md.
 
 Exit status:
 - 0: The test passed.
 - 1: A check failed, or the program did.
 - 2: The test did not start.
-- 5: The test proved nothing, for example because the program submitted no event.`,
+- 5: The test proved nothing, for example because the program ended too early.`,
 		Example: `  exonode chaos test -- python3 shop.py
+  exonode chaos test --restart --expect ids.txt -- python3 shop.py
   exonode chaos test --scenario leader --seed 7 -o json -- ./import-orders orders.csv
   exonode chaos test --stop --port 7482 -- ./my-service`,
 		Args: cobra.ArbitraryArgs,
@@ -65,6 +66,11 @@ Exit status:
 			}
 			if f.wait <= 0 {
 				return cli.Usagef("--wait is %v: want more than 0, such as 2m", f.wait)
+			}
+			if cmd.Flags().Changed("expect") {
+				if err := checkExpectFile(f.expect); err != nil {
+					return err
+				}
 			}
 			if err := f.validate(cmd); err != nil {
 				return err
@@ -80,11 +86,38 @@ Exit status:
 	flags.Uint64Var(&f.seed, "seed", 0, "seed for random faults; 0 chooses one")
 	flags.DurationVar(&f.wait, "wait", 2*time.Minute, "how long to wait for the program's first event, and for its end after the scenario")
 	flags.BoolVar(&f.stop, "stop", false, "stop the program after the scenario; use this for a service that never exits")
+	flags.BoolVar(&f.restart, "restart", false, "let the scenario kill the program with SIGKILL, and start it again")
+	flags.StringVar(&f.expect, "expect", "", "`file` with the IDs that must be in the chain, one per line; it is read after the program has ended")
 	flags.BoolVar(&f.unique, "unique", false, "fail for all equal events under different IDs, even if each was acknowledged")
 	// This replaces the shared flag, whose default is the directory of the user's lab.
 	flags.StringVar(&f.dir, "dir", "", "`directory` for the cluster's files, which is emptied first (default: a temporary one, kept only if a check fails)")
 	f.lab.register(flags)
 	return cmd
+}
+
+// checkExpectFile reports a mistake in --expect before the test has taken any time. The file needn't exist yet, since
+// the program may write it.
+func checkExpectFile(path string) error {
+	if path == "" {
+		return cli.Usagef("--expect is empty: name a file with one ID per line")
+	}
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return nil
+	case err != nil:
+	case info.IsDir():
+		return cli.Usagef("--expect %s is a directory: name a file with one ID per line", path)
+	case info.Mode().IsRegular(): // opening a pipe would disturb its writer
+		var file *os.File
+		if file, err = os.Open(path); err == nil {
+			return file.Close()
+		}
+	}
+	if err != nil {
+		return cli.Misuse(cli.CodeUsage, "name a readable file with one ID per line", fmt.Errorf("--expect: %w", err))
+	}
+	return nil
 }
 
 func chaosTest(ctx context.Context, a *cli.App, f *chaosTestFlags, args []string) (err error) {
@@ -114,7 +147,10 @@ func chaosTest(ctx context.Context, a *cli.App, f *chaosTestFlags, args []string
 	defer func() { err = cmp.Or(err, l.Close()) }()
 
 	fmt.Fprintf(a.Stderr, "%s; seed %d\n", cmp.Or(s.Title, name), seed)
-	test := chaos.AppTest{Scenario: s, Seed: seed, Command: programFor(a, l, args), Wait: f.wait, Stop: f.stop, Enough: ctx.Done(), Progress: progressOf(a)}
+	test := chaos.AppTest{
+		Scenario: s, Seed: seed, Command: programFor(a, l, args), Wait: f.wait, Stop: f.stop, Restart: f.restart, Expect: f.expect,
+		Enough: ctx.Done(), Progress: progressOf(a),
+	}
 	checking, stop := secondWord(ctx)
 	defer stop()
 	result, err := test.Run(checking, l)
@@ -122,10 +158,10 @@ func chaosTest(ctx context.Context, a *cli.App, f *chaosTestFlags, args []string
 		keep = ctx.Err() == nil
 		return err
 	}
-	v := judgeApp(result, test.Command.ProcessState, f.unique, f.wait)
+	v := judgeApp(result, f)
 	v.Scenario = name
 	v.Seed = seed
-	keep = v.Events.Missing.Count > 0 || v.duplicated || len(result.Troubles) > 0
+	keep = v.needsEvidence
 	if err := a.Show(v, v.print); err != nil {
 		return err
 	}
