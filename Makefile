@@ -69,7 +69,7 @@ GOTEST := $(GO) test -vet=off -ldflags='-s -w'
 INMEM = dir="$(MEMDIR)"/exonode-$(firstword $(shell ls -di .))-$@ && trap 'rm -rf "$$dir"' EXIT && trap "exit 130" INT TERM HUP && mkdir -p "$$dir" && TMPDIR=$$dir
 
 # These tests of test/e2e limit pauses or rates, so make e2e leaves them to make e2e-limits.
-E2E_LIMITS := TestChaosExample|TestChaosAgainst|TestChaosAgainstPrincipals|TestChaosRunAhead|TestChaosRunVerdicts|TestChaosTest|TestChaosUp
+E2E_LIMITS := TestChaosExample|TestChaosAgainst|TestChaosAgainstPrincipals|TestChaosRunAhead|TestChaosRunVerdicts|TestChaosTest|TestChaosTestFindsBugs|TestChaosUp
 # These repeat another test with the second Raft store or under load, so make e2e leaves them to make e2e-repeats.
 E2E_REPEATS := TestKillLeaderBoltDB|TestRedactBoltDB|TestRotationsUnderLoad
 

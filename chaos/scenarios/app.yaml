@@ -1,13 +1,22 @@
-title: Answers get lost, and the leader dies
+title: The faults that an application must survive
 about: |
-  The default of `exonode chaos test`. The nodes commit events and lose their answers, from the first
-  event on. A program that runs for longer also meets a dead leader, answers that are delayed for
-  six seconds, and a node that refuses its connections.
+  The default of `exonode chaos test`. From the first event on, answers are slow, and some get lost
+  after the commit. The nodes then refuse requests with 503 and 429, hold back all answers, and let
+  new connections hang. Later, the leader dies, and its successor is cut off. With --restart, the
+  lab also kills the program while it waits for an answer.
 nodes: 3
-length: 20s
+length: 33s
 steps:
+# The delay and the short gaps make even a program with 20 events last until most faults have begun.
 - {at: 0s, do: lose-answers all}
-- {at: 1s, do: kill leader, for: 2s}
-- {at: 6s, do: oneway all app, for: 6s}
-- {at: 13s, do: reset app any, for: 1s}
-- {at: 15s, do: isolate leader, for: 3s}
+- {at: 0s, do: slow app all 100ms}
+- {at: 500ms, do: refuse all 503, for: 1500ms}
+- {at: 2500ms, do: refuse all 429, for: 1500ms}
+# The kill comes late, so that a timeout of five seconds expires first.
+- {at: 5s, do: oneway all app, for: 7s}
+- {at: 11500ms, do: kill app}
+- {at: 13s, do: hang-connects all, for: 6s}
+- {at: 19500ms, do: kill leader, for: 2s}
+- {at: 23s, do: slow app all 1500ms, for: 3s}
+- {at: 27s, do: reset app any, for: 1s}
+- {at: 28s, do: isolate leader, for: 3s}
