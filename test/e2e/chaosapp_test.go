@@ -31,6 +31,7 @@ func TestChaosTest(t *testing.T) {
 	short := scenario("length: 1s\nsteps:\n- {at: 0s, do: lose-answers all}\n")
 	slow := scenario("length: 1s\nsteps:\n- {at: 0s, do: slow app n1 1ms}\n") // loses no answer by itself
 	late := scenario("length: 1h\nsteps:\n- {at: 0s, do: slow app n1 1ms}\n- {at: 59m, do: lose-answers all}\n")
+	long := scenario("length: 1h\nsteps:\n- {at: 0s, do: lose-answers all}\n- {at: 59m, do: refuse all 503}\n")
 	kills := scenario("length: 1m\nsteps:\n- {at: 0s, do: lose-answers all}\n- {at: 1s, do: kill app, for: 100ms}\n")
 	for name, c := range map[string]struct {
 		flags, script  string
@@ -47,7 +48,7 @@ func TestChaosTest(t *testing.T) {
 		"repeats slowly":    {slow, submit + "; " + submit, 0, "exited", ""},
 		"never retries":     {late, submit, 5, "exited", "No answer was lost"},
 		"is a service":      {short + " --stop", submit + forever, 0, "stopped", ""},
-		"ends too early":    {"", submit, 5, "exited", "must meet more than half"},
+		"ends too early":    {long, submit, 5, "exited", "must meet more than half"},
 		"sends its IDs":     {short + " --expect ids", order + "; echo order-1 >ids", 0, "exited", ""},
 		"omits an ID":       {short + " --expect ids", order + "; echo order-2 >ids", 1, "exited", "lacks 1 of the 1 ID in ids"},
 		"lists no ID":       {short + " --expect ids", order + "; echo >ids", 1, "exited", "ids has no IDs"},

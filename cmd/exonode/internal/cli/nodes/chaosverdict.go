@@ -206,7 +206,7 @@ func (v *appVerdict) print(p *cli.Page) {
 	printFindings(p, "Sent again with other content", e.Changed, describeEvent)
 	printFindings(p, "In the chain, but never acknowledged", e.Unconfirmed, describeEvent)
 	if e.Dropped.Count > 0 {
-		printFindings(p, "Not in the chain, and not sent again", e.Dropped, describeEvent)
+		printFindings(p, "Not in the chain, and not sent again with the same ID", e.Dropped, describeEvent)
 	} else {
 		printFindings(p, "Submitted, but neither acknowledged nor in the chain", e.NotStored, describeEvent)
 	}
