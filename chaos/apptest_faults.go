@@ -25,8 +25,8 @@ type activity struct {
 
 // Reasons why a program didn't meet a fault.
 const (
-	unmetLate  = "the program had already finished"
-	unmetEarly = "the program had not started yet"
+	unmetLate  = "planned after the program's last request"
+	unmetEarly = "over before the program's first request"
 )
 
 // meetings sorts the faults of a plan into those that the program met, and the others. A history doesn't name the
