@@ -145,10 +145,13 @@ func (c *clientConn) becomeApp(hits bool) (early int) {
 	return c.unnamed
 }
 
-// cross closes arrived once some bytes that the node has already read would have crossed the link.
+// cross closes arrived once the connection, and some bytes that the node has already read, would have crossed the link.
 func (c *clientConn) cross(size int) {
 	in := c.in.path
 	in.done = c.out.stop // a client that gives up doesn't take its request back
+	if !in.handshake() {
+		return
+	}
 	if _, ok := in.travel(time.Now(), rand.Float64()); !ok {
 		return
 	}

@@ -140,20 +140,8 @@ func (p *path) transmit(size int, followed bool) bool {
 		}
 		return crossed
 	}
-	var share float64
-	var repaired time.Time
-	lost := func(l Link) time.Time {
-		if l.Drop != share {
-			share = l.Drop
-			late := l.retransmission(followed)
-			repaired = time.Now().Add(late)
-			if late > 0 {
-				p.hit(HitLoss)
-			}
-		}
-		return repaired
-	}
-	if !p.wait(throttled) || !p.wait(lost) {
+	lost := func(l Link) time.Duration { return l.retransmission(followed) }
+	if !p.wait(throttled) || !p.suffer(lost) {
 		return false
 	}
 	_, ok := p.restored()
@@ -175,14 +163,28 @@ func (p *path) connect() bool {
 	}
 	began := time.Now()
 	luck := rand.Float64()
+	return p.wait(func(l Link) time.Time { return began.Add(2 * l.latency(luck)) }) && p.handshake()
+}
+
+// handshake waits for as long as losses would keep a connection from opening.
+func (p *path) handshake() bool {
+	return p.suffer(func(l Link) time.Duration { return l.timeouts(reconnectAfter) })
+}
+
+// suffer waits for the time that random losses cost. It draws that time anew if the share of losses changes.
+func (p *path) suffer(cost func(Link) time.Duration) bool {
 	var share float64
-	var late time.Duration
+	var over time.Time
 	return p.wait(func(l Link) time.Time {
 		if l.Drop != share {
 			share = l.Drop
-			late = l.timeouts(reconnectAfter)
+			late := cost(l)
+			over = time.Now().Add(late)
+			if late > 0 {
+				p.hit(HitLoss)
+			}
 		}
-		return began.Add(2*l.latency(luck) + late)
+		return over
 	})
 }
 
