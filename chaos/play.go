@@ -124,6 +124,9 @@ func (r *run) step(ctx context.Context, p Planned, begun func()) {
 	if p.For == 0 || !wait.For(ctx, p.For) {
 		return // the end of the run heals it
 	}
+	if len(p.expected) > 0 {
+		r.sampleOnce(ctx) // an election may have ended since the last sample
+	}
 	if err := r.control.Undo(ctx, act); err != nil && ctx.Err() == nil {
 		r.say("not healed at once: %s: %v", text, err)
 	}

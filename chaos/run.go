@@ -73,8 +73,9 @@ type run struct {
 	control *Controller
 	load    *load
 	// changes counts the membership changes in progress.
-	changes sync.WaitGroup
-	saying  sync.Mutex // held during a call of Progress
+	changes  sync.WaitGroup
+	saying   sync.Mutex // held during a call of Progress
+	sampling sync.Mutex // keeps the recorded samples in order
 
 	// killApp carries out a step that kills the application. If it is nil, such steps are skipped.
 	killApp func(ctx context.Context, p Planned)

@@ -12,15 +12,21 @@ import (
 
 // sample records the state of the nodes until ctx ends.
 func (r *run) sample(ctx context.Context) {
+	for ok := ctx.Err() == nil; ok; ok = wait.For(ctx, sampleEvery) {
+		r.sampleOnce(ctx)
+	}
+}
+
+func (r *run) sampleOnce(ctx context.Context) {
 	look := r.look
 	if r.control != nil {
 		look = r.control.Sample
 	}
-	for ok := ctx.Err() == nil; ok; ok = wait.For(ctx, sampleEvery) {
-		s := look(ctx)
-		s.At = r.rec.Now()
-		r.rec.Sample(s)
-	}
+	s := look(ctx)
+	r.sampling.Lock()
+	defer r.sampling.Unlock()
+	s.At = r.rec.Now()
+	r.rec.Sample(s)
 }
 
 // look returns the state of nodes that aren't the lab's. If one doesn't answer, it may or may not

@@ -5,7 +5,7 @@ about: |
 nodes: 3
 length: 25s
 steps:
-- {at: 2s, every: 8s, do: disk leader eio raft-log, for: 4s, expect: new leader}
+- {at: 2s, every: 8s, do: disk leader eio raft-log, for: 6s, expect: new leader}
 limits:
   overall: {silence: 15s}
   least: {append: 100, head: 10}

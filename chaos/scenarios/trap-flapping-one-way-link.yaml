@@ -4,7 +4,8 @@ about: |
 nodes: 5
 length: 25s
 steps:
-- {at: 1s, every: 4s, do: oneway leader n5, for: 3s, expect: [same leader, writes]}
+# With n1 as the leader's name, n4 and n5 are followers.
+- {at: 1s, every: 4s, do: oneway leader n5, for: 3s, leader: n1, expect: [same leader, writes]}
 - {at: 3s, every: 4s, do: oneway leader n4, for: 2s, expect: [same leader, no writes on n4]}
 limits:
   overall: {silence: 10s}

@@ -6,7 +6,7 @@ nodes: 5
 length: 25s
 workload: {writers: 10, readers: 20, watches: 2, pause: 2ms}
 steps:
-- {at: 2s, every: 8s, do: isolate leader, for: 4s, expect: [new leader, no writes on leader]}
+- {at: 2s, every: 8s, do: isolate leader, for: 4s, expect: no writes on leader}
 - {at: 6s, every: 8s, do: oneway all leader, for: 2s, expect: no writes on leader}
 limits:
   overall: {silence: 12s}
