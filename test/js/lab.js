@@ -11,8 +11,8 @@ const pool = new pg.Pool({ connectionString: process.env.TEST_DATABASE_URL, allo
 const outbox = new PostgresOutbox(pool, { table: "lab" });
 await outbox.create();
 
-// The scenario starts with the first event, and lasts 20 seconds.
-const signal = AbortSignal.timeout(22_000);
+// The scenario starts with the first event, and lasts 34 seconds.
+const signal = AbortSignal.timeout(36_000);
 let orders = 0;
 
 /** @param {() => Promise<unknown>} record */

@@ -168,6 +168,7 @@ func appNotes(r *chaos.AppResult, f *chaosTestFlags) sentences {
 	s.addIf(!f.unique && intended > 0,
 		"The chain has %s under several IDs. Each ID was acknowledged, so this counts as intended; --unique forbids it.", countEvents(intended))
 	s.addIf(r.LeftChildren, "The program left processes running, and the lab stopped them.")
+	s.addIf(e.Expected == 0 && r.ExpectError == nil && e.Submitted > 0, "The lab can't see an event that the program gave up before it reached a node. Pass --expect to test that too.")
 	s.addIf(!f.restart && r.Kills > 0, "The lab didn't kill the program. Pass --restart to test that it keeps its events and their IDs after a crash.")
 	s.addIf(f.restart && r.Kills == 0, "--restart had no effect, since the scenario has no step `kill app`.")
 	return s

@@ -42,12 +42,13 @@ func TestJudgeApp(t *testing.T) {
 		"overlapping unique": {change: overlap, flags: chaosTestFlags{unique: true}, want: appFailed, says: "--unique forbids"},
 		"an ID is absent":    {change: func(r *result) { r.Events.Absent.Count = 1 }, want: appFailed, says: "lacks 1 of"},
 		"no list of IDs":     {change: func(r *result) { r.ExpectError = errors.New("it is empty") }, want: appFailed, says: "it is empty"},
+		"no IDs are named":   {change: func(r *result) { r.Events.Expected = 0 }, want: appPassed, says: "Pass --expect"},
 		"not killed":         {change: func(r *result) { r.Kills = 1 }, want: appPassed, says: "Pass --restart"},
 		"no step kills":      {change: func(*result) {}, flags: chaosTestFlags{restart: true}, want: appPassed, says: "--restart had no effect"},
 	} {
 		r := &result{
 			Ending: chaos.Exited, State: new(os.ProcessState), Planned: 3, Met: []string{"one", "two"},
-			Events: appcheck.Report{Submitted: 5, Acknowledged: 5, Stored: 5, LostAnswers: 1},
+			Events: appcheck.Report{Submitted: 5, Acknowledged: 5, Stored: 5, LostAnswers: 1, Expected: 5},
 		}
 		c.change(r)
 		v := judgeApp(r, &c.flags)
