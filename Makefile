@@ -286,7 +286,7 @@ fuzz: ## run every fuzz target for a moment (FUZZTIME=3s FUZZ="chain gates")
 	scripts/fuzz.sh $(FUZZTIME) $(FUZZ)
 
 ##@ Faults
-.PHONY: sim sim-gate sim-busy sim-disks sim-copies sim-clusters sim-archive sim-names sim-standby sim-operations sim-replay traps chaos chaos-busy crash damage netns bridges-kill
+.PHONY: sim sim-gate sim-busy sim-disks sim-copies sim-clusters sim-archive sim-names sim-standby sim-operations sim-replay traps chaos chaos-busy crash damage netns lab-nftables bridges-kill
 
 # Each seed runs in a process of its own, with the overlay for replay. CONTRIBUTING.md explains REPLAY, RUNS and BUG.
 SIM = REPLAY=$(REPLAY) TMPDIR=$(MEMDIR) scripts/sim.sh $(1) -seeds=$(SEEDS) -runs=$(RUNS) -bug=$(BUG) $(ARGS)
@@ -346,7 +346,10 @@ damage: ## damage the files of nodes in seeded trials (TRIALS=100 SEED=1)
 	cd test/damage && $(INMEM) $(GOTEST) -count=1 -timeout 0 -args -trials=$(TRIALS) -seed=$(SEED) $(ARGS)
 
 netns: ## test hosts in network namespaces with real multicast (needs root, iproute2, iptables and avahi-daemon; ARGS="-run NAME")
-	$(GOTEST) -tags netns -count=1 -timeout 40m $(ARGS) ./test/netns
+	$(GOTEST) -tags netns -count=1 -timeout 40m -skip '^TestLabAgainstNftables$$' $(ARGS) ./test/netns
+
+lab-nftables: ## play the same link faults in the chaos lab and in network namespaces (needs root, iproute2, iptables and nftables; ARGS="-run Nftables/slow")
+	$(INMEM) $(GOTEST) -tags netns -count=1 -timeout 30m -v -run '^TestLabAgainstNftables$$' ./test/netns $(ARGS)
 
 bridges-kill: ## kill slogbridge and the relay KILLS=100 times, and the leader as well
 	$(INMEM) $(GOTEST) -count=1 -timeout 60m -v -skip TestTakeover ./test/bridges -args -kills=$(KILLS)
