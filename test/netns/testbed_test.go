@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -55,7 +56,7 @@ func newLabTestbed(ctx context.Context, t *testing.T) testbed {
 	})
 	must(t, l.do(ctx, "up --nodes "+strconv.Itoa(len(founders))))
 	var err error
-	l.apis, err = l.addresses(ctx)
+	l.apis, err = l.addresses()
 	must(t, err)
 	return l
 }
@@ -83,8 +84,8 @@ func (l *labTestbed) join(ctx context.Context) error {
 		_ = cmd.Process.Kill() // it may have ended by itself
 		_ = cmd.Wait()
 	})
-	eventually(ctx, l.t, "the lab lists "+joiner, func(ctx context.Context) error {
-		apis, err := l.addresses(ctx)
+	eventually(ctx, l.t, "the lab lists "+joiner, func(context.Context) error {
+		apis, err := l.addresses()
 		if err != nil {
 			return err
 		}
@@ -97,18 +98,19 @@ func (l *labTestbed) join(ctx context.Context) error {
 	return nil
 }
 
-// addresses returns the addresses of the nodes' APIs by name.
-func (l *labTestbed) addresses(ctx context.Context) (map[string]string, error) {
-	out, err := l.command(ctx, "status -o json").Output()
+// addresses returns the addresses of the nodes' APIs by name. It reads the lab's file, since exonode chaos status
+// can take over a second while a node joins. A measurement of that node's catch-up would then begin late.
+func (l *labTestbed) addresses() (map[string]string, error) {
+	text, err := os.ReadFile(filepath.Join(l.dir, "lab.json"))
 	if err != nil {
-		return nil, fmt.Errorf("exonode chaos status: %w", err)
+		return nil, err
 	}
-	var status struct{ Nodes []lab.Node }
-	if err := json.Unmarshal(out, &status); err != nil {
-		return nil, fmt.Errorf("exonode chaos status: %w", err)
+	var nodes []lab.Node
+	if err := json.Unmarshal(text, &nodes); err != nil {
+		return nil, fmt.Errorf("read the lab's nodes: %w", err)
 	}
 	apis := make(map[string]string)
-	for _, n := range status.Nodes {
+	for _, n := range nodes {
 		apis[n.Name] = n.API
 	}
 	return apis, nil
