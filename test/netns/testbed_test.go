@@ -46,7 +46,10 @@ type labTestbed struct {
 }
 
 func newLabTestbed(ctx context.Context, t *testing.T) testbed {
-	l := &labTestbed{t: t, dir: filepath.Join(t.TempDir(), "lab")}
+	dir, err := os.MkdirTemp("", "lab") // the path of t.TempDir is too long for the lab's socket
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	l := &labTestbed{t: t, dir: dir}
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
@@ -55,7 +58,6 @@ func newLabTestbed(ctx context.Context, t *testing.T) testbed {
 		}
 	})
 	must(t, l.do(ctx, "up --nodes "+strconv.Itoa(len(founders))))
-	var err error
 	l.apis, err = l.addresses()
 	must(t, err)
 	return l
