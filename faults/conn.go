@@ -33,7 +33,7 @@ type conn struct {
 func (s *Set) newConn(socket net.Conn, peer string) *conn {
 	c := &conn{Conn: socket, set: s, peer: peer}
 	pathOf := func(inbound bool) path {
-		return path{set: s, hit: c.hit, direction: func() direction { return direction{c.name(), inbound} }}
+		return path{set: s, onHit: c.hit, direction: func() direction { return direction{c.name(), inbound} }}
 	}
 	var feed net.Conn
 	c.pipe, feed = net.Pipe()

@@ -117,4 +117,4 @@ func (l Link) timeouts(first time.Duration) (total time.Duration) {
 }
 
 // losesExchange draws whether a packet or its acknowledgement is lost.
-func (l Link) losesExchange() bool { return rand.Float64() < l.Drop || rand.Float64() < l.Drop }
+func (l Link) losesExchange() bool { return rand.Float64() >= (1-l.Drop)*(1-l.Drop) }

@@ -326,6 +326,7 @@ func TestDialling(t *testing.T) {
 		"deaf":         {faults.Link{Deaf: true}, "n2", time.Minute},
 		"slow":         {faults.Link{Delay: second}, "n2", 2 * time.Second},
 		"very slow":    {faults.Link{Delay: 3600 * second}, "n2", time.Minute},
+		"lossy":        {faults.Link{Drop: 1}, "n2", time.Minute},
 		"another link": {faults.Link{Cut: true}, "n3", 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

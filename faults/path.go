@@ -55,8 +55,14 @@ type path struct {
 	// direction may change once the other end is known.
 	direction func() direction
 	done      <-chan struct{}
-	// hit is called when a fault holds something up.
-	hit func(Hit)
+	// onHit is called when a fault holds something up. It may be nil.
+	onHit func(Hit)
+}
+
+func (p *path) hit(h Hit) {
+	if p.onHit != nil {
+		p.onHit(h)
+	}
 }
 
 func (p *path) faults() (Link, <-chan struct{}) {
