@@ -142,7 +142,7 @@ func (t *AppTest) Run(ctx context.Context, l *lab.Lab) (_ *AppResult, err error)
 		return nil, err
 	}
 	result.Events = checker.Report(stopping)
-	result.Troubles = r.troubles
+	result.Troubles = append(r.troubles, r.panics()...)
 
 	var active activity
 	if first, last := checker.Active(); !first.IsZero() {

@@ -238,6 +238,21 @@ func (r *run) inspect(ctx context.Context, f *history.Final) {
 	}
 }
 
+// panics describes the nodes that have panicked. The lab restarts such a node, so no other check would notice.
+// A damaged node is excused, since its stores may panic on what they read.
+func (r *run) panics() (findings []string) {
+	if r.lab == nil {
+		return nil
+	}
+	for _, n := range r.lab.Nodes() {
+		_, damaged := r.wounds[n.Name]
+		if line := r.lab.Panic(n.Name); line != "" && !damaged {
+			findings = append(findings, fmt.Sprintf("%s has crashed with %q; see %s", n.Name, line, r.lab.LogFile(n.Name)))
+		}
+	}
+	return findings
+}
+
 // runVerify runs `exonode verify`. It returns the number of verdicts that it evaluated, and its findings.
 func (r *run) runVerify(ctx context.Context, source ...string) (verdicts uint64, problems []string) {
 	args := append([]string{"verify", "--timeout", r.patience(readLimit).String(), "-o", "json"}, source...)

@@ -370,6 +370,7 @@ func (r *run) finish(ctx context.Context) (*history.History, *history.Final, err
 	r.say("reading the data of all nodes")
 	final := r.final(ctx, admin, size)
 	r.inspect(ctx, final)
+	final.Troubles = append(final.Troubles, r.panics()...)
 	return h, final, context.Cause(ctx)
 }
 

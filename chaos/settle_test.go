@@ -55,3 +55,16 @@ func TestCovers(t *testing.T) {
 		}
 	}
 }
+
+func TestPanicsAreFindings(t *testing.T) {
+	l, _ := fake(t, 3)
+	for name, log := range map[string]string{"n1": "msg=\"no panic: all is well\"\n", "n2": "msg=serving\npanic: oh no\nmsg=serving\n", "n3": "panic: bad page\n"} {
+		if err := os.WriteFile(l.LogFile(name), []byte(log), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := &run{lab: l, wounds: map[string][]int{"n3": nil}}
+	if got := r.panics(); len(got) != 1 || !strings.HasPrefix(got[0], `n2 has crashed with "panic: oh no"`) {
+		t.Errorf("%q", got)
+	}
+}

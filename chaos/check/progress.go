@@ -139,7 +139,7 @@ func (f *collector) hold(what string, ph phase, p pace, b Bound) {
 
 // recovery checks that the cluster recovered after everything was healed.
 func (r *run) recovery() history.Verdict {
-	f := find(Recovery, "After everything is healed, all nodes serve again and accept a last event.")
+	f := find(Recovery, "No node panics. After everything is healed, all nodes serve again and accept a last event.")
 	f.Checked = len(r.f.Replicas) + len(r.f.Troubles)
 	for _, trouble := range r.f.Troubles {
 		f.wrong("%s", trouble)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -174,4 +175,13 @@ func killed(err error) bool {
 	}
 	status, ok := exit.Sys().(syscall.WaitStatus)
 	return ok && status.Signaled() && status.Signal() == syscall.SIGKILL
+}
+
+// panicLine matches the first line that Go's runtime prints when a program crashes.
+var panicLine = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
+
+// Panic returns the first line of the first panic in a node's log, or "" if there is none.
+func (l *Lab) Panic(name string) string {
+	log, _ := os.ReadFile(l.LogFile(name)) // a node that never started has no log
+	return string(panicLine.Find(log))
 }
