@@ -31,7 +31,7 @@ var shortCommands = regexp.MustCompile(`^(anchor verify|audit.*|backup( unfollow
 func TestCommandsAreClassified(t *testing.T) {
 	again := strings.Fields("token-file client-cert client-key tls-ca tls-cert tls-key webhook-secret-file witnesses witness-logs trust policy hooks")
 	// Settings, input, output and state. forward names files that are read again. sign has a key that nodes never see.
-	once := strings.Fields("config cluster forward chaos-plan chaos-journal scenario file resume sign report")
+	once := strings.Fields("config cluster forward chaos-plan chaos-journal scenario expect file resume sign report")
 	eachCommand(newApp(nil, io.Discard, io.Discard).Root(), func(cmd *cobra.Command, words string) {
 		group, last, _ := strings.Cut(words, " ")
 		short := shortCommands.MatchString(words) || group == "chaos" && slices.Contains(chaos.Verbs(), last)

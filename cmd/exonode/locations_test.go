@@ -23,7 +23,7 @@ import (
 // an argument.
 var onlyRead = []string{
 	"--access-token-file", "--after", "--against", "--chaos-plan", "--checkpoint", "--client-cert", "--client-key",
-	"--client-secret-file", "--config", "--file", "--forward", "--id-token-file", "--identity", "--key-file",
+	"--client-secret-file", "--config", "--expect", "--file", "--forward", "--id-token-file", "--identity", "--key-file",
 	"--kubernetes-account", "--policy", "--previous", "--scenario", "--schema", "--sign", "--tls-ca", "--tls-cert", "--tls-key",
 	"--token-file", "--trust", "--webhook-secret-file", "--witness-logs", "--witnesses",
 

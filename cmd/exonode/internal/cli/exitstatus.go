@@ -24,7 +24,7 @@ var ExitStatuses = []struct {
 	{ExitPending, "The result needs attention. Either some nodes are missing or not done (backup,\n" +
 		"cluster, debug, redact), or there are warnings (check, status)."},
 	{ExitIncomplete, "The result is inconclusive. An audit found nothing wrong, but could not examine\n" +
-		"everything, or a chaos test proved nothing."},
+		"everything, or a chaos run or test proved nothing."},
 	{125, "exec: the command succeeded, but its outcome could not be recorded."},
 	{126, "exec: the command was not run, for example because it was denied."},
 	{127, "exec: the command was not found."},

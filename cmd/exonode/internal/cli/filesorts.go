@@ -63,6 +63,7 @@ var accepted = map[string][]fileSort{
 	"--config": {"a file of settings in YAML"}, "--schema": {"a JSON Schema"},
 	"--hooks": {"a hooks file"}, "--forward": {"a file of destinations"},
 	"--identity": {"a file of private keys from age-keygen"},
+	"--expect":   {"a file with one ID per line"},
 	"--voucher":  {sortKey}, "--resume": {"the state file of an earlier run"},
 	"--id-token-file": {"an ID token from the provider"}, "--access-token-file": {"an access token from the provider"},
 	"audit code --against": {sortFindings}, "audit run --against": {sortFindings},
