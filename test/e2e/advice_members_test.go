@@ -134,6 +134,7 @@ func TestAdviceNotAMember(t *testing.T) {
 	a := c.advice(health.CodeNotAMember)
 	a.says("can join again with an empty data directory")
 	c.stop("n4")
+	c.endFaults()
 	c.startEmpty("n4")
 	a.resolved()
 }
