@@ -87,6 +87,8 @@ type fault struct {
 	contradiction string
 	// met has the nodes that have shown the effect, other than by probes between nodes.
 	met map[string]bool
+	// asked describes the newest of the lab's own requests that met the fault, or is "".
+	asked string
 	probes
 	traffic
 }
@@ -190,6 +192,9 @@ func (f *fault) effect() history.Effect {
 	}
 	var shown []string
 	missing := "nothing has met it"
+	if f.asked != "" {
+		missing = "the application hasn't met it, but the lab's own request " + f.asked
+	}
 	if slices.ContainsFunc(f.Pairs, func(p Pair) bool { return !p.hasApp() }) {
 		text, worked := f.betweenNodes()
 		if worked {

@@ -179,7 +179,7 @@ func TestVerdicts(t *testing.T) {
 		"a later write":                        {inject(disk).healed().observe(hit("n1", faults.HitDisk, at)), none, ""},
 		"a wrong clock":                        {inject(clock).observe(reads(time.Hour + 900*ms)), effective, ""},
 		"a right clock":                        {inject(clock).observe(reads(0)), contradicted, "was off by 0s"},
-		"only the lab meets a slow app link":   {inject(slowApp).observe(answer(200 * ms)), none, ""},
+		"only the lab meets a slow app link":   {inject(slowApp).observe(answer(200 * ms)), none, "own request took 200ms"},
 		"the application meets it":             {inject(slowApp).observe(hit("n1", faults.HitDelay, at)), effective, "the application met it"},
 		"an app link is slow in one direction": {inject(slowApp).observe(answer(101 * ms)), contradicted, "at least 200ms"},
 		"an answer crosses a cut":              {inject(app(faults.Link{Cut: true})).observe(answer(ms)), contradicted, ""},

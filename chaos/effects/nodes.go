@@ -58,9 +58,14 @@ func (t *Tracker) observeRequest(q Request) {
 		if !f.affects(in) {
 			pair = out
 		}
-		if q.Answered.IsZero() || !f.covers(q.Sent, q.Answered) || !hangs && !f.affects(pair) {
+		if !f.covers(q.Sent, q.Ended) || !hangs && !f.affects(pair) {
 			continue
 		}
+		if q.Answered.IsZero() {
+			f.asked = "got no answer"
+			continue
+		}
+		f.asked = fmt.Sprint("took ", round(took))
 		switch l := f.Link; {
 		case l.Cut, l.Reset, hangs:
 			t.refute(f, pair, "%s answered a request of the application", q.Node)

@@ -9,7 +9,7 @@ import { brief, names } from "./lab-story.js";
 const effectLabels = { effective: "Measured", none: "No effect so far", contradicted: "The lab has failed to inject this" };
 
 /** @param {LabEffect} effect */
-const measured = ({ state, text }) => h("small", { class: state === "contradicted" && "alarm" }, `${effectLabels[state]}: ${text}`);
+const measured = ({ state, text }) => h("small", { class: state === "contradicted" && "alarm" }, `${effectLabels[state]}: ${brief(text)}`);
 
 /** @param {Live} live @param {boolean} allowed @param {(action: string) => void} send */
 export function effects({ faults, nodes, now }, allowed, send) {
