@@ -44,8 +44,8 @@ func newMeter() *meter {
 	return &meter{hurry: make(chan struct{}, 1), http: &http.Client{Transport: new(http.Transport)}, hitsRead: make(map[string]int64)}
 }
 
-// startMeasuring measures the lab until stop is called. Unless always is set, it rests while there
-// is no fault and nobody has asked for measurements.
+// startMeasuring measures the lab until stop is called. Unless always is set, it measures only
+// during a fault, or after a client has asked for measurements.
 func (c *Controller) startMeasuring(ctx context.Context, always bool) (stop func()) {
 	return wait.Spawn(ctx, func(ctx context.Context) {
 		defer c.meter.http.CloseIdleConnections()

@@ -99,7 +99,7 @@ func (a *Active) say(all []string) string {
 func (a *Action) imitation() string {
 	switch {
 	case a.link().Drop > 0:
-		return " (imitated: gossip packets vanish, and TCP segments wait as long as their retransmissions would)"
+		return " (imitated: gossip packets vanish, and TCP segments wait about as long as their retransmissions would)"
 	case a.link().Cut && a.namesApp():
 		return " (the application can still connect; to stop that too, use hang-connects)"
 	case a.Verb == hangConnects:
