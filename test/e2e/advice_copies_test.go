@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -125,6 +126,9 @@ func TestAdviceDiskReverted(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
 	c.awaitKeys()
+	// A snapshot whose outbox still has the events of n3's start would show an interrupted start.
+	c.await("the three starts to be recorded", func(context.Context) (bool, error) { return c.count("boot.ready") >= 3, nil })
+	c.final("n3", c.appendOne("before").Sequence+1)
 	c.copyRunning("n3", "snapshot")
 	c.stop("n3")
 	c.start("n3")
@@ -147,9 +151,7 @@ func TestAdviceDiskReverted(t *testing.T) {
 		t.Errorf("the trust file lacks n3's new ID, or has its old one:\n%s", trust)
 	}
 	blames := regexp.MustCompile(`(?i).*([^/]damage|failing|crashed).*`) // the folder's name stays
-	// If the snapshot's outbox still had the events of n3's start, that start rightly looks interrupted.
-	log := strings.ReplaceAll(string(contents(t, c.LogFile("n3"))), "the previous start failed, crashed or was killed", "")
-	if said := blames.FindString(c.cli(0, "n3", "status", "--details") + log); said != "" {
+	if said := blames.FindString(c.cli(0, "n3", "status", "--details") + string(contents(t, c.LogFile("n3")))); said != "" {
 		t.Errorf("a reverted disk is called damaged: %s", said)
 	}
 }
