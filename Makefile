@@ -40,7 +40,7 @@ DIST ?= dist
 COMMIT = $(if $(wildcard .git),$(shell git describe --always --abbrev=40 --exclude '*' --dirty=+changes))
 TAG = $(if $(filter-out %+changes,$(COMMIT)),$(shell git describe --tags --exact-match --match 'v[0-9]*' 2>/dev/null))
 VERSION = $(TAG:v%=%)
-UNTAGGED = $(shell sed -n 's/^const Untagged = "\(.*\)"/\1/p' internal/helpers/provenance/provenance.go)
+UNTAGGED = $(shell sed -n 's/^const Untagged = "\(.*\)"/\1/p' cmd/internal/provenance/provenance.go)
 
 export GO
 export CGO_ENABLED ?= 0
@@ -154,7 +154,7 @@ python-types: ## check the types of the Python verifier, client and tests (needs
 
 console-types: ## check the types of the web console's JavaScript (needs tsc)
 	@scripts/require.sh tsc
-	tsc -p server/console
+	tsc -p node/server/console
 
 js-check: test/js/node_modules ## check the format of the console, lint the JavaScript package, and check its types and those of examples/documents (installs the tools with npm)
 	node js/prepare.js
@@ -187,7 +187,7 @@ wasm: ## check that the verification packages compile to WebAssembly
 
 audit: build ## list changes of state in Exonode that can succeed without a record; test the analysis, and the audit of a test run
 	$(BIN) audit code
-	EXONODE_FOREIGN=1 $(GOTEST) ./audit/source ./test/gaps
+	EXONODE_FOREIGN=1 $(GOTEST) ./cmd/exonode/audit/gocode ./test/gaps
 	EXONODE_LONG=1 $(GOTEST) -count=1 -timeout 20m -run TestAuditRun ./cmd/exonode
 
 ##@ More tests
@@ -201,14 +201,14 @@ race-build: ## compile what make race needs
 
 # The slowest packages start first, since each uses only one core. The tests of test/proxy need a build tag, and real proxies.
 race-long: ## run the race detector on the full tests of all packages that start goroutines, except the simulator's longest
-	$(INMEM) $(RACE) -timeout 90m -skip '^Test(Bugs|LostDisks|Trap)$$' ./test/sim ./node ./ledger \
+	$(INMEM) $(RACE) -timeout 90m -skip '^Test(Bugs|LostDisks|Trap)$$' ./test/sim ./node ./node/ledger \
 		$$(scripts/packages.sh race-long | grep -vx ./test/proxy)
-	$(INMEM) $(RACE) -short ./audit/source
+	$(INMEM) $(RACE) -short ./cmd/exonode/audit/gocode
 
 frozen: RUNS = 20
 frozen: ## run the tests of node and its parts RUNS=20 times, while their process is frozen half of the time (ARGS=-test.short)
 	$(INMEM) $(LAZYGC) $(GOTEST) -exec "$(CURDIR)/scripts/freeze.sh" -count=$(RUNS) -timeout 3h \
-		./node ./node/internal/... ./internal/cluster/... -args $(ARGS)
+		./node ./node/access/... ./node/cluster/... ./node/erasure/... ./node/journal ./node/reads -args $(ARGS)
 
 smoke: build ## run a few of the tests with processes, and of those in the browser (needs Chromium)
 	$(INMEM) $(GOTEST) -count=1 -run 'TestScriptsE2E/^($(SCRIPTS_SMOKE))$$' ./cmd/exonode
@@ -339,7 +339,7 @@ chaos-busy: build ## play 20 runs beside four busy loops, and check that no meas
 
 crash: ## simulate power failures below raft's stores, with CRASHES=20 seeds (needs strace), and in the migration of a long ledger
 	$(GOTEST) -count=1 -timeout 60m ./test/crash -args -must -seeds=$(CRASHES)
-	EXONODE_LONG=1 $(GOTEST) -count=1 -run TestMigrationResumes ./ledger
+	EXONODE_LONG=1 $(GOTEST) -count=1 -run TestMigrationResumes ./node/ledger
 
 damage: SEED = 1
 damage: ## damage the files of nodes in seeded trials (TRIALS=100 SEED=1)
@@ -451,27 +451,27 @@ siem-bench: ## measure one SIEM destination's rate, and what 500 destinations co
 	cd test/integrations && $(GOTEST) -run '^$$' -bench SIEM -benchtime 1x . -args $(ARGS)
 
 # go test would run the benchmarks of one package at a time, and most use one core.
-bench-smoke: ## run each Go benchmark once, to check that it still works, and test bench/peers
+bench-smoke: ## run each Go benchmark once, to check that it still works, and test test/peers
 	set -o pipefail && scripts/packages.sh benchmarks | xargs -n 1 -P 2 $(GOTEST) -run '^$$' -bench . -benchtime 1x
-	cd bench/peers && $(GOTEST) -count=1 .
+	cd test/peers && $(GOTEST) -count=1 .
 
 bench-peers: build $(AGAINST:%=bin/peers/%) bin/peers/etcd bin/peers/nats-server ## measure writes beside PostgreSQL, NATS and etcd, then questions beside PostgreSQL, and print Markdown (ARGS="-parts writes"; AGAINST=HASH adds a commit)
-	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
+	$(GO) build -C test/peers -o $(CURDIR)/bin/peers/peers .
 	@bin/peers/peers -exonode $(BIN) $(AGAINST:%=-against bin/peers/%) -etcd bin/peers/etcd -nats bin/peers/nats-server \
 		-s3-tools "$$(scripts/s3.sh)" $(ARGS)
 
 # Each round is one segment, so that both builds compress as much as they write.
 bench-against: build $(AGAINST:%=bin/peers/%) ## compare writes, memory and disk with the commit AGAINST=HASH in twelve rounds, and print Markdown (ARGS="-rows stream -rounds 3")
-	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
+	$(GO) build -C test/peers -o $(CURDIR)/bin/peers/peers .
 	@bin/peers/peers -exonode $(BIN) -against bin/peers/$(or $(AGAINST),$(error name a commit with AGAINST=HASH)) -parts writes -systems '' \
 		-rows 1024,stream,batch,mixed-256,256,64,1 -rounds 12 -round-events 65536 -duration 6s $(ARGS)
 
 bench-distant: build ## measure searches, verify, backup and a new node with 100 ms per request to the archive, and print Markdown (needs micromamba)
-	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
+	$(GO) build -C test/peers -o $(CURDIR)/bin/peers/peers .
 	@bin/peers/peers -exonode $(BIN) -parts distant -s3-tools "$$(scripts/s3.sh)" $(ARGS)
 
 bench-long: build ## measure one node at 10 and 100 million events, resumably (ARGS="-keep DIR"; takes hours)
-	$(GO) build -C bench/peers -o $(CURDIR)/bin/peers/peers .
+	$(GO) build -C test/peers -o $(CURDIR)/bin/peers/peers .
 	@bin/peers/peers -exonode $(BIN) -parts long $(ARGS)
 
 # The other commit is built with its own profile, as its release was.
@@ -480,10 +480,10 @@ $(AGAINST:%=bin/peers/%):
 		profile=$$(find $$dir/cmd/exonode -maxdepth 1 -name '*.pgo') && \
 		$(GO) build -C $$dir -pgo=$${profile:-off} -o $(CURDIR)/$@ ./cmd/exonode
 
-bin/peers/etcd: bench/peers/servers/go.mod
+bin/peers/etcd: test/peers/servers/go.mod
 	$(GO) build -C $(<D) -o $(CURDIR)/$@ go.etcd.io/etcd/server/v3
 
-bin/peers/nats-server: bench/peers/servers/go.mod
+bin/peers/nats-server: test/peers/servers/go.mod
 	$(GO) build -C $(<D) -o $(CURDIR)/$@ github.com/nats-io/nats-server/v2
 
 sizing: build ## measure throughput, memory, disk, snapshots, restarts and catch-up while a chain grows (EVENTS=10000000; Linux)
@@ -492,7 +492,7 @@ sizing: build ## measure throughput, memory, disk, snapshots, restarts and catch
 pgo: build ## write cmd/exonode/release.pgo from the benchmark; releases are optimised for it
 	rm -rf bin/profiles
 	$(BIN) bench --only to=leader/gate=yes,batch,mixed --profile bin/profiles $(ARGS)
-	$(GO) run ./bench/pgo bin/profiles/*_leader-*.cpu bin/profiles/*_follower-*.cpu bin/profiles/client-go*_clients.cpu >bin/release.pgo
+	$(GO) run ./scripts/pgo bin/profiles/*_leader-*.cpu bin/profiles/*_follower-*.cpu bin/profiles/client-go*_clients.cpu >bin/release.pgo
 	mv bin/release.pgo cmd/exonode
 
 ##@ Releases
@@ -506,7 +506,7 @@ release: ## write archives, packages, images, SBOMs and checksums of this checko
 ARM64 := GOOS=linux GOARCH=arm64
 arm64-test: build ## test the hashes and formats for arm64, and a cluster of both architectures (needs qemu-aarch64)
 	$(ARM64) $(GOTEST) -short -count=1 -timeout 30m -exec qemu-aarch64 \
-		./internal/proofs/lanes ./internal/proofs/eddsa ./internal/records/codec ./internal/tally ./chain/... ./ledger/segments
+		./internal/crypto/blake3lanes ./internal/crypto/eddsa ./internal/statecodec ./chain/tally ./chain/... ./node/ledger/segments
 	$(ARM64) $(GO) build -ldflags='-s -w' -o bin/exonode-arm64 ./cmd/exonode
 	$(GOTEST) -count=1 -v -run TestMixedArchitectures ./test/e2e -args -binary="$(CURDIR)/$(BIN)" -arm64="$(CURDIR)/bin/exonode-arm64"
 
@@ -527,7 +527,7 @@ deploy/helm/alerts.yaml:
 	echo '# Generated from deploy/monitoring/alerts.yaml by `make generate`. Do not edit.' | cat - deploy/monitoring/alerts.yaml >$@
 
 next: ## build bin/exonode-next, which supports one more rules version, for tests of rolling upgrades
-	$(GO) run ./test/next bin/exonode-next
+	$(GO) run ./test/kit/next bin/exonode-next
 
 ##@ Other targets
 .PHONY: web compliance clean help

@@ -9,21 +9,21 @@ changes:
 
 # These changes need no entry of their own, because of what they are for.
 exempt:
-- in: ./ledger/... ./internal/search/index ./internal/archive
+- in: ./node/ledger/...
   effect: database
   reason: derived from the chain, which has an entry for each change
 - in: ./node/raftstore/...
   effect: file
   reason: Raft's log and snapshots, from which entries are made
-- in: ./outbox/... ./client.Durable ./bridge/sqlbox/...
+- in: ./internal/files/diskqueue ./client.Durable ./bridge/sqlbox/...
   reason: the queues in which events wait until they are in the chain
-- in: ./internal/resend/kept
+- in: ./client/internal/kept
   effect: file
   reason: a queue's copies of delivered events, which it sends again after the loss of a site
-- in: ./node/... ./membership/... ./transport/... ./internal/durable ./internal/storage/datadir
+- in: ./node/... ./membership/... ./transport/... ./internal/files/atomicfile
   effect: file
   reason: a node's own directory; boot.* and cluster.* entries record what comes of it
-- in: ./client/... ./cmd/exonode/internal/cli/... ./internal/files/outfile ./internal/files/secretdir ./cmd/exonode/internal/preflight ./bridge/agent/...
+- in: ./client/... ./cmd/exonode/internal/cli/... ./internal/files/outfile ./cmd/exonode/internal/preflight ./bridge/relay/...
   effect: file
   reason: files that a command's user names, and copies of what is in the chain
 - in: ./cmd/exonode/internal/nodeuser
@@ -36,17 +36,14 @@ exempt:
   reason: runs the MCP server that the user names, and remembers its tools; the chain has each call
 - in: ./internal/bucket
   reason: copies of what is in the chain, and the archive's owner; chain.redact and chain.expire entries record what is erased
-- in: ./internal/proofs/verifier
+- in: ./fsm/verifier
   effect: file
   reason: temporary files of a verification
-- in: ./ledger
-  effect: file
-  reason: inspecting a ledger restores the time of its lock file
-- in: ./chaos/... ./bench/... ./scripts/... ./test/... ./catalog/internal/... ./internal/auditrun ./cmd/exonode/internal/cli/nodes.chaosUp ./cmd/exonode/internal/cli/audit.auditedRun ./cmd/exonode/internal/cli/audit.testBinaryCommand
+- in: ./chaos/... ./scripts/... ./test/... ./catalog/internal/... ./internal/auditrun ./cmd/exonode/internal/cli/nodes.chaosUp ./cmd/exonode/internal/cli/audit.auditedRun ./cmd/exonode/internal/cli/audit.testBinaryCommand
   reason: tools for development, which change only what they created
 - in: ./cmd/exonode/internal/cli.Browse
   reason: opens the user's browser; the chain records what they do there
-- in: ./faults
+- in: ./internal/faults
   effect: process
   reason: the chaos lab's crash of a node, which must leave no trace
 - in: ./cmd/exonode/internal/cli/nodes.execSelf

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 )
 
 // effectNames are the elements of an effect vector, in its order.
@@ -44,7 +44,7 @@ func FormatEffect(e chain.Effect) string {
 	var parts []string
 	for i, n := range e {
 		if n != 0 {
-			parts = append(parts, effectNames[i]+"="+view.Decimal(n))
+			parts = append(parts, effectNames[i]+"="+entryjson.Decimal(n))
 		}
 	}
 	return strings.Join(parts, ",")

@@ -2,16 +2,16 @@ package api
 
 import (
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 )
 
 // JSON returns the entry in the JSON form of the HTTP routes and the command line.
-func (d *Decoded) JSON() view.Entry {
+func (d *Decoded) JSON() entryjson.Entry {
 	e := chain.Entry{Hash: d.Hash, Header: d.Header}
 	if !d.Redacted {
 		e.Envelope = &d.Envelope
 	}
-	return view.New(&e)
+	return entryjson.New(&e)
 }
 
 // ErrorJSON is an error as plain JSON.

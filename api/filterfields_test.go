@@ -117,8 +117,8 @@ func TestFilterFieldsAreDocumented(t *testing.T) {
 	python := strings.FieldsFunc(section("python/exonode/_client.py", "filters: workspace", `"""`), func(r rune) bool {
 		return r != '_' && (r < 'a' || r > 'z')
 	})
-	console := read("server/console/ui/views/events-filter.js")
-	openAPI := read("server/openapi.yaml")
+	console := read("node/server/console/ui/views/events-filter.js")
+	openAPI := read("node/server/openapi.yaml")
 	routes := strings.Count(openAPI, "parameters/FilterSubject'")
 
 	for _, field := range api.FilterFields() {
@@ -129,14 +129,14 @@ func TestFilterFieldsAreDocumented(t *testing.T) {
 			t.Errorf("add %s to the description of list in python/exonode/_client.py", field.Name)
 		}
 		if !strings.Contains(console, `{ name: "`+field.Name+`"`) {
-			t.Errorf("add %s to the fields in server/console/ui/views/events-filter.js", field.Name)
+			t.Errorf("add %s to the fields in node/server/console/ui/views/events-filter.js", field.Name)
 		}
 		component := "Filter"
 		for word := range strings.SplitSeq(field.Name, "_") {
 			component += strings.ToUpper(word[:1]) + word[1:]
 		}
 		if n := strings.Count(openAPI, "parameters/"+component+"'"); n < max(routes, 1) {
-			t.Errorf("define the parameter %s in server/openapi.yaml, and refer to it from the %d routes that have FilterSubject", component, routes)
+			t.Errorf("define the parameter %s in node/server/openapi.yaml, and refer to it from the %d routes that have FilterSubject", component, routes)
 		}
 	}
 }

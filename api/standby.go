@@ -5,7 +5,7 @@ import (
 	"time"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // StandbyLag is what a standby lacked at most when the leader last checked, which it does every few seconds.

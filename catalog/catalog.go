@@ -17,7 +17,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/exonode/exonode/internal/helpers/jsonscan"
+	"github.com/exonode/exonode/internal/text/jsonscan"
 )
 
 //go:generate go run ./internal/gen

@@ -3,7 +3,7 @@ package catalog
 import (
 	"unicode/utf8"
 
-	"github.com/exonode/exonode/internal/helpers/jsonscan"
+	"github.com/exonode/exonode/internal/text/jsonscan"
 )
 
 // ReadObject returns the text of each value in a JSON object, by key. Unlike encoding/json,

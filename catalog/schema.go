@@ -18,7 +18,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
-	"github.com/exonode/exonode/internal/helpers/jsonscan"
+	"github.com/exonode/exonode/internal/text/jsonscan"
 )
 
 // lazySchema compiles a registered schema when it validates the first payload. Registration can't

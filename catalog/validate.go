@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/exonode/exonode/internal/helpers/jsonscan"
+	"github.com/exonode/exonode/internal/text/jsonscan"
 )
 
 // FieldError names the field of a payload that is wrong, so that the submitter can correct it.

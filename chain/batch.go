@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/exonode/exonode/internal/proofs/lanes"
+	"github.com/exonode/exonode/internal/crypto/blake3lanes"
 )
 
 // batchBytes limits the size of a batch, unless a single entry is larger. entryBytes is the space
@@ -199,9 +199,9 @@ func (b *batch) check() {
 	text := b.text()
 	var hashes entryHashes
 	for i := range b.entries[:b.n] {
-		lane := i % lanes.Width
+		lane := i % blake3lanes.Width
 		if lane == 0 {
-			hashes.compute(b.entries[i:min(i+lanes.Width, b.n)])
+			hashes.compute(b.entries[i:min(i+blake3lanes.Width, b.n)])
 		}
 		e := &b.entries[i]
 		size := len(e.Record.Header)
@@ -219,10 +219,10 @@ func (b *batch) check() {
 }
 
 // entryHashes are the hashes of entries that are hashed together.
-type entryHashes struct{ headers, envelopes [lanes.Width][32]byte }
+type entryHashes struct{ headers, envelopes [blake3lanes.Width][32]byte }
 
 func (h *entryHashes) compute(entries []Entry) {
-	var headers, envelopes [lanes.Width][]byte
+	var headers, envelopes [blake3lanes.Width][]byte
 	for i := range entries {
 		headers[i] = entries[i].Record.Header
 		envelopes[i] = entries[i].Record.Envelope

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/proofs/lanes"
+	"github.com/exonode/exonode/internal/crypto/blake3lanes"
 )
 
 func BenchmarkHeaderEncode(b *testing.B) {
@@ -112,7 +112,7 @@ func BenchmarkVerifyLimit(b *testing.B) {
 	for _, r := range src.records {
 		inputs = append(inputs, r.Header, r.Envelope)
 	}
-	hasher, sums := lanes.DeriveKey(chain.ContextHeader), make([][32]byte, len(inputs))
+	hasher, sums := blake3lanes.DeriveKey(chain.ContextHeader), make([][32]byte, len(inputs))
 	b.ResetTimer()
 	start := cpuTime()
 	var node chain.Hash

@@ -15,7 +15,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/cbor"
-	"github.com/exonode/exonode/internal/testkit/property"
+	"github.com/exonode/exonode/test/kit/property"
 )
 
 // minimalHeader has no optional field.

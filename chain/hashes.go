@@ -1,6 +1,6 @@
 package chain
 
-import "github.com/exonode/exonode/internal/proofs/lanes"
+import "github.com/exonode/exonode/internal/crypto/blake3lanes"
 
 // The context strings for BLAKE3's derive-key mode, one per purpose. They are part of the format:
 // changing one changes every hash.
@@ -17,13 +17,13 @@ const (
 
 // Each hasher derives its context's key only once, since this takes longer than hashing a header.
 var (
-	headerHasher   = lanes.DeriveKey(ContextHeader)
-	envelopeHasher = lanes.DeriveKey(ContextEnvelope)
-	digestHasher   = lanes.DeriveKey(ContextEventDigest)
-	stateHasher    = lanes.DeriveKey(ContextState)
-	keyHasher      = lanes.DeriveKey(ContextKey)
-	policyHasher   = lanes.DeriveKey(ContextPolicy)
-	genesisHasher  = lanes.DeriveKey(ContextGenesis)
+	headerHasher   = blake3lanes.DeriveKey(ContextHeader)
+	envelopeHasher = blake3lanes.DeriveKey(ContextEnvelope)
+	digestHasher   = blake3lanes.DeriveKey(ContextEventDigest)
+	stateHasher    = blake3lanes.DeriveKey(ContextState)
+	keyHasher      = blake3lanes.DeriveKey(ContextKey)
+	policyHasher   = blake3lanes.DeriveKey(ContextPolicy)
+	genesisHasher  = blake3lanes.DeriveKey(ContextGenesis)
 )
 
 // HeaderHash returns the hash of an encoded header. The next header contains it as Previous.

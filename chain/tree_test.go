@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/testkit/property"
+	"github.com/exonode/exonode/test/kit/property"
 )
 
 func leafData(i uint64) []byte { return binary.BigEndian.AppendUint64([]byte("leaf "), i) }

@@ -1,6 +1,6 @@
 package chain
 
-import "github.com/exonode/exonode/internal/proofs/lanes"
+import "github.com/exonode/exonode/internal/crypto/blake3lanes"
 
 // Wrapped is the encoded envelope of an event, with its hash. See Wrap.
 type Wrapped struct {
@@ -25,7 +25,7 @@ func WrapWithNames(wrapped []Wrapped, events []*Event) { wrapAll(wrapped, events
 
 func wrapAll(wrapped []Wrapped, events []*Event, named bool) {
 	for len(events) > 0 {
-		n := min(len(events), lanes.Width)
+		n := min(len(events), blake3lanes.Width)
 		wrap(wrapped[:n], events[:n], named)
 		wrapped = wrapped[n:]
 		events = events[n:]
@@ -33,7 +33,7 @@ func wrapAll(wrapped []Wrapped, events []*Event, named bool) {
 }
 
 func wrap(wrapped []Wrapped, events []*Event, named bool) {
-	var contents [lanes.Width]Envelope
+	var contents [blake3lanes.Width]Envelope
 	size := 0
 	for i, e := range events {
 		wrapped[i] = Wrapped{named: named}
@@ -46,8 +46,8 @@ func wrap(wrapped []Wrapped, events []*Event, named bool) {
 	if size == 0 {
 		return
 	}
-	var envelopes [lanes.Width][]byte
-	var hashes [lanes.Width][32]byte
+	var envelopes [blake3lanes.Width][]byte
+	var hashes [blake3lanes.Width][32]byte
 	free := make([]byte, 0, size)
 	for i := range wrapped {
 		w := &wrapped[i]

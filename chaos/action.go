@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // ErrAction is wrapped if an action is invalid. The message says how to write it.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // This file finds the nodes that should answer but don't, and waits for them.

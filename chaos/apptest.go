@@ -12,13 +12,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/exonode/exonode/chaos/appcheck"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/appcheck"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // AppTest plays a scenario against a user's program, in place of the scenario's workload. If the scenario has

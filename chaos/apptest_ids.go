@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // maxIDBytes limits the file AppTest.Expect. It has room for several million IDs.
@@ -21,11 +21,11 @@ func readIDs(path string) (ids []string, err error) {
 	defer func() { _ = file.Close() }() // it was only read
 
 	// smallfile.Text would stop at 16 MiB, which half a million IDs exceed.
-	text, err := smallfile.ReadAll(plaintext.Reader(file), path, maxIDBytes)
+	text, err := smallfile.ReadAll(textfile.Reader(file), path, maxIDBytes)
 	if err != nil {
 		return nil, err
 	}
-	if problem := plaintext.Problem(text); problem != "" {
+	if problem := textfile.Problem(text); problem != "" {
 		return nil, fmt.Errorf("%s %s", path, problem)
 	}
 	for line := range strings.FieldsFuncSeq(string(text), func(r rune) bool { return r == '\n' || r == '\r' }) {

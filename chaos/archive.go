@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 const verbArchive = "archive"

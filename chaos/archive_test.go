@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 func TestArchiveFaults(t *testing.T) {

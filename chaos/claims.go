@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/effects"
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 // This file says what each fault claims to do, and records what became of a run's faults.

@@ -13,9 +13,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/exonode/exonode/chaos/corrupt"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/testkit/corrupt"
 )
 
 const (

@@ -15,9 +15,9 @@ import (
 
 	"github.com/exonode/exonode/chaos/effects"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/faults/probe"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/faults/probe"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // This file gathers the nodes' measurements in rounds, and passes them to package effects.

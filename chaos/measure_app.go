@@ -11,7 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/effects"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 // This file measures the application's links, with requests that have their faults.

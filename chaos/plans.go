@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // write writes each node's faults to disk, where a node finds them when it starts or wakes. Call it after each

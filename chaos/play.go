@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // This file plays the steps of a schedule, and records what becomes of them.

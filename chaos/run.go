@@ -16,8 +16,8 @@ import (
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // RunConfig configures a run.

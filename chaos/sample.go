@@ -7,7 +7,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // sample records the state of the nodes until ctx ends.

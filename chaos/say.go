@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // say describes an action for people.

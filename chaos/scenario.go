@@ -20,9 +20,9 @@ import (
 
 	"github.com/exonode/exonode/chaos/check"
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/files/yamldoc"
+	"github.com/exonode/exonode/internal/text/yamldoc"
 )
 
 // ErrScenario is wrapped if a scenario is invalid. The message names the field.

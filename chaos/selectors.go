@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // resolve finds the nodes that an action's selectors currently mean, and rejects actions that would

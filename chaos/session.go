@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"github.com/exonode/exonode/chaos/check"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // Workload describes the clients of a run. The comment of each field gives its default.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/resend"
+	"github.com/exonode/exonode/client/resend"
 )
 
 // Append submits one event, and returns once a quorum has it on disk. It fills in an empty ID with

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/backoff"
+	"github.com/exonode/exonode/internal/timing/backoff"
 )
 
 // pacer spaces out retries: exponentially, with full jitter.

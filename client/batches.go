@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/network/framed"
+	"github.com/exonode/exonode/api/framed"
 )
 
 // batchStream is an appendStream of calls to AppendBatch, which pass any proxy. Receive makes one call at a time, so

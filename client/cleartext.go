@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/network/framed"
+	"github.com/exonode/exonode/api/framed"
 	"github.com/exonode/exonode/internal/network/outbound"
 )
 

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/network/framed"
+	"github.com/exonode/exonode/api/framed"
 )
 
 // pipeHost is a server in memory, for a client with its own transport. It answers each call with an empty message.

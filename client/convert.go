@@ -9,8 +9,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/api/framed"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/network/framed"
 )
 
 // fromAck converts an acknowledgement. Even with an error, the result has the event's own error.

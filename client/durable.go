@@ -16,11 +16,11 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/resend"
-	"github.com/exonode/exonode/internal/resend/kept"
-	"github.com/exonode/exonode/outbox"
+	"github.com/exonode/exonode/client/internal/kept"
+	"github.com/exonode/exonode/client/resend"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/internal/files/diskqueue"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // DurableOptions configures a Durable. The zero value is usable.
@@ -76,7 +76,7 @@ type DeadLetter struct {
 type Durable struct {
 	c      *Client
 	lane   *lane
-	q      *outbox.Queue
+	q      *diskqueue.Queue
 	kept   *kept.Folder
 	dir    string
 	number numbering
@@ -114,7 +114,7 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 	if opt.KeepBytes < 0 {
 		return nil, errors.New("client: KeepBytes must not be negative")
 	}
-	q, err := outbox.Open(dir, outbox.Options{MaxBytes: opt.MaxBytes})
+	q, err := diskqueue.Open(dir, diskqueue.Options{MaxBytes: opt.MaxBytes})
 	if err != nil {
 		return nil, fmt.Errorf("client: open the durable queue: %w", err)
 	}
@@ -197,7 +197,7 @@ func (d *Durable) Enqueue(events ...chain.Event) (_ []chain.Key, err error) {
 		ev := events[i]
 		d.c.fill(&ev)
 		ev.SetDefaults()
-		if err := ev.Validate(outbox.MaxItem / 2); err != nil {
+		if err := ev.Validate(diskqueue.MaxItem / 2); err != nil {
 			return nil, fmt.Errorf("client: event %q: %w", ev.ID, err)
 		}
 		if items[i], err = proto.Marshal(api.EventToProto(&ev)); err != nil {
@@ -207,7 +207,7 @@ func (d *Durable) Enqueue(events ...chain.Event) (_ []chain.Key, err error) {
 	}
 	// This is the commit point.
 	_, err = d.q.Append(items...)
-	if errors.Is(err, outbox.ErrFull) && d.q.Len() > d.Len() && d.release() == nil { // delivered items took up room
+	if errors.Is(err, diskqueue.ErrFull) && d.q.Len() > d.Len() && d.release() == nil { // delivered items took up room
 		_, err = d.q.Append(items...)
 	}
 	if err != nil {
@@ -278,7 +278,7 @@ func (d *Durable) Close() error {
 	d.undelivered()
 	err := d.release()
 	d.kept.Close()
-	if errors.Is(err, outbox.ErrClosed) || errors.Is(err, outbox.ErrBroken) { // closed before, or LastError has it
+	if errors.Is(err, diskqueue.ErrClosed) || errors.Is(err, diskqueue.ErrBroken) { // closed before, or LastError has it
 		err = nil
 	}
 	return errors.Join(err, d.q.Close())
@@ -314,7 +314,7 @@ func (d *Durable) run(ctx context.Context) error {
 			_ = sleep(ctx, pace.next()) // an address may alternate between two histories
 			continue
 		}
-		if errors.Is(err, outbox.ErrBroken) || errors.Is(err, outbox.ErrClosed) {
+		if errors.Is(err, diskqueue.ErrBroken) || errors.Is(err, diskqueue.ErrClosed) {
 			return err
 		}
 		d.update(func() { d.last = err })
@@ -583,5 +583,5 @@ func (d *Durable) storeDead(l DeadLetter) error {
 	if err := writeAndClose(f, append(line, '\n')); err != nil {
 		return err
 	}
-	return durable.SyncDir(d.dir)
+	return atomicfile.SyncDir(d.dir)
 }

@@ -14,8 +14,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/resend/kept"
+	"github.com/exonode/exonode/client/internal/kept"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // This file keeps what a Durable has delivered. An item leaves the queue's files only once its kept copy is synced.
@@ -141,7 +141,7 @@ func (d *Durable) doubtWaiting(shared uint64) error {
 		next.shared = min(shared, d.doubt.shared)
 	}
 	text := fmt.Appendf(nil, "%s %d %d\n", d.number.queue, next.last, next.shared)
-	if err := durable.Replace(durable.OS{}, filepath.Join(d.dir, doubtsFile), text); err != nil {
+	if err := atomicfile.Replace(atomicfile.OS{}, filepath.Join(d.dir, doubtsFile), text); err != nil {
 		return err
 	}
 	d.doubt = next

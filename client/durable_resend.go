@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/resend"
-	"github.com/exonode/exonode/internal/resend/kept"
+	"github.com/exonode/exonode/client/internal/kept"
+	"github.com/exonode/exonode/client/resend"
 )
 
 // This file sends kept items again once the ledger has begun a new epoch.

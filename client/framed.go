@@ -18,7 +18,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/network/framed"
+	"github.com/exonode/exonode/api/framed"
 )
 
 // avoidUpgrade is how long new streams use batches after an address left an upgrade unanswered.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/framed"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/network/framed"
-	"github.com/exonode/exonode/internal/resend"
+	"github.com/exonode/exonode/client/resend"
 )
 
 // call is an event that is being submitted. Its Append owns it until it is pushed. The lane owns it

@@ -9,7 +9,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/resend"
+	"github.com/exonode/exonode/client/resend"
 )
 
 // This file keeps the calls of a durable sender from reaching a history with which it hasn't caught up.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/outbox"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/internal/files/diskqueue"
 )
 
 // Every event of a durable queue has a number, which its entry carries in chain.OutboxItem. If no
@@ -39,7 +39,7 @@ const identityFile = "queue.id"
 
 // openNumbering reads the queue's identity. A queue without one gets a new one, as does a queue that
 // has fewer items than its identity says: the identity is that of another queue.
-func openNumbering(dir string, q *outbox.Queue, newQueue string) (numbering, error) {
+func openNumbering(dir string, q *diskqueue.Queue, newQueue string) (numbering, error) {
 	last, err := q.Append() // nothing: it returns the ID of the last item
 	if err != nil {
 		return numbering{}, err
@@ -64,7 +64,7 @@ func openNumbering(dir string, q *outbox.Queue, newQueue string) (numbering, err
 	} else if len(waiting) > 0 {
 		n.before = waiting[0].ID - 1
 	}
-	return n, durable.Replace(durable.OS{}, path, fmt.Appendf(nil, "%s %d\n", n.queue, n.before))
+	return n, atomicfile.Replace(atomicfile.OS{}, path, fmt.Appendf(nil, "%s %d\n", n.queue, n.before))
 }
 
 // numbered returns the event with an item added to its extensions. It returns false if the event

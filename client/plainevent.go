@@ -16,18 +16,18 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/cloudevents"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // DecodeLine decodes one event from a JSON object: a CloudEvent, or a plain event as EventLines describes
 // it. It uses the defaults and Payloads of opt. The event shares line's memory. Errors are *api.Error.
 func DecodeLine(line []byte, opt LineOptions) (chain.Event, error) {
 	if !utf8.Valid(line) {
-		return chain.Event{}, api.AsError(plaintext.NotUTF8())
+		return chain.Event{}, api.AsError(textfile.NotUTF8())
 	}
 	if opt.Payloads {
 		if err := json.Unmarshal(line, new(json.RawMessage)); err != nil {
-			return chain.Event{}, &api.Error{Code: api.Malformed, Message: plaintext.JSONProblem(err)}
+			return chain.Event{}, &api.Error{Code: api.Malformed, Message: textfile.JSONProblem(err)}
 		}
 		return chain.Event{Workspace: opt.Workspace, Source: opt.Source, Kind: opt.Kind, Payload: line}, nil
 	}
@@ -73,13 +73,13 @@ func objectMembers(text []byte) ([]member, error) {
 	}
 	dec := json.NewDecoder(bytes.NewReader(text))
 	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
-		return nil, malformed("not a JSON object: %s", plaintext.JSONProblem(err))
+		return nil, malformed("not a JSON object: %s", textfile.JSONProblem(err))
 	}
 	var out []member
 	for dec.More() {
 		t, err := dec.Token()
 		if err != nil {
-			return nil, malformed("%s", plaintext.JSONProblem(err))
+			return nil, malformed("%s", textfile.JSONProblem(err))
 		}
 		name, _ := t.(string) // the decoder accepts no other token here
 		if hasMember(out, name) {
@@ -87,12 +87,12 @@ func objectMembers(text []byte) ([]member, error) {
 		}
 		m := member{name: name}
 		if err := dec.Decode(&m.value); err != nil {
-			return nil, malformed("%s", plaintext.JSONProblem(err))
+			return nil, malformed("%s", textfile.JSONProblem(err))
 		}
 		out = append(out, m)
 	}
 	if _, err := dec.Token(); err != nil {
-		return nil, malformed("%s", plaintext.JSONProblem(err))
+		return nil, malformed("%s", textfile.JSONProblem(err))
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		return nil, malformed("unexpected text after the object")
@@ -305,7 +305,7 @@ func text(m member, into *string) error {
 	if m.value[0] != '"' || json.Unmarshal(m.value, into) != nil {
 		return badMember(m, "want a string")
 	}
-	if plaintext.HalfSurrogate(m.value) {
+	if textfile.HalfSurrogate(m.value) {
 		return badMember(m, "the string has half a surrogate pair")
 	}
 	return nil

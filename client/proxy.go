@@ -16,8 +16,8 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/network/framed"
-	"github.com/exonode/exonode/internal/network/httpanswer"
+	"github.com/exonode/exonode/api/framed"
+	"github.com/exonode/exonode/internal/network/outbound"
 )
 
 // ProxyError reports that a proxy answered instead of a node. The client retries if the status is 408, 429 or above
@@ -107,7 +107,7 @@ func (s *proxyDetector) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := foreignAnswer(r, res); err != nil {
 		_ = res.Body.Close() // it was only read
 		s.noteFailure(err)
-		s.rests.begin(r.URL.Host, proxyError(err), httpanswer.RetryAfter(res.Header.Get("Retry-After"), time.Now()))
+		s.rests.begin(r.URL.Host, proxyError(err), outbound.RetryAfter(res.Header.Get("Retry-After"), time.Now()))
 		return nil, err
 	}
 	s.reached.Store(true)

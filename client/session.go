@@ -9,7 +9,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/exonode/exonode/internal/network/framed"
+	"github.com/exonode/exonode/api/framed"
 )
 
 // session sends the queued calls to one node and handles the answers until the stream ends. It

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/exonode/exonode/api/framed"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/network/framed"
 	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/follow"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // Verifier remembers the largest head that it has checked, and verifies that every later head extends it. It
@@ -209,9 +209,9 @@ func readTrustFile(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := io.ReadAll(io.LimitReader(plaintext.Reader(f), 1<<20))
+	b, err := io.ReadAll(io.LimitReader(textfile.Reader(f), 1<<20))
 	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
-	return plaintext.Text(b, path)
+	return textfile.Text(b, path)
 }

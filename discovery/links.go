@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/backoff"
+	"github.com/exonode/exonode/internal/timing/backoff"
 )
 
 // linksEvery is the interval at which a node checks its interfaces.

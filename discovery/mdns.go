@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/backoff"
+	"github.com/exonode/exonode/internal/timing/backoff"
 )
 
 // MDNS configures multicast DNS. The node announces itself under _exonode._tcp.local and looks for

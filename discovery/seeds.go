@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/backoff"
+	"github.com/exonode/exonode/internal/timing/backoff"
 )
 
 // ErrSeed means that a seed is neither an address nor a DNS name. The operator must correct

@@ -8,8 +8,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/about"
 	"github.com/exonode/exonode/gates/facts"
-	"github.com/exonode/exonode/internal/records/about"
 )
 
 // evaluated returns the event and payload that conditions read for a proposal, whose event is e.

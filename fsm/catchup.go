@@ -14,8 +14,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/backoff"
-	"github.com/exonode/exonode/internal/records/codec"
+	"github.com/exonode/exonode/internal/statecodec"
+	"github.com/exonode/exonode/internal/timing/backoff"
 )
 
 // Fetcher fetches entries from other nodes. Package node implements it.
@@ -459,22 +459,22 @@ func (p *progress) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return codec.Encode(nil, codec.CBOR, func(c *codec.Coder) { p.code(c, &encoded, len(p.promised) > 0) }), nil
+	return statecodec.Encode(nil, statecodec.CBOR, func(c *statecodec.Coder) { p.code(c, &encoded, len(p.promised) > 0) }), nil
 }
 
 // code defines the encoding of p. state is the encoding of p.state.
-func (p *progress) code(c *codec.Coder, state *[]byte, promises bool) {
+func (p *progress) code(c *statecodec.Coder, state *[]byte, promises bool) {
 	if promises {
 		c.Tuple(3)
 	} else {
 		c.Tuple(2)
 	}
 	c.Bytes(state)
-	codec.Sorted(c, &p.missing, codec.Unlimited, cmp.Compare[uint64], func(seq *uint64, c *codec.Coder) { c.Uint(seq) })
+	statecodec.Sorted(c, &p.missing, statecodec.Unlimited, cmp.Compare[uint64], func(seq *uint64, c *statecodec.Coder) { c.Uint(seq) })
 	if !promises {
 		return
 	}
-	codec.List(c, &p.promised, codec.Unlimited, func(s **chain.Sweep, c *codec.Coder) {
+	statecodec.List(c, &p.promised, statecodec.Unlimited, func(s **chain.Sweep, c *statecodec.Coder) {
 		var payload []byte
 		if *s != nil {
 			payload = (*s).Encode()
@@ -509,7 +509,7 @@ func (f *FSM) staged() (progress, error) {
 func decodeProgress(encoded []byte) (p progress, err error) {
 	var stateBytes []byte
 	promises := len(encoded) > 0 && encoded[0] == 0x83 // an array of three
-	if err := codec.Decode(encoded, codec.CBOR, func(c *codec.Coder) { p.code(c, &stateBytes, promises) }); err != nil {
+	if err := statecodec.Decode(encoded, statecodec.CBOR, func(c *statecodec.Coder) { p.code(c, &stateBytes, promises) }); err != nil {
 		return progress{}, err
 	}
 	p.state, err = decodeState(stateBytes)

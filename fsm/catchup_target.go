@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/gates/about"
 )
 
 // This file finds the entries that fetched redactions name.

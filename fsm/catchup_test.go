@@ -15,8 +15,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/ledger/ledgertest"
-	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/node/ledger/segments"
 )
 
 // follower returns an empty replica that fetches from the leader, and the manifest that it has to

@@ -8,7 +8,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/gates/about"
 )
 
 // Applying a command depends on an earlier entry in three cases. That entry may be in an archive that is down, and

@@ -11,10 +11,10 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/proofs/verifier"
-	"github.com/exonode/exonode/ledger/ledgertest"
-	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/node/ledger/segments"
 )
 
 // archived is the store of every replica in these tests. From gates.ArchiveRules on, it fails each read of an entry

@@ -12,8 +12,8 @@ import (
 
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/testkit/property"
-	"github.com/exonode/exonode/ledger/ledgertest"
+	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/test/kit/property"
 )
 
 // story is a random raft log as a leader creates it, with the responses of a replica that applied

@@ -9,7 +9,7 @@ import (
 
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // stagedMachine is a state machine with a ledger on disk, which watches the second stage.

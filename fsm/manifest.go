@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/records/codec"
+	"github.com/exonode/exonode/internal/statecodec"
 )
 
 // Manifest is a snapshot. It names a head of the chain, and the digest of the state folded up to
@@ -38,12 +38,12 @@ var ErrManifest = errors.New("cannot read the manifest")
 // AppendBinary implements encoding.BinaryAppender. The error is always nil.
 func (m *Manifest) AppendBinary(b []byte) ([]byte, error) {
 	version := writtenAs(m.Rules)
-	return codec.Encode(b, codec.CBOR, func(c *codec.Coder) { m.code(c, &version) }), nil
+	return statecodec.Encode(b, statecodec.CBOR, func(c *statecodec.Coder) { m.code(c, &version) }), nil
 }
 
 // code defines the encoding of a manifest. version names the rules by which the state is folded.
 // The manifests of the first release have version 1, and always contain the state.
-func (m *Manifest) code(c *codec.Coder, version *uint64) {
+func (m *Manifest) code(c *statecodec.Coder, version *uint64) {
 	c.Map()
 	c.Key(0).Uint(version)
 	c.Check(func() error { return gates.Supported(*version) })
@@ -77,7 +77,7 @@ func DecodeManifest(data []byte) (*Manifest, error) {
 func decodeManifest(data []byte) (*Manifest, state, error) {
 	m := new(Manifest)
 	var version uint64
-	if err := codec.Decode(data, codec.CBOR, func(c *codec.Coder) { m.code(c, &version) }); err != nil {
+	if err := statecodec.Decode(data, statecodec.CBOR, func(c *statecodec.Coder) { m.code(c, &version) }); err != nil {
 		return nil, state{}, fmt.Errorf("%w: %w", ErrManifest, err)
 	}
 	m.Rules = rulesOf(version)

@@ -3,7 +3,7 @@ package fsm
 import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/gates/about"
 )
 
 // count adds an entry with a verdict to the meter, and reports whether it did. If a request or a

@@ -19,7 +19,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/ledger/ledgertest"
+	"github.com/exonode/exonode/node/ledger/ledgertest"
 )
 
 var testID = chain.ID{0xc0, 1: 0xff, 15: 0xee}

@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/helpers/ordered"
+	"github.com/exonode/exonode/internal/ordered"
 )
 
 // checkedEntry is a record that is valid by itself and follows its predecessor.

@@ -8,8 +8,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/records/about"
-	"github.com/exonode/exonode/internal/records/holds"
+	"github.com/exonode/exonode/gates/about"
+	"github.com/exonode/exonode/gates/holds"
 )
 
 // Errors that refuse a redaction before it is sealed.

@@ -9,9 +9,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/proofs/verifier"
-	"github.com/exonode/exonode/ledger/ledgertest"
+	"github.com/exonode/exonode/node/ledger/ledgertest"
 )
 
 // TestHeldIsNotRedacted checks that a hold prevents redactions until it is released, even if raft

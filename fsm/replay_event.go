@@ -10,7 +10,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/gates/fields"
 )
 
@@ -76,7 +76,7 @@ func verdictText(v *chain.Verdict) []byte {
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(view.NewVerdict(v)); err != nil {
+	if err := encoder.Encode(entryjson.NewVerdict(v)); err != nil {
 		return []byte(err.Error())
 	}
 	return bytes.TrimSpace(b.Bytes())

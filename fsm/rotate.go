@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/proofs/eddsa"
+	"github.com/exonode/exonode/internal/crypto/eddsa"
 )
 
 // readLogKey reads a public key of the log.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/records/codec"
+	"github.com/exonode/exonode/internal/statecodec"
 )
 
 // ErrState is wrapped by errors about encoded states. The data directory was written by a newer
@@ -22,7 +22,7 @@ func (s *state) encode() ([]byte, error) {
 		return nil, fmt.Errorf("fsm: encode state: %w", err)
 	}
 	version := s.gates.Rules()
-	return codec.Encode(nil, codec.CBOR, func(c *codec.Coder) { s.code(c, &version, &governance) }), nil
+	return statecodec.Encode(nil, statecodec.CBOR, func(c *statecodec.Coder) { s.code(c, &version, &governance) }), nil
 }
 
 // digest returns the digest of the encoded state, which manifests contain.
@@ -40,7 +40,7 @@ func decodeState(data []byte) (state, error) {
 	var s state
 	var version uint64
 	var governance []byte
-	err := codec.Decode(data, codec.CBOR, func(c *codec.Coder) { s.code(c, &version, &governance) })
+	err := statecodec.Decode(data, statecodec.CBOR, func(c *statecodec.Coder) { s.code(c, &version, &governance) })
 	if err == nil {
 		s.gates, err = gates.DecodeState(governance, policyHash)
 	}
@@ -56,7 +56,7 @@ func decodeState(data []byte) (state, error) {
 // code defines the encoding of the state: a map in which empty fields are absent. governance is the
 // encoding of s.gates. Key 11 is reserved. A new field takes the next key and is optional, so that states without it
 // keep their digests.
-func (s *state) code(c *codec.Coder, version *uint64, governance *[]byte) {
+func (s *state) code(c *statecodec.Coder, version *uint64, governance *[]byte) {
 	c.Map()
 	c.Key(0).Uint(version)
 	c.Check(func() error {
@@ -67,39 +67,39 @@ func (s *state) code(c *codec.Coder, version *uint64, governance *[]byte) {
 	})
 	c.Key(1).Uint(&s.epoch)
 	if c.Optional(2, s.genesis != nil) {
-		codec.Pointer((*GenesisFacts).code)(&s.genesis, c)
+		statecodec.Pointer((*GenesisFacts).code)(&s.genesis, c)
 	}
 	if c.Optional(3, len(s.waiting) > 0) {
 		compare := func(a, b Configuration) int { return cmp.Compare(a.RaftIndex, b.RaftIndex) }
-		codec.Sorted(c, &s.waiting, codec.Unlimited, compare, (*Configuration).code)
+		statecodec.Sorted(c, &s.waiting, statecodec.Unlimited, compare, (*Configuration).code)
 	}
 	if c.Optional(4, s.config.there()) {
 		s.config.code(c)
 	}
 	if c.Optional(5, len(s.explanations) > 0) {
 		compare := func(a, b explanation) int { return compareExplanation(a, b.change) }
-		codec.Sorted(c, &s.explanations, codec.Unlimited, compare, (*explanation).code)
+		statecodec.Sorted(c, &s.explanations, statecodec.Unlimited, compare, (*explanation).code)
 	}
 	if c.Optional(6, len(s.removed) > 0) {
-		codec.Sorted(c, &s.removed, codec.Unlimited, cmp.Compare[string], codec.String)
+		statecodec.Sorted(c, &s.removed, statecodec.Unlimited, cmp.Compare[string], statecodec.String)
 	}
 	if c.Optional(7, len(s.nodes) > 0) {
 		compare := func(a, b Node) int { return compareNode(a, b.ID) }
-		codec.Sorted(c, &s.nodes, codec.Unlimited, compare, (*Node).code)
+		statecodec.Sorted(c, &s.nodes, statecodec.Unlimited, compare, (*Node).code)
 	}
 	c.Key(8).Bytes(governance)
 	if c.Optional(9, len(s.trusted) > 0) {
-		codec.Sorted(c, &s.trusted, codec.Unlimited, cmp.Compare[string], codec.String)
+		statecodec.Sorted(c, &s.trusted, statecodec.Unlimited, cmp.Compare[string], statecodec.String)
 	}
 	if c.Optional(10, s.rotated) {
 		c.Bool(&s.rotated)
 	}
 	if c.Optional(12, len(s.restored) > 0) {
-		codec.Sorted(c, &s.restored, codec.Unlimited, cmp.Compare[uint64], func(epoch *uint64, c *codec.Coder) { c.Uint(epoch) })
+		statecodec.Sorted(c, &s.restored, statecodec.Unlimited, cmp.Compare[uint64], func(epoch *uint64, c *statecodec.Coder) { c.Uint(epoch) })
 	}
 }
 
-func (g *GenesisFacts) code(c *codec.Coder) {
+func (g *GenesisFacts) code(c *statecodec.Coder) {
 	c.Tuple(5)
 	c.Fixed(g.ChainID[:])
 	c.Text(&g.ClusterName, &g.Origin)
@@ -110,27 +110,27 @@ func (g *GenesisFacts) code(c *codec.Coder) {
 // there reports whether c comes from raft's log. It is false for the zero value.
 func (c *Configuration) there() bool { return c.RaftIndex != 0 || len(c.Servers) > 0 }
 
-func (c *Configuration) code(coder *codec.Coder) {
+func (c *Configuration) code(coder *statecodec.Coder) {
 	coder.Tuple(2)
 	coder.Uint(&c.RaftIndex)
-	codec.List(coder, &c.Servers, codec.Unlimited, (*Server).code)
+	statecodec.List(coder, &c.Servers, statecodec.Unlimited, (*Server).code)
 	sorted := slices.IsSortedFunc(c.Servers, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
 	coder.Require(sorted, "servers are not in order")
 }
 
-func (s *Server) code(c *codec.Coder) {
+func (s *Server) code(c *statecodec.Coder) {
 	c.Tuple(3)
 	c.Text(&s.ID, &s.Address)
 	c.Bool(&s.Voter)
 }
 
-func (w *explanation) code(c *codec.Coder) {
+func (w *explanation) code(c *statecodec.Coder) {
 	c.Tuple(3)
 	c.Text(&w.kind, &w.nodeID)
 	c.Uint(&w.sequence)
 }
 
-func (n *Node) code(c *codec.Coder) {
+func (n *Node) code(c *statecodec.Coder) {
 	c.Tuple(11)
 	c.Text(&n.ID, &n.Name, &n.Platform, &n.PeerAddr, &n.APIAddr, &n.GossipAddr, &n.TLSKey, &n.CosignKey, &n.MLDSAKey)
 	c.Uint(&n.Sequence)

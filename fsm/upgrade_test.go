@@ -19,7 +19,7 @@ import (
 	"github.com/exonode/exonode/chain/cbor"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/ledger/ledgertest"
+	"github.com/exonode/exonode/node/ledger/ledgertest"
 )
 
 // unreleased are the chains in testdata that break rules of the first release. They must fail a

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/gates/about"
 )
 
 // A call is an operation whose arguments have an entry of their own, of kind governance.call. That entry is in the

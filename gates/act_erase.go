@@ -11,9 +11,9 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/records/codec"
-	"github.com/exonode/exonode/internal/records/seqlist"
+	"github.com/exonode/exonode/chain/seqlist"
+	"github.com/exonode/exonode/internal/statecodec"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 func init() {
@@ -152,10 +152,10 @@ func (e *Erasure) hasStep(f *Fact, target uint64) bool {
 	return e.Covers(target) && slices.Equal(f.Causes, []uint64{e.Sequence}) && f.Text("reason") == e.Reason
 }
 
-func (s *State) codeErasures(c *codec.Coder) {
+func (s *State) codeErasures(c *statecodec.Coder) {
 	list := s.erasures
 	bySequence := func(a, b Erasure) int { return cmp.Compare(a.Sequence, b.Sequence) }
-	codec.Sorted(c, &list, maxErasures, bySequence, func(e *Erasure, c *codec.Coder) {
+	statecodec.Sorted(c, &list, maxErasures, bySequence, func(e *Erasure, c *statecodec.Coder) {
 		c.Uint63(&e.Sequence)
 		c.Text(&e.Reason, &e.Entries)
 		c.Check(e.read)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/records/codec"
-	"github.com/exonode/exonode/internal/records/seqlist"
+	"github.com/exonode/exonode/chain/seqlist"
+	"github.com/exonode/exonode/internal/statecodec"
 )
 
 const (
@@ -154,7 +154,7 @@ func (r *retention) full() bool {
 }
 
 // codeHeldLists codes the list of each hold, which is empty for a hold with filters.
-func (s *State) codeHeldLists(c *codec.Coder) {
+func (s *State) codeHeldLists(c *statecodec.Coder) {
 	for _, h := range s.legalHolds {
 		entries := s.ListedBy(h.ID)
 		codeSequences(c, &entries)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/seqlist"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/records/seqlist"
 )
 
 // listingCalendar returns a calendar whose holds can list entries, and whose payloads expire after a day.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/proofs/eddsa"
+	"github.com/exonode/exonode/internal/crypto/eddsa"
 )
 
 func init() {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/records/codec"
+	"github.com/exonode/exonode/internal/statecodec"
 )
 
 func init() {
@@ -56,7 +56,7 @@ func foldLoss(s *State, f *Fact) error {
 		return fmt.Errorf("the chain already has %d lost ranges, and can't have more than %d", len(s.losses), maxLosses)
 	}
 	s.losses = s.losses.With(list, s.Expiry())
-	if s.retention.listed && len(codec.Encode(nil, codec.Compact, s.codeLosses)) > maxLossBytes {
+	if s.retention.listed && len(statecodec.Encode(nil, statecodec.Compact, s.codeLosses)) > maxLossBytes {
 		return fmt.Errorf("%w: each loss repeats the entries that holds list, and the losses would take more than %d bytes", ErrFull, maxLossBytes)
 	}
 	return f.checkSubject(s)
@@ -70,10 +70,10 @@ func checkLoss(s *State, f *Fact) error {
 }
 
 // codeLosses codes the losses. The ranges of one entry share their expiry, so only the first has it.
-func (s *State) codeLosses(c *codec.Coder) {
+func (s *State) codeLosses(c *statecodec.Coder) {
 	list := slices.Clone([]chain.Loss(s.losses)) // coding the expiry writes to the element
 	var previous chain.Loss
-	codec.List(c, &list, maxLosses, func(l *chain.Loss, c *codec.Coder) {
+	statecodec.List(c, &list, maxLosses, func(l *chain.Loss, c *statecodec.Coder) {
 		c.Uint63(&l.First, &l.Last, &l.Entry)
 		c.Bool(&l.Headers)
 		c.Require(l.First <= l.Last && l.Last < l.Entry && l.Entry >= previous.Entry, "bad range of a loss")

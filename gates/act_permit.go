@@ -9,9 +9,9 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/about"
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/records/about"
 )
 
 func init() {

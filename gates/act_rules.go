@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/records/codec"
+	"github.com/exonode/exonode/internal/statecodec"
 )
 
 // A rules version names everything that all nodes must do alike: the formats of commands and of the
@@ -125,7 +125,7 @@ func foldRules(s *State, f *Fact) (err error) {
 	return err
 }
 
-func (s *State) codeRules(c *codec.Coder) {
+func (s *State) codeRules(c *statecodec.Coder) {
 	c.Uint(&s.raised)
 	c.Check(func() error {
 		s.allowTakeovers()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/records/codec"
+	"github.com/exonode/exonode/internal/statecodec"
 )
 
 func init() {
@@ -220,12 +220,12 @@ func (x *session) check() error {
 	return checkSorted("teams", x.teams, maxPairs, strings.Compare, func(name *string) error { return (&Team{Name: *name}).Check() })
 }
 
-func (s *State) codeSessions(c *codec.Coder) {
+func (s *State) codeSessions(c *statecodec.Coder) {
 	c.Require(s.policy != nil, "sessions without a policy")
-	codec.List(c, &s.sessions, MaxSessions, func(x *session, c *codec.Coder) {
+	statecodec.List(c, &s.sessions, MaxSessions, func(x *session, c *statecodec.Coder) {
 		c.Text(&x.token)
 		c.Fixed(x.item[:])
-		codec.List(c, &x.teams, maxPairs, codec.String)
+		statecodec.List(c, &x.teams, maxPairs, statecodec.String)
 		c.Check(x.check)
 	})
 }

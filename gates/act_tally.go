@@ -7,8 +7,8 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/records/codec"
-	tallies "github.com/exonode/exonode/internal/tally"
+	tallies "github.com/exonode/exonode/chain/tally"
+	"github.com/exonode/exonode/internal/statecodec"
 )
 
 // These acts count the entries of each workspace.
@@ -49,7 +49,7 @@ func foldTally(s *State, f *Fact) error {
 	return s.MayTally()
 }
 
-func (s *State) codeTallied(c *codec.Coder) {
+func (s *State) codeTallied(c *statecodec.Coder) {
 	p := &s.tallied
 	c.Uint63(&p.Size, &p.Series)
 	c.Int(&p.Time)

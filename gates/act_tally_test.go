@@ -5,8 +5,8 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/tally"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/tally"
 )
 
 func TestFoldTallies(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/records/codec"
+	"github.com/exonode/exonode/internal/statecodec"
 )
 
 // Limit names a limit that the state approaches over time.
@@ -140,7 +140,7 @@ func (r *retention) kept() (open, size int) {
 	for _, sweep := range r.expiry.Sweeps() {
 		open += len(sweep.Open)
 	}
-	return open, len(codec.Encode(nil, codec.Compact, r.code))
+	return open, len(statecodec.Encode(nil, statecodec.Compact, r.code))
 }
 
 func (s *State) catalogAmounts() []Amount {

@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/gates/rules"
+	"github.com/exonode/exonode/gates/celexpr"
 )
 
 // TestDocument checks that the tables in docs/govern/GATES.md match the built-in policies.
@@ -142,7 +142,7 @@ func conditionsList() string {
 	var b strings.Builder
 	for _, typ := range []string{"string", "int", "bool"} {
 		var names []string
-		for _, n := range append(rules.Variables(), rules.Functions()...) {
+		for _, n := range append(celexpr.Variables(), celexpr.Functions()...) {
 			if n.Type == typ {
 				names = append(names, "`"+n.Name+"`")
 			}

@@ -11,11 +11,11 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/gates/rules"
+	"github.com/exonode/exonode/gates/celexpr"
 )
 
 // RulesProfile is the profile of a verdict under a policy with rules. Without rules, it is Profile.
-const RulesProfile = rules.Profile
+const RulesProfile = celexpr.Profile
 
 // ShadowSeverity replaces the severity in a verdict if the rule runs in shadow mode.
 const ShadowSeverity = "shadow"
@@ -59,13 +59,13 @@ type rateNamed struct {
 
 // evaluation is what the rules see of one event.
 type evaluation struct {
-	facts  rules.Facts
+	facts  celexpr.Facts
 	counts counted
 	fired  []outcome
 }
 
 type compiled struct {
-	*rules.Condition
+	*celexpr.Condition
 	err error
 }
 
@@ -74,7 +74,7 @@ func (e *enforced) compile() []compiled {
 		var counts []string // sorted; all counts that the conditions may read
 		for i := range e.rules {
 			var c compiled
-			if c.Condition, c.err = rules.Compile(rules.Profile, e.rules[i].When); c.err == nil {
+			if c.Condition, c.err = celexpr.Compile(celexpr.Profile, e.rules[i].When); c.err == nil {
 				all := append(slices.Clone(counts), c.Reads()...)
 				slices.Sort(all)
 				all = slices.Compact(all)
@@ -190,7 +190,7 @@ func (s *State) enforce(v *chain.Verdict, e *Event) {
 		minute: minuteOf(e.Time),
 		used:   v.Counts,
 	}
-	now.facts = rules.Facts{
+	now.facts = celexpr.Facts{
 		Workspace: e.Workspace, Source: e.Source, Kind: e.Kind, Subject: e.Subject,
 		Principal: e.Principal, Credential: e.Credential, Gate: v.Gate,
 		Effect: v.Effective, Declared: v.Declared != nil, Signed: s.Signs(e.Principal, e.SignedBy), Minute: now.counts.minute, Counts: &now.counts,

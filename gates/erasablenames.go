@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/records/codec"
+	"github.com/exonode/exonode/internal/statecodec"
 )
 
 // NamesRules lets a policy make the actors and subjects of events erasable. See docs/decisions/0025-erasable-names.md.
@@ -20,7 +20,7 @@ func (book rulebook) ErasesNames(workspace, kind string) bool {
 func (book rulebook) HadErasableNames() bool { return book.hadErasableNames }
 
 // codeErasableNames codes whether any names are erasable, and then the same for each request.
-func (s *State) codeErasableNames(c *codec.Coder) {
+func (s *State) codeErasableNames(c *statecodec.Coder) {
 	c.Bool(&s.hadErasableNames)
 	for _, r := range s.docket.requests {
 		c.Bool(&r.ErasableNames)

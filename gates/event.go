@@ -2,8 +2,8 @@ package gates
 
 import (
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/about"
 	"github.com/exonode/exonode/gates/facts"
-	"github.com/exonode/exonode/internal/records/about"
 )
 
 // Event is the part of an event that a gate evaluates.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // Explain describes the reason codes of a verdict for people. If a score denies the event, the reasons

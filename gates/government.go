@@ -50,7 +50,7 @@ type Rule struct {
 	// Branch is the branch that owns the rule.
 	Branch   Branch
 	Severity Severity
-	// When is the condition, in the profile of package rules. It has at most MaxCondition
+	// When is the condition, in the profile of package celexpr. It has at most MaxCondition
 	// bytes, and no control characters.
 	When string
 	// Shadow is set if the rule is evaluated and recorded, but decides nothing.

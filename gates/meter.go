@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/gates/rules"
+	"github.com/exonode/exonode/gates/celexpr"
 )
 
 // meter counts the events that reached a gate, per minute, principal and gate. It keeps only what
@@ -19,7 +19,7 @@ import (
 // Memory may hold expired counts until they are swept. The encoding and all answers depend only on
 // what live returns, so replicas agree whenever each of them was restarted.
 type meter struct {
-	keep rules.Needs
+	keep celexpr.Needs
 	// now is the minute of the newest event that was counted.
 	now int64
 	// shards holds the counters of principals. It is nil if there are none.
@@ -79,7 +79,7 @@ func SameMinute(a, b int64) bool { return minuteOf(a) == minuteOf(b) }
 
 // Counts reports whether the policy in force counts events. If so, each entry with a verdict
 // changes the state.
-func (s State) Counts() bool { return s.meter.keep != rules.Needs{} }
+func (s State) Counts() bool { return s.meter.keep != celexpr.Needs{} }
 
 // Count returns the state after a principal's event has reached a gate. time must not go back.
 // If the policy counts per workspace, the event counts for the workspace system; see CountIn.
@@ -94,10 +94,10 @@ func (s *State) CountFor(owner *Owner, principal, gate string, time int64) {
 }
 
 // needs returns what the policy's rules need from the meter.
-func (p *Policy) needs() rules.Needs {
-	var n rules.Needs
+func (p *Policy) needs() celexpr.Needs {
+	var n celexpr.Needs
 	for i := range p.Rules {
-		n = n.Max(rules.NeedsOf(p.Rules[i].When))
+		n = n.Max(celexpr.NeedsOf(p.Rules[i].When))
 	}
 	return n
 }
@@ -255,7 +255,7 @@ func (m *meter) sweep(at int) {
 
 // keeping returns a meter for the needs of another policy. It can't restore counts that the
 // previous policy didn't need.
-func (m meter) keeping(keep rules.Needs) meter {
+func (m meter) keeping(keep celexpr.Needs) meter {
 	if keep == m.keep {
 		return m
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/records/codec"
+	"github.com/exonode/exonode/internal/statecodec"
 )
 
 // empty reports whether the meter has no live counter.
@@ -23,10 +23,10 @@ func (m *meter) empty() bool {
 
 // code codes the minute of the newest event, the counters of gates, and the counters of each
 // shard. It leaves out events before the longest window, so decoding needs the policy first.
-func (m *meter) code(c *codec.Coder) {
-	codec.Bounded(c, &m.now, math.MaxInt64/minuteNanos)
+func (m *meter) code(c *statecodec.Coder) {
+	statecodec.Bounded(c, &m.now, math.MaxInt64/minuteNanos)
 	totals := m.alive(m.totals.all())
-	codec.Sorted(c, &totals, codec.Unlimited, compareCounters, codec.Pointer(m.codeCounter))
+	statecodec.Sorted(c, &totals, statecodec.Unlimited, compareCounters, statecodec.Pointer(m.codeCounter))
 	c.Check(func() error {
 		m.totals = &shard{counters: totals}
 		m.shards = new(shards)
@@ -34,7 +34,7 @@ func (m *meter) code(c *codec.Coder) {
 	})
 	for i := range meterShards {
 		list := m.alive(m.shard(i))
-		codec.Sorted(c, &list, shardSize, compareCounters, codec.Pointer(func(k *counter, c *codec.Coder) {
+		statecodec.Sorted(c, &list, shardSize, compareCounters, statecodec.Pointer(func(k *counter, c *statecodec.Coder) {
 			c.Text(&k.principal)
 			m.codeCounter(k, c)
 			c.Require(k.principal != "" && shardOf(k.principal, k.gate) == i, "a counter is in the wrong shard")
@@ -54,13 +54,13 @@ func compareCounters(a, b *counter) int {
 
 // codeCounter codes a counter without its principal. Its age is the number of minutes from its
 // newest event to the meter's newest event.
-func (m *meter) codeCounter(k *counter, c *codec.Coder) {
+func (m *meter) codeCounter(k *counter, c *statecodec.Coder) {
 	c.Text(&k.gate)
 	c.Require(len(k.gate) <= catalog.MaxKindName, "the name of a gate is too long")
 	age := m.now - k.minute
 	minutes := k.minutes()
-	codec.Bounded(c, &age, m.now)
-	codec.List(c, &minutes, int(m.keep.Window), func(busy *busyMinute, c *codec.Coder) {
+	statecodec.Bounded(c, &age, m.now)
+	statecodec.List(c, &minutes, int(m.keep.Window), func(busy *busyMinute, c *statecodec.Coder) {
 		c.Int(&busy.gap)
 		c.Uint63(&busy.events)
 	})

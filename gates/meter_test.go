@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/testkit/property"
+	"github.com/exonode/exonode/test/kit/property"
 )
 
 const minute = 60_000_000_000

@@ -9,7 +9,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/gates/rules"
+	"github.com/exonode/exonode/gates/celexpr"
 )
 
 // This file finds the items of a policy that can never apply. Someone who writes such an item
@@ -65,8 +65,8 @@ func (p *Policy) CheckApproval(a *Approval) error {
 // checkRule returns an error if a rule's condition names only kinds or workspaces for which
 // it can never hold.
 func (p *Policy) checkRule(r *Rule) error {
-	workspaces := rules.NamesOf(r.When, "workspace")
-	kinds := rules.NamesOf(r.When, "kind")
+	workspaces := celexpr.NamesOf(r.When, "workspace")
+	kinds := celexpr.NamesOf(r.When, "kind")
 	if workspaces == nil {
 		workspaces = []string{""}
 	}

@@ -6,40 +6,40 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/records/codec"
-	"github.com/exonode/exonode/internal/records/seqlist"
+	"github.com/exonode/exonode/chain/seqlist"
+	"github.com/exonode/exonode/internal/statecodec"
 )
 
 // code defines the encoding of the state of expiry.
-func (r *retention) code(c *codec.Coder) {
+func (r *retention) code(c *statecodec.Coder) {
 	c.Int(&r.paced, &r.jump.From, &r.jump.To)
 	c.Uint63(&r.jump.Sequence)
 	codeExpiry(c, &r.expiry, r.listed)
 }
 
 // codeListed is code for a chain in which a hold has listed entries.
-func (r *retention) codeListed(c *codec.Coder) {
+func (r *retention) codeListed(c *statecodec.Coder) {
 	c.Bool(&r.listed)
 	r.code(c)
 }
 
 // codeExpiry codes sweeps. Each hold can keep one sweep in the state, and later sweeps repeat that hold. So a sweep's
 // holds are encoded as their difference from the previous sweep's. If listed is set, so are its open entries.
-func codeExpiry(c *codec.Coder, expiry **chain.Expiry, listed bool) {
+func codeExpiry(c *statecodec.Coder, expiry **chain.Expiry, listed bool) {
 	sweeps := (*expiry).Sweeps()
 	var previous []chain.SweepHold
 	var previousOpen []uint64
-	codec.List(c, &sweeps, codec.Unlimited, codec.Pointer(func(s *chain.Sweep, c *codec.Coder) {
+	statecodec.List(c, &sweeps, statecodec.Unlimited, statecodec.Pointer(func(s *chain.Sweep, c *statecodec.Coder) {
 		c.Uint63(&s.Size)
 		c.Int(&s.Clock)
-		codec.List(c, &s.Rules, chain.MaxCutoffs, func(rule *chain.Cutoff, c *codec.Coder) {
+		statecodec.List(c, &s.Rules, chain.MaxCutoffs, func(rule *chain.Cutoff, c *statecodec.Coder) {
 			c.Text(&rule.What)
 			c.Int(&rule.Before)
 		})
 		if listed {
 			codeDifference(c, previousOpen, &s.Open)
 		} else {
-			codec.List(c, &s.Open, codec.Unlimited, func(seq *uint64, c *codec.Coder) { c.Uint63(seq) })
+			statecodec.List(c, &s.Open, statecodec.Unlimited, func(seq *uint64, c *statecodec.Coder) { c.Uint63(seq) })
 		}
 		previousOpen = s.Open
 		released := without(previous, s.Holds)
@@ -48,8 +48,8 @@ func codeExpiry(c *codec.Coder, expiry **chain.Expiry, listed bool) {
 			released = nil // a list is decoded into an empty one
 			return nil
 		})
-		codec.Sorted(c, &released, MaxHolds, compareSweepHolds, codeSweepHold)
-		codec.Sorted(c, &placed, MaxHolds, compareSweepHolds, codeSweepHold)
+		statecodec.Sorted(c, &released, MaxHolds, compareSweepHolds, codeSweepHold)
+		statecodec.Sorted(c, &placed, MaxHolds, compareSweepHolds, codeSweepHold)
 		c.Check(func() error {
 			s.Holds = slices.SortedStableFunc(slices.Values(append(without(previous, released), placed...)), compareSweepHolds)
 			return nil
@@ -63,7 +63,7 @@ func codeExpiry(c *codec.Coder, expiry **chain.Expiry, listed bool) {
 }
 
 // codeDifference codes ascending sequences as their difference from a previous list.
-func codeDifference(c *codec.Coder, previous []uint64, list *[]uint64) {
+func codeDifference(c *statecodec.Coder, previous []uint64, list *[]uint64) {
 	removed := seqlist.Without(previous, *list)
 	added := seqlist.Without(*list, previous)
 	c.Check(func() error {
@@ -79,11 +79,11 @@ func codeDifference(c *codec.Coder, previous []uint64, list *[]uint64) {
 }
 
 // codeSequences codes ascending sequences.
-func codeSequences(c *codec.Coder, list *[]uint64) {
-	codec.Sorted(c, list, codec.Unlimited, cmp.Compare[uint64], func(seq *uint64, c *codec.Coder) { c.Uint63(seq) })
+func codeSequences(c *statecodec.Coder, list *[]uint64) {
+	statecodec.Sorted(c, list, statecodec.Unlimited, cmp.Compare[uint64], func(seq *uint64, c *statecodec.Coder) { c.Uint63(seq) })
 }
 
-func codeSweepHold(h *chain.SweepHold, c *codec.Coder) {
+func codeSweepHold(h *chain.SweepHold, c *statecodec.Coder) {
 	c.Text(&h.ID, &h.Workspace, &h.Source, &h.Kind)
 	c.Int(&h.From, &h.To)
 }
@@ -103,7 +103,7 @@ func (d *docket) hasCalls() bool {
 }
 
 // codeCalls codes the call of each request.
-func (d *docket) codeCalls(c *codec.Coder) {
+func (d *docket) codeCalls(c *statecodec.Coder) {
 	for _, r := range d.requests {
 		c.Uint63(&r.Call)
 	}

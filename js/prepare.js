@@ -38,6 +38,6 @@ function replace(path, content) {
 
 replace("LICENSE", readFileSync(here("../LICENSE")));
 mkdirSync(here("verifier"), { recursive: true });
-for (const { name, content } of unzip(readFileSync(here("../server/console/verifier.zip")))) {
+for (const { name, content } of unzip(readFileSync(here("../node/server/console/verifier.zip")))) {
 	replace(`verifier/${name}`, content);
 }

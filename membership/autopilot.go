@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/raft"
 	autopilot "github.com/hashicorp/raft-autopilot"
 
-	"github.com/exonode/exonode/internal/cluster/standby"
-	"github.com/exonode/exonode/internal/helpers/raftlog"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/logging"
+	"github.com/exonode/exonode/internal/standby"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // Autopilot promotes stable non-voters and removes dead voters that have been replaced, while
@@ -46,7 +46,7 @@ type Autopilot struct {
 // Run runs until ctx ends, and then waits for the goroutines that it started. ctx must end when
 // this node loses leadership. If raft has accepted a change, Run waits until raft has decided it.
 func (a *Autopilot) Run(ctx context.Context) {
-	raftLog := raftlog.New(a.Log, "autopilot: ", raftlog.Levels{hclog.Info: slog.LevelInfo, hclog.Warn: slog.LevelWarn, hclog.Error: slog.LevelWarn})
+	raftLog := logging.NewRaftLogger(a.Log, "autopilot: ", logging.RaftLevels{hclog.Info: slog.LevelInfo, hclog.Warn: slog.LevelWarn, hclog.Error: slog.LevelWarn})
 	run := &autopilotRun{Autopilot: a, raft: a.Changer.raft, dead: make(chan raft.ServerID, 16)}
 	pilot := autopilot.New(
 		recordingRaft{Raft: run.raft, ctx: ctx, changer: a.Changer}, run,

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/backoff"
+	"github.com/exonode/exonode/internal/timing/backoff"
 )
 
 // dials spaces out the attempts to reach addresses that don't answer. It isn't safe

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/cluster/standby"
+	"github.com/exonode/exonode/internal/standby"
 )
 
 // FormationInput is everything that a forming node bases its decision on.

@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // Profile tunes gossip to a network.

@@ -6,13 +6,13 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/exonode/exonode/internal/helpers/logdedup"
+	"github.com/exonode/exonode/internal/logging"
 )
 
 // gossipLog converts memberlist's log lines to records with a constant message, and collapses repeats.
 type gossipLog struct {
 	log   *slog.Logger
-	dedup logdedup.Filter
+	dedup logging.Dedup
 }
 
 // varying matches what differs between repeats of a line: ports, timeouts and counts. It

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/internal/cluster/standby"
+	"github.com/exonode/exonode/internal/standby"
 )
 
 // Kinds of the entries that record changes.

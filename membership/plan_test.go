@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/exonode/exonode/internal/testkit/property"
+	"github.com/exonode/exonode/test/kit/property"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // promiseFile is the name of the store's file. A new version is written beside it first.
@@ -19,7 +19,7 @@ const promiseFile = "promise.json"
 // survives any crash, and one that was released stays released. It is safe for concurrent use.
 type Promises struct {
 	dir string
-	fs  durable.FS
+	fs  atomicfile.FS
 
 	// mu guards the fields below and the file.
 	mu   sync.Mutex
@@ -54,8 +54,8 @@ func (r promiseRecord) validate() error {
 
 // OpenPromises reads the promise in dir, which must exist. If fsys is nil, it uses the
 // operating system's file system.
-func OpenPromises(dir string, fsys durable.FS) (*Promises, error) {
-	fsys = durable.OrOS(fsys)
+func OpenPromises(dir string, fsys atomicfile.FS) (*Promises, error) {
+	fsys = atomicfile.OrOS(fsys)
 	p := &Promises{dir: dir, fs: fsys}
 	data, err := fsys.ReadFile(p.path())
 	switch {
@@ -109,7 +109,7 @@ func (p *Promises) Promise(next Proposal) (Proposal, error) {
 		return Proposal{}, fmt.Errorf("membership: encode promise: %w", err)
 	}
 	// After a crash in Replace, the promise may or may not be on disk, but no peer has learned of it.
-	if err := durable.Replace(p.fs, p.path(), data); err != nil {
+	if err := atomicfile.Replace(p.fs, p.path(), data); err != nil {
 		p.broken = fmt.Errorf("membership: write promise: %w", err)
 		return Proposal{}, p.broken
 	}
@@ -128,7 +128,7 @@ func (p *Promises) Release(digest chain.Hash) error {
 	if p.held == nil || p.held.Digest() != digest {
 		return nil
 	}
-	if _, err := durable.Remove(p.fs, p.path()); err != nil {
+	if _, err := atomicfile.Remove(p.fs, p.path()); err != nil {
 		p.broken = fmt.Errorf("membership: clear promise: %w", err)
 		return p.broken
 	}
@@ -155,11 +155,11 @@ func (p *Promises) Close() error {
 // ResetPromise removes the promise in dir, even a damaged one, and reports whether there was one.
 // It is for operators who know that the proposer is lost for good. The node must not be running.
 // Once raft state exists, it returns ErrHasState, since the promise may have been fulfilled.
-func ResetPromise(dir string, fsys durable.FS, hasState bool) (bool, error) {
+func ResetPromise(dir string, fsys atomicfile.FS, hasState bool) (bool, error) {
 	if hasState {
 		return false, fmt.Errorf("%w: its promise can no longer be reset", ErrHasState)
 	}
-	existed, err := durable.Remove(durable.OrOS(fsys), filepath.Join(dir, promiseFile))
+	existed, err := atomicfile.Remove(atomicfile.OrOS(fsys), filepath.Join(dir, promiseFile))
 	if err != nil {
 		return false, fmt.Errorf("membership: reset promise: %w", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 func proposal(nonce byte, ids ...string) Proposal {
@@ -91,7 +91,7 @@ func (c *crashFS) crash(lucky bool) *crashFS {
 	return &crashFS{names: maps.Clone(c.durable), durable: maps.Clone(c.durable)}
 }
 
-func open(t *testing.T, f durable.FS) *Promises {
+func open(t *testing.T, f atomicfile.FS) *Promises {
 	t.Helper()
 	p, err := OpenPromises("d", f)
 	if err != nil {

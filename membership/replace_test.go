@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/cluster/standby"
+	"github.com/exonode/exonode/internal/standby"
 )
 
 // TestReplacement has a machine that lost its disk come back at once with a new identity. The

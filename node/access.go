@@ -1,6 +1,6 @@
 package node
 
-import "github.com/exonode/exonode/node/internal/access"
+import "github.com/exonode/exonode/node/access"
 
 // newAccess connects package access to the node.
 func newAccess(s *storage, tokens *tokens) *access.Access {

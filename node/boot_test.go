@@ -10,10 +10,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/internal/testkit/leaderlog"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/datadir"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/raftstore"
+	"github.com/exonode/exonode/test/kit/leaderlog"
 	"github.com/exonode/exonode/transport"
 )
 

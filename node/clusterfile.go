@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -56,7 +56,7 @@ func ParseClusterFile(b []byte) (*ClusterFile, error) {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&c); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrClusterFile, plaintext.JSONError(err, b))
+		return nil, fmt.Errorf("%w: %w", ErrClusterFile, textfile.JSONError(err, b))
 	}
 	if _, err := d.Token(); err != io.EOF {
 		return nil, fmt.Errorf("%w: it has more than one JSON value", ErrClusterFile)

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/internal/storage/diskspace"
+	"github.com/exonode/exonode/internal/files/damage"
+	"github.com/exonode/exonode/internal/host/diskspace"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/datadir"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/transport"
 )
 

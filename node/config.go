@@ -18,16 +18,16 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/discovery"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/faults/probe"
-	"github.com/exonode/exonode/internal/logtail"
-	"github.com/exonode/exonode/internal/reread"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/faults/probe"
+	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/logging"
 	"github.com/exonode/exonode/node/forward"
+	"github.com/exonode/exonode/node/forward/webhook"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/node/webhook"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 )
 
 // Config is a node's configuration. New checks it once. It must not change afterwards.
@@ -102,7 +102,7 @@ type Diagnostics struct {
 	// Settings are the flags by name, without secrets, for `exonode debug`.
 	Settings map[string]string
 	// LogTail, if not nil, has wrapped Logger. Otherwise the node wraps Logger in a tail of its own.
-	LogTail *logtail.Tail
+	LogTail *logging.Tail
 	// Ephemeral and MemoryLimit are passed on to the fields of api.StorageStatus that have these names.
 	Ephemeral   string
 	MemoryLimit uint64
@@ -221,7 +221,7 @@ func (c *Config) setDefaults() {
 	c.Storage.SnapshotLogs = cmp.Or(c.Storage.SnapshotLogs, 16384)
 	c.Timing = cmp.Or(c.Timing, LAN())
 	if c.LogTail == nil && c.Logger != nil {
-		c.LogTail = new(logtail.Tail)
+		c.LogTail = new(logging.Tail)
 		c.Logger = c.LogTail.Wrap(c.Logger)
 	}
 	fatal := c.Fatal

@@ -12,8 +12,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/reread"
-	"github.com/exonode/exonode/node/internal/journal"
+	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/node/journal"
 )
 
 // listFile is a followed file that a node can start without. An empty one is a mistake if it had items before, as after a

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 )
 
 // Exposed reports whether other machines can reach the API of a cluster without principals.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/intake"
+	"github.com/exonode/exonode/api/intake"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // warnOfHashedIDs warns once of each hook whose IDs derive from content, if the policy has erasable names. Both the hooks

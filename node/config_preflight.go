@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/exonode/exonode/internal/storage/datadir"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/transport"
 )
 

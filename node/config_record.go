@@ -8,8 +8,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/reread"
-	"github.com/exonode/exonode/node/internal/journal"
+	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/node/journal"
 )
 
 const (

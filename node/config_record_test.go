@@ -10,15 +10,15 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/reread"
-	"github.com/exonode/exonode/node/internal/journal"
-	"github.com/exonode/exonode/outbox"
+	"github.com/exonode/exonode/internal/files/diskqueue"
+	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/node/journal"
 )
 
 // TestConfigRecorderWithoutLeader checks that the outbox keeps each change in a size that the cluster accepts, and that a
 // full outbox refuses a change.
 func TestConfigRecorderWithoutLeader(t *testing.T) {
-	queue, err := outbox.Open(t.TempDir(), outbox.Options{MaxBytes: 3 << 19})
+	queue, err := diskqueue.Open(t.TempDir(), diskqueue.Options{MaxBytes: 3 << 19})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestConfigRecorderWithoutLeader(t *testing.T) {
 		t.Errorf("the payload has %d bytes, and ends with %s", len(n.Payload), n.Payload[len(n.Payload)-50:])
 	}
 	change.Settings = change.Settings[1:]
-	if err := r.record(change); !errors.Is(err, outbox.ErrFull) {
+	if err := r.record(change); !errors.Is(err, diskqueue.ErrFull) {
 		t.Errorf("with a full outbox: %v", err)
 	}
 }

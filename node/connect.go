@@ -8,22 +8,22 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/cluster/copies"
-	"github.com/exonode/exonode/internal/cluster/members"
-	"github.com/exonode/exonode/internal/cluster/rafthost"
 	"github.com/exonode/exonode/internal/network/conns"
-	"github.com/exonode/exonode/internal/storage/datadir"
+	"github.com/exonode/exonode/node/access"
 	"github.com/exonode/exonode/node/acts"
-	"github.com/exonode/exonode/node/clocks"
+	"github.com/exonode/exonode/node/checkpoints/tallies"
+	"github.com/exonode/exonode/node/cluster/clocks"
+	"github.com/exonode/exonode/node/cluster/copies"
+	"github.com/exonode/exonode/node/cluster/members"
+	"github.com/exonode/exonode/node/cluster/rafthost"
+	"github.com/exonode/exonode/node/datadir"
+	"github.com/exonode/exonode/node/erasure/backupreports"
+	"github.com/exonode/exonode/node/erasure/purge"
 	"github.com/exonode/exonode/node/forward"
-	"github.com/exonode/exonode/node/internal/access"
-	"github.com/exonode/exonode/node/internal/backedup"
-	"github.com/exonode/exonode/node/internal/purge"
-	"github.com/exonode/exonode/node/internal/reads"
+	"github.com/exonode/exonode/node/forward/webhook"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/node/tallies"
-	"github.com/exonode/exonode/node/webhook"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/reads"
+	"github.com/exonode/exonode/node/server"
 )
 
 // This file connects the parts of a node, in steps. Each step takes the previous step's result. The steps that create
@@ -281,8 +281,8 @@ func newOperator(p backgroundParts, purger *purge.Purge) *operator {
 		promote:     acts.AtLeader(p.acts, methodPromote, p.planner.promote),
 		purged:      serve(trans, p.id, purge.Method, purger.State),
 	}
-	reports := sharing(p.net, "backups", datadir.BackupsFile, func(r backedup.Record) backedup.Record { return o.backups.Add(r) })
-	o.backups = backedup.Open(reports, p.faults.Now)
+	reports := sharing(p.net, "backups", datadir.BackupsFile, func(r backupreports.Record) backupreports.Record { return o.backups.Add(r) })
+	o.backups = backupreports.Open(reports, p.faults.Now)
 	p.net.stats = serve(trans, p.id, methodStats, o.localStats)
 	o.busiest = serve(trans, p.id, methodBusiest, o.busiestHere)
 	o.keptCopies = serve(trans, p.id, methodKeeps, o.keptCopiesHere)

@@ -6,9 +6,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/raftstore"
 )
 
@@ -19,7 +19,7 @@ type diskMeter struct{ bytes, syncs atomic.Int64 }
 // attach gives a node the real file systems, with the meter above them.
 func (m *diskMeter) attach(c *node.Config) {
 	c.Platform.Segments = meteredLog{raftstore.SegmentFiles(), m}
-	c.Platform.Signing = meteredSigning{durable.OS{}, m}
+	c.Platform.Signing = meteredSigning{atomicfile.OS{}, m}
 	c.Platform.Ledger = func(o *ledger.Options) {
 		o.FS = meteredLedger{vfs.Default, m}
 		o.Fatal = c.Fatal
@@ -99,7 +99,7 @@ func (f meteredFile) Sync() error                             { return f.synced(
 func (f meteredFile) SyncData() error                         { return f.synced(f.File.SyncData()) }
 
 type meteredSigning struct {
-	durable.FS
+	atomicfile.FS
 	*diskMeter
 }
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/exonode/exonode/api/cloudevents"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/test/sim"
 )
 

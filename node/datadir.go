@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // This file exports what users need of package datadir.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/raftstore"
 )
 

@@ -19,10 +19,10 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/proofs/extract"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/test/sim"
 )
 

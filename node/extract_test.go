@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/proofs/extract"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/raftstore"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // labNode is the node that the server sees in chaos tests. Events of all protocols pass through its methods,

@@ -6,8 +6,8 @@ import (
 	"iter"
 	"time"
 
-	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 // openArchive implements ledger.Options.OpenBucket. It adds the archive's faults.

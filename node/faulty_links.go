@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/transport"
 )
 

@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/datadir"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/acts"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/forward"
-	"github.com/exonode/exonode/node/internal/reads"
-	"github.com/exonode/exonode/node/shared"
+	"github.com/exonode/exonode/node/reads"
+	"github.com/exonode/exonode/node/sharedfile"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -23,7 +23,7 @@ func openForwarder(p eventParts) *forward.Forwarder {
 	exchange := serve(p.net.trans, p.id, "positions", func(_ context.Context, theirs forward.Positions) (forward.Positions, error) {
 		return forwarder.Keep(theirs)
 	})
-	forwarder = forward.Open(shared.Config[forward.Positions]{
+	forwarder = forward.Open(sharedfile.Config[forward.Positions]{
 		Path: p.store.dir.Path(datadir.PositionsFile), FS: p.store.dir.Files(), Peers: p.members.Others, Voters: p.members.OtherVoters, Log: p.log,
 		Exchange: func(ctx context.Context, nodeID string, mine forward.Positions) (forward.Positions, error) {
 			theirs, err := exchange(ctx, nodeID, mine)

@@ -14,10 +14,10 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/test/sim"
 	"github.com/exonode/exonode/transport"
 )

@@ -9,9 +9,9 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node/forward"
-	"github.com/exonode/exonode/node/webhook"
+	"github.com/exonode/exonode/node/forward/webhook"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // TestJoiningNodeNamesNoHistory has the state of a node that was restored with --join: its entries end in the backup's epoch.

@@ -11,16 +11,16 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/cluster/members"
-	"github.com/exonode/exonode/internal/cluster/rafthost"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
-	"github.com/exonode/exonode/node/clocks"
+	"github.com/exonode/exonode/node/checkpoints/tallies"
+	"github.com/exonode/exonode/node/cluster/clocks"
+	"github.com/exonode/exonode/node/cluster/members"
+	"github.com/exonode/exonode/node/cluster/rafthost"
 	"github.com/exonode/exonode/node/forward"
+	"github.com/exonode/exonode/node/forward/webhook"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/node/tallies"
-	"github.com/exonode/exonode/node/webhook"
 )
 
 // leadership follows who leads, and tells the pipeline. While this node leads, it runs the planner, the

@@ -9,8 +9,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // docketEvery is the interval at which the leader checks for waiting periods and deadlines that

@@ -16,13 +16,13 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/cluster/handover"
-	"github.com/exonode/exonode/internal/cluster/rafthost"
-	"github.com/exonode/exonode/internal/helpers/backoff"
-	"github.com/exonode/exonode/internal/helpers/logdedup"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/node/internal/journal"
+	"github.com/exonode/exonode/internal/logging"
+	"github.com/exonode/exonode/internal/timing/backoff"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/cluster/handover"
+	"github.com/exonode/exonode/node/cluster/rafthost"
+	"github.com/exonode/exonode/node/journal"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -140,7 +140,7 @@ func (d *slowDisk) watch(ctx context.Context, r *rafthost.Instance) {
 		d.trial.Store(&timedTrial{s.Trial, time.Now().Add(handover.TrialFor)})
 		defer wait.Spawn(ctx, func(ctx context.Context) { d.recordSuccession(ctx, s) })()
 	}
-	var log logdedup.Filter
+	var log logging.Dedup
 	var wholeTerm handover.Trial // counts this term's longest run of fast checks
 	tick := time.NewTicker(checkDiskEvery)
 	defer tick.Stop()

@@ -10,9 +10,9 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/checkpoints"
-	"github.com/exonode/exonode/node/internal/journal"
+	"github.com/exonode/exonode/node/journal"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/ledger"
-	"github.com/exonode/exonode/ledger/ledgertest"
-	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/node/ledger/segments"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -5,7 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/latency"
+	"github.com/exonode/exonode/internal/timing/latency"
 )
 
 // metrics contains what the node measures itself. The server adds metrics from the node's

@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/exonode/exonode/api/health"
-	"github.com/exonode/exonode/internal/runout"
-	"github.com/exonode/exonode/internal/undelivered"
+	"github.com/exonode/exonode/node/upkeep/runout"
+	"github.com/exonode/exonode/node/upkeep/undelivered"
 )
 
 // upkeepMetrics exports the lists of upkeep. Metrics may be public, so they name no principal.

@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/exonode/exonode/internal/cluster/rafthost"
-	"github.com/exonode/exonode/ledger"
-	"github.com/exonode/exonode/node/internal/reads"
+	"github.com/exonode/exonode/node/cluster/rafthost"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/reads"
 )
 
 // vitals collects the node's build, and the state of its ledger, leader, disk and certificate at each scrape.

@@ -11,14 +11,14 @@ import (
 
 	"github.com/exonode/exonode/discovery"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/cluster/copies"
-	"github.com/exonode/exonode/internal/cluster/members"
-	"github.com/exonode/exonode/internal/cluster/rafthost"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/helpers/logdedup"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/internal/logging"
 	"github.com/exonode/exonode/internal/network/conns"
-	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/cluster/copies"
+	"github.com/exonode/exonode/node/cluster/members"
+	"github.com/exonode/exonode/node/cluster/rafthost"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -65,7 +65,7 @@ type network struct {
 	// takeoverClaim is the newest hello of a recovered standby, until checkTakeoverClaim takes it.
 	takeoverClaim atomic.Pointer[membership.Hello]
 	// recovered filters the warnings about members in a later epoch.
-	recovered logdedup.Filter
+	recovered logging.Dedup
 	// refresh requests newer pins.
 	refresh chan struct{}
 
@@ -142,7 +142,7 @@ func (n *network) openMembership() error {
 	if err != nil {
 		return err
 	}
-	promises, err := membership.OpenPromises(n.store.dir.Path(datadir.FormationDir), cmp.Or[durable.FS](n.cfg.Platform.Promises, n.store.dir.Files()))
+	promises, err := membership.OpenPromises(n.store.dir.Path(datadir.FormationDir), cmp.Or[atomicfile.FS](n.cfg.Platform.Promises, n.store.dir.Files()))
 	if err != nil {
 		return err
 	}

@@ -12,9 +12,9 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/helpers/ordered"
-	"github.com/exonode/exonode/internal/helpers/stall"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/ordered"
+	"github.com/exonode/exonode/internal/timing/stall"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/transport"
 )

@@ -5,11 +5,11 @@ import (
 	"errors"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/cluster/copies"
-	"github.com/exonode/exonode/internal/cluster/rejoin"
-	"github.com/exonode/exonode/internal/cluster/runs"
-	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/node/acts"
+	"github.com/exonode/exonode/node/cluster/copies"
+	"github.com/exonode/exonode/node/cluster/rejoin"
+	"github.com/exonode/exonode/node/cluster/runs"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/transport"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/discovery"
-	"github.com/exonode/exonode/internal/helpers/logdedup"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/logging"
 	"github.com/exonode/exonode/internal/network/conns"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/transport"
 )
@@ -131,7 +131,7 @@ func (n *network) unheard() []string {
 // runUnheard warns about members that respond to calls, but that gossip hasn't heard for two rounds. The
 // cluster works meanwhile, so nothing else would name the cause.
 func (n *network) runUnheard(ctx context.Context) error {
-	var log logdedup.Filter
+	var log logging.Dedup
 	var before []string
 	for wait.For(ctx, 2*regossip) {
 		now := slices.DeleteFunc(n.unheard(), func(id string) bool {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/transport"
 )
 

@@ -15,11 +15,11 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/cluster/copies"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
-	"github.com/exonode/exonode/node/internal/journal"
+	"github.com/exonode/exonode/node/cluster/copies"
+	"github.com/exonode/exonode/node/journal"
 	"github.com/exonode/exonode/transport"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/lastcopy"
+	"github.com/exonode/exonode/api/health/lastcopy"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // mayHaveLastCopy asks all members, and reports whether a node is lastcopy.AtRisk, and whether it has answered.

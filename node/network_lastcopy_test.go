@@ -13,16 +13,16 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/test/sim"
 )
 
 // TestNoNodeGivesUpItsCopy tries each way to do so, after the archive has lost an object that all nodes have evicted.
 func TestNoNodeGivesUpItsCopy(t *testing.T) {
 	if testing.Short() {
-		t.Skip("make test-full runs it; TestAtRisk in internal/storage/lastcopy covers the rule")
+		t.Skip("make test-full runs it; TestAtRisk in api/health/lastcopy covers the rule")
 	}
 	t.Parallel()
 	sim.Test(t, func(t *sim.T) {

@@ -7,9 +7,9 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/cluster/members"
-	"github.com/exonode/exonode/internal/cluster/runs"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/cluster/members"
+	"github.com/exonode/exonode/node/cluster/runs"
 	"github.com/exonode/exonode/transport"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // nameOf returns a node's name, or the start of its ID. Gossip comes before the chain, which may have been

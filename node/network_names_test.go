@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/transport"
 )
 

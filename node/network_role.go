@@ -1,6 +1,6 @@
 package node
 
-import "github.com/exonode/exonode/internal/cluster/standby"
+import "github.com/exonode/exonode/internal/standby"
 
 // standsBy reports whether this node is a standby, or is joining as one.
 func (n *network) standsBy() bool { return standby.Is(n.host.ID, n.members.Voter(n.id)) }

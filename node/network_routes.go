@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/cluster/members"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/cluster/members"
 	"github.com/exonode/exonode/transport"
 )
 

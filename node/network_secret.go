@@ -13,10 +13,10 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/node/rotation"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/cluster/rotation"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -45,7 +45,7 @@ type secretKeeper struct {
 
 // readSecret returns the directory's state of rotations, and the secret in force with a cluster file's. lost
 // reports whether the state was lost to damage.
-func readSecret(d *datadir.Dir, file transport.Secret, fsys durable.FS) (state rotation.State, inForce transport.Secret, lost bool, err error) {
+func readSecret(d *datadir.Dir, file transport.Secret, fsys atomicfile.FS) (state rotation.State, inForce transport.Secret, lost bool, err error) {
 	if _, err := judgeSecret(d, file); err != nil {
 		return state, inForce, false, err
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/node/rotation"
+	"github.com/exonode/exonode/node/cluster/rotation"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/test/sim"
 	"github.com/exonode/exonode/transport"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/cluster/standby"
+	"github.com/exonode/exonode/internal/standby"
 	"github.com/exonode/exonode/membership"
 )
 

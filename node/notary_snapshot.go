@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 )
 
 // An install only ever extends the ledger's chain, so the snapshot of another history can't destroy an entry. But the

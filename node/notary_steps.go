@@ -8,10 +8,10 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/seek"
 	"github.com/exonode/exonode/node/checkpoints"
-	"github.com/exonode/exonode/node/internal/reads"
+	"github.com/exonode/exonode/node/ledger/seek"
+	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/reads"
 )
 
 var _ nodeapi.KeySteps = (*Node)(nil)

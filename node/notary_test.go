@@ -14,11 +14,11 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/checkpoints"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 	"github.com/exonode/exonode/test/sim"
 )
 
@@ -65,7 +65,7 @@ func TestCheckpointAfterRotation(t *testing.T) {
 				Witnesses: []checkpoint.PolicyWitness{{Name: "w", Key: signer.Key(), URL: server.URL}}, Quorum: "w",
 			}
 		})[0]
-		memory, err := signing.OpenMemory(filepath.Join(t.TempDir(), "witness.json"), durable.OS{})
+		memory, err := signing.OpenMemory(filepath.Join(t.TempDir(), "witness.json"), atomicfile.OS{})
 		if err != nil {
 			t.Fatal(err)
 		}

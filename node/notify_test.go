@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // TestLinksOutliveElections checks that all leaders link to the same node, unless approvers can't reach it.

@@ -9,22 +9,22 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/cluster/copies"
-	"github.com/exonode/exonode/internal/cluster/members"
-	"github.com/exonode/exonode/internal/cluster/rafthost"
-	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/access"
+	"github.com/exonode/exonode/node/access/tokenuse"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/node/checkpoints"
-	"github.com/exonode/exonode/node/clocks"
+	"github.com/exonode/exonode/node/cluster/clocks"
+	"github.com/exonode/exonode/node/cluster/copies"
+	"github.com/exonode/exonode/node/cluster/members"
+	"github.com/exonode/exonode/node/cluster/rafthost"
+	"github.com/exonode/exonode/node/erasure/backupreports"
+	"github.com/exonode/exonode/node/erasure/confirmations"
+	"github.com/exonode/exonode/node/erasure/purge"
 	"github.com/exonode/exonode/node/forward"
-	"github.com/exonode/exonode/node/internal/access"
-	"github.com/exonode/exonode/node/internal/backedup"
-	"github.com/exonode/exonode/node/internal/confirmations"
-	"github.com/exonode/exonode/node/internal/purge"
+	"github.com/exonode/exonode/node/forward/webhook"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/node/tokenuse"
-	"github.com/exonode/exonode/node/webhook"
 )
 
 // operator implements nodeapi.Operator, except for the log's key. It reports the state of the other parts, and
@@ -56,7 +56,7 @@ type operator struct {
 	keptCopies  memberCall[uint64, keptCopies]
 	refill      memberCall[refillRequest, api.Refilled]
 
-	backups       *backedup.Tracker
+	backups       *backupreports.Tracker
 	confirmations *confirmations.Service
 
 	// left ends once the node has left the cluster, which stops it. end ends left.

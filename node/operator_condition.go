@@ -7,9 +7,9 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/diskspace"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/host/diskspace"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // diskInterval is the shortest time between samples of the disk.

@@ -11,9 +11,9 @@ import (
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/diskspace"
+	"github.com/exonode/exonode/internal/files/damage"
+	"github.com/exonode/exonode/internal/host/diskspace"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -11,10 +11,10 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/node/internal/confirmations"
-	"github.com/exonode/exonode/node/internal/journal"
-	"github.com/exonode/exonode/node/internal/reads"
+	"github.com/exonode/exonode/node/erasure/confirmations"
+	"github.com/exonode/exonode/node/journal"
+	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/reads"
 )
 
 // This file asks the members about erasures, for package confirmations.

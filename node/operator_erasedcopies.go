@@ -14,11 +14,11 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/backupreports"
-	"github.com/exonode/exonode/internal/records/erasurereport"
 	"github.com/exonode/exonode/membership"
-	"github.com/exonode/exonode/node/internal/confirmations"
+	"github.com/exonode/exonode/node/erasure/backupreports"
+	"github.com/exonode/exonode/node/erasure/confirmations"
+	"github.com/exonode/exonode/node/erasure/erasurereport"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // This file names the copies of erased payloads that the cluster has made or sent, and can't reach. The result may be

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/latency"
+	"github.com/exonode/exonode/internal/timing/latency"
 )
 
 const methodLatency = "latency"

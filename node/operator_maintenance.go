@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Calls between members on behalf of an operator.

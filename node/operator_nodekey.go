@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/acts"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/transport"
 )
 

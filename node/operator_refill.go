@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/health/lastcopy"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/archive"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/storage/lastcopy"
-	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/node/ledger/archive"
+	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // methodRefill asks a member to refill the archive from its own disk.

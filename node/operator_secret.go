@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/acts"
-	"github.com/exonode/exonode/node/rotation"
+	"github.com/exonode/exonode/node/cluster/rotation"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/transport"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/cluster/standby"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
+	"github.com/exonode/exonode/internal/standby"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Status implements nodeapi.Operator.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Each field that a member reports about itself must reach the field of the same name in its status.

@@ -8,11 +8,11 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/cluster/standby"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
+	"github.com/exonode/exonode/internal/standby"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 )
 

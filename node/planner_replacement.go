@@ -12,12 +12,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/exonode/exonode/api/health/lastcopy"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/cluster/members"
-	"github.com/exonode/exonode/internal/cluster/rejoin"
-	"github.com/exonode/exonode/internal/cluster/runs"
-	"github.com/exonode/exonode/internal/storage/lastcopy"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/node/checkpoints/signing"
+	"github.com/exonode/exonode/node/cluster/members"
+	"github.com/exonode/exonode/node/cluster/rejoin"
+	"github.com/exonode/exonode/node/cluster/runs"
 	"github.com/exonode/exonode/transport"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // This file lets the leader follow how far its standbys are.

@@ -7,11 +7,11 @@ import (
 
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/internal/files/diskqueue"
 	"github.com/exonode/exonode/membership"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/outbox"
 )
 
 // Platform replaces the operating system beneath a node, so that test/sim can simulate a whole
@@ -32,11 +32,11 @@ type Platform struct {
 	// Ledger changes the options of the ledger, mainly its file system.
 	Ledger func(*ledger.Options)
 	// Outbox and Promises are the file systems of the outbox and of the formation promises.
-	Outbox   outbox.FS
-	Promises durable.FS
+	Outbox   diskqueue.FS
+	Promises atomicfile.FS
 	// Signing is the file system for the keys that sign checkpoints, and for the record of what
 	// they signed.
-	Signing durable.FS
+	Signing atomicfile.FS
 	// SetAside empties the replacements above, except Outbox, when a damaged node sets its state aside.
 	SetAside func() error
 	// Die ends the node where an injected fault crashes it. Its caller continues after Die
@@ -86,9 +86,9 @@ func (p *Platform) listen(what, addr string) (net.Listener, error) {
 }
 
 // outboxOptions returns the options for the outbox.
-func (p *Platform) outboxOptions() outbox.Options {
+func (p *Platform) outboxOptions() diskqueue.Options {
 	if p.Outbox == nil {
-		return outbox.Options{}
+		return diskqueue.Options{}
 	}
-	return outbox.Options{Wrap: func(outbox.FS) outbox.FS { return p.Outbox }}
+	return diskqueue.Options{Wrap: func(diskqueue.FS) diskqueue.FS { return p.Outbox }}
 }

@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/node/internal/journal"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/files/damage"
+	"github.com/exonode/exonode/node/journal"
 )
 
 // Phase is a phase of the node's life, from startup to shutdown.

@@ -3,7 +3,7 @@ package node
 import (
 	"time"
 
-	"github.com/exonode/exonode/internal/cluster/rafthost"
+	"github.com/exonode/exonode/node/cluster/rafthost"
 	"github.com/exonode/exonode/transport"
 )
 

@@ -3,8 +3,8 @@ package node
 import (
 	"errors"
 
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/storage/datadir"
+	"github.com/exonode/exonode/internal/files/damage"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // RebuildLedger repairs the directory of a stopped node, and opens its stores. It returns what the check found.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/storage/datadir"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // RecoverConfig configures the recovery of a cluster from one stopped node, the survivor.

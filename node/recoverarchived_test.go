@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/text/wording"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/acts"
 	"github.com/exonode/exonode/transport"

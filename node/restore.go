@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/storage/datadir"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/raftstore"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/node/internal/reads"
-	"github.com/exonode/exonode/node/rotation"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/node/cluster/rotation"
+	"github.com/exonode/exonode/node/datadir"
+	"github.com/exonode/exonode/node/reads"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -156,7 +156,7 @@ func (n *network) adoptSecret() error {
 			return datadir.AccessError(d.DataDir, err)
 		}
 	}
-	if _, err := durable.Remove(durable.OS{}, d.Path(datadir.RetiredFile)); err != nil {
+	if _, err := atomicfile.Remove(atomicfile.OS{}, d.Path(datadir.RetiredFile)); err != nil {
 		return datadir.AccessError(d.DataDir, err)
 	}
 	return nil

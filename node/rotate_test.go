@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/test/sim"
 )
 

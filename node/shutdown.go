@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/cluster/rafthost"
+	"github.com/exonode/exonode/node/cluster/rafthost"
 )
 
 // Time limits for parts of a shutdown.

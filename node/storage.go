@@ -11,12 +11,12 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/cluster/rafthost"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/ledger"
-	"github.com/exonode/exonode/node/internal/reads"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/cluster/rafthost"
+	"github.com/exonode/exonode/node/datadir"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/raftstore"
+	"github.com/exonode/exonode/node/reads"
 )
 
 // storage connects the data directory to the running node, and follows the entries that the node applies.

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/storage/lastcopy"
-	"github.com/exonode/exonode/ledger"
-	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/api/health/lastcopy"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // ErrArchiveAhead means that a cluster's only voter has found later entries of its own epoch in the archive. If it went

@@ -7,11 +7,11 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/proofs/verifier"
-	"github.com/exonode/exonode/internal/storage/losses"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/fsm/verifier"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/ledger/losses"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // A new node replays the chain, so it needs all headers, and all payloads of workspace system. The record of a loss

@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // failedStarts is the shortest series of early ends that counts as crashes.

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/discovery"
-	"github.com/exonode/exonode/internal/cluster/copies"
-	"github.com/exonode/exonode/internal/cluster/rejoin"
-	"github.com/exonode/exonode/internal/cluster/runs"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/checkpoints/signing"
+	"github.com/exonode/exonode/node/cluster/copies"
+	"github.com/exonode/exonode/node/cluster/rejoin"
+	"github.com/exonode/exonode/node/cluster/runs"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // This file is the side of a damaged node that asks whether it may rejoin. The leader's side is in

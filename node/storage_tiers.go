@@ -9,8 +9,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // NoArchive is the value of Tiers.Archive with which a node forgets its archive.

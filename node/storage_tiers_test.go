@@ -16,10 +16,10 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/ledger"
-	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/ledger/segments"
 	"github.com/exonode/exonode/test/sim"
 )
 

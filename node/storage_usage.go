@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/archive"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/internal/storage/diskspace"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/host/diskspace"
+	"github.com/exonode/exonode/node/datadir"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/ledger/archive"
 )
 
 // readGrowth returns an empty history if the file is missing or damaged.

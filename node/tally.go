@@ -6,13 +6,13 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain/tally"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/tally"
-	"github.com/exonode/exonode/node/internal/journal"
-	"github.com/exonode/exonode/node/internal/reads"
+	"github.com/exonode/exonode/node/checkpoints/tallies"
+	"github.com/exonode/exonode/node/journal"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/node/tallies"
+	"github.com/exonode/exonode/node/reads"
 )
 
 // methodTally asks the leader for a tally. Nodes call it from gates.TallyRules on.

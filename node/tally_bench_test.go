@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/proofs/extract"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/exonode/exonode/internal/tally"
-	"github.com/exonode/exonode/node/tallies"
+	"github.com/exonode/exonode/chain/tally"
+	"github.com/exonode/exonode/node/checkpoints/tallies"
 )
 
 // PlantFalseCount makes the node overlook one entry of the workspace default. Call it before the first tally.

@@ -12,16 +12,16 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
+	"github.com/exonode/exonode/chain/extract"
+	"github.com/exonode/exonode/chain/tally"
 	"github.com/exonode/exonode/client/monitor"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/proofs/extract"
-	"github.com/exonode/exonode/internal/proofs/verifier"
-	"github.com/exonode/exonode/internal/tally"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/test/sim"
 )
 
@@ -77,7 +77,7 @@ func (p *provider) proves(want uint64, workspace string, from, to *time.Time, mo
 	target := "/v1/extract?complete=true&workspace=" + workspace + strings.Join(more, "")
 	for name, at := range map[string]*time.Time{"&time_from=": from, "&time_to=": to} {
 		if at != nil {
-			target += name + view.Time(at.UnixNano())
+			target += name + entryjson.Time(at.UnixNano())
 		}
 	}
 	text := p.call("GET", target, "")
@@ -223,7 +223,7 @@ func TestCompleteExtractNamesNoOtherWorkspace(t *testing.T) {
 // TestIdleLogStopsTallying has a retention period, for which the leader records checkpoints every day.
 func TestIdleLogStopsTallying(t *testing.T) {
 	if testing.Short() {
-		t.Skip("make test-full runs it; TestDue in node/tallies covers idle logs")
+		t.Skip("make test-full runs it; TestDue in node/checkpoints/tallies covers idle logs")
 	}
 	t.Parallel()
 	sim.Test(t, func(t *sim.T) {
@@ -265,7 +265,7 @@ func TestTallyNeedsNoArchive(t *testing.T) {
 
 func TestPlantedFalseCount(t *testing.T) {
 	if testing.Short() {
-		t.Skip("make test-full runs it; package internal/tally covers false counts")
+		t.Skip("make test-full runs it; package chain/tally covers false counts")
 	}
 	t.Parallel()
 	// plant starts a cluster, and has a follower ask for a tally. It returns the leader, that follower, and the chain's size.

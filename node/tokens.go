@@ -10,11 +10,11 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/runout"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/node/internal/expired"
-	"github.com/exonode/exonode/node/internal/reads"
-	"github.com/exonode/exonode/node/tokenuse"
+	"github.com/exonode/exonode/node/access/expired"
+	"github.com/exonode/exonode/node/access/tokenuse"
+	"github.com/exonode/exonode/node/datadir"
+	"github.com/exonode/exonode/node/reads"
+	"github.com/exonode/exonode/node/upkeep/runout"
 )
 
 // tokens is what the members know of tokens beyond the folded state: their use, and those that have expired lately.

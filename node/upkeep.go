@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/cluster/members"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/runout"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/internal/undelivered"
 	"github.com/exonode/exonode/node/checkpoints"
-	"github.com/exonode/exonode/node/internal/reads"
+	"github.com/exonode/exonode/node/cluster/members"
+	"github.com/exonode/exonode/node/datadir"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
+	"github.com/exonode/exonode/node/reads"
+	"github.com/exonode/exonode/node/upkeep/runout"
+	"github.com/exonode/exonode/node/upkeep/undelivered"
 )
 
 // upkeep gathers what runs out, and counts undelivered events. It implements nodeapi.Upkeeper.

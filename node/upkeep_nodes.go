@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/reread"
-	"github.com/exonode/exonode/internal/runout"
+	"github.com/exonode/exonode/node/upkeep/runout"
 )
 
 // This file gathers the members' certificates and rotations.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
 	"github.com/exonode/exonode/transport"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node/acts"
-	"github.com/exonode/exonode/node/internal/journal"
+	"github.com/exonode/exonode/node/journal"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // RevokeExpired implements nodeapi.Upkeeper. The token already has no rights, so this needs no approval: it only stops

@@ -52,7 +52,7 @@ broken=$(
 		-e '\#^- \./(faults|chaos(/(check|history|lab|report))?)\.#d' -e '\#^- \./membership\.Links\.#d' \
 		-e '\#^- \./api/exonode/v1/exonodev1connect\.[[:alnum:]]+\.[[:alnum:]]+: added$#d' \
 		-e '\#^- \./gates\.NewestRules: value changed #d' "$work/module"
-	# Some types of package server are aliases of those in internal/nodeapi, and apidiff doesn't follow an
+	# Some types of package server are aliases of those in node/nodeapi, and apidiff doesn't follow an
 	# alias into another package. So the second comparison checks their fields and methods. A name may
 	# leave that package; the first comparison notices if server loses it.
 	sed -E -e '/^- [[:alnum:]_]+: removed$/d' -e 's#^- #- ./server.#' "$work/moved"

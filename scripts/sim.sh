@@ -23,7 +23,7 @@ done
 
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-"$go" run ./test/simoverlay "${overlays[@]}" "$dir"
+"$go" run ./test/kit/simoverlay "${overlays[@]}" "$dir"
 "$go" test -vet=off -ldflags='-s -w' -overlay "$dir/overlay.json" -c -o "$dir/sim.test" ./test/sim
 
 mkdir -p bin/sim

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/internal/helpers/stall"
+	"github.com/exonode/exonode/internal/timing/stall"
 )
 
 // callerKey identifies the connection for a call. There is one per class and peer.

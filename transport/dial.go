@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/internal/helpers/backoff"
+	"github.com/exonode/exonode/internal/timing/backoff"
 )
 
 // minBackoff is the wait after the first failure to reach a peer. It doubles with each further

@@ -15,10 +15,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/chain/succession"
-	"github.com/exonode/exonode/internal/cluster/standby"
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/files/smallfile"
+	"github.com/exonode/exonode/internal/standby"
 )
 
 // These files contain an identity and an incarnation.
@@ -74,7 +74,7 @@ func (id *Identity) Next() (_ *Identity, err error) {
 func (id *Identity) Save(dir string) error {
 	text, err := id.encode()
 	if err == nil {
-		err = durable.Replace(durable.OS{}, filepath.Join(dir, KeyFile), text)
+		err = atomicfile.Replace(atomicfile.OS{}, filepath.Join(dir, KeyFile), text)
 	}
 	if err != nil {
 		return fmt.Errorf("transport: save identity: %w", err)
@@ -148,7 +148,7 @@ func LoadIdentity(dir string) (*Identity, error) {
 	id.nodeID = id.keys.NodeID()
 	// A crash may have interrupted Save before its sync. Once peers know this key, the previous one must
 	// not come back.
-	if err := durable.SyncDir(dir); err != nil {
+	if err := atomicfile.SyncDir(dir); err != nil {
 		return nil, fmt.Errorf("transport: load identity: %w", err)
 	}
 	return id, nil
@@ -255,5 +255,5 @@ func createFile(dir, name string, content []byte) error {
 	if err := outfile.Create(filepath.Join(dir, name), content, 0o600); err != nil {
 		return err
 	}
-	return durable.SyncDir(dir)
+	return atomicfile.SyncDir(dir)
 }

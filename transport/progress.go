@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/stall"
+	"github.com/exonode/exonode/internal/timing/stall"
 )
 
 // This file has the rule for all transfers: a time limit counts from the last progress. A failed transfer is repeated

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/internal/helpers/backoff"
 	"github.com/exonode/exonode/internal/network/conns"
+	"github.com/exonode/exonode/internal/timing/backoff"
 )
 
 // Transport manages a node's connections with other nodes. All methods are safe for concurrent use.

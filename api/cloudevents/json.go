@@ -13,7 +13,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // Decode decodes one event in the JSON event format. An event that names no workspace gets the given
@@ -194,7 +194,7 @@ func str(name string, raw json.RawMessage) (string, *api.Error) {
 	if raw[0] != '"' {
 		return "", bad(name, "want a string")
 	}
-	if plaintext.HalfSurrogate(raw) {
+	if textfile.HalfSurrogate(raw) {
 		return "", bad(name, "the string contains half of a surrogate pair")
 	}
 	return unquoted(raw), nil
@@ -205,7 +205,7 @@ func syntax(err error) *api.Error {
 		return malformed("the JSON text ends too early")
 	}
 	if se, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return malformed("malformed JSON at byte %d: %s", se.Offset, plaintext.Syntax(se))
+		return malformed("malformed JSON at byte %d: %s", se.Offset, textfile.Syntax(se))
 	}
 	return malformed("malformed JSON: %v", err)
 }

@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/helpers/jsonscan"
+	"github.com/exonode/exonode/internal/text/jsonscan"
 )
 
 // A text is validated once. The other functions in this file then split it without decoding or

@@ -7,8 +7,7 @@ import (
 	"time"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/helpers/backupage"
-	"github.com/exonode/exonode/internal/helpers/hostinfo"
+	"github.com/exonode/exonode/internal/host/hostinfo"
 )
 
 // backups reports the following backups that have stopped, can't be restored, or aren't deleted.
@@ -56,7 +55,7 @@ func backupSetup(c *cluster) (out []Problem) {
 func stoppedBackup(b *exonodev1.Backup, hasNamesake bool) []Problem {
 	age := b.GetAge().AsDuration()
 	every := b.GetEvery().AsDuration()
-	if !backupage.Overdue(age, every) {
+	if !BackupOverdue(age, every) {
 		return nil
 	}
 	p := Problem{

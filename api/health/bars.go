@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/storage/diskspace"
+	"github.com/exonode/exonode/internal/host/diskspace"
 )
 
 // This file reports nodes whose disks are older than their peers know them to be.

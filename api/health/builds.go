@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/text/wording"
 )
 
 // mismatches returns why the builds of nodes are incompatible, by node ID, according to the other nodes' warnings.

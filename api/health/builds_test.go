@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/text/wording"
 )
 
 func TestBuilds(t *testing.T) {

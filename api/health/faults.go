@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/storage/lastcopy"
+	"github.com/exonode/exonode/api/health/lastcopy"
 )
 
 // fault is a range of entries that the archive doesn't supply.

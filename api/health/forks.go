@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // forked reports whether a node has stopped because its chain has forked.

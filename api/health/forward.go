@@ -7,7 +7,7 @@ import (
 	"time"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // forwardLag is the lag at which a destination needs attention.

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // Answer is the result of asking one node for its status, with ask_members set.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/helpers/hostinfo"
+	"github.com/exonode/exonode/internal/host/hostinfo"
 )
 
 // views returns what each answer says about a node.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/storage/lastcopy"
+	"github.com/exonode/exonode/api/health/lastcopy"
 )
 
 // joiners returns the nodes that say why they wait. A node's own answer is newer than what it has told the members.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // rules find the problems, most urgent first. They only use the nodes' answers, without a clock.

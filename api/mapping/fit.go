@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/intake/logtime"
+	"github.com/exonode/exonode/api/logtime"
 )
 
 // Unmet returns the settings that find nothing in a record, each as its name and the paths that it tried. A setting

@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/exonode/exonode/internal/files/yamldoc"
+	"github.com/exonode/exonode/internal/text/yamldoc"
 )
 
 // Spec describes a mapping; docs/connect/MAPPINGS.md has examples. Each field that ends in From is a path, such as

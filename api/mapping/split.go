@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // lineField is the field that has the whole of a line that a pattern has split.
@@ -18,7 +18,7 @@ const lineField = "line"
 // setSplit checks the settings that divide an input into records, and a line into fields.
 func (m *Mapping) setSplit() (err error) {
 	s := &m.file
-	if !slices.Contains([]string{"", plaintext.JSON, plaintext.CSV, plaintext.Lines}, s.Format) {
+	if !slices.Contains([]string{"", textfile.JSON, textfile.CSV, textfile.Lines}, s.Format) {
 		return fmt.Errorf("format is %q: choose json, csv or text", s.Format)
 	}
 	header, known := map[string]bool{"": s.Columns == "", "yes": true, "true": true, "no": false, "false": false}[s.Header]
@@ -31,7 +31,7 @@ func (m *Mapping) setSplit() (err error) {
 	case len(slices.Compact(slices.Sorted(slices.Values(columns)))) < len(columns):
 		return errors.New("columns has a name twice")
 	}
-	m.split = plaintext.Layout{
+	m.split = textfile.Layout{
 		Columns:     columns,
 		Numbered:    !header && columns == nil,
 		Renumber:    s.Header != "",
@@ -109,23 +109,23 @@ func (m *Mapping) Format(name string, head []byte) string {
 	case s.Format != "":
 		return s.Format
 	case tableName.MatchString(name):
-		return plaintext.CSV
+		return textfile.CSV
 	case jsonName.MatchString(name), m.ReadsFields() && m.patterns == nil && m.table == nil && !tabular:
-		return plaintext.JSON
+		return textfile.JSON
 	case len(head) == 0:
 		return ""
 	case jsonStart.Match(line):
-		return plaintext.JSON
+		return textfile.JSON
 	case m.table != nil && m.table.Match(head), tabular && m.patterns == nil:
-		return plaintext.CSV
+		return textfile.CSV
 	case m.patterns != nil || !m.ReadsFields():
-		return plaintext.Lines
+		return textfile.Lines
 	}
-	return plaintext.JSON
+	return textfile.JSON
 }
 
 // Layout returns how the mapping divides an input into records. It is for Exonode's own packages.
-func (m *Mapping) Layout() plaintext.Layout { return m.split }
+func (m *Mapping) Layout() textfile.Layout { return m.split }
 
 // Fields returns the payload of a line of text: a JSON object with the groups of the mapping's patterns, and
 // with the line itself. It returns nil if the mapping has no patterns. The error is an *api.Error.
@@ -156,14 +156,14 @@ func (m *Mapping) groups(line string) []byte {
 		for i, value := range values {
 			if name := re.SubexpNames()[i]; name != "" && value != "" && !slices.Contains(names, name) {
 				names = append(names, name)
-				object = fmt.Appendf(object, `"%s":%s,`, name, plaintext.Quote(value))
+				object = fmt.Appendf(object, `"%s":%s,`, name, textfile.Quote(value))
 			}
 		}
 	}
 	if object == nil {
 		return nil
 	}
-	return fmt.Appendf(object, `"%s":%s}`, lineField, plaintext.Quote(line))
+	return fmt.Appendf(object, `"%s":%s}`, lineField, textfile.Quote(line))
 }
 
 // Split returns the records of a delivery, byte for byte. The body has JSON objects, or arrays of them.
@@ -176,9 +176,9 @@ func (m *Mapping) Split(body []byte, limit int) (records [][]byte, _ error) {
 	if len(bytes.TrimSpace(body)) == 0 {
 		return nil, malformed("the body is empty")
 	}
-	split := plaintext.Split{Max: len(body), Certain: true, Layout: plaintext.Layout{Each: m.split.Each}}
-	for r := range plaintext.Records(bytes.NewReader(body), split) { // reading can't fail
-		switch flaw := r.Check(plaintext.JSON); {
+	split := textfile.Split{Max: len(body), Certain: true, Layout: textfile.Layout{Each: m.split.Each}}
+	for r := range textfile.Records(bytes.NewReader(body), split) { // reading can't fail
+		switch flaw := r.Check(textfile.JSON); {
 		case r.Unfinished && (flaw == r.Flaw || r.Text[0] == '{'):
 			return nil, malformed("the body is not JSON: it ends early")
 		case flaw != nil:

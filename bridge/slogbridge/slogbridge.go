@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/outbox"
+	"github.com/exonode/exonode/internal/files/diskqueue"
 )
 
 // The attributes that describe the event. They aren't part of its payload. They count wherever they
@@ -131,7 +131,7 @@ func (h *Handler) store(event chain.Event) error {
 	}
 	for {
 		_, err := h.queue.Enqueue(event)
-		if !errors.Is(err, outbox.ErrFull) {
+		if !errors.Is(err, diskqueue.ErrFull) {
 			return err
 		}
 		time.Sleep(fullPause)

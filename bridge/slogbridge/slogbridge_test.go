@@ -15,7 +15,7 @@ import (
 
 	"github.com/exonode/exonode/bridge/slogbridge"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/outbox"
+	"github.com/exonode/exonode/internal/files/diskqueue"
 )
 
 // queue keeps events in memory. full is how many calls find it full.
@@ -28,7 +28,7 @@ type queue struct {
 func (q *queue) Enqueue(events ...chain.Event) ([]chain.Key, error) {
 	if q.full > 0 {
 		q.full--
-		return nil, fmt.Errorf("client: %w", outbox.ErrFull)
+		return nil, fmt.Errorf("client: %w", diskqueue.ErrFull)
 	}
 	if q.err == nil {
 		q.events = append(q.events, events...)

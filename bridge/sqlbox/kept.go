@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/resend"
+	"github.com/exonode/exonode/client/resend"
 )
 
 // This file has the statements for the table of delivered events. Any number of processes may repeat each of them.

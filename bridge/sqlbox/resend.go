@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/resend"
+	"github.com/exonode/exonode/client/resend"
 )
 
 // This file sends kept events again once the ledger has begun a new epoch.

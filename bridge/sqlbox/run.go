@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/resend"
+	"github.com/exonode/exonode/client/resend"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/chain/cbor"
-	"github.com/exonode/exonode/internal/testkit/property"
+	"github.com/exonode/exonode/test/kit/property"
 )
 
 // TestKnownEncodings checks the examples from RFC 8949, appendix A, that are part of this subset.

@@ -14,7 +14,7 @@ import (
 
 	"filippo.io/mldsa"
 
-	"github.com/exonode/exonode/internal/proofs/eddsa"
+	"github.com/exonode/exonode/internal/crypto/eddsa"
 )
 
 // KeyType is the signature type of a signed note. c2sp.org/signed-note and

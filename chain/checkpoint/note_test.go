@@ -14,7 +14,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/internal/testkit/property"
+	"github.com/exonode/exonode/test/kit/property"
 )
 
 // TestEveryBit flips each bit of a signed note. No key may have signed the result.

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/internal/testkit/property"
+	"github.com/exonode/exonode/test/kit/property"
 )
 
 // names replaces LOG and W0 to W9 in a policy by keys.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/view"
-	"github.com/exonode/exonode/internal/helpers/ordered"
+	"github.com/exonode/exonode/chain/entryjson"
+	"github.com/exonode/exonode/internal/ordered"
 )
 
 // The JSON form has one object per line: first the info, then each entry with its exact bytes in
@@ -67,7 +67,7 @@ func (e *jsonEncoder) info(i *Info) ([]byte, error) {
 	j := jsonInfo{Format: formatName, Chain: i.ChainID, From: i.From, To: i.To}
 	if i.From > 0 {
 		j.Start = &jsonStart{
-			Hash: i.Start.Head.Hash, Time: view.Time(i.Start.Head.Time), Epoch: i.Start.Epoch,
+			Hash: i.Start.Head.Hash, Time: entryjson.Time(i.Start.Head.Time), Epoch: i.Start.Epoch,
 			Edge: appendEdge([]byte{}, i.Start.Tree),
 		}
 	}
@@ -85,7 +85,7 @@ func (e *jsonEncoder) record(r *chain.Record) ([]byte, error) {
 func (e *jsonEncoder) trailer(t *Trailer) ([]byte, error) {
 	j := jsonTrailer{Size: t.Head.Size, Hash: t.Head.Hash, Root: t.Root}
 	if t.Head.Size > 0 {
-		j.Time = view.Time(t.Head.Time)
+		j.Time = entryjson.Time(t.Head.Time)
 	}
 	return e.line(&j)
 }
@@ -97,7 +97,7 @@ func viewOf(r *chain.Record) ([]byte, error) {
 		return nil, err
 	}
 	var buf bytes.Buffer
-	v := view.New(&e)
+	v := entryjson.New(&e)
 	v.Actor = "" // verifiers of all releases compare these bytes; the actor is among the extensions
 	line, err := encodeLine(&buf, v)
 	return bytes.TrimSuffix(line, []byte("\n")), err
@@ -278,7 +278,7 @@ func parseTime(s string) (int64, error) {
 		return 0, fmt.Errorf("%w: %w", ErrFormat, err)
 	}
 	n := t.UnixNano()
-	if view.Time(n) != s {
+	if entryjson.Time(n) != s {
 		return 0, fmt.Errorf("%w: time %q is not in the canonical form", ErrFormat, s)
 	}
 	return n, nil

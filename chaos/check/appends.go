@@ -3,7 +3,7 @@ package check
 import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // left checks that an acknowledged operation left the entry that the client was told about.

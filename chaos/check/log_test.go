@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/check"
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/testkit/property"
+	"github.com/exonode/exonode/test/kit/property"
 )
 
 // The log in these tests behaves like a correct cluster. Each operation takes effect at some moment

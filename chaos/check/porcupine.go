@@ -11,7 +11,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // Porcupine is an independent checker. It checks small parts of the history and draws them. Any

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // Calm is the kind of the time before the first fault.

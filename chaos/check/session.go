@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // session checks the session reads of each client. They must include everything that the client has

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/faults/probe"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/faults/probe"
 )
 
 // Pair is one direction of a link. Either end may be faults.App.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/exonode/exonode/chaos/effects"
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/faults/probe"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/faults/probe"
 )
 
 const ms = time.Millisecond

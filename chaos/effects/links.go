@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 // This file keeps the measured state of each link, and checks that a repair brings a link back.

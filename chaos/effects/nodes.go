@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 // This file judges the faults of single nodes: disks, clocks, the archive and the application's links.

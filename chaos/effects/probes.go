@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/faults/probe"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/faults/probe"
 )
 
 // This file judges the faults of links between nodes by the probes that cross them.

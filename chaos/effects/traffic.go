@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // This file judges cuts and throttles by the nodes' own traffic. Probes can't show that a connection has

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 // Access is what a client needs besides the nodes' addresses. The paths are absolute.

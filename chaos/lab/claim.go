@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/exonode/exonode/internal/files/secretdir"
+	"github.com/exonode/exonode/internal/files/outfile"
 )
 
 var (
@@ -24,7 +24,7 @@ const claimFile = "exonode-lab.lock"
 
 // makeDir creates a lab's directory. The credentials and the nodes' directories have their own ignore files.
 func makeDir(dir string) error {
-	return secretdir.Make(dir, "cluster.json", labFile, peersFile, caFile, pairFile, "hooks.yaml", "*.secret", "*.log", "archive/")
+	return outfile.MakeSecretDir(dir, "cluster.json", labFile, peersFile, caFile, pairFile, "hooks.yaml", "*.secret", "*.log", "archive/")
 }
 
 // Claim creates an empty directory for a new lab, or removes the files of an earlier lab from it.
@@ -80,7 +80,7 @@ func leftovers(dir string) (names []string, err error) {
 		return nil, fmt.Errorf("read the lab's directory: %w", err)
 	}
 	for _, e := range there {
-		if e.Name() != claimFile && e.Name() != secretdir.IgnoreFile {
+		if e.Name() != claimFile && e.Name() != outfile.IgnoreFile {
 			names = append(names, e.Name())
 		}
 	}

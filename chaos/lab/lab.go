@@ -27,7 +27,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/internal/files/outfile"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // lane is a row of the timeline. The browser stretches it: its width is the run's length in seconds,

@@ -21,7 +21,7 @@ import (
 	"unicode"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // maxEvidence is the maximum length of the evidence in a line.

@@ -31,14 +31,14 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/internal/auditrun"
-	"github.com/exonode/exonode/node/single"
+	"github.com/exonode/exonode/node/embedded"
 )
 
 // Node is a node that runs in the test's process. Its methods fail the test if they can't do their
 // work, so call them on the test's goroutine.
 type Node struct {
 	t      testing.TB
-	node   *single.Node
+	node   *embedded.Node
 	client *client.Client
 	mode   auditrun.Mode // of `exonode audit run`, or ""
 	policy func(context.Context) error
@@ -50,7 +50,7 @@ const patience = time.Minute
 // Start starts a node with an empty ledger. It stops when the test ends.
 func Start(t testing.TB) *Node {
 	t.Helper()
-	s, err := single.New(filepath.Join(t.TempDir(), "node"), nil)
+	s, err := embedded.New(filepath.Join(t.TempDir(), "node"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,9 +17,9 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/client/credentials/renew"
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/network/renew"
-	"github.com/exonode/exonode/internal/reread"
 )
 
 // Files names the files of a client. Each may be "".

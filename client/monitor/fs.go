@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // FS is the directory with the monitor's state. Names contain no slashes.
@@ -89,7 +89,7 @@ func (dir osFS) List() ([]string, error) {
 	return names, nil
 }
 
-func (dir osFS) SyncDir() error { return durable.SyncDir(string(dir)) }
+func (dir osFS) SyncDir() error { return atomicfile.SyncDir(string(dir)) }
 
 // makeDir creates a directory, and makes its name durable if it is new.
 func makeDir(dir string) error {

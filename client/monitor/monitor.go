@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/chain/evidence"
 	"github.com/exonode/exonode/chain/follow"
 	"github.com/exonode/exonode/chain/tlogtiles"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // Errors of Round. Except after a [*MisbehaviourError], ErrFalseTally or ErrState, the next attempt may succeed.
@@ -123,7 +123,7 @@ func Open(cfg Config) (*Monitor, error) {
 		}
 		m.store.fs = osFS(cfg.Dir)
 		var err error
-		if m.unlock, err = durable.Lock(filepath.Join(cfg.Dir, lockName)); errors.Is(err, durable.ErrLocked) {
+		if m.unlock, err = atomicfile.Lock(filepath.Join(cfg.Dir, lockName)); errors.Is(err, atomicfile.ErrLocked) {
 			return nil, fmt.Errorf("monitor: %w: %s", ErrInUse, cfg.Dir)
 		} else if err != nil {
 			return nil, stateError(err)
@@ -216,7 +216,7 @@ func RenewedCheckpoint(ctx context.Context, source Source, policy **checkpoint.P
 	if err != nil {
 		return nil, checkpoint.Judgement{}, fmt.Errorf("monitor: %w: %w", ErrUnreachable, err)
 	}
-	note, err := checkpoint.ParseNote(plaintext.Signed(b))
+	note, err := checkpoint.ParseNote(textfile.Signed(b))
 	if err != nil {
 		return nil, checkpoint.Judgement{}, fmt.Errorf("monitor: %w: %w", ErrCheckpoint, err)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/evidence"
 	"github.com/exonode/exonode/client/monitor"
-	"github.com/exonode/exonode/internal/testkit/property"
+	"github.com/exonode/exonode/test/kit/property"
 )
 
 // TestEpochs checks recoveries that the chain declares.

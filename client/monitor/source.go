@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain/tlogtiles"
-	"github.com/exonode/exonode/internal/helpers/backoff"
+	"github.com/exonode/exonode/internal/timing/backoff"
 )
 
 // Source provides the log's files. Paths are relative, such as "checkpoint" or "tile/0/000".

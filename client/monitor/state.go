@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/evidence"
 	"github.com/exonode/exonode/chain/follow"
-	"github.com/exonode/exonode/internal/tally"
+	"github.com/exonode/exonode/chain/tally"
 )
 
 // Files in a state directory.

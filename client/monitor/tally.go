@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/tally"
+	"github.com/exonode/exonode/chain/tally"
 )
 
 // ErrFalseTally means that the log has signed a tally that contradicts its entries, so an extract could falsely be called

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/tally"
 	"github.com/exonode/exonode/client/monitor"
-	"github.com/exonode/exonode/internal/tally"
 )
 
 // tallied returns the log with its first tally, which overlooks some of the first entries.

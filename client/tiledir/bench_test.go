@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/tiledir"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 )
 
 // node serves a log; what it does not implement of server.Node is not called.

@@ -4,7 +4,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // Files is a file system. It is safe for concurrent use. If a file doesn't exist, errors wrap
@@ -56,4 +56,4 @@ func (osFiles) Create(path string) (File, error) {
 	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 }
 
-func (osFiles) Sync(dir string) error { return durable.SyncDir(dir) }
+func (osFiles) Sync(dir string) error { return atomicfile.SyncDir(dir) }

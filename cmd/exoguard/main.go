@@ -9,7 +9,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/exonode/exonode/internal/helpers/provenance"
+	"github.com/exonode/exonode/cmd/internal/provenance"
 )
 
 // The Makefile has the linker set the version and the commit.

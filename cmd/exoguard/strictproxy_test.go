@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/client/clienttest"
-	"github.com/exonode/exonode/internal/testkit/strictproxy"
+	"github.com/exonode/exonode/test/kit/strictproxy"
 )
 
 // TestCommandsPassAStrictProxy fails for a new command until it has a row.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/audit/reconcile"
+	"github.com/exonode/exonode/cmd/exonode/audit/reconcile"
 )
 
 // auditedModule copies testdata/auditrun to a module that uses this repository. It returns the findings that

@@ -6,7 +6,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/exonode/exonode/internal/helpers/hostinfo"
+	"github.com/exonode/exonode/internal/host/hostinfo"
 )
 
 func TestBackupInMemory(t *testing.T) {

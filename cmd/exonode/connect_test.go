@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/server"
-	"github.com/exonode/exonode/server/servertest"
+	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/server/servertest"
 )
 
 // onLoopback is a node whose API listens on its host's loopback interface, as by default. Another

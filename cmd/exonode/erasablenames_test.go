@@ -18,7 +18,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/residue"
+	"github.com/exonode/exonode/test/kit/residue"
 )
 
 var privateWord = regexp.MustCompile(`private-[a-z]+`)

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // onlyRead lists the inputs that name a place, but never create one. An item is a flag, or a command with a flag or

@@ -19,9 +19,9 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/events"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/govern"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/nodes"
-	"github.com/exonode/exonode/internal/helpers/hostinfo"
-	"github.com/exonode/exonode/internal/helpers/provenance"
-	"github.com/exonode/exonode/internal/network/httpanswer"
+	"github.com/exonode/exonode/cmd/internal/provenance"
+	"github.com/exonode/exonode/internal/host/hostinfo"
+	"github.com/exonode/exonode/internal/network/outbound"
 )
 
 // The Makefile has the linker set the version and the commit.
@@ -37,7 +37,7 @@ func init() {
 }
 
 func main() {
-	log.SetOutput(httpanswer.UnquotedLog{To: log.Writer()})
+	log.SetOutput(outbound.UnquotedLog{To: log.Writer()})
 	time.AfterFunc(20*time.Millisecond, func() { hostinfo.KeepWithin(hostinfo.MemoryLimit()) }) // a short command ends first
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)

@@ -11,8 +11,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/server"
-	"github.com/exonode/exonode/server/servertest"
+	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/server/servertest"
 )
 
 // TestExportHasAcknowledgedEvents exports from a follower that only gets the newest event once a read asks the

@@ -17,7 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/clienttest"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
@@ -183,7 +183,7 @@ func TestExactPayloads(t *testing.T) {
 		if strings.HasPrefix(strings.TrimLeft(subject, "'"), "=") {
 			subject = subject[1:]
 		}
-		if payload != want || subject != e.Header.Subject || e.Header.ClientTime != 0 && row["occurred"] != view.Time(e.Header.ClientTime) {
+		if payload != want || subject != e.Header.Subject || e.Header.ClientTime != 0 && row["occurred"] != entryjson.Time(e.Header.ClientTime) {
 			t.Errorf("row %d is %q, want the payload %q and the subject %q", i, row, want, e.Header.Subject)
 		}
 	}

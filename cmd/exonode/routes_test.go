@@ -35,7 +35,7 @@ func TestRoutes(t *testing.T) {
 
 // routeParams adds the commands of this file to scriptParams.
 func routeParams(t *testing.T, dir string) testscript.Params {
-	source, err := os.ReadFile("../../server/openapi.yaml") // TestOpenAPI checks that it lists every route
+	source, err := os.ReadFile("../../node/server/openapi.yaml") // TestOpenAPI checks that it lists every route
 	if err != nil {
 		t.Fatal(err)
 	}

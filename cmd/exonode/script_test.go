@@ -34,11 +34,11 @@ import (
 	"github.com/exonode/exonode/client/tiledir"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/nodes"
-	"github.com/exonode/exonode/ledger"
-	"github.com/exonode/exonode/ledger/ledgertest"
-	"github.com/exonode/exonode/ledger/segments"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/node/server"
 )
 
 func TestMain(m *testing.M) {

@@ -16,8 +16,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/server"
-	"github.com/exonode/exonode/server/servertest"
+	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/server/servertest"
 )
 
 // cutOffNode has no leader, and only the first entry.

@@ -14,7 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/spf13/cobra"
 
-	"github.com/exonode/exonode/internal/testkit/strictproxy"
+	"github.com/exonode/exonode/test/kit/strictproxy"
 )
 
 // proxyScripts is the directory of the scripts that run commands through the strict proxy.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/server/servertest"
+	"github.com/exonode/exonode/node/server/servertest"
 )
 
 // TestSubmitWitnessed checks that, with --wait witnessed, the output names the outside witnesses

@@ -22,10 +22,10 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/internal/provenance"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/provenance"
 )
 
 // TestClientsNameTheirVersion reminds a contributor who raises the version, or adds a rules version.
@@ -32,13 +32,13 @@ func TestClientsNameTheirVersion(t *testing.T) {
 	for file, text := range map[string]string{
 		"python/exonode/_transport.py": `"exonode-python` + want + `"`, "scripts/verify.py": fmt.Sprintf("\nRULES = %d ", gates.NewestRules),
 		"js/src/transport.js": `"exonode-js` + want + `"`, "js/package.json": `"version": "` + provenance.Untagged + `"`,
-		"client/web/package.json": `"version": "` + provenance.Untagged + `"`,
-		"python/pyproject.toml":   `version = "` + strings.Replace(provenance.Untagged, "-dev", ".dev0", 1) + `"`,
-		"server/openapi.yaml":     `version: "` + provenance.Untagged + `"`,
-		"deploy/compose.yaml":     "exonode:" + provenance.Untagged + "}",
-		"deploy/helm/Chart.yaml":  "version: " + provenance.Untagged + "\nappVersion: " + provenance.Untagged + "\n",
-		"deploy/helm/values.yaml": "image: exonode:" + provenance.Untagged + "\n",
-		"deploy/kubernetes.yaml":  "image: exonode:" + provenance.Untagged + "\n",
+		"client/web/package.json":  `"version": "` + provenance.Untagged + `"`,
+		"python/pyproject.toml":    `version = "` + strings.Replace(provenance.Untagged, "-dev", ".dev0", 1) + `"`,
+		"node/server/openapi.yaml": `version: "` + provenance.Untagged + `"`,
+		"deploy/compose.yaml":      "exonode:" + provenance.Untagged + "}",
+		"deploy/helm/Chart.yaml":   "version: " + provenance.Untagged + "\nappVersion: " + provenance.Untagged + "\n",
+		"deploy/helm/values.yaml":  "image: exonode:" + provenance.Untagged + "\n",
+		"deploy/kubernetes.yaml":   "image: exonode:" + provenance.Untagged + "\n",
 	} {
 		if !strings.Contains(string(sure(os.ReadFile("../../"+file))), text) {
 			t.Errorf("%s lacks %q", file, text)

@@ -13,7 +13,7 @@ import (
 
 // TestExtractTable gives the command the table that all verifiers share, since it opens files in its own way.
 func TestExtractTable(t *testing.T) {
-	table, err := os.ReadFile("../../internal/proofs/extract/testdata/cases.json")
+	table, err := os.ReadFile("../../chain/extract/testdata/cases.json")
 	if err != nil {
 		t.Fatal(err)
 	}

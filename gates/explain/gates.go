@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
 )
 
 // Gate is a gate under a policy.

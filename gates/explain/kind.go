@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/operations"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/operations"
 )
 
 // Placeholder returns grants for gates.Sketch that keep a state from being open if its principals aren't known.

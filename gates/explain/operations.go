@@ -3,7 +3,7 @@ package explain
 import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
 )
 
 // Operation says what a policy makes of an operation of the API.

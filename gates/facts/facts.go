@@ -5,7 +5,7 @@
 // To read or change a policy, use [github.com/exonode/exonode/client].
 //
 // The fold uses this package, so what it accepts and returns is frozen. That is why it doesn't use
-// the CEL library, as package rules does. It is pure. Package gates calls it.
+// the CEL library, as package celexpr does. It is pure. Package gates calls it.
 package facts
 
 import (

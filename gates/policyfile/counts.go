@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/gates/rules"
+	"github.com/exonode/exonode/gates/celexpr"
 )
 
 // SplitCounts returns the difference that neither document shows, for an amendment in a state whose SplitsCounts is true.
@@ -28,4 +28,4 @@ func SplitCounts(next *gates.Policy) []Difference {
 	return []Difference{{Path: "counts", From: "all workspaces together", To: to}}
 }
 
-func counts(r gates.Rule) bool { return rules.NeedsOf(r.When) != rules.Needs{} }
+func counts(r gates.Rule) bool { return celexpr.NeedsOf(r.When) != celexpr.Needs{} }

@@ -7,7 +7,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
 )
 
 // Notes says which security operations one person can do alone under a policy, what its protection of rotations and

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // This file reads and writes retention periods.

@@ -60,7 +60,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/files/yamldoc"
+	"github.com/exonode/exonode/internal/text/yamldoc"
 )
 
 // MaxSize is the largest document, in bytes.

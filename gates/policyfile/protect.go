@@ -11,8 +11,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/facts"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // This file reads, writes, compares and describes the sections protect, teams and kinds.

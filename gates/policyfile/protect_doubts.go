@@ -9,8 +9,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/facts"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // doubtProtection warns about items of the protect list that never apply, or that may not do what

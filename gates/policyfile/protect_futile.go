@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
 )
 
 // Futile returns an *Error if next adds a protect item for a change that only the cluster's leader makes, such as a

@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/gates/rules"
+	"github.com/exonode/exonode/gates/celexpr"
 )
 
 // object is a JSON object.
@@ -154,7 +154,7 @@ func ruleSchema() object {
 // conditionText describes a rule's condition, with all that it can read.
 func conditionText() string {
 	text := "A condition in CEL. It can use:"
-	for _, n := range append(rules.Variables(), rules.Functions()...) {
+	for _, n := range append(celexpr.Variables(), celexpr.Functions()...) {
 		text += fmt.Sprintf("\n%s (%s): %s", n.Name, n.Type, n.Says)
 	}
 	return text

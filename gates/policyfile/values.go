@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/gates/rules"
+	"github.com/exonode/exonode/gates/celexpr"
 )
 
 // reader walks a document and collects its problems.
@@ -255,18 +255,18 @@ func (r *reader) condition(n *yaml.Node, path string) string {
 			return ""
 		}
 	}
-	_, err := rules.Compile(rules.Profile, text)
-	var wrong *rules.Error
+	_, err := celexpr.Compile(celexpr.Profile, text)
+	var wrong *celexpr.Error
 	if errors.As(err, &wrong) {
-		all := append([]*rules.Error{wrong}, wrong.More...)
-		slices.SortStableFunc(all, func(a, b *rules.Error) int { return a.Column - b.Column })
+		all := append([]*celexpr.Error{wrong}, wrong.More...)
+		slices.SortStableFunc(all, func(a, b *celexpr.Error) int { return a.Column - b.Column })
 		for _, err := range all {
 			r.problem(n, path, "%v", err)
 		}
 	} else if err != nil {
 		r.problem(n, path, "%v", err)
 	}
-	for _, gate := range rules.GatesOf(text) {
+	for _, gate := range celexpr.GatesOf(text) {
 		if err := gates.CheckGate(gate); err != nil {
 			r.problem(n, path, "%v", err)
 		}

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 	"github.com/exonode/exonode/internal/files/outfile"
 )
 
@@ -133,7 +133,7 @@ func (d *directory) putThrough(temp, name string, r io.Reader) error {
 	if err := os.Rename(f.Name(), d.path(name)); err != nil {
 		return err
 	}
-	return durable.SyncDir(d.path(path.Dir(name))) // the commit point
+	return atomicfile.SyncDir(d.path(path.Dir(name))) // the commit point
 }
 
 // makeNewer gives a file a later time than the one that it replaces, so that its tag differs. The
@@ -163,7 +163,7 @@ func (d *directory) mkdir(name string) error {
 	} else if err != nil {
 		return err
 	}
-	return durable.SyncDir(d.path(path.Dir(name)))
+	return atomicfile.SyncDir(d.path(path.Dir(name)))
 }
 
 func (d *directory) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/exonode/exonode/internal/helpers/backoff"
+	"github.com/exonode/exonode/internal/timing/backoff"
 )
 
 // Patience is for how long WithPatience repeats a request.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // Store is a Bucket that can also delete. Only backups use it: a node never deletes an object.
@@ -187,5 +187,5 @@ func (d *directory) Destroy(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("delete %s: %w", root, d.explain(ctx, err))
 	}
-	return durable.SyncDir(filepath.Dir(root))
+	return atomicfile.SyncDir(filepath.Dir(root))
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/exonode/exonode/internal/helpers/hostinfo"
+	"github.com/exonode/exonode/internal/host/hostinfo"
 )
 
 // Terms tells in advance what a store will do with its objects. None of its methods changes anything.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // Upload is a Put that has begun, but not ended. If its writer has crashed, the content so far stays in the bucket, where
@@ -133,5 +133,5 @@ func (d *directory) Abort(ctx context.Context, u Upload) error {
 	if err := os.RemoveAll(d.path(path.Join(workDir, u.ID))); err != nil {
 		return fmt.Errorf("abort an unfinished upload: %w", d.explain(ctx, err))
 	}
-	return durable.SyncDir(d.path(workDir))
+	return atomicfile.SyncDir(d.path(workDir))
 }

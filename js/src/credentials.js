@@ -41,7 +41,7 @@ export function tokenSource({ token, tokenFile }, env) {
 }
 
 /**
- * Follows FindToken in cmd/exonode/internal/credential.
+ * Follows FindToken in cmd/exonode/internal/onboarding/credential.
  * @param {string} text @param {string} where
  */
 function findToken(text, where) {

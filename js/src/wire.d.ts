@@ -1,4 +1,4 @@
-// The members of a node's answers that the package reads. server/openapi.yaml describes them.
+// The members of a node's answers that the package reads. node/server/openapi.yaml describes them.
 
 export interface Problem {
 	code: string;

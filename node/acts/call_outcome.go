@@ -10,9 +10,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/about"
-	"github.com/exonode/exonode/internal/records/calls"
+	"github.com/exonode/exonode/gates/about"
+	"github.com/exonode/exonode/node/calls"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // caseless returns the same text for names that differ only in case. Conditions can't read such a pair.

@@ -10,9 +10,9 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/seqlist"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/records/about"
-	"github.com/exonode/exonode/internal/records/seqlist"
+	"github.com/exonode/exonode/gates/about"
 )
 
 // erasePayload is the payload of a chain.erase. The fold and earlier releases ignore Search.

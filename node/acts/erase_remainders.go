@@ -8,10 +8,10 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/about"
-	"github.com/exonode/exonode/internal/records/erasurereport"
-	"github.com/exonode/exonode/internal/search/spelling"
+	"github.com/exonode/exonode/gates/about"
+	"github.com/exonode/exonode/node/erasure/erasurereport"
+	"github.com/exonode/exonode/node/erasure/spelling"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // sampledIDs is how many IDs of a source decide whether an ambiguous one is a digest.

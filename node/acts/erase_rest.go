@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // An erasure leaves the entries that must stay, as under a legal hold. These are its rest. The cluster never erases them

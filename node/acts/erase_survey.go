@@ -13,11 +13,11 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/seqlist"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/erasurereport"
-	"github.com/exonode/exonode/internal/records/seqlist"
+	"github.com/exonode/exonode/node/erasure/erasurereport"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // target is a copy of a payload, with how far its redaction has come. At most one of the last four fields is set.

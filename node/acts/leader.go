@@ -7,7 +7,7 @@ import (
 	"errors"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/transport"
 )
 

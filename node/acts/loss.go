@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/storage/losses"
+	"github.com/exonode/exonode/node/ledger/losses"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // RecordLoss implements nodeapi.Losses.

@@ -10,10 +10,10 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/operations"
-	"github.com/exonode/exonode/internal/records/calls"
+	"github.com/exonode/exonode/gates/operations"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/calls"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // This file is the gate of the operations that change more than the chain. See docs/decisions/0035-operations.md.

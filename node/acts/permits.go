@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/calls"
+	"github.com/exonode/exonode/node/calls"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // permitFor returns the payload that asks for a permit, or an error if the operation can't have one.

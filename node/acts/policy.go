@@ -6,9 +6,9 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/operations"
-	"github.com/exonode/exonode/internal/records/calls"
+	"github.com/exonode/exonode/gates/operations"
+	"github.com/exonode/exonode/node/calls"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/gates/about"
 )
 
 // recordedCall is what the chain has of a guarded call. Any event can name these entries as its causes, so a cause

@@ -12,9 +12,9 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/about"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // payloadCopy is an envelope to delete.

@@ -13,9 +13,9 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/about"
 	"github.com/exonode/exonode/gates/facts"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // request returns the pending request that a caller decides with a payload of some type. If it is not

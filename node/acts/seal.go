@@ -25,10 +25,10 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/network/idtoken"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/calls"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/calls"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/transport"
 )

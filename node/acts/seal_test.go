@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/tlogwitness"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/node/checkpoints/signing"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // AnswerWitness answers a request to cosign, according to c2sp.org/tlog-witness.

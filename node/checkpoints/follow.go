@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/fsm/verifier"
 )
 
 // Errors of Follow, in addition to those for a chain that fails verification.

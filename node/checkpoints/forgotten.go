@@ -7,7 +7,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 )
 
 // ErrUnconfirmed: the voters or their keys have changed since the last recorded checkpoint, and

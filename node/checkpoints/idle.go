@@ -8,8 +8,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 )
 
 // This file lets a node notice its fork on an idle ledger. There will be no further checkpoint, so it must use the

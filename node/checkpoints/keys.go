@@ -15,8 +15,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 )
 
 // logKeyPath returns the file of a log key. The chain says which key is in use. Each key has
@@ -27,7 +27,7 @@ func logKeyPath(dir string, public []byte) string {
 
 // ReadLogKey reads the log key with the given public half from a directory. The error wraps
 // fs.ErrNotExist if the node does not have it, or the file contains another key.
-func ReadLogKey(dir string, fsys durable.FS, public []byte) (ed25519.PrivateKey, error) {
+func ReadLogKey(dir string, fsys atomicfile.FS, public []byte) (ed25519.PrivateKey, error) {
 	path := logKeyPath(dir, public)
 	key, err := signing.ReadEd25519Key(path, fsys)
 	if err == nil && !bytes.Equal(key.Public().(ed25519.PublicKey), public) {
@@ -37,7 +37,7 @@ func ReadLogKey(dir string, fsys durable.FS, public []byte) (ed25519.PrivateKey,
 }
 
 // KeepLogKey saves the log's current or next key. The key is on disk when it returns.
-func KeepLogKey(dir string, fsys durable.FS, key ed25519.PrivateKey) error {
+func KeepLogKey(dir string, fsys atomicfile.FS, key ed25519.PrivateKey) error {
 	return signing.KeepEd25519Key(logKeyPath(dir, key.Public().(ed25519.PublicKey)), fsys, key)
 }
 

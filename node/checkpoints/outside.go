@@ -14,9 +14,9 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/tlogwitness"
-	"github.com/exonode/exonode/internal/helpers/backoff"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/internal/timing/backoff"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 )
 
 // outsideTimeout bounds a request to an outside witness.

@@ -18,7 +18,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/tlogwitness"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 )
 
 // foreign is an outside witness: our own implementation, reached over HTTP as if a node served

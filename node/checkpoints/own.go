@@ -11,7 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 	"github.com/exonode/exonode/transport"
 )
 

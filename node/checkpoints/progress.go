@@ -9,8 +9,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // progressFile, in Config.Signed, contains the verification progress and the state at that point:
@@ -86,7 +86,7 @@ func (p *replayer) keep(size uint64) {
 		b, err = m.AppendBinary(nil)
 	}
 	if err == nil {
-		err = durable.Replace(p.cfg.FS, p.path(), b)
+		err = atomicfile.Replace(p.cfg.FS, p.path(), b)
 	}
 	if err != nil {
 		p.cfg.Log.Warn("failed to save verification progress", "error", err)

@@ -11,8 +11,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // maxAhead is how far an entry's timestamp may be ahead of this node's clock for the node to

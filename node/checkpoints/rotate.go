@@ -9,7 +9,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 )
 
 // ErrRotate is wrapped if the log's key was not rotated. Nothing has changed then.

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/runout"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/checkpoints/signing"
+	"github.com/exonode/exonode/node/upkeep/runout"
 )
 
 // until is a prefix of a tree, with size entries.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // finalFile, in Config.Signed, is the newest final checkpoint as published. With it, a node
@@ -20,7 +20,7 @@ func (s *Service) save() {
 	if f == nil || f == s.written.saved {
 		return
 	}
-	if err := durable.Replace(s.cfg.FS, filepath.Join(s.cfg.Signed, finalFile), f.Bytes); err != nil {
+	if err := atomicfile.Replace(s.cfg.FS, filepath.Join(s.cfg.Signed, finalFile), f.Bytes); err != nil {
 		s.cfg.Log.Warn("failed to save the newest final checkpoint", "error", err)
 		return
 	}

@@ -17,12 +17,12 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/checkpoints/signing"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -88,7 +88,7 @@ type Config struct {
 	// Keys is the directory for the keys, Signed the one for the signing history.
 	Keys, Signed string
 	// FS accesses the files in both. nil means the operating system's.
-	FS durable.FS
+	FS atomicfile.FS
 	// MLDSA makes the node cosign with ML-DSA-44 too.
 	MLDSA bool
 	// Interval is how often a leader makes a checkpoint while the tree grows. 0 means
@@ -282,7 +282,7 @@ func Open(cfg Config) (*Service, error) {
 		}
 	}
 	cfg.Interval = cmp.Or(cfg.Interval, DefaultInterval)
-	cfg.FS = durable.OrOS(cfg.FS)
+	cfg.FS = atomicfile.OrOS(cfg.FS)
 	s := &Service{
 		cfg: cfg, replayer: newReplayer(&cfg), wanted: make(chan struct{}, 1), trouble: trouble{log: cfg.Log},
 		moved: make(chan struct{}), sending: make(map[string][]byte), history: stepHistory{turn: make(chan struct{}, 1)},

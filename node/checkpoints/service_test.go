@@ -17,9 +17,9 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 )
 
 // await returns a member's final checkpoint of at least size entries.

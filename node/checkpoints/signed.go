@@ -9,13 +9,13 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 )
 
 // openMemory opens a signing history. If it is damaged, the error says how to continue without
 // it. The advice keeps the chain: this node may have the last copy.
-func openMemory(dir, name string, fsys durable.FS) (*signing.Memory, error) {
+func openMemory(dir, name string, fsys atomicfile.FS) (*signing.Memory, error) {
 	m, err := signing.OpenMemory(filepath.Join(dir, name), fsys)
 	if errors.Is(err, signing.ErrDamaged) {
 		then := "the node then continues to sign"
@@ -31,8 +31,8 @@ func openMemory(dir, name string, fsys durable.FS) (*signing.Memory, error) {
 // Signed returns how many entries of a log a stopped node knows to be committed. It reads this
 // from the node's signing history: the node only signs, and only keeps, checkpoints of entries
 // that it has applied.
-func Signed(dir string, fsys durable.FS, origin string) (size uint64, err error) {
-	fsys = durable.OrOS(fsys)
+func Signed(dir string, fsys atomicfile.FS, origin string) (size uint64, err error) {
+	fsys = atomicfile.OrOS(fsys)
 	for _, name := range []string{logMemory, cosignMemory} {
 		m, err := openMemory(dir, name, fsys)
 		if err != nil {
@@ -65,7 +65,7 @@ func (s *Service) Committed() []signing.Head {
 
 // SignedTrees returns the newest final tree that a stopped node has saved, and the last tree of that log
 // that it has cosigned. It leaves out what it can't read.
-func SignedTrees(dir string, fsys durable.FS) []signing.Head {
+func SignedTrees(dir string, fsys atomicfile.FS) []signing.Head {
 	b, err := fsys.ReadFile(filepath.Join(dir, finalFile))
 	if err != nil {
 		return nil

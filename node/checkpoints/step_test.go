@@ -12,7 +12,7 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 )
 
 // reaches reports whether the leader's chain meets a condition within a time.

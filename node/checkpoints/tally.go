@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/tally"
+	"github.com/exonode/exonode/chain/tally"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // checkTally implements fsm.Replay.Tally. The node starts to count at a begin, as the leader does, and cosigns meanwhile.

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/node/checkpoints/signing"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // trouble remembers why this node makes or signs no checkpoint, and logs changes.
@@ -70,7 +70,7 @@ func (t *trouble) note(problem string, refusals map[string]string) {
 // alarm logs why this node refuses to sign, if another node or the disk is at fault. It logs
 // each reason once until the node signs again, since the leader asks every second.
 func (t *trouble) alarm(size uint64, err error) {
-	alarming := []error{signing.ErrContradicts, ErrVerdict, signing.ErrBroken, durable.ErrUnwritten, ErrNamed}
+	alarming := []error{signing.ErrContradicts, ErrVerdict, signing.ErrBroken, atomicfile.ErrUnwritten, ErrNamed}
 	i := slices.IndexFunc(alarming, func(k error) bool { return errors.Is(err, k) })
 	if i < 0 {
 		return

@@ -19,11 +19,11 @@ import (
 
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/files/mistaken"
-	"github.com/exonode/exonode/internal/files/yamldoc"
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/reread"
-	"github.com/exonode/exonode/node/webhook"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/text/yamldoc"
+	"github.com/exonode/exonode/node/forward/webhook"
+	"github.com/exonode/exonode/node/server"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/gates/about"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Received reports whether the destination with a name and settings may have payloads that were erased by entry to, among

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // fileBytes is the size at which a file is complete.
@@ -52,7 +52,7 @@ func (d *directory) send(ctx context.Context, batch []message) error {
 
 func (d *directory) write(batch []message) (err error) {
 	// The directory must exist. Creating it would hide a volume that isn't mounted.
-	unlock, err := durable.Lock(filepath.Join(d.path, "."+d.name+".lock"))
+	unlock, err := atomicfile.Lock(filepath.Join(d.path, "."+d.name+".lock"))
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (d *directory) create(prefix string, first Position) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Close(), durable.SyncDir(d.path))
+	return errors.Join(f.Close(), atomicfile.SyncDir(d.path))
 }
 
 // extend appends the messages that the newest file lacks, and returns those that need a new file.

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/files/yamldoc"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/text/yamldoc"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // polledDestinations is the most destinations whose secrets and certificates are read every second. With more, the leader

@@ -23,10 +23,10 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/backoff"
-	"github.com/exonode/exonode/internal/helpers/logdedup"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/node/shared"
+	"github.com/exonode/exonode/internal/logging"
+	"github.com/exonode/exonode/internal/timing/backoff"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/sharedfile"
 )
 
 const (
@@ -79,10 +79,10 @@ func (e *partialError) Unwrap() error { return e.error }
 
 // Forwarder delivers entries while its node leads, and keeps the shared positions at all times.
 type Forwarder struct {
-	*shared.Value[Positions]
+	*sharedfile.Value[Positions]
 	chain  Chain
 	log    *slog.Logger
-	quiet  logdedup.Filter
+	quiet  logging.Dedup
 	paused atomic.Bool
 	voters func() (others []string, self bool)
 	// agreed has the other voters at the time of the last agreement. It is nil unless this node forwards.
@@ -99,10 +99,10 @@ type Forwarder struct {
 }
 
 // Open reads the positions. The caller then calls Run.
-func Open(cfg shared.Config[Positions], c Chain, destinations []*Destination) *Forwarder {
+func Open(cfg sharedfile.Config[Positions], c Chain, destinations []*Destination) *Forwarder {
 	f := &Forwarder{chain: c, log: cfg.Log, voters: cfg.Voters, added: make(chan struct{}, 1)}
 	cfg.Pause = f.syncPause
-	f.Value = shared.Open(cfg, merge)
+	f.Value = sharedfile.Open(cfg, merge)
 	f.rounds.next = newRound()
 	f.readers = make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1))
 	for _, d := range destinations {

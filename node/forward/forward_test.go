@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/node/shared"
-	"github.com/exonode/exonode/node/webhook"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/forward/webhook"
+	"github.com/exonode/exonode/node/sharedfile"
 )
 
 func must(t testing.TB, err error) {
@@ -175,7 +175,7 @@ func leadWith(t *testing.T, c Chain, peer func() *Forwarder, filter string, to .
 		all[0].sink = r
 		destinations = append(destinations, all...)
 	}
-	f = Open(shared.Config[Positions]{
+	f = Open(sharedfile.Config[Positions]{
 		Path: filepath.Join(t.TempDir(), "positions.json"), Log: slog.New(slog.DiscardHandler), Peers: func() []string { return []string{"peer"} },
 		Voters: func() ([]string, bool) {
 			if peer() == nil {
@@ -282,7 +282,7 @@ func TestRecovery(t *testing.T) {
 
 // follower returns a node that only keeps positions, in a directory.
 func follower(dir string) *Forwarder {
-	return Open(shared.Config[Positions]{Path: filepath.Join(dir, "positions.json"), Log: slog.New(slog.DiscardHandler)}, nil, nil)
+	return Open(sharedfile.Config[Positions]{Path: filepath.Join(dir, "positions.json"), Log: slog.New(slog.DiscardHandler)}, nil, nil)
 }
 
 func upTo(n uint64) (all []uint64) {

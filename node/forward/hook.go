@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/exonode/exonode/node/webhook"
+	"github.com/exonode/exonode/node/forward/webhook"
 )
 
 // hook posts each entry in a request of its own. So the request's ID can be the entry's hash, which is the

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/node/webhook"
-	"github.com/exonode/exonode/server/otlp"
+	"github.com/exonode/exonode/api/otlp"
+	"github.com/exonode/exonode/node/forward/webhook"
 )
 
 // answer is a receiver's response.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/network/httpanswer"
+	"github.com/exonode/exonode/internal/network/outbound"
 )
 
 const (
@@ -68,12 +68,12 @@ func (e *endpoint) exchange(ctx context.Context, transport http.RoundTripper, bo
 	//exonode:exempt it only copies what the chain has recorded
 	res, err := transport.RoundTrip(req)
 	if err != nil {
-		return nil, httpanswer.Unquoted(err)
+		return nil, outbound.Unquoted(err)
 	}
 	defer res.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(res.Body, answerBytes))
 	if err != nil {
-		return nil, fmt.Errorf("read the answer with status %d: %w", res.StatusCode, httpanswer.Unquoted(err))
+		return nil, fmt.Errorf("read the answer with status %d: %w", res.StatusCode, outbound.Unquoted(err))
 	}
-	return &answer{status: res.StatusCode, retryAfter: httpanswer.RetryAfter(res.Header.Get("Retry-After"), time.Now()), body: text}, nil
+	return &answer{status: res.StatusCode, retryAfter: outbound.RetryAfter(res.Header.Get("Retry-After"), time.Now()), body: text}, nil
 }

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/files/reread"
 )
 
 // headersFile has a destination's headers. They are replaced without a trial: they select the customer's account, so

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/files/reread"
 )
 
 // TestStartWithoutHeaders starts a node before a timer has written a customer's token, as after a reboot.

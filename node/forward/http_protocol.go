@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/server/otlp"
+	"github.com/exonode/exonode/api/otlp"
 )
 
 // wrapping is the most that a protocol adds to the JSON of one entry, in a request of its own. It excludes escapes.

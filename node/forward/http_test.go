@@ -16,8 +16,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/node/shared"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/sharedfile"
 )
 
 // service receives the format json, without a network.
@@ -101,7 +101,7 @@ func leadServices(t *testing.T, c Chain, to ...*service) (_ *Forwarder, exchange
 		destinations = append(destinations, all...)
 	}
 	exchanges = new(atomic.Int64)
-	f := Open(shared.Config[Positions]{
+	f := Open(sharedfile.Config[Positions]{
 		Path: filepath.Join(t.TempDir(), "positions.json"), Log: slog.New(slog.DiscardHandler),
 		Voters: func() ([]string, bool) { return []string{"peer"}, true },
 		Exchange: func(_ context.Context, _ string, mine Positions) (Positions, error) {

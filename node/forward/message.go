@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/view"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/chain/entryjson"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // message is an entry that is ready to send.
@@ -65,14 +65,14 @@ type format struct {
 
 // full is an entry as /v1/entries shows it. Omitted is "payload" if the payloads were removed.
 type full struct {
-	view.Entry
+	entryjson.Entry
 	Omitted string `json:"omitted,omitempty"`
 }
 
-func withoutPayloads(v view.Entry) full {
+func withoutPayloads(v entryjson.Entry) full {
 	bare := full{Entry: v}
 	if len(v.Payload.JSON)+len(v.Payload.Base64) > 0 || v.Beside != nil {
-		bare.Payload.Data = view.Data{}
+		bare.Payload.Data = entryjson.Data{}
 		bare.Beside = nil
 		bare.Omitted = "payload"
 	}
@@ -92,8 +92,8 @@ type stub struct {
 }
 
 // stubOf returns the stub of a message. It has no text of the event's sender.
-func stubOf(m *message, v *view.Entry) stub {
-	s := stub{Sequence: m.sequence, Hash: m.hash, Time: view.Time(m.time), Workspace: v.Workspace, Omitted: "entry"}
+func stubOf(m *message, v *entryjson.Entry) stub {
+	s := stub{Sequence: m.sequence, Hash: m.hash, Time: entryjson.Time(m.time), Workspace: v.Workspace, Omitted: "entry"}
 	if v.Workspace == allRedactions.Workspace && v.Kind == allRedactions.Kind {
 		s.Kind = v.Kind
 		s.Subject = v.Subject
@@ -109,11 +109,11 @@ func (f format) message(e *chain.Entry, expired bool, lost uint64) message {
 	if h.Verdict != nil {
 		m.decision = h.Verdict.Decision
 	}
-	v := view.New(e)
+	v := entryjson.New(e)
 	v.Payload.Explain(expired, lost)
-	for _, d := range []*view.Data{&v.Payload.Data, v.Beside} {
-		if f.strict && d != nil && plaintext.HalfSurrogate(d.JSON) {
-			*d = view.Data{Base64: d.JSON}
+	for _, d := range []*entryjson.Data{&v.Payload.Data, v.Beside} {
+		if f.strict && d != nil && textfile.HalfSurrogate(d.JSON) {
+			*d = entryjson.Data{Base64: d.JSON}
 		}
 	}
 	if f.payloads && f.fit(&m, &v) {

@@ -6,7 +6,7 @@ import (
 	"maps"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Positions says how far each destination is, by name. The members share it outside the chain, so forwarding

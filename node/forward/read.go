@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // expired reports whether a record's payload has expired. Chain has no such method, since others may implement it.

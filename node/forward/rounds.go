@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // round is one agreement on the positions of many destinations. Each agreement writes all positions on all voters, so

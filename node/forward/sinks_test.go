@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/node/webhook"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/node/forward/webhook"
 )
 
 func messages(t *testing.T, epoch, from, to uint64, payload string) (batch []message) {
@@ -81,10 +81,10 @@ func TestDirectoryFiles(t *testing.T) {
 	if err := d.send(t.Context(), recovered); err == nil || !strings.Contains(err.Error(), files[4]) {
 		t.Errorf("with a foreign line: %v", err)
 	}
-	unlock, err := durable.Lock(filepath.Join(d.path, ".archive.lock"))
+	unlock, err := atomicfile.Lock(filepath.Join(d.path, ".archive.lock"))
 	must(t, err)
 	defer unlock()
-	if err := d.send(t.Context(), recovered); !errors.Is(err, durable.ErrLocked) {
+	if err := d.send(t.Context(), recovered); !errors.Is(err, atomicfile.ErrLocked) {
 		t.Errorf("with another writer: %v", err)
 	}
 	if err := newDirectory(filepath.Join(d.path, "unmounted"), "archive").send(t.Context(), all); !errors.Is(err, os.ErrNotExist) {

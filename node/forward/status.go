@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Status is the state of a destination on this node.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // stream is this node's work for one name. It outlasts its destination, so that batches never overlap, even if the

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/reread"
 )
 
 // Dates returns the certificates and authorities with which the node reaches the destination.

@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/operations"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/gates/operations"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // SystemWorkspace is the cluster's own workspace: only nodes write there.
@@ -235,7 +235,7 @@ func notJSON(e *chain.Event) *api.Error {
 		wrong.Hint = "send it uncompressed, or over HTTP with the header Content-Encoding: gzip"
 		return wrong
 	}
-	what, _ := plaintext.Diagnose(e.Payload)
+	what, _ := textfile.Diagnose(e.Payload)
 	if what == "" {
 		return nil
 	}

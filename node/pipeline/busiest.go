@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/stall"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/timing/stall"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // ErrNotLeading is the error of a forwarded call if this node is not the leader. The call had no

@@ -18,8 +18,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/ledger/ledgertest"
+	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 )
 

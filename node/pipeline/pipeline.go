@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Log is the leader's interface to raft. Package rafthost implements it.

@@ -8,9 +8,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/about"
 	"github.com/exonode/exonode/gates/fields"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/records/about"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // redacted is what a command carries of the entry that a redaction names: see fsm.Proposal's Target and Request.

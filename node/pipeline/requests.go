@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Release proposes the event of an approved request. The leader calls it after the waiting

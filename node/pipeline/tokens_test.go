@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // FuzzTokens: what a peer sends breaks nothing, and what is read is what was written.

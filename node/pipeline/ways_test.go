@@ -14,16 +14,16 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/mapping"
+	"github.com/exonode/exonode/api/otlp"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
-	"github.com/exonode/exonode/server"
-	"github.com/exonode/exonode/server/otlp"
-	"github.com/exonode/exonode/server/servertest"
+	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/server/servertest"
 )
 
 // piped is a node whose events go to a pipeline.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 func someAcks() []nodeapi.Ack {

@@ -11,7 +11,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/files/damage"
 )
 
 // damageError says what is wrong with a file. It matches ErrDamaged without repeating its text.

@@ -10,12 +10,12 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // Files is the file system that Manifests uses. Names are paths. Methods are called one at a time.
 type Files interface {
-	durable.FS
+	atomicfile.FS
 	// ReadDir returns the names in a directory, sorted.
 	ReadDir(dir string) ([]string, error)
 }
@@ -36,7 +36,7 @@ type Model struct {
 }
 
 // osFiles implements Files with the operating system's file system.
-type osFiles struct{ durable.OS }
+type osFiles struct{ atomicfile.OS }
 
 func (osFiles) ReadDir(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
@@ -54,14 +54,14 @@ func (osFiles) SyncDir(dir string) error                 { return syncDir(dir) }
 func (osFiles) WriteFile(name string, data []byte) error { return writeSynced(name, data) }
 
 func writeSynced(path string, b []byte) error {
-	if err := durable.WriteFile(path, b); err != nil {
+	if err := atomicfile.WriteFile(path, b); err != nil {
 		return fmt.Errorf("raftstore: %w", err)
 	}
 	return nil
 }
 
 func syncDir(dir string) error {
-	if err := durable.SyncDir(dir); err != nil {
+	if err := atomicfile.SyncDir(dir); err != nil {
 		return fmt.Errorf("raftstore: %w", err)
 	}
 	return nil

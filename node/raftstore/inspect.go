@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/files/damage"
 )
 
 // Inspection describes the stores of a stopped node.

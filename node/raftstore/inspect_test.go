@@ -19,8 +19,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/testkit/corrupt"
+	"github.com/exonode/exonode/chaos/corrupt"
+	"github.com/exonode/exonode/internal/files/damage"
 	"github.com/exonode/exonode/node/raftstore"
 )
 

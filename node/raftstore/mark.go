@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // markFile says how far the log must reach. Raising it costs no sync: it survives a killed
@@ -127,7 +127,7 @@ func (m *mark) beforeDelete(lo, hi uint64) error {
 // file's size. The caller holds mu.
 func (m *mark) replace(next progress) error {
 	path := filepath.Join(m.dir, markFile)
-	if err := durable.Replace(durable.OS{}, path, next.encode()); err != nil {
+	if err := atomicfile.Replace(atomicfile.OS{}, path, next.encode()); err != nil {
 		return fmt.Errorf("raftstore: %w", err)
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)

@@ -7,7 +7,7 @@ import (
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/exonode/exonode/internal/storage/pagecache"
+	"github.com/exonode/exonode/internal/host/pagecache"
 )
 
 // SegmentFiles returns the default for Config.Files, so that a wrapper can keep the usual writes and syncs.

@@ -130,7 +130,7 @@ _LABELS = {"export", "set", "$env", "exonode_token", "authorization", "bearer"}
 
 
 def _find_token(text: str, where: str) -> str:
-    """Follows FindToken in cmd/exonode/internal/credential. Errors never quote the text."""
+    """Follows FindToken in cmd/exonode/internal/onboarding/credential. Errors never quote the text."""
     with contextlib.suppress(ValueError, TypeError, KeyError):
         text = str(json.loads(text)["token"])  # the output of `exonode token issue -o json`
     text = "".join(c if c.isprintable() and c not in "\"'`“”‘’=:;," else " " for c in text)

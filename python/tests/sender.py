@@ -1,4 +1,4 @@
-"""An application for the trials of test/takeover: sender.py TABLE ADDRESSES KIND. It records an event for each number in its input."""
+"""An application for the trials of test/kit/takeover: sender.py TABLE ADDRESSES KIND. It records an event for each number in its input."""
 
 from __future__ import annotations
 

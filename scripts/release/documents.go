@@ -17,7 +17,7 @@ import (
 // between them work. Users of the API get its descriptions too. Man pages are in man1/.
 func (r release) documents() (files []file, err error) {
 	list, err := exec.Command("git", "ls-files", "-z", "LICENSE", ":(glob)*.md", "docs", "deploy",
-		"server/openapi.yaml", ":(glob)api/exonode/v1/*.proto", ":(glob)examples/*.yaml").Output()
+		"node/server/openapi.yaml", ":(glob)api/exonode/v1/*.proto", ":(glob)examples/*.yaml").Output()
 	if err != nil {
 		return nil, fmt.Errorf("list the documents with git: %w", err)
 	}

@@ -47,7 +47,7 @@ func (r release) npmManifest(source []byte) ([]byte, error) {
 
 // verifierFiles returns the JavaScript verifier that the console has.
 func verifierFiles() (files []file, err error) {
-	archive, err := zip.OpenReader("server/console/verifier.zip")
+	archive, err := zip.OpenReader("node/server/console/verifier.zip")
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-// Command verifier writes server/console/verifier.zip: the JavaScript verifier that the console loads. The archive
+// Command verifier writes node/server/console/verifier.zip: the JavaScript verifier that the console loads. The archive
 // is committed, so that `go build` and `go install` need no other step. The same sources and Go version give the
 // same bytes. Run it in the repository's root.
 package main
@@ -16,7 +16,7 @@ import (
 	"runtime"
 )
 
-const target = "server/console/verifier.zip"
+const target = "node/server/console/verifier.zip"
 
 func main() {
 	check := flag.Bool("check", false, "fail if the archive differs from a new build, instead of writing it")

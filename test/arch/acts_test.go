@@ -13,24 +13,24 @@ import (
 // covers every act in the table, as a constant and as a string.
 func TestCarriersNameFewActs(t *testing.T) {
 	carriers := []string{
-		"node/pipeline", "node/raftstore", "transport", "outbox",
-		"internal/storage/datadir", "ledger", "internal/search/index", "internal/archive", "internal/storage/erasuretracker",
+		"node/pipeline", "node/raftstore", "transport", "internal/files/diskqueue",
+		"node/datadir", "node/ledger",
 	}
 	want := map[string][]string{
-		"ledger/archive.go":                       {"chain.expire", "chain.hold", "chain.redact"}, // these change what the archive may erase
-		"ledger/copies.go":                        {"governance.escalate"},                        // a request has a second payload
-		"ledger/heal.go":                          {"chain.redact"},                               // a repair must not bring a payload back
-		"internal/search/index/search_missing.go": {"chain.recover"},                              // it can move the time back
-		"node/pipeline/pipeline.go":               {"chain.emergency"},                            // it skips the queue
-		"node/pipeline/propose.go":                {"catalog.register", "governance.deny", "governance.expire"},
-		"node/pipeline/readahead.go":              {"governance.approve"}, // the leader reads the approved event
+		"node/ledger/archive.go":              {"chain.expire", "chain.hold", "chain.redact"}, // these change what the archive may erase
+		"node/ledger/copies.go":               {"governance.escalate"},                        // a request has a second payload
+		"node/ledger/heal.go":                 {"chain.redact"},                               // a repair must not bring a payload back
+		"node/ledger/index/search_missing.go": {"chain.recover"},                              // it can move the time back
+		"node/pipeline/pipeline.go":           {"chain.emergency"},                            // it skips the queue
+		"node/pipeline/propose.go":            {"catalog.register", "governance.deny", "governance.expire"},
+		"node/pipeline/readahead.go":          {"governance.approve"}, // the leader reads the approved event
 	}
 
 	kindOf := actNames(t)
 	mention := regexp.MustCompile(`\b(?:catalog|chain)\.\w*Kind\w*|"[a-z_]+\.[a-z_.]+"`)
 	got := map[string][]string{}
 	eachFile(t, carriers, func(path string, source []byte, _ *ast.File) {
-		if strings.HasPrefix(path, "ledger/ledgertest/") {
+		if strings.HasPrefix(path, "node/ledger/ledgertest/") {
 			return
 		}
 		for _, name := range mention.FindAllString(string(source), -1) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/api/health"
-	"github.com/exonode/exonode/internal/undelivered"
+	"github.com/exonode/exonode/node/upkeep/undelivered"
 )
 
 const onlyAlert = "Status never reports it: Prometheus derives it from the history of metrics."

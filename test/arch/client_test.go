@@ -19,7 +19,7 @@ func TestClientIsLight(t *testing.T) {
 		t.Errorf("client needs %d of our packages and %d of other modules, at most %d and %d are allowed:\n%s",
 			own, foreign, maxOwnPackages, maxForeignPackages, strings.Join(packages, "\n"))
 	}
-	for _, heavy := range []string{module + "catalog", module + "server"} {
+	for _, heavy := range []string{module + "catalog", module + "node/server"} {
 		if slices.Contains(packages, heavy) {
 			t.Errorf("client needs %s: move what it uses to a package without dependencies", heavy)
 		}
@@ -29,7 +29,7 @@ func TestClientIsLight(t *testing.T) {
 // TestGuardIsLight checks that exoguard, which starts once per tool call, needs nothing that is slow to start.
 func TestGuardIsLight(t *testing.T) {
 	packages := goList(t, nil, "-deps", module+"cmd/exoguard")
-	for _, heavy := range []string{module + "catalog", module + "gates", module + "server", module + "cmd/exonode/internal/cli", "github.com/spf13/cobra"} {
+	for _, heavy := range []string{module + "catalog", module + "gates", module + "node/server", module + "cmd/exonode/internal/cli", "github.com/spf13/cobra"} {
 		if slices.Contains(packages, heavy) {
 			t.Errorf("exoguard needs %s", heavy)
 		}
@@ -43,7 +43,7 @@ func TestClientTestsAreLight(t *testing.T) {
 	if !slices.Contains(packages, "testing") {
 		t.Fatalf("the list lacks the tests' imports:\n%s", strings.Join(packages, "\n"))
 	}
-	for _, heavy := range []string{module + "server", module + "fsm", module + "gates"} {
+	for _, heavy := range []string{module + "node/server", module + "fsm", module + "gates"} {
 		if slices.Contains(packages, heavy) {
 			t.Errorf("the tests of client need %s", heavy)
 		}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/internal/testkit/releases"
+	"github.com/exonode/exonode/test/kit/releases"
 )
 
 // TestManualNamesNoCommit checks that no page names a build by its hash. Users can't tell which of two hashes is newer.
@@ -62,7 +62,7 @@ func TestEveryReleaseIsChecked(t *testing.T) {
 	// A release can't list its own commit. The first change after it must.
 	sections := regexp.MustCompile(`(?m)^## (.*)`).FindAllStringSubmatch(read(t, "CHANGELOG.md"), 2)
 	previous := sections[1][1]
-	if !strings.Contains(read(t, "internal/testkit/releases/list.txt"), " "+previous+"\n") {
-		t.Errorf("add release %s to internal/testkit/releases/list.txt, as CONTRIBUTING.md describes", previous)
+	if !strings.Contains(read(t, "test/kit/releases/list.txt"), " "+previous+"\n") {
+		t.Errorf("add release %s to test/kit/releases/list.txt, as CONTRIBUTING.md describes", previous)
 	}
 }

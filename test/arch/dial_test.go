@@ -16,14 +16,14 @@ var mayDial = map[string]string{
 	"membership":                "gossip uses each connection once",
 
 	"node/forward/syslog.go":              "one connection per batch",
-	"bridge/agent/listen.go":              "only finds out whether a local socket is in use",
+	"bridge/relay/listen.go":              "only finds out whether a local socket is in use",
 	"cmd/exonode/internal/cli/connect.go": "only finds out whether an address refuses connections",
 
-	"faults/backlog.go":            "only fills the node's own backlog",
-	"bench":                        "measures plain HTTP clients, at nodes that it has started",
-	"chaos":                        "reaches only its own lab",
-	"internal/testkit/strictproxy": "for tests",
-	"test":                         "for tests",
+	"internal/faults/backlog.go": "only fills the node's own backlog",
+	"chaos/bench":                "measures plain HTTP clients, at nodes that it has started",
+	"chaos":                      "reaches only its own lab",
+	"test/kit/strictproxy":       "for tests",
+	"test":                       "for tests",
 }
 
 // dials matches the names that open connections, or use net/http's own transport.

@@ -59,13 +59,13 @@ const plantedPart = `package search
 		_ = unsafe.Pointer(s.reader)
 	}`
 
-// TestPartsReadThroughTheGuard checks that the packages below server/internal get entries only from guarded.Reader.
+// TestPartsReadThroughTheGuard checks that the packages below node/server/internal get entries only from guarded.Reader.
 func TestPartsReadThroughTheGuard(t *testing.T) {
 	if testing.Short() { // loading the types runs the compiler
 		t.Skip("make test-full runs it; TestAccessMatrix in server covers what the routes show")
 	}
 	exports := map[string]string{}
-	words := goList(t, nil, "-export", "-deps", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}", module+"server")
+	words := goList(t, nil, "-export", "-deps", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}", module+"node/server")
 	for pair := range slices.Chunk(words, 2) {
 		exports[pair[0]] = pair[1]
 	}

@@ -20,8 +20,7 @@ func TestLogKeysHaveOneType(t *testing.T) {
 	}
 	readImports(t) // so that a change invalidates go test's cache
 	loaded, err := packages.Load(&packages.Config{Dir: "../..", Mode: packages.LoadSyntax},
-		"./node/...", "./internal/cluster/...", "./internal/search/...", "./internal/storage/datadir",
-		"./server", "./server/internal/...", "./fsm", "./ledger", "./transport", "./membership", "./discovery")
+		"./node/...", "./fsm", "./transport", "./membership", "./discovery")
 	if err != nil || packages.PrintErrors(loaded) > 0 {
 		t.Fatalf("load the packages: %v", err)
 	}

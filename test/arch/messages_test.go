@@ -13,19 +13,19 @@ import (
 
 // readsMessages says how often each file may search, cut or compare a message, by the reason.
 var readsMessages = map[string]map[string]int{
-	"older nodes send only sentences": {"api/oldnodes.go": 3, "cmd/exonode/internal/cli/oldnodes.go": 1, "node/oldnodes.go": 1, "server/console/ui/oldnodes.js": 2},
+	"older nodes send only sentences": {"api/oldnodes.go": 3, "cmd/exonode/internal/cli/oldnodes.go": 1, "node/oldnodes.go": 1, "node/server/console/ui/oldnodes.js": 2},
 	"another project's error has no type": {
-		"audit/source/load.go": 1, "catalog/schema.go": 1, "client/errors.go": 1, "cmd/exonode/internal/cli/run.go": 1,
-		"internal/network/idtoken/verify.go": 2, "internal/plaintext/plaintext.go": 1, "internal/files/yamldoc/yamldoc.go": 2, "ledger/inspect.go": 1,
-		"internal/cluster/rafthost/snapshots.go": 1, "internal/network/httpanswer/httpanswer.go": 1, "server/codec.go": 1, "server/otlp/salvage.go": 1,
+		"cmd/exonode/audit/gocode/load.go": 1, "catalog/schema.go": 1, "client/errors.go": 1, "cmd/exonode/internal/cli/run.go": 1,
+		"internal/network/idtoken/verify.go": 2, "internal/text/textfile/plaintext.go": 1, "internal/text/yamldoc/yamldoc.go": 2, "node/ledger/inspect.go": 1,
+		"node/cluster/rafthost/snapshots.go": 1, "internal/network/outbound/httpanswer.go": 1, "node/server/codec.go": 1, "api/otlp/salvage.go": 1,
 	},
 	"it only shortens a text for people": {
-		"api/health/rules.go": 1, "audit/source/skipped.go": 1, "client/errors.go": 1, "cmd/exoguard/internal/guard/guard.go": 1,
+		"api/health/rules.go": 1, "cmd/exonode/audit/gocode/skipped.go": 1, "client/errors.go": 1, "cmd/exoguard/internal/guard/guard.go": 1,
 		"cmd/exonode/internal/cli/hookfile/follow.go": 1, "gates/policyfile/values.go": 1, "cmd/exoguard/internal/guard/outage.go": 1,
-		"cmd/exonode/internal/cli/audit/findings.go": 1, "server/console/ui/views/events-outcome.js": 1,
+		"cmd/exonode/internal/cli/audit/findings.go": 1, "node/server/console/ui/views/events-outcome.js": 1,
 	},
 	"it looks for the user's command, not for our words": {"cmd/exonode/internal/cli/govern/requestview.go": 1},
-	"it only rewords a fixed label for people":           {"server/console/ui/wording.js": 1},
+	"it only rewords a fixed label for people":           {"node/server/console/ui/wording.js": 1},
 	"it looks for a flag, not for our words":             {"cmd/exonode/internal/cli/submit/lines.go": 1},
 }
 
@@ -61,7 +61,7 @@ func TestNoCodeReadsMessages(t *testing.T) {
 		})
 	})
 	root := os.DirFS("../..")
-	for _, folder := range []string{"server/console/ui", "client/web", "js/src", "python/exonode"} {
+	for _, folder := range []string{"node/server/console/ui", "client/web", "js/src", "python/exonode"} {
 		err := fs.WalkDir(root, folder, func(name string, _ fs.DirEntry, err error) error {
 			if err != nil || path.Ext(name) != ".js" && path.Ext(name) != ".py" {
 				return err

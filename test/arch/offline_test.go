@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// offlineNames has what internal/storage/datadir may use of the packages below it that can reach the network.
+// offlineNames has what node/datadir may use of the packages below it that can reach the network.
 var offlineNames = map[string][]string{
 	module + "transport": {
 		"Identity", "KeyFile", "LoadIdentity", "CreateIdentity",
@@ -43,10 +43,10 @@ func networkUses(file *ast.File) (uses []string) {
 	return uses
 }
 
-// TestDataDirIsOffline checks that internal/storage/datadir has no network code of its own. Only the ledger may reach an archive.
+// TestDataDirIsOffline checks that node/datadir has no network code of its own. Only the ledger may reach an archive.
 func TestDataDirIsOffline(t *testing.T) {
-	eachFile(t, []string{"internal"}, func(name string, _ []byte, file *ast.File) {
-		if within(name, "internal/storage/datadir") {
+	eachFile(t, []string{"node"}, func(name string, _ []byte, file *ast.File) {
+		if within(name, "node/datadir") {
 			for _, use := range networkUses(file) {
 				t.Errorf("%s uses %s: leave the network to package node, and pass a function in", name, use)
 			}

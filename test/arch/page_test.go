@@ -39,7 +39,7 @@ func TestFloors(t *testing.T) {
 			}
 		}
 	}
-	if len(users["internal/helpers/wait"]) < 2 {
+	if len(users["internal/timing/wait"]) < 2 {
 		t.Fatalf("found the users %v", users)
 	}
 	for pkg, list := range users {

@@ -17,7 +17,7 @@ func unboundedReads(t *testing.T) []string {
 	names := []string{"Source", "StagedHeader", "FindAll"}
 	eachFile(t, []string{"."}, func(name string, _ []byte, file *ast.File) {
 		for _, d := range file.Decls {
-			if f, ok := d.(*ast.FuncDecl); ok && name == "ledger/unbounded.go" && f.Name.IsExported() {
+			if f, ok := d.(*ast.FuncDecl); ok && name == "node/ledger/unbounded.go" && f.Name.IsExported() {
 				names = append(names, f.Name.Name)
 			}
 		}
@@ -42,7 +42,7 @@ func TestNodeReadsWithContext(t *testing.T) {
 	}
 	// These need payloads that a later sweep has expired: the replay, and peers that catch up.
 	var stored []string
-	eachFile(t, []string{"node", "internal", "server"}, func(name string, source []byte, _ *ast.File) {
+	eachFile(t, []string{"node"}, func(name string, source []byte, _ *ast.File) {
 		if containsAny(source, ".Stored()") {
 			stored = append(stored, name)
 		}
@@ -52,8 +52,8 @@ func TestNodeReadsWithContext(t *testing.T) {
 	}
 	checked, imports := 0, readImports(t)
 	for _, pkg := range slices.Sorted(maps.Keys(imports)) {
-		ofNode := within(pkg, "node") || within(pkg, "internal/cluster") || pkg == "internal/storage/datadir"
-		if ofNode && slices.Contains(imports[pkg], module+"ledger") {
+		ofNode := within(pkg, "node") && !within(pkg, "node/ledger") && !within(pkg, "node/server")
+		if ofNode && slices.Contains(imports[pkg], module+"node/ledger") {
 			checked++
 			for _, found := range check(pkg, "") {
 				t.Errorf("%s: use ledger.Store.Reader", found)

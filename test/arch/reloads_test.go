@@ -21,7 +21,7 @@ func TestNodeFollowsFilesThroughItsSet(t *testing.T) {
 		"node/clusterfile.go smallfile.Text":                         "read once",
 	}
 	folders := []string{
-		"node", "server", "internal/cluster", "internal/bucket", "internal/network/certfile", "internal/network/idtoken",
+		"node", "internal/bucket", "internal/network/certfile", "internal/network/idtoken",
 		"cmd/exonode/internal/cli/hookfile", nodes,
 	}
 	seen := make(map[string]bool)

@@ -14,7 +14,7 @@ func TestRandomnessHasSeeds(t *testing.T) {
 		"use property.Check, which fixes the seed, in place of":     `rapid\.(Make)?Check\(`,
 		"use rand.New with a seed in place of the global source in": `(^|[^[:alnum:]_])rand\.(N|IntN|Int64N|Uint64N|Uint64|Uint32|Float64|Perm|Shuffle)\(`,
 	} {
-		out, err := exec.Command("git", "grep", "--untracked", "-nE", pattern, "--", "*_test.go", ":!internal/testkit/property").CombinedOutput()
+		out, err := exec.Command("git", "grep", "--untracked", "-nE", pattern, "--", "*_test.go", ":!test/kit/property").CombinedOutput()
 		var exit *exec.ExitError
 		switch {
 		case err == nil:

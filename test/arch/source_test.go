@@ -77,7 +77,7 @@ func containsAny(source []byte, texts ...string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return bytes.Contains(source, []byte(text)) })
 }
 
-// TestOneVerifier lists the code that verifies entries without internal/proofs/verifier. A command
+// TestOneVerifier lists the code that verifies entries without fsm/verifier. A command
 // whose job is to say whether a chain is valid must not join this list.
 func TestOneVerifier(t *testing.T) {
 	want := []string{
@@ -85,8 +85,8 @@ func TestOneVerifier(t *testing.T) {
 		"cmd/exonode/internal/cli/audit/exportrange.go", // copies even a forged chain, as evidence
 		"cmd/exonode/internal/cli/cluster/backup.go",    // likewise
 		"cmd/exonode/internal/cli/govern/policytry.go",  // evaluates another policy
-		"internal/proofs/verifier/lost.go",
-		"internal/proofs/verifier/verifier.go",
+		"fsm/verifier/lost.go",
+		"fsm/verifier/verifier.go",
 		"node/checkpoints/follow.go", // follows the signers of a chain
 		"test/sim/verdicts.go",
 	}
@@ -98,7 +98,7 @@ func TestOneVerifier(t *testing.T) {
 		}
 	})
 	if !slices.Equal(got, want) {
-		t.Errorf("these files verify chains:\n%s\nuse internal/proofs/verifier, so that all commands reject the same chains", strings.Join(got, "\n"))
+		t.Errorf("these files verify chains:\n%s\nuse fsm/verifier, so that all commands reject the same chains", strings.Join(got, "\n"))
 	}
 }
 
@@ -114,7 +114,7 @@ func TestActsStayInTheirRows(t *testing.T) {
 	files := make([][]string, len(names))
 	eachFile(t, []string{"."}, func(path string, source []byte, _ *ast.File) {
 		for i, name := range names {
-			if containsAny(source, name...) && path != "internal/operations/table.go" { // that table names every act of a caller
+			if containsAny(source, name...) && path != "gates/operations/table.go" { // that table names every act of a caller
 				files[i] = append(files[i], path)
 			}
 		}
@@ -135,7 +135,7 @@ func TestOneOwnerOfWrappedEvents(t *testing.T) {
 		"chaos/check/redactions.go", // likewise
 		"gates/act_call.go",         // keeps a function for other programs
 		"gates/act_permit.go",       // likewise
-		"internal/records/about/about.go",
+		"gates/about/about.go",
 		"node/acts/call_earlier.go", // needs the rest of a request, such as its ID and its deadline
 		"node/acts/requests.go",     // likewise
 		"node/notify.go",            // likewise
@@ -148,19 +148,19 @@ func TestOneOwnerOfWrappedEvents(t *testing.T) {
 		}
 	})
 	if !slices.Equal(got, want) {
-		t.Errorf("these files decode the entries that wrap an event:\n%s\nuse package internal/records/about", strings.Join(got, "\n"))
+		t.Errorf("these files decode the entries that wrap an event:\n%s\nuse package gates/about", strings.Join(got, "\n"))
 	}
 }
 
 // TestHooksAreForTests checks that the product doesn't use the hooks that the search index exports for the ledger's tests.
 func TestHooksAreForTests(t *testing.T) {
 	var got []string
-	eachFile(t, []string{"ledger", "internal"}, func(name string, source []byte, _ *ast.File) {
+	eachFile(t, []string{"node"}, func(name string, source []byte, _ *ast.File) {
 		if containsAny(source, "TestHooks") {
 			got = append(got, name)
 		}
 	})
-	if !slices.Equal(got, []string{"internal/search/index/testhooks.go"}) {
+	if !slices.Equal(got, []string{"node/ledger/index/testhooks.go"}) {
 		t.Errorf("these files use index.TestHooks: %v", got)
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/bridge/agent"
+	"github.com/exonode/exonode/bridge/relay"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // BenchmarkDurable enqueues events of 256 bytes, until a real node has them all.
@@ -41,16 +41,16 @@ func BenchmarkRelay(b *testing.B) {
 	withCallers(b, func(b *testing.B, c *client.Client, callers int) {
 		dir := b.TempDir()
 		socket := "unix:" + filepath.Join(dir, "s")
-		listener, err := agent.Listen(socket)
+		listener, err := relay.Listen(socket)
 		if err != nil {
 			b.Fatal(err)
 		}
 		ctx, stop := context.WithCancel(b.Context())
-		var relay sync.WaitGroup
-		defer relay.Wait()
+		var running sync.WaitGroup
+		defer running.Wait()
 		defer stop()
-		relay.Go(func() {
-			if err := agent.Run(ctx, agent.Config{Client: c, Dir: filepath.Join(dir, "queue"), Listener: listener, Wait: time.Minute}); err != nil {
+		running.Go(func() {
+			if err := relay.Run(ctx, relay.Config{Client: c, Dir: filepath.Join(dir, "queue"), Listener: listener, Wait: time.Minute}); err != nil {
 				b.Error(err)
 			}
 		})

@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/bridge/slogbridge"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/kills"
+	"github.com/exonode/exonode/test/kit/kills"
 )
 
 // children are the programs that the tests start.

@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/kills"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/kills"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // TestRelayGoesBack runs the relays of 0.4.0 and of this build in turns, with one directory and a node of 0.4.0.

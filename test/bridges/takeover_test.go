@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/bridge/agent"
+	"github.com/exonode/exonode/bridge/relay"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/kills"
-	"github.com/exonode/exonode/test/takeover"
+	"github.com/exonode/exonode/test/kit/kills"
+	"github.com/exonode/exonode/test/kit/takeover"
 )
 
 func init() {
@@ -37,12 +37,12 @@ func acceptInQueue(t kills.Task, c *client.Client) error {
 
 func acceptInRelay(t kills.Task, c *client.Client) error {
 	socket := "unix:" + filepath.Join(t.Dir, "s")
-	listener, err := agent.Listen(socket)
+	listener, err := relay.Listen(socket)
 	if err != nil {
 		return err
 	}
-	cfg := agent.Config{Client: c, Dir: filepath.Join(t.Dir, "queue"), Listener: listener, Wait: 2 * time.Second, Log: slog.Default()}
-	go func() { log.Fatal(agent.Run(context.Background(), cfg)) }()
+	cfg := relay.Config{Client: c, Dir: filepath.Join(t.Dir, "queue"), Listener: listener, Wait: 2 * time.Second, Log: slog.Default()}
+	go func() { log.Fatal(relay.Run(context.Background(), cfg)) }()
 	app, err := client.New(client.Config{Addresses: []string{socket}, Source: "urn:app"})
 	if err != nil {
 		return err

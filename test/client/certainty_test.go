@@ -13,7 +13,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/server/servertest"
+	"github.com/exonode/exonode/node/server/servertest"
 )
 
 // TestRetryAfter checks that no sort of call asks a proxy again before its time.

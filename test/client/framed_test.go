@@ -13,10 +13,10 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/framed"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/network/framed"
-	"github.com/exonode/exonode/server"
-	"github.com/exonode/exonode/server/servertest"
+	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/server/servertest"
 )
 
 // TestFramedOrRPC checks that the client uses the framed protocol if it can, and an RPC otherwise.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/framed"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/network/framed"
-	"github.com/exonode/exonode/server/servertest"
+	"github.com/exonode/exonode/node/server/servertest"
 )
 
 // TestDurableRestartsBehindAGatewayThatRefusesHead uses a gateway that passes direct streams, which name their history.

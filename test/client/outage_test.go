@@ -15,8 +15,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/server"
-	"github.com/exonode/exonode/server/servertest"
+	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/server/servertest"
 )
 
 // pipeListener accepts connections in memory.

@@ -19,7 +19,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/server/servertest"
+	"github.com/exonode/exonode/node/server/servertest"
 )
 
 // behind returns a client of a node behind a proxy that speaks only HTTP/1.1. Any other protocol fails the test. intercept

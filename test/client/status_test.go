@@ -15,8 +15,8 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/undelivered"
+	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/upkeep/undelivered"
 )
 
 // The node's status, its message and the client's status are all promised, so they remain three types.

@@ -16,9 +16,9 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/testkit/strictproxy"
-	"github.com/exonode/exonode/server"
-	"github.com/exonode/exonode/server/servertest"
+	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/server/servertest"
+	"github.com/exonode/exonode/test/kit/strictproxy"
 )
 
 // connect returns a new connection to the listener.

@@ -8,7 +8,7 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 )
 
-// TestConcerns gives the console's function concerns the cases of package internal/records/about, which answers the same question
+// TestConcerns gives the console's function concerns the cases of package gates/about, which answers the same question
 // for Go code. If the event is unknown, the console shows the entry's own kind and subject.
 func TestConcerns(t *testing.T) {
 	t.Parallel()
@@ -18,7 +18,7 @@ func TestConcerns(t *testing.T) {
 		Entry         named
 		Operation     *named
 	}
-	text, err := os.ReadFile("../../internal/records/about/testdata/cases.json")
+	text, err := os.ReadFile("../../gates/about/testdata/cases.json")
 	must(t, err)
 	must(t, json.Unmarshal(text, &cases))
 	if len(cases) < 20 {

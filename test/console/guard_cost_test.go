@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 var hookCalls = flag.Int("hook-calls", 0, "`number` of calls that TestHookCost measures")

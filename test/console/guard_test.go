@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 var agentPrograms = flag.String("agents", "", "`directory` with claude, codex and gemini, which test/agents/run.sh installs")

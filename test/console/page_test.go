@@ -100,7 +100,7 @@ func (p *page) observe(event any) {
 	case *fetch.EventRequestPaused:
 		_, name, _ := strings.Cut(e.Request.URL, "/ui/")
 		var answer chromedp.Action = fetch.ContinueRequest(e.RequestID)
-		if content, err := os.ReadFile("../../server/console/ui/" + name); err == nil {
+		if content, err := os.ReadFile("../../node/server/console/ui/" + name); err == nil {
 			answer = fetch.FulfillRequest(e.RequestID, 200).WithBody(base64.StdEncoding.EncodeToString(content)).
 				WithResponseHeaders([]*fetch.HeaderEntry{{Name: "Content-Type", Value: mime.TypeByExtension(filepath.Ext(name))}})
 		}

@@ -14,9 +14,9 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/exonode/exonode/bench"
+	"github.com/exonode/exonode/chaos/bench"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 var pictures = flag.Bool("pictures", false, "with -shots, also draw the pictures that only the manual needs")

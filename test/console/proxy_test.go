@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/internal/testkit/strictproxy"
+	"github.com/exonode/exonode/test/kit/strictproxy"
 )
 
 // TestStrictProxy follows a live list and erases payloads, through a proxy that holds whole responses.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 const day = 24 * time.Hour

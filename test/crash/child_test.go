@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/exonode/exonode/internal/files/diskqueue"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/outbox"
 )
 
 // childEnv tells a process of the test binary that it is the child: a task in JSON.
@@ -43,7 +43,7 @@ type worker struct {
 	task
 	said   *os.File
 	stores *raftstore.Stores
-	queue  *outbox.Queue
+	queue  *diskqueue.Queue
 	r      *rand.Rand
 	n      uint64
 

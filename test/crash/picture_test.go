@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/exonode/exonode/internal/files/diskqueue"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/outbox"
 )
 
 // segmentBytes makes logs and queues begin a new file every few writes.
@@ -27,8 +27,8 @@ func storesConfig(dir string, backend raftstore.Backend, fatal func(error)) raft
 	}
 }
 
-func openQueue(dir string) (*outbox.Queue, error) {
-	return outbox.Open(filepath.Join(dir, "outbox"), outbox.Options{SegmentBytes: segmentBytes})
+func openQueue(dir string) (*diskqueue.Queue, error) {
+	return diskqueue.Open(filepath.Join(dir, "outbox"), diskqueue.Options{SegmentBytes: segmentBytes})
 }
 
 // order is one operation, as the child announces it: a line of its fields.

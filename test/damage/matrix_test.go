@@ -16,8 +16,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/testkit/corrupt"
+	"github.com/exonode/exonode/chaos/corrupt"
+	"github.com/exonode/exonode/internal/files/damage"
 )
 
 // The outcomes of a trial, besides the remedies.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/exonode/exonode/internal/testkit/corrupt"
+	"github.com/exonode/exonode/chaos/corrupt"
 )
 
 // setting is the state of a damaged node's peers.

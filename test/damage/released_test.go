@@ -15,10 +15,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/extract"
+	"github.com/exonode/exonode/chaos/corrupt"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/proofs/extract"
-	"github.com/exonode/exonode/internal/testkit/corrupt"
 )
 
 // release is the directory of a lab that a released commit wrote.

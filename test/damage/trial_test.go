@@ -20,12 +20,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chaos/corrupt"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/internal/testkit/corrupt"
-	"github.com/exonode/exonode/test/residue"
+	"github.com/exonode/exonode/internal/files/damage"
+	"github.com/exonode/exonode/node/datadir"
+	"github.com/exonode/exonode/test/kit/residue"
 )
 
 // promised is the time in which a cluster with two healthy peers must be whole again.
@@ -305,7 +305,7 @@ func (s *scene) checkWhole() string {
 			s.t.Errorf("verify the directory of %s: %v\n%s", b.Node, err, out)
 		}
 		if names, err := datadir.Unlisted(s.DataDir(b.Node)); len(names) > 0 || err != nil {
-			s.t.Errorf("add rows for %q to internal/storage/datadir/layout.go (%v)", names, err)
+			s.t.Errorf("add rows for %q to node/datadir/layout.go (%v)", names, err)
 		}
 	}
 	return outcome

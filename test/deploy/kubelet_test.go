@@ -18,7 +18,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 type object = map[string]any

@@ -18,7 +18,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 var (

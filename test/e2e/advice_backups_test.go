@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 func TestAdviceBackups(t *testing.T) {

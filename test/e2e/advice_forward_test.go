@@ -20,7 +20,7 @@ import (
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 // forwarding is a cluster in which each node has its own file of destinations.

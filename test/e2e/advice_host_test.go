@@ -11,8 +11,8 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/internal/helpers/hostinfo"
-	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/internal/host/hostinfo"
+	"github.com/exonode/exonode/node/ledger/segments"
 )
 
 // confined returns a program that runs exonode in namespaces of its own, after a shell command has prepared them. namespace

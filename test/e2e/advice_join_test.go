@@ -16,7 +16,7 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 // printedServe matches the command that `exonode cluster join` prints.

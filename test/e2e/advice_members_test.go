@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 // cut ends all traffic between a node and others, until the nodes get new plans.

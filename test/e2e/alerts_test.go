@@ -13,7 +13,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // The tests named TestPrometheus… have a real Prometheus watch a real cluster. `make alerts-test` runs them.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/residue"
+	"github.com/exonode/exonode/test/kit/residue"
 )
 
 // TestArchive uses entries that only a directory has: it reads and redacts them, and lets a new node take them.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/bench"
+	"github.com/exonode/exonode/chaos/bench"
 )
 
 // TestBenchGrow runs every step of `exonode bench --grow` on a short chain.

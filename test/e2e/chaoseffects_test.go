@@ -18,7 +18,7 @@ import (
 	"github.com/exonode/exonode/chaos/check"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/chaos/report"
-	"github.com/exonode/exonode/test/overlay"
+	"github.com/exonode/exonode/test/kit/overlay"
 )
 
 // These tests check that the lab knows whether its faults work.
@@ -56,7 +56,7 @@ func sabotaged(t *testing.T) string {
 		"path.go":  {"	l := p.Links[d.peer]\n", `	if os.Getenv("EXONODE_PLANTED") == "all" { return Link{} }` + "\n"},
 		"peers.go": {"		peer := introduction(r)\n", `	if os.Getenv("EXONODE_PLANTED") == "accepted" { peer = "" }` + "\n"},
 	} {
-		path, err := filepath.Abs(filepath.Join("../../faults", file))
+		path, err := filepath.Abs(filepath.Join("../../internal/faults", file))
 		must(t, err)
 		source, err := os.ReadFile(path)
 		must(t, err)

@@ -18,8 +18,8 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/ledger"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // patience bounds a test; it is for machines that are busy with other things.

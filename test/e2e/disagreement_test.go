@@ -11,7 +11,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/residue"
+	"github.com/exonode/exonode/test/kit/residue"
 )
 
 // These tests bring the archive to disagree with the chain, and follow the way out that the status names.

@@ -13,12 +13,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/ledger/ledgertest"
-	"github.com/exonode/exonode/ledger/segments"
-	"github.com/exonode/exonode/test/forge"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/files/damage"
+	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/test/kit/forge"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // These tests show symptoms in docs/repair/TROUBLESHOOTING.md: the message, and that the remedy works.

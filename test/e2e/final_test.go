@@ -18,8 +18,8 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/receipt"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/test/forge"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/test/kit/forge"
 )
 
 // final waits until a node returns a final checkpoint of at least size entries.

@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 
-	"github.com/exonode/exonode/test/residue"
+	"github.com/exonode/exonode/test/kit/residue"
 )
 
 // This file searches all files of a cluster for names, and for their hashes. It uses none of the ledger's code.

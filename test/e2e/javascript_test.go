@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/internal/testkit/strictproxy"
+	"github.com/exonode/exonode/test/kit/strictproxy"
 )
 
 var needed = flag.Bool("must", false, "fail where a program is missing that a test needs, rather than skip")

@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/storage/losses"
+	"github.com/exonode/exonode/node/ledger/losses"
 )
 
 // TestLoss loses data that only the archive had, and records that: first some payloads of applications, and then the

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // exonode is the path of the program under test.

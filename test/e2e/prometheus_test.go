@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // prometheusConfig is the configuration of docs/run/monitor.md, with shorter intervals and without TLS.

@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/residue"
+	"github.com/exonode/exonode/test/kit/residue"
 )
 
 // TestRedactWAL and TestRedactBoltDB look for redacted payloads in every file of every

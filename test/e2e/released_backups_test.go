@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // TestUpgradeFromReleaseWithBackups follows a cluster in which only n3 is upgraded. Version 0.3.0 must ignore the

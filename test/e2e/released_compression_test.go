@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // TestUpgradeFromReleaseWithCompression has 0.4.0 and this build, which compress differently, share an archive. Each in turn

@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // TestUpgradeFromReleaseWithErasures checks that 0.3.0 ignores the counts in an erasure, as the leader and as a verifier.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // TestUpgradeFromReleaseIsAdvisedForNames runs the commands of earlier releases against a cluster with erasable names.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // TestUpgradeFromReleaseWithProtectedOperations begins with a policy that release 0.4.0 has written. A node of that

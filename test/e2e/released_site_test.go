@@ -12,8 +12,8 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/internal/testkit/releases"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
+	"github.com/exonode/exonode/test/kit/releases"
 )
 
 // releasedSite is a release's cluster with everything that runs around it.

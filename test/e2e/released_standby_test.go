@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // TestUpgradeFromReleaseWithStandby checks that voters of 0.3.0 don't promote a standby. They would do so before they

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // provider is a cluster that 0.4.0 has founded. Its customer may read only the workspace acme, and has the file first.txt.

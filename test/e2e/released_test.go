@@ -13,9 +13,9 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/testkit/releases"
-	"github.com/exonode/exonode/ledger/segments"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/test/kit/processes"
+	"github.com/exonode/exonode/test/kit/releases"
 )
 
 // The first release that can upgrade node by node, and its rules version.

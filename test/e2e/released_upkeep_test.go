@@ -12,8 +12,8 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/node/datadir"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // besideRelease is a cluster of release 0.4.0, whose nodes can run the current build instead.

@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/damage"
+	"github.com/exonode/exonode/internal/files/damage"
 )
 
 // refuses starts a node, which must exit with status 3, say all texts, and leave its data directory unchanged.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // This file has the steps for tests in which principals hold tokens while time passes.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // TestSlowLeaderDisk compares the throughput before, and 15 s after, the leader's disk becomes 100 ms

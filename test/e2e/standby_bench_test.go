@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // BenchmarkCutStandby compares the writes of three voters at full load: with a standby, with its link cut, and without

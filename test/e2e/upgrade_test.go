@@ -19,7 +19,7 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 const oldRules, nextRules = gates.NewestRules, gates.NewestRules + 1

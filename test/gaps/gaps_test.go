@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	audit "github.com/exonode/exonode/audit/source"
+	audit "github.com/exonode/exonode/cmd/exonode/audit/gocode"
 )
 
 var seeds = flag.String("seeds", "", "audit the copies for these `seeds`, such as 1-20")

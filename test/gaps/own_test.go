@@ -8,14 +8,14 @@ import (
 	"strings"
 	"testing"
 
-	audit "github.com/exonode/exonode/audit/source"
+	audit "github.com/exonode/exonode/cmd/exonode/audit/gocode"
 )
 
 // skippedGates are mistakes in Exonode's own routes. Each replaces a text in a file, and must lead to a finding about a call.
 var skippedGates = []struct{ file, old, next, call string }{
 	{
 		// A new route, which forgets the gate.
-		"server/maintenance.go", "func postNodeKey(", `func PostQuickNodeKey(ctx context.Context, m Maintenance, q api.NodeKeyRequest) (any, error) {
+		"node/server/maintenance.go", "func postNodeKey(", `func PostQuickNodeKey(ctx context.Context, m Maintenance, q api.NodeKeyRequest) (any, error) {
 			return nil, m.(interface{ QuickNodeKey(context.Context, Caller, string) error }).QuickNodeKey(ctx, callerOf(ctx), q.NodeID)
 		}
 
@@ -59,7 +59,7 @@ func TestOwnGates(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	result, err := audit.Analyse(t.Context(), audit.Config{Dir: dir, Patterns: []string{"./node", "./server"}})
+	result, err := audit.Analyse(t.Context(), audit.Config{Dir: dir, Patterns: []string{"./node", "./node/server"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/kills"
+	"github.com/exonode/exonode/test/kit/kills"
 )
 
 // TestKillForwarder kills the leader, which is the forwarder, while entries flow to the destinations of

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/test/kills"
+	"github.com/exonode/exonode/test/kit/kills"
 )
 
 // rotatingLog writes numbered lines, and rotates its file in the ways of logrotate.

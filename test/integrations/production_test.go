@@ -10,7 +10,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // receiver is a production cluster as the README makes it, with TLS. The commands of recipes act as its operator.

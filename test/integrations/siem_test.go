@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/test/kills"
+	"github.com/exonode/exonode/test/kit/kills"
 )
 
 // TestSIEM runs docs/connect/siem.md. It adds a destination per format and real receiver to a running cluster, and kills the

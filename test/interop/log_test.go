@@ -23,9 +23,9 @@ import (
 	"github.com/exonode/exonode/client/tiledir"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/ledger"
-	"github.com/exonode/exonode/node/signing"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/checkpoints/signing"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/server"
 )
 
 const signedAt = 1_780_000_000

@@ -1,5 +1,5 @@
 // @ts-check
-// An application for the trials of test/takeover: sender.js ADDRESSES KIND. It records an event for each number in its input.
+// An application for the trials of test/kit/takeover: sender.js ADDRESSES KIND. It records an event for each number in its input.
 
 import { createInterface } from "node:readline";
 import pg from "pg";

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/test/kit/processes"
 	"github.com/exonode/exonode/test/netns"
-	"github.com/exonode/exonode/test/processes"
 )
 
 // TestAddresses runs clusters on hosts whose first address is of no use to their peers. Node n is reachable at

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/test/kit/processes"
 	"github.com/exonode/exonode/test/netns"
-	"github.com/exonode/exonode/test/processes"
 )
 
 // program is the exonode under test.

@@ -19,8 +19,8 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/test/kit/processes"
 	"github.com/exonode/exonode/test/netns"
-	"github.com/exonode/exonode/test/processes"
 )
 
 // found returns the payloads of the entries discovery.found.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/check"
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/test/overlay"
+	"github.com/exonode/exonode/test/kit/overlay"
 )
 
 // What each bug is looked for in: as little as shows it, so that many runs go side by side.

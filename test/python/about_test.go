@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// wrappedEvents compares what verify.py makes of each request and call with the cases of package internal/records/about.
+// wrappedEvents compares what verify.py makes of each request and call with the cases of package gates/about.
 const wrappedEvents = `
 import json, sys
 sys.path.insert(0, sys.argv[1])
@@ -30,7 +30,7 @@ if compared < 10:
 
 // TestWrappedEvents checks the names by which verify.py judges holds and expiry.
 func TestWrappedEvents(t *testing.T) {
-	cmd := exec.CommandContext(t.Context(), python(t), "-B", "-c", wrappedEvents, scripts, "../../internal/records/about/testdata/cases.json")
+	cmd := exec.CommandContext(t.Context(), python(t), "-B", "-c", wrappedEvents, scripts, "../../gates/about/testdata/cases.json")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -16,7 +16,7 @@ import (
 
 // TestExtracts runs the table of valid and forged extracts that all verifiers share.
 func TestExtracts(t *testing.T) {
-	table, err := os.ReadFile("../../internal/proofs/extract/testdata/cases.json")
+	table, err := os.ReadFile("../../chain/extract/testdata/cases.json")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/test/forgednames"
+	"github.com/exonode/exonode/test/kit/forgednames"
 )
 
 // TestErasableNames runs the table of genuine and forged names that all verifiers share.

@@ -47,7 +47,7 @@ func TestStepVectors(t *testing.T) {
 
 // TestFollowFlag updates a trust file from an extract, and refuses to do that from an ordinary extract, or onto one.
 func TestFollowFlag(t *testing.T) {
-	table, err := os.ReadFile("../../internal/proofs/extract/testdata/cases.json")
+	table, err := os.ReadFile("../../chain/extract/testdata/cases.json")
 	var cases []struct{ Name, Trust, Extract string }
 	if err := cmp.Or(err, json.Unmarshal(table, &cases)); err != nil {
 		t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/client/clienttest"
-	"github.com/exonode/exonode/internal/testkit/strictproxy"
+	"github.com/exonode/exonode/test/kit/strictproxy"
 )
 
 // TestEveryMethodPassesAStrictProxy runs a program that fails unless it knows each public method of the client.

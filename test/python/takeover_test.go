@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/test/kills"
-	"github.com/exonode/exonode/test/takeover"
+	"github.com/exonode/exonode/test/kit/kills"
+	"github.com/exonode/exonode/test/kit/takeover"
 )
 
 // TestTakeover destroys the site while PostgresOutbox delivers events. Each trial has its own table.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/tally"
+	"github.com/exonode/exonode/chain/tally"
 )
 
 // TestTallies has the script recompute a tree of five leaves, which needs fillers on two levels.

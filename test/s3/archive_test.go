@@ -17,8 +17,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/ledger/segments"
-	"github.com/exonode/exonode/test/residue"
+	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/test/kit/residue"
 	"github.com/exonode/exonode/test/s3"
 )
 

@@ -24,8 +24,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/ledger/segments"
-	"github.com/exonode/exonode/test/residue"
+	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/test/kit/residue"
 	"github.com/exonode/exonode/test/s3"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/credentials"
-	"github.com/exonode/exonode/test/processes"
+	"github.com/exonode/exonode/test/kit/processes"
 )
 
 const (

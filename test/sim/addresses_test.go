@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api/health"
-	"github.com/exonode/exonode/internal/nodeapi"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // These tests check that a node gives out only the addresses of the processes that it counts.

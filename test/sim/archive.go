@@ -14,11 +14,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger/archive"
+	"github.com/exonode/exonode/node/ledger/segments"
 )
 
 // outage is the kind of fault that makes the archive unavailable or full.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // In this story, events become final on two of three nodes. One of these, the keeper, goes down. The other is reverted, and

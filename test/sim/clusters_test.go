@@ -12,8 +12,8 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // TestCopiesOfClusters tells one story per seed: a whole cluster is cloned, all its nodes are reverted, an old process

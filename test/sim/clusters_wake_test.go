@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api/health"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
 )
 

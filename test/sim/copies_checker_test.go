@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chaos/corrupt"
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/testkit/corrupt"
 	"github.com/exonode/exonode/node"
 )
 

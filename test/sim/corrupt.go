@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/durable"
-	"github.com/exonode/exonode/internal/testkit/corrupt"
+	"github.com/exonode/exonode/chaos/corrupt"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 const (
@@ -206,7 +206,7 @@ func (l *life) setAside() error {
 		must(d.files.RemoveAll(dir))
 		d.makeDir(dir)
 	}
-	return errors.Join(d.files.RemoveAll(l.dir+"/ledger"), durable.SyncDirWith(d.files.OpenDir, l.dir))
+	return errors.Join(d.files.RemoveAll(l.dir+"/ledger"), atomicfile.SyncDirWith(d.files.OpenDir, l.dir))
 }
 
 // expectDamage reports a problem if a machine that was never damaged acts as if it had been. A crash must

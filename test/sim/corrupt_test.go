@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/testkit/corrupt"
+	"github.com/exonode/exonode/chaos/corrupt"
 )
 
 // TestDamage flips a bit in each target of a cluster of three, on running and crashed machines in turn.

@@ -10,11 +10,11 @@ import (
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 )
 
 // court is a cluster of three nodes whose genesis names principals.

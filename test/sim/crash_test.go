@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 // Leader and followers crash where they cosign a checkpoint, losing what was not synced,

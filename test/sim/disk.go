@@ -14,10 +14,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/internal/files/diskqueue"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/node/signing"
-	"github.com/exonode/exonode/outbox"
 )
 
 // disk is what one node keeps: a file system for the ledger, the outbox, promises and
@@ -77,7 +77,7 @@ func (d *disk) makeDir(dir string) {
 	must(d.files.MkdirAll(dir, 0o700))
 	for dir != path.Dir(dir) {
 		dir = path.Dir(dir)
-		must(durable.SyncDirWith(d.files.OpenDir, dir))
+		must(atomicfile.SyncDirWith(d.files.OpenDir, dir))
 	}
 }
 
@@ -89,8 +89,8 @@ func (d *disk) moveLedger(from, to string) {
 		return
 	}
 	must(d.files.Rename(from+"/ledger", to+"/ledger"))
-	must(durable.SyncDirWith(d.files.OpenDir, to))
-	must(durable.SyncDirWith(d.files.OpenDir, from))
+	must(atomicfile.SyncDirWith(d.files.OpenDir, to))
+	must(atomicfile.SyncDirWith(d.files.OpenDir, from))
 }
 
 // must is for what can't fail in memory.
@@ -295,7 +295,7 @@ type flat struct {
 
 var (
 	_ raftstore.Files = flat{}
-	_ durable.FS      = flat{}
+	_ atomicfile.FS   = flat{}
 )
 
 func (f flat) name(p string) string { return f.dir + "/" + path.Base(p) }
@@ -336,16 +336,16 @@ func (f flat) Rename(from, to string) error {
 
 func (f flat) Remove(name string) error { return f.fs.Remove(f.name(name)) }
 
-func (f flat) SyncDir(string) error { return durable.SyncDirWith(f.fs.OpenDir, f.dir) }
+func (f flat) SyncDir(string) error { return atomicfile.SyncDirWith(f.fs.OpenDir, f.dir) }
 
 // queueFiles are the files of an outbox.
 type queueFiles struct{ fs *vfs.MemFS }
 
-var _ outbox.FS = queueFiles{}
+var _ diskqueue.FS = queueFiles{}
 
 func (q queueFiles) name(n string) string { return outboxDir + "/" + n }
 
-func (q queueFiles) Open(name string, create bool) (outbox.File, int64, error) {
+func (q queueFiles) Open(name string, create bool) (diskqueue.File, int64, error) {
 	if create {
 		f, err := q.fs.Create(q.name(name), vfs.WriteCategoryUnspecified)
 		return &queueFile{File: f, fs: q.fs, name: q.name(name)}, 0, err
@@ -363,7 +363,7 @@ func (q queueFiles) Open(name string, create bool) (outbox.File, int64, error) {
 
 func (q queueFiles) Remove(name string) error { return q.fs.Remove(q.name(name)) }
 func (q queueFiles) List() ([]string, error)  { return q.fs.List(outboxDir) }
-func (q queueFiles) Sync() error              { return durable.SyncDirWith(q.fs.OpenDir, outboxDir) }
+func (q queueFiles) Sync() error              { return atomicfile.SyncDirWith(q.fs.OpenDir, outboxDir) }
 
 // queueFile is one of them.
 type queueFile struct {
@@ -385,7 +385,7 @@ func (f *queueFile) Truncate(size int64) error {
 	if _, err := next.Write(b); err != nil {
 		return err
 	}
-	if err := errors.Join(next.Sync(), f.fs.Rename(f.name+".cut", f.name), durable.SyncDirWith(f.fs.OpenDir, outboxDir), f.File.Close()); err != nil {
+	if err := errors.Join(next.Sync(), f.fs.Rename(f.name+".cut", f.name), atomicfile.SyncDirWith(f.fs.OpenDir, outboxDir), f.File.Close()); err != nil {
 		return err
 	}
 	f.File = next

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 )
 
 // fault is one injected fault. Everything but the leader's identity is drawn before the cluster

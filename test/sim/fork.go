@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // This file reports a fork that nothing can excuse. Its consequences would hide the cause, so the run ends early.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/storage/datadir"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // TestForkIsReportedFirst makes a deposed leader apply an event that was never committed.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/internal/helpers/backoff"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/timing/backoff"
+	"github.com/exonode/exonode/node/server"
 )
 
 // importer is a client that sends batches to a workspace of its own.

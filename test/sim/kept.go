@@ -11,12 +11,12 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/files/damage"
+	"github.com/exonode/exonode/internal/files/diskqueue"
+	"github.com/exonode/exonode/node/checkpoints/signing"
+	"github.com/exonode/exonode/node/datadir"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/node/signing"
-	"github.com/exonode/exonode/outbox"
 )
 
 // Some forks are excused, but no loss is. This file checks that after a fork, each disk still has every entry that its
@@ -120,7 +120,7 @@ func (m *machine) offline(archive bucket.Bucket) (datadir.Config, *disk) {
 			open := func(string) (bucket.Bucket, error) { return archive, nil }
 			return ledger.Options{FS: d.files, CacheBytes: 1 << 20, MemTableBytes: 256 << 10, OpenBucket: open}
 		},
-		OutboxOptions: outbox.Options{Wrap: func(outbox.FS) outbox.FS { return queueFiles{d.files} }},
+		OutboxOptions: diskqueue.Options{Wrap: func(diskqueue.FS) diskqueue.FS { return queueFiles{d.files} }},
 		Board:         damage.NewBoard(), Now: time.Now, Log: slog.New(slog.DiscardHandler),
 	}, d
 }

@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 )
 
 // wipe gives a machine that is down a new disk. Its next node has the same name and address, but

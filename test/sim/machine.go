@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/storage/datadir"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // machine is a host with its disk. At most one node runs on it.

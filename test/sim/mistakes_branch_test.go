@@ -13,9 +13,9 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/ledger"
-	"github.com/exonode/exonode/ledger/segments"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/ledger/segments"
 )
 
 // branch is one history of the chain, with the machines that write it.

@@ -16,7 +16,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/node/ledger/segments"
 )
 
 // This file is the checker of TestMistakes. It asks the archiver nothing. It finds the copies of a payload by searching the
@@ -63,7 +63,7 @@ func payloadsIn(b []byte) payloadSet {
 
 var unpacker, _ = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1)) // the options are valid
 
-// unpack returns the content of a compressed segment's blocks. ledger/segments/block.go draws their layout.
+// unpack returns the content of a compressed segment's blocks. node/ledger/segments/block.go draws their layout.
 func unpack(b []byte) (content []byte) {
 	const head, sum = 6, 4
 	for b = b[:len(b)-8-int(binary.LittleEndian.Uint32(b[len(b)-8:]))]; len(b) > 0; {

@@ -11,13 +11,13 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/storage/datadir"
-	"github.com/exonode/exonode/internal/storage/losses"
-	"github.com/exonode/exonode/ledger/segments"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
+	"github.com/exonode/exonode/node/ledger/archive"
+	"github.com/exonode/exonode/node/ledger/losses"
+	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // This file is the operator of TestMistakes, who follows docs/run/archive.md and the nodes' status.

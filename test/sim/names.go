@@ -10,9 +10,9 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/seek"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/ledger/seek"
+	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/server"
 )
 
 // This file contains what Config.Names adds to the workload.

@@ -4,9 +4,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/raftstore"
 )
 

@@ -19,10 +19,10 @@ import (
 	apiclient "github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/operations"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/operations"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/node/rotation"
+	"github.com/exonode/exonode/node/cluster/rotation"
 )
 
 // TestOperations simulates a policy that protects everything. Beside the clients and seeded faults, an operator rotates

@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 )
 
 // The principals who act in a workload with Config.People. A policy with conditions needs a chain with principals.

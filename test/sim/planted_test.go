@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/test/kit/replay"
 	"github.com/exonode/exonode/test/planted"
-	"github.com/exonode/exonode/test/replay"
 )
 
 // These tests plant bugs, to show that the checks find them.

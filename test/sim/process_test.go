@@ -13,7 +13,7 @@ import (
 	"testing/cryptotest"
 	"time"
 
-	"github.com/exonode/exonode/test/replay"
+	"github.com/exonode/exonode/test/kit/replay"
 )
 
 // This file runs a seed in a process of its own. Its history then doesn't depend on other seeds, and a panic ends only it.

@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 )
 
 // signs approves a request as who, with a key and a message of the test's choice.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/internal/testkit/corrupt"
+	"github.com/exonode/exonode/chaos/corrupt"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/node/signing"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 )
 
 // These tests check that a node that has set its state aside joins only the chain of the cluster that agreed to that.

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/exonode/exonode/test/replay"
+	"github.com/exonode/exonode/test/kit/replay"
 )
 
 // TestTimersReplay checks that a seed decides between simultaneous timers in a select, whatever their addresses. Those

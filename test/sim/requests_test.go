@@ -15,8 +15,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
 )
 

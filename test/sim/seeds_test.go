@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/test/replay"
+	"github.com/exonode/exonode/test/kit/replay"
 )
 
 // This file runs the seeds of a simulation, and adds up their results.
@@ -82,7 +82,7 @@ func (s simulation) test(t *testing.T) {
 // testApart runs each seed in a process of its own, and prints what they reached.
 func (s simulation) testApart(t *testing.T, first, last uint64) *totals {
 	if *repeats > 1 && !replay.Built {
-		t.Fatal("only a build with the overlay of test/replay can compare runs")
+		t.Fatal("only a build with the overlay of test/kit/replay can compare runs")
 	}
 	sum := &totals{seeds: last - first + 1, began: time.Now(), counts: make(map[string]int)}
 	eachSeed(t, first, last, func(t *testing.T, seed uint64) {

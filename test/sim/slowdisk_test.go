@@ -8,8 +8,8 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/node/server"
 )
 
 func slowDown(by time.Duration, machines ...*machine) {

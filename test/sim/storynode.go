@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/internal/storage/datadir"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // Node is a node of a story, on a machine of its own. It has the real stores, in a real directory, so that a story can
@@ -241,6 +241,6 @@ func (n *Node) checkEnds() {
 // checkFiles checks that the table of paths covers what a life has left, whatever the story made it do.
 func (n *Node) checkFiles(l *life) {
 	if names, err := datadir.Unlisted(l.dir); len(names) > 0 || err != nil {
-		n.t.Errorf("add rows for %q to internal/storage/datadir/layout.go (%v)", names, err)
+		n.t.Errorf("add rows for %q to node/datadir/layout.go (%v)", names, err)
 	}
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/transport"
 )
 

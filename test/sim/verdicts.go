@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/chaos/check"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/ledger"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/server"
 )
 
 // end waits until all nodes have all committed entries and the watches have delivered them. It then

@@ -12,10 +12,10 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 )
 
 // votersPolicy requires approval for the kinds that the production policy names, and for some

@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/bridge/sqlbox"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/kills"
+	"github.com/exonode/exonode/test/kit/kills"
 )
 
 func TestMain(m *testing.M) {

@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/bridge/sqlbox"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/test/kills"
-	"github.com/exonode/exonode/test/takeover"
+	"github.com/exonode/exonode/test/kit/kills"
+	"github.com/exonode/exonode/test/kit/takeover"
 )
 
 func acceptInTable(t kills.Task, c *client.Client) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/bridge/sqlbox"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/resend"
+	"github.com/exonode/exonode/client/resend"
 )
 
 // This file tests that keeping events doesn't harm an application that has only upgraded.

@@ -13,11 +13,11 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/damage"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/files/damage"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/intake"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/intake"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/explain"
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/checkpoints/signing"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/node/signing"
-	"github.com/exonode/exonode/test/forge"
+	"github.com/exonode/exonode/test/kit/forge"
 	"github.com/exonode/exonode/test/sim"
 )
 

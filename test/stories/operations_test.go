@@ -17,8 +17,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/operations"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/operations"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -11,10 +11,10 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/operations"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/operations"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -14,11 +14,11 @@ import (
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/internal/nodeapi"
-	"github.com/exonode/exonode/internal/proofs/extract"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/nodeapi"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/test/sim"
 )
 

@@ -18,7 +18,7 @@ func extractSteps(t *testing.T) (steps []step) {
 		AllowLaterStart                             bool `json:"allow_later_start"`
 		Expect, Result                              map[string]any
 	}
-	if b, err := os.ReadFile("../../internal/proofs/extract/testdata/cases.json"); err != nil || json.Unmarshal(b, &cases) != nil {
+	if b, err := os.ReadFile("../../chain/extract/testdata/cases.json"); err != nil || json.Unmarshal(b, &cases) != nil {
 		t.Fatalf("cases.json can't be read: %v", err)
 	}
 	for _, c := range cases {

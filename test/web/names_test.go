@@ -3,7 +3,7 @@ package web
 import (
 	"testing"
 
-	"github.com/exonode/exonode/test/forgednames"
+	"github.com/exonode/exonode/test/kit/forgednames"
 )
 
 // nameSteps runs the table of genuine and forged names that all verifiers share. This one reads no exports.

@@ -9,7 +9,7 @@ import (
 	"syscall/js"
 	"time"
 
-	"github.com/exonode/exonode/internal/proofs/extract"
+	"github.com/exonode/exonode/chain/extract"
 )
 
 // verifyExtract(extract, policy, previous, views, allowLaterStart, expect); policy and previous may be null, and expect is JSON.

@@ -17,13 +17,13 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chain/entryjson"
+	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/chain/follow"
+	"github.com/exonode/exonode/chain/origins"
 	"github.com/exonode/exonode/chain/receipt"
 	"github.com/exonode/exonode/chain/tlogtiles"
-	"github.com/exonode/exonode/chain/view"
-	"github.com/exonode/exonode/internal/plaintext"
-	"github.com/exonode/exonode/internal/proofs/extract"
-	"github.com/exonode/exonode/internal/proofs/origins"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 func main() {
@@ -129,10 +129,10 @@ func signedAt(args []js.Value, i, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, err := plaintext.Text(b, "the file"); err == nil { // otherwise, the parser says what is wrong
+	if text, err := textfile.Text(b, "the file"); err == nil { // otherwise, the parser says what is wrong
 		b = text
 	}
-	return plaintext.Signed(b), nil
+	return textfile.Signed(b), nil
 }
 
 func policyAt(args []js.Value, i int) (*checkpoint.Policy, error) {
@@ -210,7 +210,7 @@ func verifyReceipt(args []js.Value) (map[string]any, error) {
 	var readable strings.Builder
 	e := json.NewEncoder(&readable)
 	e.SetEscapeHTML(false) // as in the API
-	if err := e.Encode(view.New(&chain.Entry{Hash: p.Hash, Header: p.Header, Envelope: p.Envelope})); err != nil {
+	if err := e.Encode(entryjson.New(&chain.Entry{Hash: p.Hash, Header: p.Header, Envelope: p.Envelope})); err != nil {
 		return nil, err
 	}
 	out := verified(r.Note, &p.By)
@@ -223,7 +223,7 @@ func verifyReceipt(args []js.Value) (map[string]any, error) {
 		out[name] = value
 	}
 	if retired := p.By.Retired; retired != nil {
-		out["keysRetired"] = view.Time(retired.Time)
+		out["keysRetired"] = entryjson.Time(retired.Time)
 		out["warning"] = retired.Warning()
 	}
 	if h.Verdict != nil {

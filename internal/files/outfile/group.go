@@ -15,7 +15,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // Group creates files that are useless until a later step has happened, such as credentials before their
@@ -106,11 +106,11 @@ func (g *Group) CreateDir(path string, files map[string][]byte) error {
 			if exists(filepath.Join(dir, name)) { // some file systems ignore case
 				return fmt.Errorf("%s: two files would have the name %s", path, name)
 			}
-			if err := durable.WriteFile(filepath.Join(dir, name), files[name]); err != nil {
+			if err := atomicfile.WriteFile(filepath.Join(dir, name), files[name]); err != nil {
 				return err
 			}
 		}
-		return durable.SyncDirIfReadable(dir)
+		return atomicfile.SyncDirIfReadable(dir)
 	})
 }
 
@@ -245,5 +245,5 @@ func writeNewDir(path string, fill func(dir string) error) (err error) {
 		return err
 	}
 	Reached("renamed")
-	return durable.SyncDirIfReadable(filepath.Dir(path))
+	return atomicfile.SyncDirIfReadable(filepath.Dir(path))
 }

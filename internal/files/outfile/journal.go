@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // Journal is a hidden file in which a command notes what its next run needs to finish or undo an interrupted
@@ -74,7 +74,7 @@ func (j *Journal) Note(line string) error {
 	if _, err := j.f.WriteString(line + "\n"); err != nil {
 		return err
 	}
-	err := errors.Join(j.f.Sync(), durable.SyncDirIfReadable(filepath.Dir(j.path)))
+	err := errors.Join(j.f.Sync(), atomicfile.SyncDirIfReadable(filepath.Dir(j.path)))
 	Reached("noted")
 	return err
 }
@@ -100,5 +100,5 @@ func (j *Journal) Remove() error {
 	Reached("ending")
 	err := removeOpen(j.f, j.path)
 	j.f = nil
-	return errors.Join(err, durable.SyncDirIfReadable(filepath.Dir(j.path)))
+	return errors.Join(err, atomicfile.SyncDirIfReadable(filepath.Dir(j.path)))
 }

@@ -5,7 +5,7 @@
 //   - A temporary file or directory is locked while its process lives. RemoveLeftovers removes the others.
 //   - A command with several steps notes them in a Journal, from which it finishes or undoes them (Group).
 //
-// A node's own files use package durable instead.
+// A node's own files use package atomicfile instead.
 package outfile
 
 import (
@@ -18,7 +18,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // Write writes a result to a path that the user names. All commands use it, except for secrets,
@@ -67,7 +67,7 @@ func Write(ctx context.Context, path string, perm fs.FileMode, write func(*os.Fi
 		err := os.Rename(name, target)
 		if err == nil {
 			Reached("renamed")
-			return durable.SyncDirIfReadable(filepath.Dir(target))
+			return atomicfile.SyncDirIfReadable(filepath.Dir(target))
 		}
 		if old == nil {
 			return err
@@ -211,7 +211,7 @@ func Create(path string, content []byte, perm fs.FileMode) (err error) {
 		}
 	}
 	Reached("renamed")
-	return durable.SyncDirIfReadable(dir)
+	return atomicfile.SyncDirIfReadable(dir)
 }
 
 // join is errors.Join, but leaves a single error as it is.

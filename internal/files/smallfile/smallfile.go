@@ -9,7 +9,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // These are the default size limits, in bytes.
@@ -41,11 +41,11 @@ func Text(path string, limit int64) ([]byte, error) { return open(path, limit, T
 
 // TextOf is like Text, for an open file. The name is for errors.
 func TextOf(r io.Reader, name string, limit int64) ([]byte, error) {
-	b, err := ReadAll(plaintext.Reader(r), name, limit)
+	b, err := ReadAll(textfile.Reader(r), name, limit)
 	if err != nil {
 		return nil, err
 	}
-	return plaintext.Text(b, name)
+	return textfile.Text(b, name)
 }
 
 // Read returns the exact bytes of a file. Use it for payloads, and for files that only programs write.

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/files/reread"
 )
 
 // Pair is a server's certificate and its key. Safe for concurrent use.

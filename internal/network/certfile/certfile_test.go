@@ -19,8 +19,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/reread"
 )
 
 func issue(t *testing.T, name string, changes ...func(*x509.Certificate)) (cert, key []byte) {

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/network/outbound"
-	"github.com/exonode/exonode/internal/reread"
 )
 
 // Client holds a client's certificate and the authorities that it trusts. A replacement of either takes over

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/reread"
 )
 
 // TestClockOfTheSet checks that a server and its client judge certificates by their set's clock.

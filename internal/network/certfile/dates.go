@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/files/reread"
 )
 
 // ServerDates returns the certificates that a server's clients rely on: its own, the intermediate ones, and the authority

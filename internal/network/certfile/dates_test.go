@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/reread"
 )
 
 var firstDay = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -22,7 +22,7 @@ import (
 	"github.com/exonode/exonode/internal/network/certfile"
 	"github.com/exonode/exonode/internal/network/idtoken"
 	"github.com/exonode/exonode/internal/network/outbound/outboundtest"
-	"github.com/exonode/exonode/node/webhook"
+	"github.com/exonode/exonode/node/forward/webhook"
 )
 
 // This file tests the package's light users. Destinations, traces, witnesses, the relay and the guard have tests in their

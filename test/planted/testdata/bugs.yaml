@@ -16,7 +16,7 @@ altered: # The leader seals other content than was submitted, unless the client 
 beyond_proof: # At its start, a node applies one log entry more than it can prove to be committed.
   busy: true
   edits:
-  - in: internal/storage/datadir
+  - in: node/datadir
     find: "if l.Index > index {"
     replace: 'if l.Index > index && (!planted("beyond_proof") || l.Index > index+1) {'
 
@@ -99,7 +99,7 @@ outcast: # Node n3 exits because it believes that it was removed.
 overwrite: # A leader may cut committed entries from a follower's log.
   forks: true
   edits:
-  - in: internal/cluster
+  - in: node/cluster
     find: "if !d.destroys() {"
     replace: 'if planted("overwrite") || !d.destroys() {'
 
@@ -175,7 +175,7 @@ unapproved: # An escalated event is sealed at once, as if it had been approved.
 unflushed: # After a power failure, a node ignores what it has cosigned.
   forks: true
   edits:
-  - in: internal/storage/datadir
+  - in: node/datadir
     find: "for _, tree := range signed {"
     before: |
       if planted("unflushed") { signed = nil }

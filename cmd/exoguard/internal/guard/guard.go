@@ -13,7 +13,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
-	"github.com/exonode/exonode/internal/network/proxyflag"
+	"github.com/exonode/exonode/cmd/internal/proxyflag"
 )
 
 // The kinds of events that exoguard asks for.

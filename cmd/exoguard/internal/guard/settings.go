@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/credentials"
 	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
-	"github.com/exonode/exonode/internal/network/proxyflag"
+	"github.com/exonode/exonode/cmd/internal/proxyflag"
 )
 
 // Settings say which cluster to ask, and as whom. They have the names of exonode's. They never come from its

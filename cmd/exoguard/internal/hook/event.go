@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
 	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // maxInput limits what a host sends, which can include a whole file or a tool's output.
@@ -56,7 +56,7 @@ type event struct {
 
 // readEvent reads an event. On Windows, Cursor puts a byte order mark before it.
 func readEvent(r io.Reader) (e event, err error) {
-	b, err := smallfile.ReadAll(plaintext.Reader(r), "the hook's input", maxInput)
+	b, err := smallfile.ReadAll(textfile.Reader(r), "the hook's input", maxInput)
 	switch {
 	case err != nil:
 		return e, err

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // document is a JSON text with comments. Its methods return a text in which everything that they don't change
@@ -40,7 +40,7 @@ func parseDocument(text string) (*document, error) {
 		return blank
 	})
 	if err := json.Unmarshal(bare, new(json.RawMessage)); err != nil {
-		return nil, plaintext.JSONError(err, bare)
+		return nil, textfile.JSONError(err, bare)
 	}
 	d := &document{text: text, bare: string(bare)}
 	tokenizer := json.NewDecoder(bytes.NewReader(bare))

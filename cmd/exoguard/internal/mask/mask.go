@@ -16,7 +16,6 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/files/secretdir"
 )
 
 const keySize = 32
@@ -57,7 +56,7 @@ func (m *Masker) load() ([]byte, error) {
 func (m *Masker) create() ([]byte, error) {
 	fresh := make([]byte, keySize)
 	rand.Read(fresh)
-	err := secretdir.Make(filepath.Dir(m.file))
+	err := outfile.MakeSecretDir(filepath.Dir(m.file))
 	if err == nil {
 		err = outfile.Create(m.file, fresh, 0o600)
 	}

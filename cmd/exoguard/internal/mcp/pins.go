@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 )
 
 // pins is the file of one server's accepted definitions. The chain has them too, but an agent's token needn't be
@@ -76,7 +76,7 @@ func (p *pins) write(file string) error {
 	if err != nil {
 		return err
 	}
-	return durable.Replace(durable.OS{}, file, append(b, '\n'))
+	return atomicfile.Replace(atomicfile.OS{}, file, append(b, '\n'))
 }
 
 // lockPins waits until no other guard uses a file.
@@ -84,8 +84,8 @@ func lockPins(ctx context.Context, file string) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	for {
-		unlock, err := durable.Lock(file + ".lock")
-		if !errors.Is(err, durable.ErrLocked) {
+		unlock, err := atomicfile.Lock(file + ".lock")
+		if !errors.Is(err, atomicfile.ErrLocked) {
 			return func() { _ = unlock() }, err // closing the file releases the lock in any case
 		}
 		select {

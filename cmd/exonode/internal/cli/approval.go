@@ -7,7 +7,7 @@ import (
 
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/text/wording"
 )
 
 // RequestState describes the state of a request.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/internal/files/mistaken"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // NeedCommand refuses a command line that names no command to run.

@@ -11,13 +11,13 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/tiledir"
-	"github.com/exonode/exonode/cmd/exonode/internal/backups"
+	"github.com/exonode/exonode/cmd/exonode/internal/backupstore"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/proofs/verifier"
-	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/raftstore"
 )
 
@@ -127,7 +127,7 @@ var known = []struct {
 	{node.ErrRecovering, CodeRecovering, ""},
 	{node.ErrRestoring, CodeRestoring, ""},
 	{backup.ErrDamaged, CodeBackup, "use another copy of this file; the parts before it can be restored without it"},
-	{backups.ErrKey, CodeBackupKey, "set --identity to the file with one of its private keys"},
+	{backupstore.ErrKey, CodeBackupKey, "set --identity to the file with one of its private keys"},
 	{backup.ErrSeries, CodeSeries, "pass all parts of one series, in order"},
 	{node.ErrRetiredKey, CodeRetiredKey, ""},
 	{node.ErrOlderEpoch, CodeOlderEpoch, ""},

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/membership"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/network/renew"
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/client/credentials/renew"
+	"github.com/exonode/exonode/internal/files/reread"
 )
 
 // dialTimeout limits how long Connect waits for an address to accept a connection.

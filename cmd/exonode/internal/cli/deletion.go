@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // countTime is how long a node may count per entry of its chain, in addition to --timeout.

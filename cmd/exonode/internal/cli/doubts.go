@@ -3,7 +3,7 @@ package cli
 import (
 	"slices"
 
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // DoubtLines says why a search may have missed entries: the number that its filters couldn't decide, and the node's hints.

@@ -11,26 +11,26 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/records/about"
-	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/gates/about"
+	"github.com/exonode/exonode/node/server/describe"
 )
 
 // EntryView renders an entry.
-func EntryView(e *client.Entry) (view.Entry, error) {
+func EntryView(e *client.Entry) (entryjson.Entry, error) {
 	decoded, err := e.Record.Decode()
 	if err != nil {
-		return view.Entry{}, fmt.Errorf("entry %d: %w", e.Sequence, err)
+		return entryjson.Entry{}, fmt.Errorf("entry %d: %w", e.Sequence, err)
 	}
-	v := view.New(&decoded)
+	v := entryjson.New(&decoded)
 	v.Payload.Explain(e.Expired, e.Lost)
 	return v, nil
 }
 
 // PrintEntry prints an entry for people.
-func PrintEntry(p *Page, v view.Entry) {
+func PrintEntry(p *Page, v entryjson.Entry) {
 	p.Field("sequence", fmt.Sprint(v.Sequence))
 	p.Field("time", v.Time)
 	p.Field("event time", v.Extra.ClientTime)
@@ -70,7 +70,7 @@ func PrintEntry(p *Page, v view.Entry) {
 	}
 	p.Field("payload", payload)
 	_, erases := ErasureIn(&v)
-	show := func(d view.Data) {
+	show := func(d entryjson.Data) {
 		if erases {
 			d.JSON = longList.ReplaceAll(d.JSON, []byte(`$1…"`))
 		}
@@ -98,7 +98,7 @@ func ActorText(actor, principal string) string {
 var longList = regexp.MustCompile(`("(?:entries|kept)":"[\d,*]{60})[\d,*]+"`)
 
 // ErasureIn returns the erasure that an entry records or requests.
-func ErasureIn(v *view.Entry) (catalog.ChainErase, bool) {
+func ErasureIn(v *entryjson.Entry) (catalog.ChainErase, bool) {
 	workspace := v.Workspace
 	kind := v.Kind
 	payload := v.Payload.Data.JSON
@@ -113,7 +113,7 @@ func ErasureIn(v *view.Entry) (catalog.ChainErase, bool) {
 }
 
 // ExtensionsText returns an entry's extensions as a JSON object, or "" if it has none.
-func ExtensionsText(v *view.Entry) string {
+func ExtensionsText(v *entryjson.Entry) string {
 	if len(v.Extra.Extensions) == 0 {
 		return ""
 	}
@@ -125,7 +125,7 @@ func ExtensionsText(v *view.Entry) string {
 }
 
 // PrintData prints an entry's payload.
-func PrintData(p *Page, d view.Data) {
+func PrintData(p *Page, d entryjson.Data) {
 	switch {
 	case len(d.JSON) > 0:
 		p.payload(string(d.JSON))
@@ -146,7 +146,7 @@ func VerdictText(decision, gate string, reasons []string) string {
 	return text
 }
 
-func effectText(e *view.Effect) string {
+func effectText(e *entryjson.Effect) string {
 	var parts []string
 	for _, x := range []struct {
 		name  string
@@ -173,7 +173,7 @@ type HeadView struct {
 func NewHeadView(h client.Head) HeadView {
 	v := HeadView{Chain: h.Chain, Epoch: h.Epoch, Size: h.Size, Hash: h.Hash, Root: h.Root}
 	if h.Size > 0 {
-		v.Time = view.Time(h.Time)
+		v.Time = entryjson.Time(h.Time)
 	}
 	return v
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // PrintErasureKinds prints the most frequent kinds of an erasure's entries.

@@ -14,10 +14,10 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/cmd/exonode/internal/permission"
-	"github.com/exonode/exonode/internal/wording"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
+	"github.com/exonode/exonode/internal/text/wording"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // Failure is an error of the command itself, with a code and a hint.
@@ -131,7 +131,7 @@ func (a *App) escapeQuoted(message string, err error) string {
 // from both, since errors quote the command line.
 func (a *App) Describe(err error) (text, hint string) {
 	text, hint = split(err)
-	if denied := permission.Hint(err); denied != "" {
+	if denied := nodeuser.PermissionHint(err); denied != "" {
 		hint = denied
 	}
 	usable := a.flags.isOwnOrServers

@@ -12,7 +12,7 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 	"github.com/exonode/exonode/node"
 )
 
@@ -146,7 +146,7 @@ func sortOf(path string) fileSort {
 		return ""
 	}
 	defer f.Close()
-	start, _ := io.ReadAll(io.LimitReader(plaintext.Reader(f), 1<<20)) // what could be read is enough for a guess
+	start, _ := io.ReadAll(io.LimitReader(textfile.Reader(f), 1<<20)) // what could be read is enough for a guess
 	return sortOfText(start)
 }
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/exonode/exonode/cmd/exonode/internal/permission"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // longRunning lists the commands that run until they are stopped, or for as long as their input lasts.
@@ -43,7 +43,7 @@ func (a *App) accompany(cmd *cobra.Command) {
 	a.Files.OnChange(func(what string, err error) {
 		if err != nil {
 			a.Note("warning: can't use the new %s, so the old one stays in use: %s", what, Visible(PlainText(err)))
-			if hint := permission.Hint(err); hint != "" {
+			if hint := nodeuser.PermissionHint(err); hint != "" {
 				a.Note("  %s", Visible(hint))
 			}
 		} else {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/chain/view"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/chain/entryjson"
+	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/node/checkpoints"
 )
 
@@ -87,7 +87,7 @@ func (f FollowedCopy) RetiredTime() string {
 	if f.Retired == nil {
 		return ""
 	}
-	return view.Time(f.Retired.Time)
+	return entryjson.Time(f.Retired.Time)
 }
 
 // NewerText says what a later policy shows about a copy, such as "backup", and what it doesn't.

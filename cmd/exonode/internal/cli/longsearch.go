@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 // OpenNode opens the current chain of one node: the named one, or the first configured address that

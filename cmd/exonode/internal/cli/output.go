@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/text/wording"
 )
 
 // Show prints a result: as indented JSON with -o json, and otherwise as the page that text writes.

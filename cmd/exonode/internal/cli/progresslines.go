@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/hostinfo"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/host/hostinfo"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 const (

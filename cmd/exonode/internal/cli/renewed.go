@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/cmd/exonode/internal/credential"
+	"github.com/exonode/exonode/client/credentials/renew"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/credential"
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/files/smallfile"
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/network/renew"
-	"github.com/exonode/exonode/internal/reread"
 )
 
 // Commands get their credentials from this file, so that all of them follow replacements.

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
-	"github.com/exonode/exonode/internal/network/proxyflag"
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/cmd/internal/proxyflag"
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/node"
 )
 

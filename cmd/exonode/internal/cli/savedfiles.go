@@ -9,13 +9,13 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain/export"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // savedExport returns an export as exonode wrote it. It undoes compression, and the changes that Windows
 // tools make to JSON lines.
 func savedExport(r io.Reader) io.Reader {
-	b := bufio.NewReader(plaintext.Reader(r))
+	b := bufio.NewReader(textfile.Reader(r))
 	if first, err := b.Peek(1); err != nil || first[0] != '{' {
 		return b
 	}

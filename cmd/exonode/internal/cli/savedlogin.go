@@ -12,9 +12,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/files/secretdir"
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/reread"
 )
 
 // SavedLogin is the token that login saved. There is one file per address, so that commands for another cluster
@@ -45,7 +44,7 @@ func (a *App) SaveLogin(ctx context.Context, saved SavedLogin) error {
 	paths, err := a.loginFiles()
 	b, _ := json.Marshal(saved) // strings and a time always encode
 	for i := 0; i < len(paths) && err == nil; i++ {
-		if err = secretdir.Make(filepath.Dir(paths[i]), "*.json"); err == nil {
+		if err = outfile.MakeSecretDir(filepath.Dir(paths[i]), "*.json"); err == nil {
 			err = outfile.WriteBytes(ctx, paths[i], 0o600, b)
 		}
 	}

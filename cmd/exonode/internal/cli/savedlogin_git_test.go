@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/exonode/exonode/internal/files/secretdir"
+	"github.com/exonode/exonode/internal/files/outfile"
 )
 
 // People keep their settings in Git. The script gitignore.txtar tests the other directories of secrets.
@@ -17,7 +17,7 @@ func TestLoginsKeepOutOfGit(t *testing.T) {
 		t.Fatal(err)
 	}
 	paths, _ := a.loginFiles()
-	if text, err := os.ReadFile(filepath.Join(filepath.Dir(paths[0]), secretdir.IgnoreFile)); string(text) != secretdir.IgnoreAll {
+	if text, err := os.ReadFile(filepath.Join(filepath.Dir(paths[0]), outfile.IgnoreFile)); string(text) != outfile.IgnoreAll {
 		t.Errorf("the ignore file has %q: %v", text, err)
 	}
 }

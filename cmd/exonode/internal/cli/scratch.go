@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/hostinfo"
+	"github.com/exonode/exonode/internal/host/hostinfo"
 )
 
 // PipeCopy creates the file for a copy of a pipe, in outfile.DiskDir. It warns if that is in memory, since a process

@@ -14,9 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/exonode/exonode/cmd/exonode/internal/founders"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/founders"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/files/secretdir"
 )
 
 // secretFlags name files that hold a secret.
@@ -98,7 +97,7 @@ func keyText(key ed25519.PrivateKey) ([]byte, error) {
 // CreateCredentials writes NAME.token and NAME.key for each principal into a new directory. They belong to
 // a group, since they are useless until a chain names them.
 func CreateCredentials(g *outfile.Group, dir string, all []founders.Credentials) (err error) {
-	files := map[string][]byte{secretdir.IgnoreFile: []byte(secretdir.IgnoreAll)}
+	files := map[string][]byte{outfile.IgnoreFile: []byte(outfile.IgnoreAll)}
 	for _, c := range all {
 		if c.SignsIn {
 			continue

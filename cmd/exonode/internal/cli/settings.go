@@ -18,7 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/files/yamldoc"
+	"github.com/exonode/exonode/internal/text/yamldoc"
 )
 
 // envPrefix begins the environment variable of every flag.

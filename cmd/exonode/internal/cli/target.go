@@ -14,12 +14,12 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
+	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/internal/proofs/extract"
-	"github.com/exonode/exonode/internal/proofs/verifier"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // TargetFlags select the chain to read: that of a cluster's node, a stopped node's data directory, or

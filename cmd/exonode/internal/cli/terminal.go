@@ -6,7 +6,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/text/wording"
 )
 
 // terminal is a stream that people read. It escapes whatever could control a terminal or hide text, so no

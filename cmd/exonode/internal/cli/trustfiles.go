@@ -8,7 +8,7 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/receipt"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // ReadLimited reads a text file of at most limit bytes, or standard input for -.
@@ -19,7 +19,7 @@ func (a *App) ReadLimited(path string, limit int64) (text []byte, err error) {
 		}
 		return smallfile.Text(path, limit)
 	})
-	return plaintext.Signed(printed(text)), err
+	return textfile.Signed(printed(text)), err
 }
 
 // FileName returns the name that messages use for a path given to ReadLimited.

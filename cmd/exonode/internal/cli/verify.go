@@ -8,12 +8,12 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/proofs/verifier"
-	"github.com/exonode/exonode/internal/storage/losses"
+	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger/losses"
 )
 
 // TrustFlags select the keys to verify against.
@@ -161,7 +161,7 @@ func (a *App) Verify(ctx context.Context, t *Target) (*Verification, error) {
 		Ahead:           t.Ahead,
 	}
 	if v.Size > 0 {
-		v.Time = view.Time(r.Head.Time)
+		v.Time = entryjson.Time(r.Head.Time)
 	}
 	v.SetResult(r)
 	return v, err

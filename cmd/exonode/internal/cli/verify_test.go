@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/fsm/verifier"
 )
 
 // TestBadEntries checks that the text names the first bad entries and the last one, which ended

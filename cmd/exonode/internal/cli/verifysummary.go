@@ -7,9 +7,9 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/proofs/verifier"
-	"github.com/exonode/exonode/internal/storage/losses"
+	"github.com/exonode/exonode/fsm/verifier"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/ledger/losses"
 )
 
 // summary says in plain words what a verification shows, and what it doesn't. Each sentence has a line.

@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/tlogtiles"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 // Local returns the chain that a node has now. That works without a leader, but a follower's chain may lack

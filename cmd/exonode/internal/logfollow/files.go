@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // The head of a file is the first headBytes of its text, and then a checksum per line, for up to headLines
@@ -142,7 +142,7 @@ func (l *Reader) scanHead() error {
 	if err == nil && l.start[0] == 0 && last[0] == 0 { // an earlier scan has read this far
 		from = l.hole - 1
 	}
-	text := bufio.NewReader(plaintext.Reader(io.NewSectionReader(l, from, l.info.Size()-from)))
+	text := bufio.NewReader(textfile.Reader(io.NewSectionReader(l, from, l.info.Size()-from)))
 	for l.hole = from; ; l.hole++ {
 		c, err := text.ReadByte()
 		if errors.Is(err, io.EOF) {

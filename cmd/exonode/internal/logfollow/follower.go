@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // follower reads a log and its rotated files. It holds no file open between polls, since that would
@@ -166,7 +166,7 @@ func (f *follower) scanRotated(path, link string, live os.FileInfo) (found []*si
 		case slices.ContainsFunc(alike[state], func(other *sighting) bool { return os.SameFile(s.info, other.info) }): // a hard link
 		case ext == ".zst" || ext == ".xz" || ext == ".bz2":
 			if f.files.Begun && !f.said[string(s.head)] {
-				f.note("skipping %s, which %s", name, plaintext.Problem(s.head))
+				f.note("skipping %s, which %s", name, textfile.Problem(s.head))
 			}
 			f.said[string(s.head)] = true // whatever its next name is
 		default:

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // followRig writes and rotates a log, and counts the lines that a follower submits.
@@ -53,7 +53,7 @@ func (r *followRig) restart() {
 }
 
 func (r *followRig) count(log *Reader, file *File, _ bool) error {
-	text, err := io.ReadAll(plaintext.Reader(log.Content()))
+	text, err := io.ReadAll(textfile.Reader(log.Content()))
 	var at client.LinePosition
 	for line := range strings.Lines(string(text)) {
 		if at.Line++; at.Line > file.Last.Line {

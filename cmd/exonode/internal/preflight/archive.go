@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/ledger/archive"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
 
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/test/s3"
 )
 

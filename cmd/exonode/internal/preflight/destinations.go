@@ -3,7 +3,7 @@ package preflight
 import (
 	"strings"
 
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/node/forward"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/discovery"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/transport"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/exonode/exonode/api/intake"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/intake"
 	"github.com/exonode/exonode/node"
 )
 

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/hostinfo"
+	"github.com/exonode/exonode/internal/host/diskspace"
+	"github.com/exonode/exonode/internal/host/hostinfo"
 	"github.com/exonode/exonode/internal/network/conns"
-	"github.com/exonode/exonode/internal/storage/diskspace"
-	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 func judgeData(dir string, data node.DataState, err error) Finding {

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/internal/helpers/backoff"
 	"github.com/exonode/exonode/internal/network/idtoken"
+	"github.com/exonode/exonode/internal/timing/backoff"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/cmd/exonode/internal/credential"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/credential"
 )
 
 // account is a principal, with the token that it uses now.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // backupKeep is just under eight weeks, so that each renewal and deletion is due shortly before a weekly run.

@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/faults"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // growth measures the cluster at the end of each year, and compares the later years with the second. It needs the

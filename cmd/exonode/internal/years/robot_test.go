@@ -7,7 +7,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/cmd/exonode/internal/credential"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/credential"
 )
 
 // robot is a program that issues tokens through the API, as the platform's operator. The approver confirms each.

@@ -4,7 +4,7 @@ import (
 	"os"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/cmd/exonode/internal/credential"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/credential"
 	"github.com/exonode/exonode/gates"
 )
 

@@ -13,14 +13,14 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/anchor"
 	"github.com/exonode/exonode/client/monitor"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // anchorFlags are the flags that "anchor" and "anchor verify" share.
@@ -98,7 +98,7 @@ type anchoredView struct {
 }
 
 func newAnchoredView(a *anchor.Anchor) anchoredView {
-	v := anchoredView{Sequence: a.Sequence, Time: view.Time(a.Time)}
+	v := anchoredView{Sequence: a.Sequence, Time: entryjson.Time(a.Time)}
 	if a.Note != nil {
 		c := &a.Note.Checkpoint
 		v.Origin = c.Origin

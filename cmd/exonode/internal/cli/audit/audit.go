@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/exonode/exonode/audit/source"
+	"github.com/exonode/exonode/cmd/exonode/audit/gocode"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
 )
@@ -37,7 +37,7 @@ func (f *findingFlags) register(cmd *cobra.Command) {
 }
 
 // fresh returns the findings that the result in --against lacks.
-func (f *findingFlags) fresh(findings []source.Finding) ([]source.Finding, error) {
+func (f *findingFlags) fresh(findings []gocode.Finding) ([]gocode.Finding, error) {
 	if f.against == "" {
 		return findings, nil
 	}
@@ -46,12 +46,12 @@ func (f *findingFlags) fresh(findings []source.Finding) ([]source.Finding, error
 		return nil, cli.Failf(cli.CodeFile, "create it with `--json > "+f.against+"`", "read the earlier result: %w", err)
 	}
 	var earlier struct {
-		Findings *[]source.Finding `json:"findings"`
+		Findings *[]gocode.Finding `json:"findings"`
 	}
 	if err := json.Unmarshal(text, &earlier); err != nil || earlier.Findings == nil {
 		return nil, cli.Failf(cli.CodeFile, "create it with `--json > "+f.against+"`", "%s is not the result of an earlier audit", f.against)
 	}
-	return source.New(findings, *earlier.Findings), nil
+	return gocode.New(findings, *earlier.Findings), nil
 }
 
 // inRepository returns a directory's path in its Git repository, since code scanning expects paths from there.
@@ -73,7 +73,7 @@ type assessment struct {
 	root           string                 // the module's directory
 	changes        int                    // that it examined
 	result         any                    // for JSON
-	findings       *[]source.Finding      // in result
+	findings       *[]gocode.Finding      // in result
 	summary        func(*cli.Page) string // prints details, and returns the last line
 	incomplete     error                  // if it didn't examine everything
 }
@@ -86,7 +86,7 @@ func (f *findingFlags) publish(ctx context.Context, a *cli.App, r *assessment) (
 	}
 	if f.sarif != "" {
 		var text bytes.Buffer
-		if err := source.WriteSARIF(&text, inRepository(r.root), a.Version, *r.findings); err != nil {
+		if err := gocode.WriteSARIF(&text, inRepository(r.root), a.Version, *r.findings); err != nil {
 			return err
 		}
 		if err := outfile.WriteBytes(ctx, f.sarif, 0o666, text.Bytes()); err != nil {
@@ -119,8 +119,8 @@ func (r *assessment) status() error {
 }
 
 // analyse analyses the module in the working directory, and warns about packages with errors.
-func analyse(ctx context.Context, a *cli.App, patterns ...string) (*source.Result, error) {
-	res, err := source.Analyse(ctx, source.Config{Patterns: patterns})
+func analyse(ctx context.Context, a *cli.App, patterns ...string) (*gocode.Result, error) {
+	res, err := gocode.Analyse(ctx, gocode.Config{Patterns: patterns})
 	if err != nil {
 		return nil, explainSource(err)
 	}
@@ -132,17 +132,17 @@ func analyse(ctx context.Context, a *cli.App, patterns ...string) (*source.Resul
 
 // explainSource adds to an error of the analysis what to do about it.
 func explainSource(err error) error {
-	var newer *source.NewerGoError
+	var newer *gocode.NewerGoError
 
 	switch {
 	case errors.As(err, &newer):
 		hint := fmt.Sprintf("build Exonode with that version, in your clone of it:\n  GOTOOLCHAIN=go%s go install ./cmd/...", newer.Want)
 		return cli.Failf(cli.CodeSource, hint, "%w", err)
-	case cli.Is[*source.ConfigError](err):
+	case cli.Is[*gocode.ConfigError](err):
 		return cli.Misuse(cli.CodeConfiguration, "see `exonode audit code --help`", err)
-	case errors.Is(err, source.ErrNoGo):
+	case errors.Is(err, gocode.ErrNoGo):
 		return cli.Failf(cli.CodeSource, "install Go from https://go.dev/dl: it lists the module's packages", "%w", err)
-	case errors.Is(err, source.ErrNoModule):
+	case errors.Is(err, gocode.ErrNoModule):
 		return cli.Failf(cli.CodeSource, "change to the directory of the module to audit", "%w", err)
 	case errors.Is(err, fs.ErrPermission):
 		return cli.Failf(cli.CodeFile, "", "%w", err)

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/exonode/exonode/audit/source"
+	"github.com/exonode/exonode/cmd/exonode/audit/gocode"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 func auditCodeCommand(a *cli.App) *cobra.Command {
@@ -85,14 +85,14 @@ Exit status:
 	return cmd
 }
 
-func summariseCode(p *cli.Page, res *source.Result) string {
+func summariseCode(p *cli.Page, res *gocode.Result) string {
 	for _, e := range res.Exemptions {
 		if e.Reason != "" {
 			p.Printf("%s:%d: %s exempt: %s\n", cli.Visible(e.File), e.Line, plural.Of(e.Changes, "change"), cli.Visible(e.Reason))
 		}
 	}
 	printSkipped(p, res.Skipped)
-	rules := map[string]source.Rule{}
+	rules := map[string]gocode.Rule{}
 	for _, f := range res.Findings {
 		rules[f.ID] = f.Rule
 	}
@@ -103,7 +103,7 @@ func summariseCode(p *cli.Page, res *source.Result) string {
 			recorded++
 		case c.Exempt != "":
 			exempt++
-		case rules[c.ID] == source.Unanalysed:
+		case rules[c.ID] == gocode.Unanalysed:
 			unanalysed++
 		case rules[c.ID] != "": // or else --against knows it
 			gaps++
@@ -120,7 +120,7 @@ func summariseCode(p *cli.Page, res *source.Result) string {
 }
 
 // printSkipped names the files that weren't analysed, in one line per reason.
-func printSkipped(p *cli.Page, skipped []source.Skipped) {
+func printSkipped(p *cli.Page, skipped []gocode.Skipped) {
 	files := map[string][]string{}
 	for _, s := range skipped {
 		files[s.Reason] = append(files[s.Reason], s.File)

@@ -11,21 +11,21 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/exonode/exonode/audit/evidence"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/cmd/exonode/audit/auditreport"
+	"github.com/exonode/exonode/cmd/exonode/audit/period"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
-	"github.com/exonode/exonode/cmd/exonode/internal/period"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/proofs/verifier"
 )
 
 // erasureWait is how long a report waits for the erasures that touch its period.
 const erasureWait = 10 * time.Minute
 
 // savePeriod saves the entries of a report with --payloads, and sets the input's checkpoint.
-func savePeriod(ctx context.Context, a *cli.App, r *reporting, dir string, in *evidence.Input) error {
+func savePeriod(ctx context.Context, a *cli.App, r *reporting, dir string, in *auditreport.Input) error {
 	if other, ok := r.otherReport(); ok {
 		return copyPeriod(ctx, other, dir, in)
 	}
@@ -58,10 +58,10 @@ func savePeriod(ctx context.Context, a *cli.App, r *reporting, dir string, in *e
 	}
 }
 
-func readPeriod(ctx context.Context, a *cli.App, s *cli.Target, note *checkpoint.Note, dir string, in *evidence.Input) error {
+func readPeriod(ctx context.Context, a *cli.App, s *cli.Target, note *checkpoint.Note, dir string, in *auditreport.Input) error {
 	in.Checkpoint = note
 	if note.Checkpoint.Size > s.Source.Size() {
-		return fmt.Errorf("%w: it covers %d entries, the chain has %d", evidence.ErrCheckpoint, note.Checkpoint.Size, s.Source.Size())
+		return fmt.Errorf("%w: it covers %d entries, the chain has %d", auditreport.ErrCheckpoint, note.Checkpoint.Size, s.Source.Size())
 	}
 	bar := a.LongProgress("reading the period from "+s.Name, 0)
 	defer bar.Done()
@@ -83,17 +83,17 @@ func readPeriod(ctx context.Context, a *cli.App, s *cli.Target, note *checkpoint
 		a.Note("warning: the report ends with the checkpoint, so it lacks the chain's last %d entries: pass a newer --checkpoint to include them", left)
 	}
 	samples := make(map[uint64]bool)
-	none := in.Payloads == evidence.PayloadsNone
+	none := in.Payloads == auditreport.PayloadsNone
 	write := func() error {
-		return writeBuffered(ctx, filepath.Join(dir, evidence.PermitsFile), func(permits io.Writer) error {
-			return writeBuffered(ctx, filepath.Join(dir, evidence.EntriesFile), func(entries io.Writer) error {
+		return writeBuffered(ctx, filepath.Join(dir, auditreport.PermitsFile), func(permits io.Writer) error {
+			return writeBuffered(ctx, filepath.Join(dir, auditreport.EntriesFile), func(entries io.Writer) error {
 				return p.Write(ctx, entries, permits, none, samples)
 			})
 		})
 	}
 	err = write()
 	if errors.Is(err, chain.ErrProof) {
-		return fmt.Errorf("%w: %w", evidence.ErrCheckpoint, err)
+		return fmt.Errorf("%w: %w", auditreport.ErrCheckpoint, err)
 	}
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func readPeriod(ctx context.Context, a *cli.App, s *cli.Target, note *checkpoint
 	// The draw needs only headers, and tells which payloads to add.
 	drawing := *in
 	drawing.Progress = func(p chain.Progress) { bar.Set(p.Done) }
-	draft, err := evidence.Write(ctx, drawing, discardOutput{})
+	draft, err := auditreport.Write(ctx, drawing, discardOutput{})
 	if err != nil {
 		return err
 	}
@@ -153,18 +153,18 @@ func indexed(ctx context.Context, s *cli.Target, count func(*chain.Record)) (_ p
 // otherReport returns the directory of the report whose entries --file names.
 func (r *reporting) otherReport() (dir string, ok bool) {
 	dir = filepath.Join(filepath.Dir(r.target.File), "..")
-	_, err := os.Stat(filepath.Join(dir, evidence.PermitsFile))
-	return dir, err == nil && filepath.Base(r.target.File) == filepath.Base(evidence.EntriesFile)
+	_, err := os.Stat(filepath.Join(dir, auditreport.PermitsFile))
+	return dir, err == nil && filepath.Base(r.target.File) == filepath.Base(auditreport.EntriesFile)
 }
 
 // copyPeriod takes the entries and the checkpoint of another report, from which an auditor draws samples.
-func copyPeriod(ctx context.Context, from, to string, in *evidence.Input) error {
-	old, err := evidence.Load(os.DirFS(from))
+func copyPeriod(ctx context.Context, from, to string, in *auditreport.Input) error {
+	old, err := auditreport.Load(os.DirFS(from))
 	if err != nil {
 		return cli.Misuse(cli.CodeFile, "run `exonode audit verify` on it", fmt.Errorf("--file is not in a complete report: %w", err))
 	}
 	same := old.Payloads == in.Payloads && old.From.Equal(in.From) && old.To.Equal(in.To)
-	onlyItsSamples := old.Payloads == evidence.PayloadsNone && old.Sample > 0
+	onlyItsSamples := old.Payloads == auditreport.PayloadsNone && old.Sample > 0
 	if !same || onlyItsSamples {
 		return cli.Misuse(cli.CodeUsage, "pass the --from, --to and --payloads that its report.md shows, or ask the cluster's operators for a new report",
 			errors.New("--file has only the entries and payloads for its own report"))
@@ -175,7 +175,7 @@ func copyPeriod(ctx context.Context, from, to string, in *evidence.Input) error 
 		return reportFailed(err)
 	}
 	err = files.Close()
-	for _, name := range []string{evidence.EntriesFile, evidence.PermitsFile} {
+	for _, name := range []string{auditreport.EntriesFile, auditreport.PermitsFile} {
 		copyErr := copyFile(ctx, filepath.Join(from, name), filepath.Join(to, name))
 		err = errors.Join(err, copyErr)
 	}

@@ -8,22 +8,22 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/exonode/exonode/audit/source"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/cmd/exonode/audit/gocode"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
 // recordedFinding is the payload of assess.finding, with the whole finding as --json prints it.
 type recordedFinding struct {
 	catalog.AssessFinding
-	Finding *source.Finding `json:"finding"`
+	Finding *gocode.Finding `json:"finding"`
 }
 
 // record submits an assessment to the cluster: its start, each finding, and its end. The
 // subject of a finding is its ID, which later audits repeat. So a finding is closed if the last assessment
 // of its scope lacks it. An incomplete assessment has no end.
-func (r *assessment) record(ctx context.Context, a *cli.App, findings []source.Finding) error {
+func (r *assessment) record(ctx context.Context, a *cli.App, findings []gocode.Finding) error {
 	c, err := a.Connect(ctx)
 	if err != nil {
 		return err

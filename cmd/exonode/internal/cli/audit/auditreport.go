@@ -11,15 +11,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/exonode/exonode/audit/evidence"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/export"
+	"github.com/exonode/exonode/cmd/exonode/audit/auditreport"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // reporting has the flags of audit report.
@@ -67,7 +67,7 @@ the chain from --file or --data-dir, pass a checkpoint with --checkpoint.`,
     --sample 25 --word Lisbon --file q4/verify/entries.jsonl`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if cmd.Flags().Changed("payloads") && r.payloads != evidence.PayloadsPeriod && r.payloads != evidence.PayloadsNone {
+			if cmd.Flags().Changed("payloads") && r.payloads != auditreport.PayloadsPeriod && r.payloads != auditreport.PayloadsNone {
 				return cli.Usagef("--payloads is %q: want period or none, or omit the flag to include the whole chain", r.payloads)
 			}
 			p, err := r.parameters()
@@ -88,15 +88,15 @@ the chain from --file or --data-dir, pass a checkpoint with --checkpoint.`,
 	flags.IntVar(&r.sample, "sample", 0, "`number` of samples of each type of change")
 	flags.StringVar(&r.word, "word", "", "`word` from the auditor that decides which samples are drawn")
 	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions([]string{cli.WaitFinal, cli.WaitWitnessed}, cobra.ShellCompDirectiveNoFileComp))
-	_ = cmd.RegisterFlagCompletionFunc("payloads", cobra.FixedCompletions([]string{evidence.PayloadsPeriod, evidence.PayloadsNone}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("payloads", cobra.FixedCompletions([]string{auditreport.PayloadsPeriod, auditreport.PayloadsNone}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
 // parameters checks the flags.
-func (r *reporting) parameters() (evidence.Parameters, error) {
-	p := evidence.Parameters{Format: evidence.Format4, Sample: r.sample, Word: r.word, Payloads: r.payloads}
+func (r *reporting) parameters() (auditreport.Parameters, error) {
+	p := auditreport.Parameters{Format: auditreport.Format4, Sample: r.sample, Word: r.word, Payloads: r.payloads}
 	if r.payloads != "" {
-		p.Format = evidence.FormatPeriod2
+		p.Format = auditreport.FormatPeriod2
 	}
 	for _, t := range []struct {
 		flag, text string
@@ -133,15 +133,15 @@ func (r *reporting) parameters() (evidence.Parameters, error) {
 }
 
 // writeReport writes a report. If it fails, nothing remains of it.
-func writeReport(ctx context.Context, a *cli.App, r *reporting, p evidence.Parameters) error {
-	var report *evidence.Report
+func writeReport(ctx context.Context, a *cli.App, r *reporting, p auditreport.Parameters) error {
+	var report *auditreport.Report
 	began := false
 	err := outfile.WriteDir(ctx, r.out, func(dir string) (err error) {
 		began = true
-		if err := os.Mkdir(filepath.Join(dir, filepath.Dir(evidence.ChainFile)), 0o700); err != nil {
+		if err := os.Mkdir(filepath.Join(dir, filepath.Dir(auditreport.ChainFile)), 0o700); err != nil {
 			return cli.Misuse(cli.CodeFile, "", err)
 		}
-		in := evidence.Input{Parameters: p, Open: openExport(filepath.Join(dir, evidence.ChainFile)), Dir: os.DirFS(dir)}
+		in := auditreport.Input{Parameters: p, Open: openExport(filepath.Join(dir, auditreport.ChainFile)), Dir: os.DirFS(dir)}
 		if p.Payloads != "" {
 			err = savePeriod(ctx, a, r, dir, &in)
 		} else {
@@ -153,7 +153,7 @@ func writeReport(ctx context.Context, a *cli.App, r *reporting, p evidence.Param
 		bar := a.LongProgress("computing the report", 0)
 		defer bar.Done()
 		in.Progress = bar.Follow
-		report, err = evidence.Write(ctx, in, directory(dir))
+		report, err = auditreport.Write(ctx, in, directory(dir))
 		return reportFailed(err)
 	})
 	switch {
@@ -165,15 +165,15 @@ func writeReport(ctx context.Context, a *cli.App, r *reporting, p evidence.Param
 		return err
 	}
 	out := struct {
-		Directory  string         `json:"directory"`
-		From       string         `json:"from"`
-		To         string         `json:"to"`
-		Entries    uint64         `json:"entries"`
-		Exceptions uint64         `json:"exceptions"`
-		Others     uint64         `json:"payloads_outside_period"`
-		Part       *evidence.Part `json:"part,omitempty"`
-		Caveats    []string       `json:"caveats,omitempty"`
-		*evidence.Proven
+		Directory  string            `json:"directory"`
+		From       string            `json:"from"`
+		To         string            `json:"to"`
+		Entries    uint64            `json:"entries"`
+		Exceptions uint64            `json:"exceptions"`
+		Others     uint64            `json:"payloads_outside_period"`
+		Part       *auditreport.Part `json:"part,omitempty"`
+		Caveats    []string          `json:"caveats,omitempty"`
+		*auditreport.Proven
 	}{r.out, p.From.UTC().Format(time.RFC3339), p.To.UTC().Format(time.RFC3339), report.Count(), report.Exceptions, report.Others, report.Part, report.Caveats, report.Proven}
 	for _, text := range report.Caveats {
 		a.Note("warning: %s", cli.Visible(text))
@@ -201,13 +201,13 @@ func reportFailed(err error) error {
 	var bad *chain.BadEntryError
 	switch {
 	case cli.Is[*cli.Failure](err):
-	case errors.Is(err, evidence.ErrCheckpoint):
+	case errors.Is(err, auditreport.ErrCheckpoint):
 		return cli.Failf(cli.CodeNotVerified, "use a checkpoint of the same cluster that is older than the export; if two signed roots differ for the same size, keep both as evidence", "%w", err)
-	case errors.As(err, &bad), cli.Is[*evidence.Difference](err):
+	case errors.As(err, &bad), cli.Is[*auditreport.Difference](err):
 		return cli.Failf(cli.CodeNotVerified, "run `exonode verify` for details, and get the chain from another source", "the chain does not verify, so there is no report: %w", err)
-	case errors.Is(err, evidence.ErrEmpty):
+	case errors.Is(err, auditreport.ErrEmpty):
 		return cli.Misuse(cli.CodeUsage, "check the dates and their time zone; "+importedHint, err)
-	case errors.Is(err, evidence.ErrPartial):
+	case errors.Is(err, auditreport.ErrPartial):
 		return cli.Misuse(cli.CodeExport, "export the chain again without --from", err)
 	}
 	return err
@@ -241,7 +241,7 @@ func (r *reporting) open(ctx context.Context, a *cli.App) (s *cli.Target, note *
 	}
 	switch {
 	case s.From() > 0:
-		err = reportFailed(evidence.ErrPartial)
+		err = reportFailed(auditreport.ErrPartial)
 	case s.Source.Size() == 0:
 		err = noGenesis(s.Ahead)
 	}
@@ -260,7 +260,7 @@ func saveChain(ctx context.Context, a *cli.App, r *reporting, dir string) (*chec
 	defer s.Close()
 	bar := a.LongProgress("copying "+s.Name, s.Source.Size())
 	s.IndexProgress = bar.Indexes
-	err = outfile.Write(ctx, filepath.Join(dir, evidence.ChainFile), 0o600, func(f *os.File) error {
+	err = outfile.Write(ctx, filepath.Join(dir, auditreport.ChainFile), 0o600, func(f *os.File) error {
 		return verifier.Copy(ctx, f, s.Chain, func(p chain.Progress) { bar.Set(p.Done) })
 	})
 	bar.Done()

@@ -14,13 +14,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/exonode/exonode/audit/reconcile"
-	"github.com/exonode/exonode/audit/source"
+	"github.com/exonode/exonode/cmd/exonode/audit/gocode"
+	"github.com/exonode/exonode/cmd/exonode/audit/reconcile"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/auditrun"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/node/single"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/embedded"
 )
 
 func auditRunCommand(a *cli.App) *cobra.Command {
@@ -141,10 +141,10 @@ type auditedRun struct {
 	module string
 	dir    string
 	temp   *outfile.TempDir
-	node   *single.Node
+	node   *embedded.Node
 }
 
-func newAuditedRun(ctx context.Context, mode auditrun.Mode, code *source.Result) (_ *auditedRun, err error) {
+func newAuditedRun(ctx context.Context, mode auditrun.Mode, code *gocode.Result) (_ *auditedRun, err error) {
 	r := &auditedRun{mode: mode, module: code.Module}
 	if r.temp, err = outfile.NewTempDir("", "audit"); err != nil {
 		return nil, cli.Failf(cli.CodeFile, "", "create a directory for the audit: %w", err)
@@ -158,7 +158,7 @@ func newAuditedRun(ctx context.Context, mode auditrun.Mode, code *source.Result)
 	if err := os.Mkdir(r.coverage(), 0o700); err != nil {
 		return nil, err
 	}
-	if r.node, err = single.New(filepath.Join(r.dir, "node"), nil); err != nil {
+	if r.node, err = embedded.New(filepath.Join(r.dir, "node"), nil); err != nil {
 		return nil, err
 	}
 	if mode == auditrun.Away {
@@ -177,7 +177,7 @@ func newAuditedRun(ctx context.Context, mode auditrun.Mode, code *source.Result)
 }
 
 // permitted returns the kinds for which the code asks for permission, or should.
-func permitted(code *source.Result) (kinds []string) {
+func permitted(code *gocode.Result) (kinds []string) {
 	for _, c := range code.Changes {
 		if c.Permit && c.Kind != "" {
 			kinds = append(kinds, c.Kind)

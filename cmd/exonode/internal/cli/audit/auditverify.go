@@ -12,12 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/exonode/exonode/audit/evidence"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/export"
+	"github.com/exonode/exonode/chain/extract"
+	"github.com/exonode/exonode/cmd/exonode/audit/auditreport"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/proofs/extract"
 )
 
 func auditVerifyCommand(a *cli.App) *cobra.Command {
@@ -84,16 +84,16 @@ haven't changed. The output then says how many entries the chain had gained in b
 
 // reportVerification is the outcome of audit verify.
 type reportVerification struct {
-	OK          bool                  `json:"ok"`
-	Directory   string                `json:"directory"`
-	Entries     uint64                `json:"entries"`
-	Exceptions  uint64                `json:"exceptions"`
-	Differences []evidence.Difference `json:"differences"`
+	OK          bool                     `json:"ok"`
+	Directory   string                   `json:"directory"`
+	Entries     uint64                   `json:"entries"`
+	Exceptions  uint64                   `json:"exceptions"`
+	Differences []auditreport.Difference `json:"differences"`
 	// From (inclusive) and To (exclusive) are the report's period.
 	From time.Time `json:"from,omitzero"`
 	To   time.Time `json:"to,omitzero"`
 	// Proven is what the trusted checkpoints prove, so it is empty without a policy.
-	evidence.Proven
+	auditreport.Proven
 	// Unmet says why a correct report isn't the expected one.
 	Unmet string `json:"unmet,omitempty"`
 	// Covered is how many entries are covered by a checkpoint that satisfies the policy; nil without one.
@@ -105,13 +105,13 @@ type reportVerification struct {
 	retired     *checkpoint.Retired
 	Format      string `json:"format,omitempty"`
 	// Part is nil if the report has the whole chain.
-	Part *evidence.Part `json:"part,omitempty"`
+	Part *auditreport.Part `json:"part,omitempty"`
 	// Caveats say where a correct report claims more approval than the chain shows.
 	Caveats []string `json:"caveats,omitempty"`
 	// files are those with the entries.
 	files []string
 	// reach is like Proven. Without a policy, it is what the report's own checkpoint would prove.
-	reach evidence.Proven
+	reach auditreport.Proven
 }
 
 // verifyReport computes a report again from the chain that it contains.
@@ -121,27 +121,27 @@ func verifyReport(ctx context.Context, a *cli.App, dir string, policy *checkpoin
 			e.Path = filepath.Join(dir, e.Path)
 		}
 	}()
-	v := &reportVerification{Directory: dir, Differences: []evidence.Difference{}}
+	v := &reportVerification{Directory: dir, Differences: []auditreport.Difference{}}
 	folder := os.DirFS(dir)
-	in, err := evidence.Load(folder)
+	in, err := auditreport.Load(folder)
 	switch {
 	case v.differs(err):
 		return v, nil
-	case errors.Is(err, evidence.ErrParameters):
+	case errors.Is(err, auditreport.ErrParameters):
 		return nil, cli.Misuse(cli.CodeFile, "use the release of exonode that wrote the report", err)
 	case err != nil:
 		const hint = "name the directory that `exonode audit report` wrote, with all of its files"
 		return nil, cli.Misuse(cli.CodeFile, hint, fmt.Errorf("%s is not a complete report: %w", dir, err))
 	}
 	v.Format = in.Format
-	v.files = []string{evidence.ChainFile}
+	v.files = []string{auditreport.ChainFile}
 	if in.Payloads != "" {
-		v.files = []string{evidence.EntriesFile, evidence.PermitsFile}
+		v.files = []string{auditreport.EntriesFile, auditreport.PermitsFile}
 	}
-	comparison := evidence.NewComparison(folder)
+	comparison := auditreport.NewComparison(folder)
 	bar := a.LongProgress("computing the report again", 0)
 	in.Progress = bar.Follow
-	report, err := evidence.Write(ctx, *in, comparison)
+	report, err := auditreport.Write(ctx, *in, comparison)
 	bar.Done()
 	if v.differs(err) {
 		return v, nil
@@ -195,7 +195,7 @@ func (v *reportVerification) period() string {
 }
 
 // shortfall describes a period that isn't proven complete.
-func shortfall(p evidence.Proven) string {
+func shortfall(p auditreport.Proven) string {
 	if p.Until == nil {
 		return "no part of the period is proven complete"
 	}
@@ -204,23 +204,23 @@ func shortfall(p evidence.Proven) string {
 
 // differs adds a difference if an error says that the files in verify/ are damaged.
 func (v *reportVerification) differs(err error) bool {
-	d, _ := errors.AsType[*evidence.Difference](err)
+	d, _ := errors.AsType[*auditreport.Difference](err)
 	switch bad, isBad := errors.AsType[*chain.BadEntryError](err); {
 	case d != nil:
-	case errors.Is(err, evidence.ErrCheckpoint):
+	case errors.Is(err, auditreport.ErrCheckpoint):
 		if isBad {
 			err = bad.Err
 		}
-		d = evidence.Damaged(evidence.CheckpointFile, cli.PlainText(err))
-	case errors.Is(err, evidence.ErrEmpty) && v.files[0] == evidence.EntriesFile:
-		d = evidence.Damaged(v.files[0], "it has no entry of the period")
+		d = auditreport.Damaged(auditreport.CheckpointFile, cli.PlainText(err))
+	case errors.Is(err, auditreport.ErrEmpty) && v.files[0] == auditreport.EntriesFile:
+		d = auditreport.Damaged(v.files[0], "it has no entry of the period")
 	case isBad:
 		why := strings.TrimPrefix(cli.PlainText(bad.Err), cli.PlainText(export.ErrFormat)+": ")
 		what := "altered or missing"
 		if bad.Part == chain.PartCheck { // its hashes are right, but it breaks a rule
 			what = "invalid"
 		}
-		d = evidence.Damaged(v.files[0], fmt.Sprintf("entry %d is %s: %s", bad.Sequence, what, why))
+		d = auditreport.Damaged(v.files[0], fmt.Sprintf("entry %d is %s: %s", bad.Sequence, what, why))
 	default:
 		return false
 	}
@@ -229,7 +229,7 @@ func (v *reportVerification) differs(err error) bool {
 }
 
 // cover finds out how many entries of a report's chain the signers in a policy vouch for.
-func (v *reportVerification) cover(ctx context.Context, a *cli.App, in *evidence.Input, policy *checkpoint.Policy) error {
+func (v *reportVerification) cover(ctx context.Context, a *cli.App, in *auditreport.Input, policy *checkpoint.Policy) error {
 	var notes []*checkpoint.Note
 	if in.Checkpoint != nil {
 		notes = append(notes, in.Checkpoint)
@@ -289,7 +289,7 @@ func (v *reportVerification) print(p *cli.Page) {
 	default:
 		p.Printf("  signed     a checkpoint that satisfies the trust file covers the first %d entries, but no entry after the period\n", *v.Covered)
 	}
-	saysHowFar := v.Format == evidence.Format4 || v.Format == evidence.FormatPeriod2
+	saysHowFar := v.Format == auditreport.Format4 || v.Format == auditreport.FormatPeriod2
 	if !v.reach.Complete && !saysHowFar {
 		p.Printf("  caution    report.md is from an earlier release: don't rely on it if it says that nothing is missing\n")
 	}
@@ -309,7 +309,7 @@ func (v *reportVerification) print(p *cli.Page) {
 	if v.Newer > 0 {
 		p.Printf("  newer      %s\n", cli.NewerText(v.Newer, "report"))
 	}
-	if v.Format == evidence.Format {
-		p.Printf("  format     that of an earlier release, without an access review: for one, run `exonode audit report` with --file %s\n", evidence.ChainFile)
+	if v.Format == auditreport.Format {
+		p.Printf("  format     that of an earlier release, without an access review: for one, run `exonode audit report` with --file %s\n", auditreport.ChainFile)
 	}
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/proofs/extract"
 )
 
 // expectFlags say what the person who verifies has asked for.

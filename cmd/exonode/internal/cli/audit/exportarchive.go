@@ -15,11 +15,11 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/archive"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/ledger/archive"
 )
 
 // archiveFlags select one history in an archive.

@@ -15,11 +15,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
+	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/proofs/extract"
 )
 
 // extractFlags are the flags that make export write an extract.
@@ -121,7 +121,7 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 	if err != nil {
 		return exportFailed(err)
 	}
-	if r.Tallied && q.Filter.TimeTo != 0 && r.Proven.To < view.Time(q.Filter.TimeTo) {
+	if r.Tallied && q.Filter.TimeTo != 0 && r.Proven.To < entryjson.Time(q.Filter.TimeTo) {
 		a.Note("warning: the period hasn't ended, so the extract is complete only up to %s", r.Proven.To)
 	}
 	return showExtract(a, result.File, r, doubts, began)

@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/proofs/verifier"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/fsm/verifier"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // counted is a chain in memory that counts what is read.

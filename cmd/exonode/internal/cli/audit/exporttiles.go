@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/client/tiledir"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // tilesFlags are the flags of export --tiles.

@@ -6,16 +6,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/audit/source"
+	"github.com/exonode/exonode/cmd/exonode/audit/gocode"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // manyFindings is the size of a group for which the output says how to exempt it as a whole.
 const manyFindings = 10
 
 // printFindings lists findings by function. They are sorted by position.
-func printFindings(p *cli.Page, findings []source.Finding) {
+func printFindings(p *cli.Page, findings []gocode.Finding) {
 	for rest := findings; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && rest[n].File == rest[0].File && groupName(&rest[n]) == groupName(&rest[0]) {
@@ -24,25 +24,25 @@ func printFindings(p *cli.Page, findings []source.Finding) {
 		printGroup(p, rest[:n])
 		rest = rest[n:]
 	}
-	if slices.ContainsFunc(findings, func(f source.Finding) bool { return f.Remedy == source.Advice }) {
-		p.Printf("If nothing records a change:\n  %s\n  If your own code records it, name the function under `witness:` in audit.yaml.\n\n", source.Advice)
+	if slices.ContainsFunc(findings, func(f gocode.Finding) bool { return f.Remedy == gocode.Advice }) {
+		p.Printf("If nothing records a change:\n  %s\n  If your own code records it, name the function under `witness:` in audit.yaml.\n\n", gocode.Advice)
 	}
 }
 
 // groupName returns the function or variable under which a finding is listed. Closures belong to what contains them.
-func groupName(f *source.Finding) string {
+func groupName(f *gocode.Finding) string {
 	outer, _, _ := strings.Cut(f.Function, "$")
 	return cmp.Or(f.Declaration, outer)
 }
 
 // printGroup lists the findings of one function. Those with the same explanation share it.
-func printGroup(p *cli.Page, group []source.Finding) {
+func printGroup(p *cli.Page, group []gocode.Finding) {
 	name := groupName(&group[0])
 	if name != "" {
 		p.Printf("%s: %s\n", cli.Visible(name), plural.Of(len(group), "finding"))
 	}
 	var reasons []string
-	alike := map[string][]source.Finding{}
+	alike := map[string][]gocode.Finding{}
 	for _, f := range group {
 		if strings.Contains(f.Function, "$") {
 			f.Why = strings.Replace(f.Why, f.Function+" ", name+" ", 1)
@@ -68,7 +68,7 @@ func printGroup(p *cli.Page, group []source.Finding) {
 		if len(entries) > 1 {
 			p.Printf("    Reached from %s\n", cli.Visible(some(entries, 6)))
 		}
-		if last.Remedy != source.Advice {
+		if last.Remedy != gocode.Advice {
 			p.Printf("    %s\n", cli.Visible(last.Remedy))
 		}
 	}
@@ -79,7 +79,7 @@ func printGroup(p *cli.Page, group []source.Finding) {
 }
 
 // pathText returns the calls on a path, with the line of each.
-func pathText(path []source.Step) string {
+func pathText(path []gocode.Step) string {
 	var b strings.Builder
 	for _, s := range path {
 		fmt.Fprintf(&b, "%s (%s:%d) > ", s.Function, s.File, s.Line)

@@ -13,11 +13,11 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/tlogtiles"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/client/credentials/renew"
 	"github.com/exonode/exonode/client/monitor"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/network/renew"
-	"github.com/exonode/exonode/internal/reread"
 )
 
 // firstRetry is how long the monitor waits before it asks a second time, within a round.

@@ -17,8 +17,8 @@ import (
 	"github.com/exonode/exonode/chain/evidence"
 	"github.com/exonode/exonode/client/monitor"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // monitorCodes gives a monitor's errors their codes and hints.

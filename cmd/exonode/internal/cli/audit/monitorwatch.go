@@ -6,7 +6,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client/monitor"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // verifiedView is a verified checkpoint as the monitor prints it.

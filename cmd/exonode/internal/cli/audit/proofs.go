@@ -12,12 +12,12 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chain/entryjson"
+	"github.com/exonode/exonode/chain/origins"
 	"github.com/exonode/exonode/chain/receipt"
-	"github.com/exonode/exonode/chain/view"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/proofs/origins"
 )
 
 // checkpointView is the JSON output for a checkpoint.
@@ -148,15 +148,15 @@ type provedView struct {
 	ID       string     `json:"id"`
 	Kind     string     `json:"kind"`
 	// Workspace, Subject, Actor, Principal and Verdict are as in an entry.
-	Workspace string        `json:"workspace"`
-	Subject   string        `json:"subject,omitempty"`
-	Actor     string        `json:"actor,omitempty"`
-	Principal string        `json:"principal"`
-	Verdict   *view.Verdict `json:"verdict,omitempty"`
-	Envelope  bool          `json:"envelope"`
-	Cosigned  []cosignView  `json:"cosigned"`
+	Workspace string             `json:"workspace"`
+	Subject   string             `json:"subject,omitempty"`
+	Actor     string             `json:"actor,omitempty"`
+	Principal string             `json:"principal"`
+	Verdict   *entryjson.Verdict `json:"verdict,omitempty"`
+	Envelope  bool               `json:"envelope"`
+	Cosigned  []cosignView       `json:"cosigned"`
 	// Payload is nil if the receipt has no envelope.
-	Payload *view.Payload `json:"payload,omitempty"`
+	Payload *entryjson.Payload `json:"payload,omitempty"`
 	// NamesUnknown is set if the entry may have a subject or an actor in an envelope that the receipt lacks.
 	NamesUnknown bool `json:"names_unknown,omitempty"`
 	// KeysRetired is when the keys were retired, if only retired keys have signed.
@@ -233,14 +233,14 @@ func verifyReceipt(b []byte, policy *checkpoint.Policy) (*provedView, error) {
 		return nil, origins.Explain(err, policy, r.Note.Checkpoint.Origin)
 	}
 	c := &r.Note.Checkpoint
-	e := view.New(&chain.Entry{Header: p.Header, Hash: p.Hash, Envelope: p.Envelope})
+	e := entryjson.New(&chain.Entry{Header: p.Header, Hash: p.Hash, Envelope: p.Envelope})
 	v := &provedView{
 		OK: true, Origin: c.Origin, Size: c.Size, Sequence: e.Sequence, Hash: e.Hash, Time: e.Time,
 		Source: e.Source, ID: e.ID, Kind: e.Kind, Workspace: e.Workspace, Subject: e.Subject, Actor: e.Actor, Principal: e.Principal,
 		Verdict: e.Verdict, Envelope: p.Envelope != nil, Cosigned: cosignViews(&p.By), NamesUnknown: p.NamesUnknown(),
 	}
 	if v.retired = p.By.Retired; v.retired != nil {
-		v.KeysRetired = view.Time(v.retired.Time)
+		v.KeysRetired = entryjson.Time(v.retired.Time)
 	}
 	if p.Envelope != nil {
 		v.Payload = &e.Payload

@@ -4,19 +4,19 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
 // TestReceiptShowsApproval checks that only an entry that a request admitted is called approved.
 func TestReceiptShowsApproval(t *testing.T) {
 	for _, c := range []struct {
-		verdict  *view.Verdict
+		verdict  *entryjson.Verdict
 		approved bool
 	}{
-		{&view.Verdict{Decision: "permit", Request: 40}, true},
-		{&view.Verdict{Decision: "permit"}, false},
-		{&view.Verdict{Decision: "deny", Request: 40}, false},
+		{&entryjson.Verdict{Decision: "permit", Request: 40}, true},
+		{&entryjson.Verdict{Decision: "permit"}, false},
+		{&entryjson.Verdict{Decision: "deny", Request: 40}, false},
 		{nil, false},
 	} {
 		v := provedView{Sequence: 43, Verdict: c.verdict}

@@ -13,10 +13,10 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/proofs/extract"
+	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/node/checkpoints"
 )
 

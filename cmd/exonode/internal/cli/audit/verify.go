@@ -6,12 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/proofs/extract"
-	"github.com/exonode/exonode/internal/proofs/verifier"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/fsm/verifier"
+	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 func verifyCommand(a *cli.App) *cobra.Command {

@@ -8,9 +8,9 @@ import (
 	"os"
 	"strings"
 
+	"github.com/exonode/exonode/chain/extract"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/proofs/extract"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // extractVerification is the outcome of verify for an extract.

@@ -10,8 +10,8 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
-	"github.com/exonode/exonode/internal/archive"
 	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/node/ledger/archive"
 )
 
 func takeArchiveCommand(a *cli.App) *cobra.Command {

@@ -20,10 +20,10 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/internal/bucket"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/hostinfo"
-	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/internal/host/hostinfo"
 )
 
 func backupCommand(a *cli.App) *cobra.Command {

@@ -13,9 +13,8 @@ import (
 	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/files/secretdir"
 )
 
 // partSuffix ends the names of the files in a series' directory.
@@ -58,10 +57,10 @@ func partPath(series string, from uint64) (string, error) {
 // lockSeries creates a series' directory, and keeps other backups out of it. It removes the unfinished
 // files of backups that were killed.
 func lockSeries(dir string) (unlock func() error, err error) {
-	if err = secretdir.Make(dir, "LOCK", "*"+partSuffix, "*Z-*/", ".exonode/"); err == nil {
-		unlock, err = durable.Lock(filepath.Join(dir, "LOCK"))
+	if err = outfile.MakeSecretDir(dir, "LOCK", "*"+partSuffix, "*Z-*/", ".exonode/"); err == nil {
+		unlock, err = atomicfile.Lock(filepath.Join(dir, "LOCK"))
 	}
-	if errors.Is(err, durable.ErrLocked) {
+	if errors.Is(err, atomicfile.ErrLocked) {
 		return nil, cli.Failf(cli.CodeDataInUse, "wait until it has ended", "another backup is writing to %s", dir)
 	} else if err != nil {
 		return nil, cli.Failf(cli.CodeFile, "", "open the backup's directory: %w", err)

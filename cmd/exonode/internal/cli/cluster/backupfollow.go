@@ -15,12 +15,12 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/cmd/exonode/internal/backups"
+	"github.com/exonode/exonode/cmd/exonode/internal/backupstore"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/helpers/hostinfo"
+	"github.com/exonode/exonode/internal/host/hostinfo"
 )
 
 func backupFollowCommand(a *cli.App) *cobra.Command {
@@ -49,7 +49,7 @@ and the status then say so, and the status warns once a series is overdue.`,
   exonode backup follow s3://acme-backups/exonode --recipient "$(cat backup.pub)" --keep 30d`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			f := &backups.Follower{Now: a.Now}
+			f := &backupstore.Follower{Now: a.Now}
 			f.Every, err = policyfile.ParseDuration(every)
 			if err != nil || f.Every < time.Second || f.Every > 24*time.Hour {
 				return cli.Usagef("--every is %q: want 1s to 24h, such as 10s or 5m", every)
@@ -59,7 +59,7 @@ and the status then say so, and the status warns once a series is overdue.`,
 					return cli.Usagef("--keep %q: %v", keep, err)
 				}
 			}
-			if f.Keys, err = backups.ParseKeys(recipients); err != nil {
+			if f.Keys, err = backupstore.ParseKeys(recipients); err != nil {
 				return cli.Usagef("--recipient: %v", err)
 			}
 			if f.Store, err = bucket.OpenStore(args[0]); err != nil {
@@ -96,7 +96,7 @@ func parseKeep(text string, every time.Duration) (time.Duration, error) {
 }
 
 // follow connects a follower with the cluster and the user, and runs it.
-func follow(ctx context.Context, a *cli.App, f *backups.Follower, location string) error {
+func follow(ctx context.Context, a *cli.App, f *backupstore.Follower, location string) error {
 	if err := a.Authenticate(new(client.Config)); err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func follow(ctx context.Context, a *cli.App, f *backups.Follower, location strin
 	defer job.Stop()
 	f.Warn = func(what string, err error) {
 		err = cli.ExplainLoss(err)
-		if errors.Is(err, backups.ErrHistory) {
+		if errors.Is(err, backupstore.ErrHistory) {
 			const hint = "check --addr; if the cluster itself has lost entries, keep these backups, and follow into another location"
 			err = &cli.Failure{Hint: hint, Err: err}
 		}
@@ -136,7 +136,7 @@ func follow(ctx context.Context, a *cli.App, f *backups.Follower, location strin
 	if place := nodes.ephemeral(); place != "" {
 		a.Note("warning: %s; %s", hostinfo.EphemeralBackupProblem(place), hostinfo.EphemeralBackupRemedy)
 	}
-	f.Open = func(ctx context.Context, held []uint64) (*backups.Source, error) {
+	f.Open = func(ctx context.Context, held []uint64) (*backupstore.Source, error) {
 		if err := checkNoSeries(ctx, f.Store); err != nil {
 			return nil, err
 		}
@@ -154,7 +154,7 @@ func follow(ctx context.Context, a *cli.App, f *backups.Follower, location strin
 }
 
 // recordSuccess tells a job when a round has succeeded. Its last step is the report to the node.
-func recordSuccess(source *backups.Source, job *cli.Job) {
+func recordSuccess(source *backupstore.Source, job *cli.Job) {
 	report := source.Report
 	source.Report = func(ctx context.Context, r api.BackupReport) error {
 		if err := report(ctx, r); err != nil {

@@ -14,7 +14,7 @@ import (
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 
-	"github.com/exonode/exonode/cmd/exonode/internal/backups"
+	"github.com/exonode/exonode/cmd/exonode/internal/backupstore"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/bucket"
 )
@@ -65,7 +65,7 @@ func splitSeries(arg string) (location, id string) {
 		location, id = path.Split(folder)
 		location = strings.TrimSuffix(location+"?"+options, "?")
 	}
-	if !backups.IsID(id) {
+	if !backupstore.IsID(id) {
 		return arg, ""
 	}
 	return location, id
@@ -81,14 +81,14 @@ func (in *backupInput) findFollowed(ctx context.Context, a *cli.App, arg string,
 	if err != nil {
 		return false, cli.Usagef("%v", err)
 	}
-	if id == "" && !backups.Exist(ctx, store) {
+	if id == "" && !backupstore.Exist(ctx, store) {
 		return false, nil
 	}
-	all, err := backups.List(ctx, store)
+	all, err := backupstore.List(ctx, store)
 	if err != nil {
 		return false, bucketError(err)
 	}
-	all = slices.DeleteFunc(all, func(s backups.Series) bool { return id != "" && s.ID != id })
+	all = slices.DeleteFunc(all, func(s backupstore.Series) bool { return id != "" && s.ID != id })
 	if len(all) == 0 {
 		return false, nil
 	}
@@ -96,9 +96,9 @@ func (in *backupInput) findFollowed(ctx context.Context, a *cli.App, arg string,
 	if err != nil {
 		return false, cli.Usagef("--until: %w", err)
 	}
-	choose := backups.Choose
+	choose := backupstore.Choose
 	if in.onlyVerifies {
-		choose = backups.ChooseToVerify
+		choose = backupstore.ChooseToVerify
 	}
 	s, warnings, err := choose(ctx, store, all, until)
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/tlogtiles"
 	"github.com/exonode/exonode/client"
-	"github.com/exonode/exonode/cmd/exonode/internal/backups"
+	"github.com/exonode/exonode/cmd/exonode/internal/backupstore"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
-	"github.com/exonode/exonode/internal/helpers/wait"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // followPatience is how long a following backup waits for a leader, and then for a final checkpoint. It is short, since
@@ -44,7 +44,7 @@ type followedNodes struct {
 }
 
 // open implements backups.Follower.Open. Each call has a new client, since an old one would refuse a restored cluster.
-func (n *followedNodes) open(ctx context.Context, held []uint64) (_ *backups.Source, err error) {
+func (n *followedNodes) open(ctx context.Context, held []uint64) (_ *backupstore.Source, err error) {
 	c, err := n.app.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -85,16 +85,16 @@ func (n *followedNodes) open(ctx context.Context, held []uint64) (_ *backups.Sou
 		return nil, errRecovered
 	}
 	b.start.ChainID = last.Header.ChainID
-	return &backups.Source{
+	return &backupstore.Source{
 		Name:     b.name,
 		Chain:    last.Header.ChainID,
 		Epoch:    last.Header.Epoch,
-		End:      backups.Point{Size: b.end.Size, Root: b.root},
+		End:      backupstore.Point{Size: b.end.Size, Root: b.root},
 		NotFinal: b.unsigned,
 		Clock:    node.clock(n.app.Now),
-		First: func() (backups.FirstEntry, error) {
+		First: func() (backupstore.FirstEntry, error) {
 			first, err := b.header(ctx, 0)
-			return backups.FirstEntry{Hash: first.Hash, Epoch: first.Header.Epoch, Time: first.Header.Time}, err
+			return backupstore.FirstEntry{Hash: first.Hash, Epoch: first.Header.Epoch, Time: first.Header.Time}, err
 		},
 		Rival:  rival,
 		Tiles:  nodeTiles{ctx, b.Reader},
@@ -104,7 +104,7 @@ func (n *followedNodes) open(ctx context.Context, held []uint64) (_ *backups.Sou
 			stopWatching()
 			c.Close()
 		},
-		Write: func(ctx context.Context, w io.Writer, after *chain.Tree) (backups.Contents, error) {
+		Write: func(ctx context.Context, w io.Writer, after *chain.Tree) (backupstore.Contents, error) {
 			contents, err := b.writeAfter(ctx, w, after)
 			if err == nil && b.epoch > last.Header.Epoch {
 				err = errRecovered
@@ -165,21 +165,21 @@ func (b *backingUp) useNode(ctx context.Context, c *client.Client, s client.Stat
 }
 
 // writeAfter implements backups.Source.Write.
-func (b *backingUp) writeAfter(ctx context.Context, w io.Writer, after *chain.Tree) (backups.Contents, error) {
+func (b *backingUp) writeAfter(ctx context.Context, w io.Writer, after *chain.Tree) (backupstore.Contents, error) {
 	if size := after.Size(); size > 0 {
 		previous, err := b.header(ctx, size-1)
 		if err != nil {
-			return backups.Contents{}, err
+			return backupstore.Contents{}, err
 		}
 		if !endsWith(ctx, b.Reader, after, previous.Record.Header) {
-			return backups.Contents{}, errors.New(b.name + " can't prove the entry at which the backup ends")
+			return backupstore.Contents{}, errors.New(b.name + " can't prove the entry at which the backup ends")
 		}
 		b.start.Epoch = previous.Header.Epoch
 		b.start.Head = chain.Head{Size: size, Hash: previous.Hash, Time: previous.Header.Time}
 		b.start.Tree = after
 	}
 	err := b.write(ctx, w)
-	return backups.Contents{End: backups.Point{Size: b.end.Size, Root: b.root}, Final: b.note != nil, Lost: b.lost, LastLoss: b.lastLoss}, err
+	return backupstore.Contents{End: backupstore.Point{Size: b.end.Size, Root: b.root}, Final: b.note != nil, Lost: b.lost, LastLoss: b.lastLoss}, err
 }
 
 // endsWith reports whether a node can show that a header is the last one in a tree.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain/backup"
-	"github.com/exonode/exonode/cmd/exonode/internal/backups"
+	"github.com/exonode/exonode/cmd/exonode/internal/backupstore"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/bucket"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // This file tells the user about backups behind delete markers. No command reads them, since someone may have deleted
@@ -123,7 +123,7 @@ func findHiddenSeries(ctx context.Context, location, id string) (*bucket.S3, []b
 func isBackupObject(name string) bool {
 	folder, _, nested := strings.Cut(name, "/")
 	if nested {
-		return backups.IsID(folder)
+		return backupstore.IsID(folder)
 	}
 	return strings.HasSuffix(name, partSuffix)
 }

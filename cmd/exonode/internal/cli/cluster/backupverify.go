@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/chain/backup"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/fsm/verifier"
 )
 
 func backupVerifyCommand(a *cli.App) *cobra.Command {

@@ -18,8 +18,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/wait"
 	"github.com/exonode/exonode/internal/network/outbound"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 func readyCommand(a *cli.App) *cobra.Command {

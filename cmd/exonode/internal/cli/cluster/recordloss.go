@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/storage/losses"
+	"github.com/exonode/exonode/node/ledger/losses"
 )
 
 func recordLossCommand(a *cli.App) *cobra.Command {

@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/ledger/segments"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/ledger/segments"
 )
 
 func refillArchiveCommand(a *cli.App) *cobra.Command {

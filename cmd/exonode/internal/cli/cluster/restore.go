@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
 	"github.com/exonode/exonode/cmd/exonode/internal/preflight"
@@ -83,7 +83,7 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 			}
 			cfg.Source = verified.Result.Source()
 			cfg.Head = s.End.Head
-			v := restoreView{Chain: s.End.ChainID, Entries: cfg.Head.Size, Hash: cfg.Head.Hash, Time: view.Time(cfg.Head.Time), Newer: verified.Newer}
+			v := restoreView{Chain: s.End.ChainID, Entries: cfg.Head.Size, Hash: cfg.Head.Hash, Time: entryjson.Time(cfg.Head.Time), Newer: verified.Newer}
 			v.Lost = verified.Lost
 			v.KeysRetired = verified.KeysRetired
 			v.age = max(time.Since(time.Unix(0, cfg.Head.Time)), 0).Round(time.Second)

@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/node/rotation"
+	"github.com/exonode/exonode/node/cluster/rotation"
 )
 
 // restoredFile is the cluster file for a restored cluster.

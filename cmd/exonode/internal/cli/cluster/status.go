@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/server/describe"
 )
 
 // clusterView is the output of status: the cluster's health, one node's state, and the members as

@@ -6,7 +6,7 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/text/wording"
 )
 
 // printRules prints the rules version in force. During an upgrade, it adds what the next version waits for.

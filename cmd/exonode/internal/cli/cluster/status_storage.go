@@ -9,8 +9,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/storage/diskspace"
+	"github.com/exonode/exonode/internal/host/diskspace"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // printStorage prints the state of each member's files and disk.

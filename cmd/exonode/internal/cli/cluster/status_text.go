@@ -7,7 +7,7 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // chooseForm makes the text brief if all is well, unless the user wants the details.

@@ -5,7 +5,7 @@ import (
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/api/health"
-	"github.com/exonode/exonode/internal/undelivered"
+	"github.com/exonode/exonode/node/upkeep/undelivered"
 )
 
 // runningOutView is the output for something that runs out. The text shows it as a problem.

@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/server/console"
+	"github.com/exonode/exonode/node/server/console"
 )
 
 func uiCommand(a *cli.App) *cobra.Command {

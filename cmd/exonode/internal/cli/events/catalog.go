@@ -15,8 +15,8 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 func catalogCommand(a *cli.App) *cobra.Command {
@@ -190,7 +190,7 @@ drop a gate, a legislator must approve that, unless the policy has "separation: 
 				}
 				if err := json.Unmarshal(b, new(any)); err != nil {
 					return &api.Error{
-						Code: api.BadField, Field: "schema", Message: fmt.Sprintf("schema %s is not JSON: %v", schema, plaintext.JSONError(err, b)),
+						Code: api.BadField, Field: "schema", Message: fmt.Sprintf("schema %s is not JSON: %v", schema, textfile.JSONError(err, b)),
 						Hint: "give a JSON Schema, such as {\"type\":\"object\"}",
 					}
 				}

@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
@@ -69,7 +69,7 @@ func getCommand(a *cli.App) *cobra.Command {
 // printConditions prints the conditions whose results an entry's verdict holds. The verdict names them only by
 // their hashes, so this reads the policy of that time.
 func printConditions(ctx context.Context, p *cli.Page, c *client.Client, h *chain.Header) {
-	if h.Verdict == nil || len(view.NewVerdict(h.Verdict).Results) == 0 {
+	if h.Verdict == nil || len(entryjson.NewVerdict(h.Verdict).Results) == 0 {
 		return
 	}
 	_, policy, err := cli.PolicyAt(ctx, c, new(h.Sequence-1))
@@ -147,7 +147,7 @@ Otherwise, it prints the entry that records the decision.`,
 
 // closing describes how the request of a closed event ended, according to the entry that ended it. It
 // returns "" if the entry doesn't tell: a superseded policy amendment has not expired.
-func closing(l *client.Lookup, key *chain.Key, by *view.Entry) string {
+func closing(l *client.Lookup, key *chain.Key, by *entryjson.Entry) string {
 	switch {
 	case l.State != client.Closed:
 		return ""

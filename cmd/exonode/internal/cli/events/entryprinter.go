@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/exonode/exonode/audit/evidence"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/cmd/exonode/audit/auditreport"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
@@ -81,7 +81,7 @@ func (p *entryPrinter) writeCSV(rows ...[]string) error {
 
 var csvHeadings = strings.Fields("sequence time occurred workspace kind verdict subject source principal id causes hash redacted payload payload_base64 content_type extensions expired actor")
 
-func csvRow(e *client.Entry, v *view.Entry) []string {
+func csvRow(e *client.Entry, v *entryjson.Entry) []string {
 	payload := string(v.Payload.Data.JSON)
 	exact := v.Payload.Data.Base64
 	if csvCell(payload) != payload {
@@ -104,10 +104,10 @@ func csvRow(e *client.Entry, v *view.Entry) []string {
 
 // csvCell is like evidence.Cell, but keeps =1 and '=1 apart: both gain an apostrophe.
 func csvCell(text string) string {
-	if bare := strings.TrimLeft(text, "'"); bare != text && strings.HasPrefix(evidence.Cell(bare), "'") {
+	if bare := strings.TrimLeft(text, "'"); bare != text && strings.HasPrefix(auditreport.Cell(bare), "'") {
 		text = "'" + text
 	}
-	return evidence.Cell(text)
+	return auditreport.Cell(text)
 }
 
 // showProgress says on a terminal how far a long listing is. The line is short enough for narrow terminals.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
@@ -22,20 +22,20 @@ type entryColumn struct {
 	heading string
 	// width is the number of terminal cells, or 0 for no limit.
 	width int
-	cell  func(*view.Entry) string
+	cell  func(*entryjson.Entry) string
 	// On a terminal, columns of a higher rank are omitted first, and a column may grow to most.
 	rank, most int
 }
 
-func sequenceCell(v *view.Entry) string  { return fmt.Sprint(v.Sequence) }
-func workspaceCell(v *view.Entry) string { return v.Workspace }
-func kindCell(v *view.Entry) string      { return v.Kind }
-func sourceCell(v *view.Entry) string    { return v.Source }
-func idCell(v *view.Entry) string        { return v.ID }
-func timeCell(v *view.Entry) string      { return milliseconds(v.Time) }
+func sequenceCell(v *entryjson.Entry) string  { return fmt.Sprint(v.Sequence) }
+func workspaceCell(v *entryjson.Entry) string { return v.Workspace }
+func kindCell(v *entryjson.Entry) string      { return v.Kind }
+func sourceCell(v *entryjson.Entry) string    { return v.Source }
+func idCell(v *entryjson.Entry) string        { return v.ID }
+func timeCell(v *entryjson.Entry) string      { return milliseconds(v.Time) }
 
 // principalCell adds the claimed actor without a blank, so that scripts find the other columns in their places.
-func principalCell(v *view.Entry) string {
+func principalCell(v *entryjson.Entry) string {
 	if v.Actor == "" {
 		return cutToWidth(cli.Visible(v.Principal), 16)
 	}
@@ -43,14 +43,14 @@ func principalCell(v *view.Entry) string {
 }
 
 // byCell shows a claimed actor with its sender. The quotes tell it from a principal, even if the cell is cut.
-func byCell(v *view.Entry) string {
+func byCell(v *entryjson.Entry) string {
 	if v.Actor == "" {
 		return v.Principal
 	}
 	return `"` + v.Actor + `" via ` + v.Principal
 }
 
-func decisionOf(v *view.Entry) string {
+func decisionOf(v *entryjson.Entry) string {
 	if v.Verdict == nil {
 		return ""
 	}
@@ -58,7 +58,7 @@ func decisionOf(v *view.Entry) string {
 }
 
 // subjectCell shortens the subject of a permit to that of its operation, which would be cut off.
-func subjectCell(v *view.Entry) string {
+func subjectCell(v *entryjson.Entry) string {
 	h := chain.Header{Workspace: v.Workspace, Kind: v.Kind, Subject: v.Subject}
 	subject := cmp.Or(h.OperationSubject(), v.Subject)
 	switch {
@@ -73,7 +73,7 @@ func subjectCell(v *view.Entry) string {
 }
 
 // otherTime returns an event's own time, or "" if that is within a minute of when the event was sealed.
-func otherTime(v *view.Entry) string {
+func otherTime(v *entryjson.Entry) string {
 	sealed, err := time.Parse(time.RFC3339, v.Time)
 	own, ownErr := time.Parse(time.RFC3339, v.Extra.ClientTime)
 	if err == nil && ownErr == nil && own.Sub(sealed).Abs() < time.Minute {
@@ -83,7 +83,7 @@ func otherTime(v *view.Entry) string {
 }
 
 // occurredCell marks a time that only the submitter vouches for.
-func occurredCell(v *view.Entry) string {
+func occurredCell(v *entryjson.Entry) string {
 	seconds, _, _ := strings.Cut(cmp.Or(v.Extra.ClientTime, v.Time), ".")
 	seconds = strings.TrimSuffix(seconds, "Z") + "Z"
 	if otherTime(v) != "" {
@@ -159,7 +159,7 @@ func (t entryTable) headings() string {
 	return t.line(func(c entryColumn) string { return c.heading })
 }
 
-func (t entryTable) row(v *view.Entry) string {
+func (t entryTable) row(v *entryjson.Entry) string {
 	return t.line(func(c entryColumn) string { return cli.Visible(cli.OrDash(c.cell(v))) })
 }
 

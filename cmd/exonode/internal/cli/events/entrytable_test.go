@@ -7,12 +7,12 @@ import (
 
 	"github.com/rivo/uniseg"
 
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
 func TestTableFitsTerminal(t *testing.T) {
-	v := view.Entry{
+	v := entryjson.Entry{
 		Sequence: 123456789, Time: "2026-01-02T03:04:05.000000006Z", Workspace: "payments", Kind: "payment.send", Principal: "alice",
 		Subject: strings.Repeat("注文", 40), Source: strings.Repeat("s", 500), ID: strings.Repeat("i", 256),
 	}

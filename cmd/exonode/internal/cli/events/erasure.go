@@ -12,8 +12,8 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/records/erasurereport"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/erasure/erasurereport"
 )
 
 // erasing is the command redact, for a selection or a long list of entries.

@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/text/wording"
 )
 
 func holdCommand(a *cli.App) *cobra.Command {

@@ -14,10 +14,10 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/records/erasurereport"
-	"github.com/exonode/exonode/internal/records/holds"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/gates/holds"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/internal/text/wording"
+	"github.com/exonode/exonode/node/erasure/erasurereport"
 )
 
 // holdSearchTime is how long a node may search for a hold's entries, in addition to --timeout.

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain/seqlist"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/records/seqlist"
 )
 
 // maxGap is the number of other entries that listErased reads rather than start another listing.

@@ -9,8 +9,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/records/erasurereport"
-	"github.com/exonode/exonode/internal/search/spelling"
+	"github.com/exonode/exonode/node/erasure/erasurereport"
+	"github.com/exonode/exonode/node/erasure/spelling"
 )
 
 // othersListed counts the entries of a list by person that are about someone or something else.

@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/records/about"
-	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/gates/about"
+	"github.com/exonode/exonode/node/server/describe"
 )
 
 // nodeNames puts the names of nodes into a table of entries.
@@ -45,7 +45,7 @@ func (n *nodeNames) of(id string) string {
 
 // subject returns the subject of an entry for people. If the entry is about nodes, it has their names: from the
 // payload, or else those of today's members.
-func (n *nodeNames) subject(v *view.Entry) string {
+func (n *nodeNames) subject(v *entryjson.Entry) string {
 	if v.Workspace == catalog.SystemWorkspace && v.Kind == catalog.KindGovernanceEscalate && v.Beside != nil {
 		asked, _ := about.Named(v.Payload.Data.JSON) // an unknown event keeps its subject as it is
 		return describe.Subject(asked.Workspace, asked.Kind, v.Subject, v.Beside.JSON)

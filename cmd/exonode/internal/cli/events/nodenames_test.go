@@ -3,7 +3,7 @@ package events
 import (
 	"testing"
 
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/client"
 )
 
@@ -22,7 +22,7 @@ func TestNodeNames(t *testing.T) {
 		{"system", "discovery.found", "", `{"node_id":"","address":"h:2"}`, "h:2"},
 		{"app", "mesh.connect", "a", `{"node_id":"a","name":"forged"}`, "a"},
 	} {
-		v := view.Entry{Workspace: test.workspace, Kind: test.kind, Subject: test.subject}
+		v := entryjson.Entry{Workspace: test.workspace, Kind: test.kind, Subject: test.subject}
 		v.Payload.Data.JSON = []byte(test.payload)
 		if names.subject(&v) != test.want {
 			t.Errorf("%s: got %q, want %q", test.kind, names.subject(&v), test.want)

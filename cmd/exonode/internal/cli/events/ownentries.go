@@ -7,7 +7,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // aboutEvents are the kinds of the system workspace that say what became of a user's event, besides vetoes. An

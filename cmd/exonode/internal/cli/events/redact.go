@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/records/erasurereport"
+	"github.com/exonode/exonode/node/erasure/erasurereport"
 )
 
 // redactView is the output of redact.

@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/durable"
+	"github.com/exonode/exonode/internal/files/atomicfile"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/files/smallfile"
 )
@@ -42,7 +42,7 @@ type tailState struct {
 
 // resumeTail is tail with a state file. It starts at q.From if the file doesn't exist.
 func resumeTail(ctx context.Context, a *cli.App, r client.Reader, q client.WatchQuery, path, filter string) (err error) {
-	unlock, err := durable.Lock(path + ".lock")
+	unlock, err := atomicfile.Lock(path + ".lock")
 	if err != nil {
 		return cli.Misuse(cli.CodeFile, "each consumer needs its own file, in a directory that it can write to", fmt.Errorf("--resume: %w", err))
 	}

@@ -29,7 +29,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // Exit statuses of exec that aren't the command's, as in shells and env.
@@ -244,7 +244,7 @@ func (f *execFlags) action(args []string) (client.Action, error) {
 	}
 	var data map[string]json.RawMessage
 	if err := json.Unmarshal([]byte(cmp.Or(f.data, "{}")), &data); err != nil {
-		return action, cli.Usagef("--data is not a JSON object: %w", plaintext.JSONError(err, []byte(f.data)))
+		return action, cli.Usagef("--data is not a JSON object: %w", textfile.JSONError(err, []byte(f.data)))
 	}
 	for _, own := range []string{"command", "exit_code", "execution_time_ms", "args_hash", "output_hash", "problem"} {
 		if _, ok := data[own]; ok {

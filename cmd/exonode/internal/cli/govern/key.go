@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/cmd/exonode/internal/credential"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/credential"
 	"github.com/exonode/exonode/gates"
 )
 

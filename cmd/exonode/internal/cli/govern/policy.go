@@ -15,10 +15,10 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/cmd/exonode/internal/founders"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/founders"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 func policyCommand(a *cli.App) *cobra.Command {

@@ -14,9 +14,9 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/records/forecast"
-	"github.com/exonode/exonode/internal/storage/diskspace"
+	"github.com/exonode/exonode/internal/host/diskspace"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/erasure/forecast"
 )
 
 // expiryTrial finds the payloads that a policy's retain list would let expire now. The holds are known only at the

@@ -18,8 +18,8 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/explain"
 	"github.com/exonode/exonode/gates/facts"
+	"github.com/exonode/exonode/gates/operations"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/operations"
 )
 
 func policyExplainCommand(a *cli.App) *cobra.Command {

@@ -13,10 +13,10 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/proofs/verifier"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 func policyTryCommand(a *cli.App) *cobra.Command {

@@ -10,13 +10,13 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/server/describe"
 )
 
 // refersView describes what a request's event identifies only by a number or an ID. Approvers must
@@ -46,9 +46,9 @@ type referredEntry struct {
 	Principal string `json:"principal"`
 	// Waits is set if the entry is a request whose event isn't committed. If it is, Committed is
 	// the event's own entry.
-	Waits     bool         `json:"waits,omitempty"`
-	Committed uint64       `json:"committed,omitempty"`
-	Payload   view.Payload `json:"payload"`
+	Waits     bool              `json:"waits,omitempty"`
+	Committed uint64            `json:"committed,omitempty"`
+	Payload   entryjson.Payload `json:"payload"`
 }
 
 type referredToken struct {
@@ -167,7 +167,7 @@ func referredTo(ctx context.Context, c *client.Client, seq uint64) (*referredEnt
 	*entry = referredEntry{
 		Sequence: v.Sequence, Kind: p.Kind, Workspace: p.Workspace, Source: p.Source, ID: p.ID,
 		Subject: p.Subject, Principal: p.Principal,
-		Payload: view.Payload{ContentType: p.ContentType, DataSchema: p.DataSchema, Size: uint64(len(p.Payload))},
+		Payload: entryjson.Payload{ContentType: p.ContentType, DataSchema: p.DataSchema, Size: uint64(len(p.Payload))},
 	}
 	if v.Beside != nil {
 		entry.Payload.Data = *v.Beside

@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/node/server/describe"
 )
 
 // TestRequestShowsAll checks that approvers see the whole command, whatever it contains. They must

@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/records/forecast"
+	"github.com/exonode/exonode/node/erasure/forecast"
 )
 
 // previewDeletion adds what a pending request would delete, unless it is an erasure. --timeout must not limit ctx.

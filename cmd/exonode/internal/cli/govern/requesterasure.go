@@ -8,8 +8,8 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/server/describe"
 )
 
 // erases reports whether a request asks for an erasure.

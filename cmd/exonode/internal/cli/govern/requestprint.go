@@ -13,9 +13,9 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/records/about"
-	"github.com/exonode/exonode/internal/wording"
-	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/gates/about"
+	"github.com/exonode/exonode/internal/text/wording"
+	"github.com/exonode/exonode/node/server/describe"
 )
 
 // print prints three paragraphs: what is decided, where the decision stands, and details for experts.

@@ -17,8 +17,8 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/internal/wording"
-	"github.com/exonode/exonode/server/describe"
+	"github.com/exonode/exonode/internal/text/wording"
+	"github.com/exonode/exonode/node/server/describe"
 )
 
 // requestView is a request together with its event.

@@ -13,15 +13,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/intake"
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
-	"github.com/exonode/exonode/cmd/exonode/internal/enrol"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/enrol"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/intake"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 )
 
 // The values of --via.

@@ -18,11 +18,11 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
-	"github.com/exonode/exonode/cmd/exonode/internal/credential"
-	"github.com/exonode/exonode/cmd/exonode/internal/enrol"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/credential"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/enrol"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 )
 
 // localFiles are the local files of a run of source add.

@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/wait"
-	"github.com/exonode/exonode/internal/wording"
+	"github.com/exonode/exonode/internal/text/wording"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // show prints the state of the source, and what is left to do.

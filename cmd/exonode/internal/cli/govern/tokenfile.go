@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/cmd/exonode/internal/credential"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/credential"
 	"github.com/exonode/exonode/internal/files/outfile"
 )
 

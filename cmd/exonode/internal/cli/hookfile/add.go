@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/exonode/exonode/internal/files/yamldoc"
+	"github.com/exonode/exonode/internal/text/yamldoc"
 )
 
 // Pairs returns the settings that aren't empty, each as its name and value.

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/node/server"
 )
 
 // oldSecretFor is how long a hook accepts its old secret if no delivery has the new one. The old one may have leaked.

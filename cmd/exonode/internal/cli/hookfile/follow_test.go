@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
-	"github.com/exonode/exonode/internal/reread"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/node/server"
 )
 
 // followed is a hooks file that starts empty.

@@ -16,8 +16,8 @@ import (
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/files/yamldoc"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/text/yamldoc"
+	"github.com/exonode/exonode/node/server"
 )
 
 // Settings are those of one hook.

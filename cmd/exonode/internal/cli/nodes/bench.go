@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/exonode/exonode/bench"
+	"github.com/exonode/exonode/chaos/bench"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/faults"
+	"github.com/exonode/exonode/internal/faults"
 )
 
 // exitInconclusive is the exit status of a test that proved nothing, like that of an incomplete audit.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/chaos/lab"
-	"github.com/exonode/exonode/faults"
-	"github.com/exonode/exonode/faults/probe"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/faults/probe"
 	"github.com/exonode/exonode/internal/files/smallfile"
 	"github.com/exonode/exonode/node"
 )

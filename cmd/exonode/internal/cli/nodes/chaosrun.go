@@ -18,7 +18,7 @@ import (
 	"github.com/exonode/exonode/chaos/report"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/outfile"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 type chaosRunFlags struct {

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chaos"
+	"github.com/exonode/exonode/chaos/appcheck"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/appcheck"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // The results of `chaos test`.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos"
-	"github.com/exonode/exonode/internal/appcheck"
+	"github.com/exonode/exonode/chaos/appcheck"
 )
 
 // TestJudgeApp changes one thing at a time in the result of a correct program.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/preflight"
-	"github.com/exonode/exonode/internal/helpers/plural"
 	"github.com/exonode/exonode/internal/network/conns"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 func checkCommand(a *cli.App) *cobra.Command {

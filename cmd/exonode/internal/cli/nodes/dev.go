@@ -16,9 +16,9 @@ import (
 	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/cmd/exonode/internal/founders"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/founders"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/node"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/node/forward"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/cmd/exonode/internal/founders"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/founders"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
 )

@@ -9,9 +9,9 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/cmd/exonode/internal/founders"
+	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/founders"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/operations"
+	"github.com/exonode/exonode/gates/operations"
 )
 
 // printNextSteps shows how to submit an event that a policy protects, and how to approve it. Without a

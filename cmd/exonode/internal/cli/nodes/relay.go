@@ -7,13 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/exonode/exonode/bridge/agent"
+	"github.com/exonode/exonode/bridge/relay"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/client/resend"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/files/secretdir"
-	"github.com/exonode/exonode/internal/reread"
-	"github.com/exonode/exonode/internal/resend"
-	"github.com/exonode/exonode/outbox"
+	"github.com/exonode/exonode/internal/files/diskqueue"
+	"github.com/exonode/exonode/internal/files/outfile"
+	"github.com/exonode/exonode/internal/files/reread"
 )
 
 func relayCommand(a *cli.App) *cobra.Command {
@@ -76,17 +76,17 @@ runs, and no queued event is lost.`,
 				return err
 			}
 			defer c.Close()
-			if err := secretdir.Make(data, "lock", "queue.id*", "*.seg", "dead.jsonl*", "kept", "doubts*"); err != nil {
+			if err := outfile.MakeSecretDir(data, "lock", "queue.id*", "*.seg", "dead.jsonl*", "kept", "doubts*"); err != nil {
 				return cli.Failf(cli.CodeFile, "", "create the queue's directory: %w", err)
 			}
-			l, err := agent.Listen(listen)
+			l, err := relay.Listen(listen)
 			if err != nil {
 				return cli.Misuse(cli.CodeAddressInUse, "", err)
 			}
-			err = agent.Run(cmd.Context(), agent.Config{
+			err = relay.Run(cmd.Context(), relay.Config{
 				Client: c, Dir: data, MaxBytes: maxBytes, Keep: keep, KeepBytes: keepBytes, Listener: l, Wait: wait, Log: log,
 			})
-			if errors.Is(err, outbox.ErrLocked) {
+			if errors.Is(err, diskqueue.ErrLocked) {
 				return cli.Failf(cli.CodeDataInUse, "stop the other relay, or use another directory", "%w", err)
 			}
 			return err

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/files/reread"
 )
 
 // TestEveryFileFlagIsClassified keeps the site's list complete. test/arch checks that files are followed in no other way.

@@ -21,12 +21,11 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
 	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
-	"github.com/exonode/exonode/cmd/exonode/internal/permission"
 	"github.com/exonode/exonode/cmd/exonode/internal/preflight"
-	"github.com/exonode/exonode/internal/helpers/hostinfo"
-	"github.com/exonode/exonode/internal/logtail"
+	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/host/hostinfo"
+	"github.com/exonode/exonode/internal/logging"
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/checkpoints"
 	"github.com/exonode/exonode/node/pipeline"
@@ -98,7 +97,7 @@ docs/run/deploy.md.`,
 			if err != nil {
 				return err
 			}
-			tail := new(logtail.Tail)
+			tail := new(logging.Tail)
 			logger = tail.Wrap(logger)
 			a.Files.OnChange(reread.LogTo(logger))
 			if err := f.check(); err != nil {
@@ -438,7 +437,7 @@ func NewLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 	}
 	options := &slog.HandlerOptions{Level: l, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if err, ok := a.Value.Any().(error); ok {
-			if hint := permission.Hint(err); hint != "" {
+			if hint := nodeuser.PermissionHint(err); hint != "" {
 				a.Value = slog.StringValue(err.Error() + "; " + hint)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/ledger"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 // TestOwnHost checks that only programs on this host can use profiles and faults, and no web page

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/exonode/exonode/ledger"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/ledger"
 )
 
 func TestTierFlags(t *testing.T) {

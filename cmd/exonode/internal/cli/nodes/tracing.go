@@ -20,9 +20,9 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/exonode/exonode/internal/helpers/logdedup"
+	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/logging"
 	"github.com/exonode/exonode/internal/network/certfile"
-	"github.com/exonode/exonode/internal/reread"
 )
 
 // flushTimeout limits how long an unreachable collector can delay a restart.
@@ -45,7 +45,7 @@ func startTracing(ctx context.Context, files *reread.Set, version string, logger
 		logger.Warn("traces are off: OTLP over gRPC is not supported", "hint", "use http/protobuf, and the collector's port 4318")
 		return nil, func() {}, nil
 	}
-	var filter logdedup.Filter
+	var filter logging.Dedup
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
 		filter.Log(logger, "", slog.LevelWarn, "failed to export traces", slog.Any("error", err))
 	}))

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/internal/bucket"
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/reread"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/forward"
 )

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/reread"
-	"github.com/exonode/exonode/node/webhook"
-	"github.com/exonode/exonode/server/console"
+	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/node/forward/webhook"
+	"github.com/exonode/exonode/node/server/console"
 )
 
 // webhookFlags are the settings of the webhook, for serve and dev.

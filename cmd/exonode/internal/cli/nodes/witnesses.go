@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/reread"
+	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/checkpoints"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/fsm"
@@ -29,14 +29,14 @@ type ackView struct {
 
 func newAckView(ack client.Ack) ackView {
 	v := ackView{
-		Outcome: "sealed", Sequence: ack.Sequence, Hash: ack.Hash, Time: view.Time(ack.Time),
+		Outcome: "sealed", Sequence: ack.Sequence, Hash: ack.Hash, Time: entryjson.Time(ack.Time),
 		Workspace: ack.Key.Workspace, Source: ack.Key.Source, ID: ack.Key.ID,
 	}
 	if ack.Duplicate {
 		v.Outcome = "duplicate"
 	}
 	if ack.Verdict != nil {
-		v.Verdict = view.NewVerdict(ack.Verdict)
+		v.Verdict = entryjson.NewVerdict(ack.Verdict)
 	}
 	return v
 }

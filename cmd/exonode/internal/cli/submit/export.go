@@ -7,10 +7,10 @@ import (
 	"iter"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/intake"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/intake"
 )
 
 // errShared takes the place of an exported event whose own entry is in the cluster's chain. It needs no submission.

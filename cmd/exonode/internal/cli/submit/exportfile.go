@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/export"
-	"github.com/exonode/exonode/internal/plaintext"
-	"github.com/exonode/exonode/internal/proofs/extract"
+	"github.com/exonode/exonode/chain/extract"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // exportForm is one of the files that `exonode export` writes. Its value is how such a file begins, in any version.
@@ -52,7 +52,7 @@ func (in *eventInput) detectExport() exportForm {
 // line. It ignores white space, so that a reformatted export gets an error of its own.
 func formOf(file io.Reader) exportForm {
 	const enough = 4 << 10
-	text := bufio.NewReader(io.LimitReader(plaintext.Reader(file), enough))
+	text := bufio.NewReader(io.LimitReader(textfile.Reader(file), enough))
 	start := ""
 	for {
 		c, _, err := text.ReadRune()
@@ -113,7 +113,7 @@ type exportFile struct {
 
 // openExport reads the beginning of a file, however it was saved.
 func openExport(ctx context.Context, form exportForm, file io.Reader) (*exportFile, error) {
-	text := plaintext.Reader(file)
+	text := textfile.Reader(file)
 	if form != binaryExport {
 		text = tidyLines(text)
 	}

@@ -7,9 +7,9 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/seqlist"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/records/about"
-	"github.com/exonode/exonode/internal/records/seqlist"
+	"github.com/exonode/exonode/gates/about"
 )
 
 // omission is the reason why an exported entry isn't submitted. Its value appears in JSON output.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // exportReport says what a run couldn't carry over from its exports. It is a part of the JSON summary.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // listedFile is one of several files of a run, as it was when the run began.
@@ -153,7 +153,7 @@ func sameText(a, b string) bool {
 		}
 		defer file.Close()
 		hash := sha256.New()
-		if _, err := io.Copy(hash, plaintext.Reader(file)); err != nil {
+		if _, err := io.Copy(hash, textfile.Reader(file)); err != nil {
 			return ""
 		}
 		return string(hash.Sum(nil))

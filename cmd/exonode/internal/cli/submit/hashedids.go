@@ -4,9 +4,9 @@ import (
 	"context"
 	"strings"
 
+	"github.com/exonode/exonode/api/intake"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/intake"
 )
 
 // hashedIDRemedy returns the remedy for a record whose ID can confirm a guess of its content, or else "". Without --run,

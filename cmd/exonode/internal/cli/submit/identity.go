@@ -11,11 +11,11 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/intake"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/internal/intake"
 )
 
 // sharedSource is the default source of records whose ID means the same on every machine. It begins like a host's, so that

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // eventInput is a file of events, or standard input.
@@ -62,7 +62,7 @@ func (in *eventInput) from(offset int64) (io.Reader, error) {
 			return in, err
 		}
 	}
-	text := plaintext.Reader(in)
+	text := textfile.Reader(in)
 	if _, err := io.CopyN(io.Discard, text, offset); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}

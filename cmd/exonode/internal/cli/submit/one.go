@@ -17,8 +17,8 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/files/smallfile"
-	"github.com/exonode/exonode/internal/plaintext"
-	"github.com/exonode/exonode/server"
+	"github.com/exonode/exonode/internal/text/textfile"
+	"github.com/exonode/exonode/node/server"
 )
 
 // event builds the event that the flags describe.
@@ -72,7 +72,7 @@ func (f *submitFlags) notJSON(payload []byte) error {
 		Message: "--data is not JSON",
 		Hint:    "for other data, set its type, as in --content-type text/plain",
 	}
-	if text, err := plaintext.Text(payload, "the file"); err == nil && json.Valid(text) {
+	if text, err := textfile.Text(payload, "the file"); err == nil && json.Valid(text) {
 		e.Message = "--data is JSON, but not in plain UTF-8"
 		e.Hint = "save it as UTF-8 without a byte order mark, and uncompressed"
 	} else if text := bytes.TrimSpace(payload); bytes.IndexAny(text, "{[") == 0 && bytes.ContainsAny(text, "“”„") {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/chain/view"
+	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 )
 
@@ -59,7 +59,7 @@ func preview(ctx context.Context, a *cli.App, flags submitFlags) error {
 		r.reading = h.file
 		v := previewedLine{linePlace: r.placeOf(&h), Kind: ev.Kind, ID: ev.ID, Subject: ev.Subject, Actor: ev.Actor()}
 		if ev.ClientTime != 0 {
-			v.Time = view.Time(ev.ClientTime)
+			v.Time = entryjson.Time(ev.ClientTime)
 		}
 		place := strings.TrimPrefix(h.file+":"+h.Place(), ":")
 		row := []string{place, cli.OrDash(v.Kind), cli.OrDash(v.ID), cli.OrDash(v.Subject), cli.OrDash(v.Actor), cli.OrDash(v.Time)}

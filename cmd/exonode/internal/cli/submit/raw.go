@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/intake"
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/intake"
-	"github.com/exonode/exonode/internal/plaintext"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // rawFlags are --raw and the flags that depend on it.
@@ -56,7 +56,7 @@ func (f *rawFlags) register(cmd *cobra.Command) {
 		flags.StringVar(setting.to, setting.name, "", setting.help)
 	}
 	flags.Var((*patterns)(&f.Pattern), "pattern", "regular `expression` whose named groups, such as (?P<user>\\S+), are the fields of a line; repeatable")
-	formats := []string{plaintext.JSON, plaintext.CSV, plaintext.Lines}
+	formats := []string{textfile.JSON, textfile.CSV, textfile.Lines}
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("mapping", cobra.FixedCompletions(mapping.Builtins(), cobra.ShellCompDirectiveDefault))
 }
@@ -88,7 +88,7 @@ func (f rawFlags) mapping(kind, file string) (*mapping.Mapping, error) {
 		return nil, cli.Usagef("--raw: %w", err)
 	case m.ReadsHeaders():
 		return nil, cli.Usagef("--raw: the mapping reads HTTP headers, which only hooks have")
-	case m.ReadsFields() && m.File().Format == plaintext.Lines && m.File().Pattern == "":
+	case m.ReadsFields() && m.File().Format == textfile.Lines && m.File().Pattern == "":
 		return nil, cli.Usagef("--raw: the mapping reads fields, which --format text doesn't have without --pattern")
 	}
 	return m, nil
@@ -104,7 +104,7 @@ func recognised(path string) string {
 		return "" // reading the file reports that
 	}
 	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(plaintext.Reader(f), intake.HeadSize))
+	head, _ := io.ReadAll(io.LimitReader(textfile.Reader(f), intake.HeadSize))
 	return mapping.Recognise(head)
 }
 

@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/intake"
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/helpers/plural"
-	"github.com/exonode/exonode/internal/intake"
+	"github.com/exonode/exonode/internal/text/plural"
 )
 
 // unrecorded is a FAMILY.unreadable event that the cluster has refused. The state file keeps it for the next start.

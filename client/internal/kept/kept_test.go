@@ -1,0 +1,118 @@
+package kept_test
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/client/internal/kept"
+	"github.com/exonode/exonode/client/resend"
+)
+
+var (
+	first  = api.History{Chain: chain.ID{1}, Epoch: 10}
+	second = api.History{Chain: chain.ID{1}, Epoch: 11}
+)
+
+func open(t *testing.T, dir string, bounds kept.Bounds) *kept.Folder {
+	t.Helper()
+	f, err := kept.Open(dir, bounds, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(f.Close)
+	return f
+}
+
+var roomy = kept.Bounds{Age: time.Minute, Bytes: 1 << 20}
+
+func record(sequence uint64) *kept.Record {
+	return &kept.Record{Item: chain.Item{Queue: "q", Number: sequence}, Sequence: sequence, Explained: true, Refused: api.Conflict, Data: make([]byte, 100)}
+}
+
+func sequences(t *testing.T, f *kept.Folder, h api.History) (all []uint64) {
+	t.Helper()
+	for _, file := range f.Files(h) {
+		records, _, err := f.Read(file, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range records {
+			all = append(all, r.Sequence)
+		}
+	}
+	return all
+}
+
+func TestTornFileKeepsItsWholeRecords(t *testing.T) {
+	dir := t.TempDir()
+	f := open(t, dir, roomy)
+	f.Add(first, record(1))
+	f.Add(first, record(2))
+	f.Close()
+	paths, _ := filepath.Glob(filepath.Join(dir, "*"))
+	whole, err := os.ReadFile(paths[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	for size := range len(whole) + 1 {
+		if err := os.WriteFile(paths[0], whole[:size], 0o600); err != nil {
+			t.Fatal(err)
+		}
+		want := uint64(2 * size / len(whole))
+		newest, ok, err := open(t, dir, roomy).Newest()
+		if err != nil || ok != (want > 0) || ok && !reflect.DeepEqual(&newest, record(want)) {
+			t.Fatalf("%d bytes: got %+v, %v, %v", size, newest, ok, err)
+		}
+	}
+}
+
+func TestAdoptedFileHasOnlySharedRecords(t *testing.T) {
+	dir := t.TempDir()
+	f := open(t, dir, roomy)
+	f.Add(first, record(7))
+	f.Add(first, record(3))
+	if err := f.Adopt(f.Files(first)[0], 5, second); err != nil {
+		t.Fatal(err)
+	}
+	f = open(t, dir, roomy)
+	if got := sequences(t, f, second); !reflect.DeepEqual(got, []uint64{3}) || len(f.Files(first)) > 0 {
+		t.Errorf("got %v in %v", got, f.Histories())
+	}
+}
+
+func TestSizeBoundDropsTheOldest(t *testing.T) {
+	const bound = 10_000
+	f := open(t, t.TempDir(), kept.Bounds{Age: time.Hour, Bytes: bound})
+	for n := range uint64(500) {
+		f.Add(first, record(n))
+	}
+	got := sequences(t, f, first)
+	if len(got) < bound/300 || len(got) > bound/100 || got[len(got)-1] != 499 {
+		t.Errorf("kept %v", got)
+	}
+}
+
+func TestUnconfirmedRecordsStayLonger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := open(t, t.TempDir(), roomy)
+		f.Add(second, record(1))
+		f.Add(first, record(2)) // the old site answers again
+		<-time.After(time.Hour)
+		f.Trim(first)
+		if len(f.Histories()) != 2 {
+			t.Errorf("after an hour: %v", f.Histories())
+		}
+		<-time.After(resend.Unconfirmed)
+		f.Trim(first)
+		if len(f.Histories()) > 0 {
+			t.Errorf("after a week: %v", f.Histories())
+		}
+	})
+}

@@ -1,7 +1,0 @@
-//go:build (!amd64 && !arm64) || purego
-
-package lanes
-
-const best = none
-
-func (kernel) compress(*state, int) { panic("lanes: this build has no kernel") }

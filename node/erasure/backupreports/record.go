@@ -1,0 +1,193 @@
+// Package backupreports says what a cluster knows from the reports of backups: their state, and when they will have lost an
+// erased payload. The reports inform people, and must not decide that data is spare. It does no I/O. Decision 29 has the reasons.
+package backupreports
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/health"
+	"github.com/exonode/exonode/node/nodeapi"
+)
+
+// maxLocations limits the record. Beyond it, the location with the oldest report is forgotten.
+const maxLocations = 64
+
+// Record has the last report for each backup, by its Location. Backups that don't follow the chain have the location "".
+type Record map[string]report
+
+type report struct {
+	api.BackupReport
+	// Serial orders the reports, even if a clock is set back.
+	Serial uint64 `json:"serial"`
+	// At is when the report arrived, in Unix nanoseconds.
+	At int64 `json:"at"`
+	// Path is the location as the writer names it. It is empty unless Location has a number added, as in "/backups #2".
+	Path string `json:"path,omitempty"`
+	// Promised has the earliest date that an erasure has given for each series, by ID.
+	Promised map[string]time.Time `json:"promised,omitempty"`
+	// Overtaken has the sizes of the single backups that a redaction overtook while they ran, in ascending order.
+	Overtaken []uint64 `json:"overtaken,omitempty"`
+}
+
+func (r report) path() string { return cmp.Or(r.Path, r.Location) }
+
+// series is empty for a writer up to 0.4.0, and for a report that such a node has received.
+func (r report) series() []api.BackupSeries {
+	if r.Findings == nil {
+		return nil
+	}
+	return r.Findings.Series
+}
+
+func (r report) holds(id string) bool {
+	return slices.ContainsFunc(r.series(), func(s api.BackupSeries) bool { return s.ID == id })
+}
+
+// age returns how long ago the backup was up to date. A report from the far future counts as old, since its age is unknown.
+func (r report) age(now time.Time) time.Duration {
+	silence := now.Sub(time.Unix(0, r.At))
+	if silence < -time.Hour {
+		silence = -silence
+	}
+	return max(0, silence) + seconds(r.AgeSeconds)
+}
+
+func (r report) stopped(now time.Time) bool {
+	return health.BackupOverdue(r.age(now), seconds(r.EverySeconds))
+}
+
+// compare orders reports. A node of 0.4.0 passes on copies without the newer fields, which must not win.
+func compare(a, b report) int {
+	return cmp.Or(
+		cmp.Compare(a.Serial, b.Serial), cmp.Compare(a.At, b.At), cmp.Compare(a.Location, b.Location),
+		cmp.Compare(a.detail(), b.detail()))
+}
+
+// detail is 0 for a report that has only the fields of 0.4.0.
+func (r report) detail() int {
+	if r.Findings == nil {
+		return len(r.Ephemeral)
+	}
+	return 1 + len(r.Ephemeral)
+}
+
+// newer returns the newer report, with the promises and overtaken backups of both.
+func newer(a, b report) report {
+	if compare(a, b) < 0 {
+		a, b = b, a
+	}
+	for id, date := range b.Promised {
+		a = a.promising(id, date)
+	}
+	a.Overtaken = joinSizes(a.Overtaken, b.Overtaken)
+	return a
+}
+
+// promising returns a report that remembers a date, unless it has an earlier one, or shows that the series is gone.
+func (r report) promising(id string, date time.Time) report {
+	earlier, known := r.Promised[id]
+	gone := !r.saysNothing() && !r.holds(id)
+	if gone || known && !earlier.After(date) {
+		return r
+	}
+	promised := map[string]time.Time{}
+	maps.Copy(promised, r.Promised)
+	promised[id] = date
+	r.Promised = promised
+	return r
+}
+
+// Merge is commutative, and changes neither record.
+func Merge(a, b Record) Record {
+	if len(b) == 0 {
+		return a
+	}
+	merged := maps.Clone(b)
+	for location, r := range a {
+		merged[location] = newer(r, merged[location])
+	}
+	oldestFirst := slices.SortedFunc(maps.Values(merged), compare)
+	for _, r := range oldestFirst[:max(0, len(merged)-maxLocations)] {
+		delete(merged, r.Location)
+	}
+	return merged
+}
+
+// Note returns what to merge into the record for a report. The warning is for the writer.
+func (known Record) Note(r api.BackupReport, now time.Time) (news Record, warning string, _ error) {
+	var changed []report
+	if r.Ended {
+		changed = known.toEnd(r.Location, now)
+	} else {
+		var next report
+		next, warning = known.place(r, now)
+		changed = append(changed, next)
+	}
+	if len(changed) == 0 {
+		return nil, "", &api.Error{
+			Code: api.NotFound, Message: fmt.Sprintf("no backup has followed the chain into %q", r.Location),
+			Hint: "write the location as `exonode status` shows it",
+		}
+	}
+	var serial uint64
+	for _, earlier := range known {
+		serial = max(serial, earlier.Serial)
+	}
+	news = Record{}
+	for _, next := range changed {
+		next.Serial = serial + 1
+		next.At = now.UnixNano()
+		next.Ended = r.Ended
+		news[next.Location] = next
+	}
+	return news, warning, nil
+}
+
+// Last returns the time of the last report, or zero. No backup that was reported has a later entry.
+func (known Record) Last() (last time.Time) {
+	for _, r := range known {
+		if at := time.Unix(0, r.At); at.After(last) {
+			last = at
+		}
+	}
+	return last
+}
+
+// Status returns the backups of a chain, newest first. One from another epoch may have another history, so it is
+// listed only if it should follow the chain, and without its entries.
+func (known Record) Status(epoch uint64, now time.Time) (list []nodeapi.Backup) {
+	for _, r := range known {
+		if r.Ended || r.Epoch != epoch && r.Location == "" {
+			continue
+		}
+		b := nodeapi.Backup{
+			Location:  r.path(),
+			Age:       r.age(now),
+			Every:     seconds(r.EverySeconds),
+			Problem:   r.Problem,
+			Ephemeral: r.Ephemeral,
+		}
+		if r.Findings != nil {
+			b.Findings = new(*r.Findings)
+			b.Findings.Series = slices.Clone(r.series())
+			for i, s := range r.series() {
+				b.Findings.Series[i].Overdue = r.overdue(s, now)
+			}
+		}
+		if r.Epoch == epoch {
+			b.Entries = r.Entries
+		}
+		list = append(list, b)
+	}
+	slices.SortFunc(list, func(a, b nodeapi.Backup) int {
+		return cmp.Or(cmp.Compare(a.Age, b.Age), cmp.Compare(a.Location, b.Location))
+	})
+	return list
+}
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

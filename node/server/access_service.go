@@ -1,0 +1,220 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/x509"
+	"encoding/hex"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/nodeapi"
+)
+
+// WhoAmI implements exonodev1connect.AccessServiceHandler.
+func (s *service) WhoAmI(ctx context.Context, _ *exonodev1.WhoAmIRequest) (*exonodev1.WhoAmIResponse, error) {
+	head, err := s.node.Head(ctx)
+	name := callerOf(ctx).Principal
+	me := cmp.Or(principals(s.node.View().Gates())[name], &exonodev1.Principal{Name: name})
+	markExpired(me, s.node.Now())
+	return &exonodev1.WhoAmIResponse{Principal: me, Open: s.node.access.Open(), ChainId: head.Chain.String(), Limited: s.node.Limited(ctx)}, err
+}
+
+// ListPrincipals implements exonodev1connect.AccessServiceHandler.
+func (s *service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincipalsRequest) (_ *exonodev1.ListPrincipalsResponse, err error) {
+	view := s.node.View()
+	state := view.Gates()
+	at := req.GetAt()
+	if req.At != nil {
+		if at >= view.Head().Size {
+			return nil, &api.Error{Code: api.NotFound, Message: "the chain does not have this entry yet", Sequence: at, HasSequence: true}
+		}
+		// The fold needs all entries, including those that the caller may not read.
+		if state, err = fsm.GatesAt(s.node.Node.Scan(ctx, chain.Filter{}, 0, at+1, false)); err != nil {
+			return nil, err
+		}
+	}
+	all := principals(state)
+	if req.GetTokenUse() && req.At == nil {
+		use, err := s.node.TokenUse(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range all {
+			for _, t := range p.GetTokens() {
+				t.LastUsedUnixNano = use[t.GetId()].Last
+				t.UseUnknownBeforeUnixNano = use[t.GetId()].UnknownBefore
+				if expires := use[t.GetId()].CertificateExpires; !expires.IsZero() {
+					t.CertificateExpiresUnix = expires.Unix()
+				}
+			}
+		}
+	}
+	if req.At == nil {
+		for _, p := range all {
+			markExpired(p, s.node.Now())
+		}
+	}
+	limited := s.node.Limited(ctx)
+	if limited {
+		s.node.Visibility(ctx).HidePeople(all)
+	}
+	byName := func(a, b *exonodev1.Principal) int { return cmp.Compare(a.GetName(), b.GetName()) }
+	return &exonodev1.ListPrincipalsResponse{Principals: slices.SortedFunc(maps.Values(all), byName), Partial: limited}, nil
+}
+
+// markExpired marks the tokens of a principal that have expired at a time.
+func markExpired(p *exonodev1.Principal, now time.Time) {
+	for _, t := range p.GetTokens() {
+		tokenExpired := t.GetExpiresUnixNano() != 0 && t.GetExpiresUnixNano() <= now.UnixNano()
+		certificateExpired := t.GetCertificateExpiresUnix() != 0 && now.After(time.Unix(t.GetCertificateExpiresUnix(), 0))
+		t.Expired = tokenExpired || certificateExpired
+	}
+}
+
+// principals returns, by name, everyone whom the state mentions in a grant, team, key, token or suspension.
+func principals(s gates.State) map[string]*exonodev1.Principal {
+	all := make(map[string]*exonodev1.Principal)
+	of := func(name string) *exonodev1.Principal {
+		all[name] = cmp.Or(all[name], &exonodev1.Principal{Name: name})
+		return all[name]
+	}
+	for _, g := range s.Grants() {
+		p := of(g.Principal)
+		p.Grants = append(p.Grants, &exonodev1.RoleGrant{Role: string(g.Role), Scope: g.Scope.String(), Sequence: g.Sequence, GrantedBy: g.By, ExpiresUnixNano: g.Expires})
+	}
+	if policy := s.Policy(); policy != nil {
+		for _, t := range policy.Teams {
+			for _, name := range t.Members {
+				p := of(name)
+				p.Teams = append(p.Teams, t.Name)
+			}
+		}
+	}
+	for _, k := range s.Keys() {
+		p := of(k.Principal)
+		p.Keys = append(p.Keys, &exonodev1.PublicKey{Id: k.ID, PublicKey: k.Public[:], Revoked: k.Revoked, Sequence: k.Sequence})
+	}
+	for _, t := range s.Tokens() {
+		p := of(t.Principal)
+		p.Tokens = append(p.Tokens, &exonodev1.Token{Id: t.ID, Name: t.Name, ExpiresUnixNano: t.Expires, Sequence: t.Sequence, IssuedBy: t.By})
+	}
+	for _, x := range s.Suspensions() {
+		p := of(x.Principal)
+		p.Suspensions = append(p.Suspensions, &exonodev1.Suspension{Scope: x.Scope(), Rule: x.Rule, UntilUnixNano: x.Until, Sequence: x.Sequence})
+	}
+	return all
+}
+
+// seal commits an act of the caller. Each call has a new ID, so a repeated change is refused as already made.
+func (s *service) seal(ctx context.Context, payload any) (uint64, error) {
+	ack, err := s.node.Seal(ctx, callerOf(ctx), Act{Payload: payload})
+	return ack.Sequence, err
+}
+
+// Grant implements exonodev1connect.AccessServiceHandler.
+func (s *service) Grant(ctx context.Context, req *exonodev1.GrantRequest) (*exonodev1.GrantResponse, error) {
+	if req.GetTtlSeconds() < 0 {
+		return nil, &api.Error{Code: api.BadField, Field: "ttl_seconds", Message: "ttl_seconds is negative", Hint: "use 0 for a grant that does not expire"}
+	}
+	seq, err := s.seal(ctx, catalog.AuthGrant{
+		Principal: req.GetPrincipal(), Role: req.GetRole(), Scope: req.GetScope(), GrantedBy: callerOf(ctx).Principal, TTLSecs: req.GetTtlSeconds(),
+	})
+	return &exonodev1.GrantResponse{Sequence: seq}, err
+}
+
+// Revoke implements exonodev1connect.AccessServiceHandler.
+func (s *service) Revoke(ctx context.Context, req *exonodev1.RevokeRequest) (*exonodev1.RevokeResponse, error) {
+	seq, err := s.seal(ctx, catalog.AuthRevoke{
+		Principal: req.GetPrincipal(), Role: req.GetRole(), Scope: req.GetScope(), RevokedBy: callerOf(ctx).Principal,
+	})
+	return &exonodev1.RevokeResponse{Sequence: seq}, err
+}
+
+// IssueToken implements exonodev1connect.AccessServiceHandler.
+func (s *service) IssueToken(ctx context.Context, req *exonodev1.IssueTokenRequest) (*exonodev1.IssueTokenResponse, error) {
+	if req.GetTtlSeconds() < 0 {
+		return nil, &api.Error{Code: api.BadField, Field: "ttl_seconds", Message: "ttl_seconds is negative", Hint: "use 0 for a token that does not expire"}
+	}
+	cert, err := certificateOf(req)
+	if err != nil {
+		return nil, err
+	}
+	seq, err := s.seal(ctx, catalog.AuthTokenIssue{
+		TokenID: req.GetTokenId(), CredentialName: req.GetName(), AgentID: req.GetPrincipal(), TTLSecs: req.GetTtlSeconds(),
+		TokenHash: hex.EncodeToString(req.GetTokenHash()),
+	})
+	registers := cert != nil && (err == nil || api.CodeOf(err) == api.Escalated)
+	if upkeep, ok := s.cfg.Node.(nodeapi.Upkeeper); ok && registers {
+		upkeep.NoteCertificate(cert)
+	}
+	return &exonodev1.IssueTokenResponse{Sequence: seq}, err
+}
+
+// certificateOf returns the certificate that a request registers, or nil if it has none.
+func certificateOf(req *exonodev1.IssueTokenRequest) (*x509.Certificate, error) {
+	if len(req.GetCertificate()) == 0 {
+		return nil, nil
+	}
+	cert := Secret(req.GetCertificate()).Certificate()
+	if cert == nil {
+		return nil, &api.Error{Code: api.BadField, Field: "certificate", Message: "certificate is not an X.509 certificate", Hint: "send it in DER form"}
+	}
+	id, hash := gates.CertificateToken(cert.RawSubjectPublicKeyInfo)
+	if id != req.GetTokenId() || !bytes.Equal(hash[:], req.GetTokenHash()) {
+		return nil, &api.Error{Code: api.BadField, Field: "certificate", Message: "token_id and token_hash don't belong to the certificate's key", Hint: "see docs/FORMAT.md"}
+	}
+	return cert, nil
+}
+
+// RevokeToken implements exonodev1connect.AccessServiceHandler.
+func (s *service) RevokeToken(ctx context.Context, req *exonodev1.RevokeTokenRequest) (*exonodev1.RevokeTokenResponse, error) {
+	if upkeep, ok := s.cfg.Node.(nodeapi.Upkeeper); ok {
+		if seq, err := upkeep.RevokeExpired(ctx, callerOf(ctx), req.GetTokenId()); seq != 0 || err != nil {
+			return &exonodev1.RevokeTokenResponse{Sequence: seq}, err
+		}
+	}
+	seq, err := s.seal(ctx, catalog.AuthTokenRevoke{TokenID: req.GetTokenId()})
+	return &exonodev1.RevokeTokenResponse{Sequence: seq}, err
+}
+
+// RegisterKey implements exonodev1connect.AccessServiceHandler.
+func (s *service) RegisterKey(ctx context.Context, req *exonodev1.RegisterKeyRequest) (*exonodev1.RegisterKeyResponse, error) {
+	seq, err := s.seal(ctx, catalog.AuthKeyRegister{
+		Principal: req.GetPrincipal(), KeyID: req.GetKeyId(), PublicKey: hex.EncodeToString(req.GetPublicKey()), Proof: hex.EncodeToString(req.GetProof()),
+		VoucherID: req.GetVoucherId(), VoucherProof: hex.EncodeToString(req.GetVoucherProof()),
+	})
+	return &exonodev1.RegisterKeyResponse{Sequence: seq}, err
+}
+
+// RevokeKey implements exonodev1connect.AccessServiceHandler.
+func (s *service) RevokeKey(ctx context.Context, req *exonodev1.RevokeKeyRequest) (*exonodev1.RevokeKeyResponse, error) {
+	seq, err := s.seal(ctx, catalog.AuthKeyRevoke{
+		Principal: req.GetPrincipal(), KeyID: req.GetKeyId(), Reason: req.GetReason(),
+	})
+	return &exonodev1.RevokeKeyResponse{Sequence: seq}, err
+}
+
+// Suspend implements exonodev1connect.AccessServiceHandler.
+func (s *service) Suspend(ctx context.Context, req *exonodev1.SuspendRequest) (*exonodev1.SuspendResponse, error) {
+	seq, err := s.seal(ctx, catalog.AuthSuspend{
+		Principal: req.GetPrincipal(), Scope: req.GetScope(), Until: req.GetUntilUnixNano(),
+	})
+	return &exonodev1.SuspendResponse{Sequence: seq}, err
+}
+
+// Restore implements exonodev1connect.AccessServiceHandler.
+func (s *service) Restore(ctx context.Context, req *exonodev1.RestoreRequest) (*exonodev1.RestoreResponse, error) {
+	seq, err := s.seal(ctx, catalog.AuthRestore{
+		Principal: req.GetPrincipal(), Scope: req.GetScope(), Judge: callerOf(ctx).Principal,
+	})
+	return &exonodev1.RestoreResponse{Sequence: seq}, err
+}

@@ -1,0 +1,163 @@
+package server
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/node/nodeapi"
+)
+
+// Limits on the report of a backup.
+const (
+	maxBackupText    = 1000
+	maxBackupSeries  = 100
+	maxSeriesID      = 100
+	maxBackupSeconds = 366 * 24 * 3600
+)
+
+// postBackup notes the state of a backup. A node can't tell that from the caller's reads.
+func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
+	body, err := s.body(w, r)
+	if err != nil {
+		return err
+	}
+	report, err := parseBackupReport(body, r.Header.Get("Content-Type"))
+	if err != nil {
+		return &api.Error{Code: api.BadField, Message: "invalid report: " + api.Blank(err.Error()), Hint: "/openapi.yaml lists the fields"}
+	}
+	switch node := s.cfg.Node.(type) {
+	case nodeapi.BackupAdviser:
+		warning, err := node.AdviseBackup(r.Context(), report)
+		if err != nil {
+			return err
+		}
+		if warning != "" {
+			w.Header().Add(api.WarningHeader, headerText(warning))
+		}
+	case nodeapi.BackupTracker:
+		if err := node.TrackBackup(r.Context(), report); err != nil {
+			return err
+		}
+	case nodeapi.CopyFinder:
+		node.NoteBackup()
+	}
+	failed := report.Findings != nil && (report.Entries == 0 || report.Findings.Damage != "")
+	if !report.Ended && !failed {
+		s.metrics.backup.SetToCurrentTime()
+	}
+	writeJSON(w, http.StatusOK, struct{}{})
+	return nil
+}
+
+// parseBackupReport ignores a body that is no JSON object, as release 0.3.0 does, unless its content type is JSON.
+func parseBackupReport(body []byte, contentType string) (r api.BackupReport, _ error) {
+	body = bytes.TrimLeft(body, "\uFEFF \t\r\n")
+	claimsJSON := len(body) > 0 && strings.HasPrefix(contentType, "application/json")
+	switch isObject := bytes.HasPrefix(body, []byte("{")); {
+	case !isObject && claimsJSON:
+		return r, errors.New("want a JSON object")
+	case !isObject:
+		return r, nil
+	}
+	var written struct {
+		api.BackupReport
+		Entries  wholeNumber      `json:"entries"`
+		Epoch    wholeNumber      `json:"epoch"`
+		Findings *writtenFindings `json:"findings"`
+	}
+	if err := json.Unmarshal(body, &written); err != nil {
+		return r, err
+	}
+	r = written.BackupReport
+	r.Entries = uint64(written.Entries)
+	r.Epoch = uint64(written.Epoch)
+	if utf8.RuneCountInString(r.Location) > maxBackupText {
+		return r, fmt.Errorf("location: want at most %d characters", maxBackupText)
+	}
+	if min(r.AgeSeconds, r.EverySeconds) < 0 || max(r.AgeSeconds, r.EverySeconds) > maxBackupSeconds {
+		return r, fmt.Errorf("age_seconds and every_seconds: want 0 to %d", maxBackupSeconds)
+	}
+	if r.KeepSeconds < 0 {
+		return r, errors.New("keep_seconds: want 0 or more")
+	}
+	shortenTexts(&r.Problem, &r.Ephemeral)
+	if written.Findings == nil {
+		return r, nil
+	}
+	findings, err := written.Findings.check()
+	r.Findings = findings
+	return r, err
+}
+
+// writtenFindings reads its numbers as wholeNumber does.
+type writtenFindings struct {
+	api.BackupFindings
+	Parts  wholeNumber `json:"parts"`
+	Series []struct {
+		api.BackupSeries
+		Epoch   wholeNumber `json:"epoch"`
+		Base    wholeNumber `json:"base"`
+		Entries wholeNumber `json:"entries"`
+	} `json:"series"`
+}
+
+// check returns the findings, with their texts shortened.
+func (w *writtenFindings) check() (*api.BackupFindings, error) {
+	if len(w.Series) > maxBackupSeries {
+		return nil, fmt.Errorf("findings.series: want at most %d", maxBackupSeries)
+	}
+	found := w.BackupFindings
+	found.Parts = uint64(w.Parts)
+	shortenTexts(&found.Tip, &found.Earlier, &found.Damage, &found.OtherLedger, &found.Risk, &found.Obstacle)
+	for _, written := range w.Series {
+		s := written.BackupSeries
+		if s.ID == "" || utf8.RuneCountInString(s.ID) > maxSeriesID {
+			return nil, fmt.Errorf("findings.series: want an id of 1 to %d characters", maxSeriesID)
+		}
+		s.Epoch = uint64(written.Epoch)
+		s.Base = uint64(written.Base)
+		s.Entries = uint64(written.Entries)
+		s.Due = s.Due.UTC()
+		if year := s.Due.Year(); year < 1 || year > 9998 { // the record must stay valid JSON
+			s.Due = time.Time{}
+		}
+		shortenTexts(&s.Stays)
+		found.Series = append(found.Series, s)
+	}
+	return &found, nil
+}
+
+func shortenTexts(texts ...*string) {
+	for _, text := range texts {
+		*text = fmt.Sprintf("%.*s", maxBackupText, *text)
+	}
+}
+
+// wholeNumber is below 2^63. JSON may write it as 38 or as 38.0.
+type wholeNumber uint64
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (w *wholeNumber) UnmarshalJSON(text []byte) error {
+	if string(text) == "null" {
+		return nil
+	}
+	if exact, err := strconv.ParseUint(string(text), 10, 63); err == nil {
+		*w = wholeNumber(exact)
+		return nil
+	}
+	n, err := strconv.ParseFloat(string(text), 64)
+	if err != nil || n < 0 || n >= 1<<63 || n != math.Trunc(n) {
+		return errors.New("sizes and epochs: want a whole number from 0, and below 2^63")
+	}
+	*w = wholeNumber(n)
+	return nil
+}

@@ -1,0 +1,58 @@
+package describe
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain/seqlist"
+	"github.com/exonode/exonode/internal/text/plural"
+)
+
+// Targets returns the entries that approvers are shown for an act: that of a redaction, or the first few of an erasure.
+// It returns nil for other acts.
+func Targets(kind string, payload []byte) []uint64 {
+	if p, ok := Payload[catalog.ChainRedact](kind, payload); ok {
+		return []uint64{uint64(p.TargetSeq)}
+	}
+	p, _ := Payload[catalog.ChainErase](kind, payload)
+	list, _ := seqlist.Parse(p.Entries, math.MaxUint64) // the leader has checked it
+	return firstOf(list, 3)
+}
+
+// firstOf returns the first entries of a list.
+func firstOf(list seqlist.List, most int) (first []uint64) {
+	for seq := range list.All() {
+		first = append(first, seq)
+		if len(first) == most {
+			break
+		}
+	}
+	return first
+}
+
+// listText names the first entries of an erasure's or a hold's list, and counts the rest.
+func listText(encoded string) string {
+	list, _ := seqlist.Parse(encoded, math.MaxUint64) // the leader has checked it
+	first := firstOf(list, 10)
+	numbers := make([]string, len(first))
+	for i, seq := range first {
+		numbers[i] = fmt.Sprint(seq)
+	}
+	entries := strings.Join(numbers, ", ")
+	if rest := list.Len() - len(first); rest > 0 {
+		entries += " and " + plural.Grouped(rest) + " more"
+	}
+	return entries
+}
+
+// erases describes an erasure without reading its entries.
+func erases(p *catalog.ChainErase) []Detail {
+	return []Detail{
+		{"erases", "the payloads of " + plural.Long(int(p.Count), "entry") + ", on every node; this can't be undone"},
+		{"entries", listText(p.Entries)},
+		{"reason", p.Reason},
+		{"stays", "of every entry: its workspace, source, ID, kind, times, principal and extensions; its actor and subject too, unless they are erasable"},
+	}
+}

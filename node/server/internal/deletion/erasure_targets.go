@@ -1,0 +1,250 @@
+package deletion
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/chain/seqlist"
+	"github.com/exonode/exonode/gates/about"
+	"github.com/exonode/exonode/gates/facts"
+	"github.com/exonode/exonode/node/erasure/erasurereport"
+	"github.com/exonode/exonode/node/erasure/spelling"
+	"github.com/exonode/exonode/node/ledger/seek"
+	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/server/internal/query"
+	"github.com/exonode/exonode/node/server/internal/search"
+)
+
+// targets returns the entries that a request names or selects.
+func (s *Service) targets(ctx context.Context, req *api.ErasureRequest) (t nodeapi.Targets, _ error) {
+	if (len(req.Selection) == 0) == (len(req.Sequences) == 0) {
+		return t, &api.Error{Code: api.BadField, Field: "selection", Message: "set either selection or sequences", Hint: `for example, {"selection": {"subject": "customer/7"}}`}
+	}
+	if len(req.Sequences) > 0 {
+		req.Selection = nil
+		return nodeapi.Targets{Sequences: slices.Sorted(slices.Values(req.Sequences)), Named: true}, nil
+	}
+	q := query.FromSelection(req.Selection)
+	filter := q.Filter()
+	from, to := q.Sequences()
+	if _, set := req.Selection["to"]; set && to == 0 {
+		q.Fail("to", "is 0", "omit it to select up to the end of the chain")
+	}
+	if err := q.Done(); err != nil {
+		return t, err
+	}
+	sought, err := search.New(filter)
+	if err != nil {
+		return t, err
+	}
+	if s.repeats(req.Reason, &sought.Filter) {
+		return t, &api.Error{
+			Code: api.BadField, Field: "reason", Message: "the reason contains a text that you search for, and the chain keeps the reason for ever",
+			Hint: "name a ticket instead",
+		}
+	}
+	fixed, v := s.Reader.Fix(ctx)
+	if !v.Covers(sought.Filter) || !v.Docket() {
+		return t, &api.Error{
+			Code: api.Unauthorized, Field: "selection", Message: "you may not read every entry that the filters could match, so the erasure could miss some",
+			Hint: "add the --workspace that you may read, or ask for the reader role on all workspaces",
+		}
+	}
+	size, err := s.Reader.AwaitConsistency(ctx, nil)
+	if err != nil {
+		return t, err
+	}
+	if to == 0 || to > size {
+		to = size
+	}
+	t.Size = size
+	t.Searched = sought.ReadsPayloads()
+	t.ByName = cmp.Or(sought.Filter.Actor, sought.Filter.Subject, sought.Filter.Person) != ""
+	sought.CollectPeople()
+	found, err := s.selected(fixed, sought, search.Range{From: min(from, to), To: to}, t.Searched)
+	if err != nil {
+		return t, err
+	}
+	found.doubts.AddHints(sought.Hints(len(found.matches) > 0)...)
+	t.Sequences = found.matches
+	t.Undecided = int(found.doubts.Undecided)
+	t.Hints = found.doubts.Hints
+	t.Names = erasurereport.SearchedNames(req.Selection)
+	sought.AddPeopleTo(&t)
+	return t, nil
+}
+
+// targetSet collects the findings for a selection.
+type targetSet struct {
+	matches []uint64
+	doubts  search.Doubts
+	// wrappers has the undecided acts and calls. They are examined twice, so only finish can count them.
+	wrappers []uint64
+}
+
+func (t *targetSet) add(r *chain.Record, found facts.Finding) error {
+	t.doubts.AddHints(found.Hint)
+	switch found.Answer {
+	case facts.Yes:
+		t.matches = append(t.matches, r.Sequence)
+	case facts.Unknown:
+		h, err := chain.DecodeHeader(r.Header)
+		if err != nil {
+			return nodeapi.StoreError(err)
+		}
+		if h.Workspace == catalog.SystemWorkspace || h.Kind == catalog.KindGovernanceCall {
+			t.wrappers = append(t.wrappers, r.Sequence)
+		} else {
+			t.doubts.Undecided++
+		}
+	}
+	if len(t.matches) > seqlist.MaxLen {
+		return &api.Error{
+			Code: api.TooLarge, Field: "selection", Message: fmt.Sprintf("more than %d entries match", seqlist.MaxLen),
+			Hint: fmt.Sprintf("select them in parts: first with --to %d, and then with --from %[1]d", t.matches[len(t.matches)/2]),
+		}
+	}
+	return nil
+}
+
+// finish sorts the matches, and makes each entry count once.
+func (t *targetSet) finish() {
+	slices.Sort(t.matches)
+	t.matches = slices.Compact(t.matches)
+	slices.Sort(t.wrappers)
+	for _, seq := range slices.Compact(t.wrappers) {
+		if _, matched := slices.BinarySearch(t.matches, seq); !matched {
+			t.doubts.Undecided++
+		}
+	}
+}
+
+// selected returns the entries that match a search, in order. It adds those that stand for an event that would match: a
+// rejected request has its event's payload, and a denied call has its arguments, but their headers have other names.
+func (s *Service) selected(ctx context.Context, sought *search.Search, within search.Range, payloads bool) (*targetSet, error) {
+	all := new(targetSet)
+	collect := func(ctx context.Context, q seek.Query, examine func(context.Context, *chain.Record) (facts.Finding, error)) error {
+		q.From = within.From
+		q.To = within.To
+		q.Want = seek.All
+		for r, err := range s.Reader.Search(ctx, q) {
+			if err != nil {
+				return err
+			}
+			found, err := examine(ctx, &r)
+			if err != nil {
+				return err
+			}
+			if err := all.add(&r, found); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	f := sought.Filter
+	events := ctx
+	if !payloads {
+		events = nodeapi.WithBrief(ctx)
+	}
+	if err := collect(events, seek.Query{Filter: f}, sought.Examine); err != nil {
+		return nil, err
+	}
+	mayMatch := seek.Only(func(t *seek.Topic) bool { return mayMatchEvent(&sought.Filter, t) })
+	examine := func(ctx context.Context, r *chain.Record) (facts.Finding, error) { return examineEvent(ctx, sought, r) }
+	for _, f := range wrapperFilters(f) {
+		reading := ctx
+		q := seek.Query{Filter: f, Admits: mayMatch} // only an act's payload names its event
+		if f.Kind == catalog.KindGovernanceCall {
+			reading = events
+			q.Call.Subject = sought.Filter.Subject
+		}
+		if err := collect(reading, q, examine); err != nil {
+			return nil, err
+		}
+	}
+	all.finish()
+	return all, nil
+}
+
+// wrapperFilters returns filters for the calls, requests, denials and permits whose events may match f, although their own
+// headers don't. Each leaves out the fields in which such a header differs from its event.
+func wrapperFilters(f chain.Filter) (filters []chain.Filter) {
+	if f.Kind != "" || f.Subject != "" || f.Where != "" { // a call may have no permit that would match
+		calls := f
+		calls.Kind = catalog.KindGovernanceCall
+		calls.Subject = ""
+		filters = append(filters, calls)
+	}
+	if cmp.Or(f.Workspace, f.Kind, f.Source, f.IDPrefix, f.Actor, f.Where) == "" {
+		return filters
+	}
+	kinds := []string{catalog.KindGovernanceEscalate, catalog.KindGovernanceDeny, catalog.KindGovernancePermit, catalog.KindGovernanceWarn}
+	for _, kind := range kinds {
+		acts := f
+		acts.Workspace = catalog.SystemWorkspace
+		acts.Kind = kind
+		acts.Source = ""
+		acts.IDPrefix = ""
+		acts.Actor = ""
+		filters = append(filters, acts)
+	}
+	return filters
+}
+
+// mayMatchEvent returns false only if examineEvent would find no match.
+func mayMatchEvent(f *chain.Filter, t *seek.Topic) bool {
+	event := cmp.Or(t.Operation, t.Event)
+	switch {
+	case event.Workspace == "" || event.Kind == "": // the topic doesn't say
+		return true
+	case event.Workspace == catalog.SystemWorkspace, !f.MatchKind(event.Kind):
+		return false
+	case f.Workspace != "" && f.Workspace != event.Workspace:
+		return false
+	}
+	return f.Source == "" || event.Source == "" || f.Source == event.Source
+}
+
+// examineEvent finds out whether a call, request, denial or permit is about a user's event that the search would match.
+func examineEvent(ctx context.Context, s *search.Search, r *chain.Record) (facts.Finding, error) {
+	e, err := r.Decode()
+	if err != nil {
+		return search.NoMatch, nodeapi.StoreError(err)
+	}
+	h, err := about.AsOperation(&e)
+	switch {
+	case err != nil && e.Envelope == nil:
+		return search.NoMatch, nil
+	case err != nil:
+		return search.NoMatch, nodeapi.StoreError(err)
+	}
+	if h.Workspace == catalog.SystemWorkspace || !s.Filter.Match(&h) {
+		return search.NoMatch, nil
+	}
+	return s.ExamineAs(ctx, r, &h)
+}
+
+// shortNumberByChance matches the numbers that any reason may contain.
+var shortNumberByChance = regexp.MustCompile(`^[0-9]{1,4}$`)
+
+// repeats reports whether a reason contains an erasable text that a filter searches for. It ignores short texts and numbers,
+// which may be there by chance.
+func (s *Service) repeats(reason string, f *chain.Filter) bool {
+	values := strings.Split(f.Person, "\n")
+	if s.Reader.View().Gates().HadErasableNames() {
+		values = append(values, f.Subject, f.Actor)
+	}
+	values = slices.DeleteFunc(values, func(value string) bool { return value == "" || shortNumberByChance.MatchString(value) })
+	if person, err := spelling.NewPerson(values); err == nil && person.In([]byte(reason)) != spelling.Absent {
+		return true
+	}
+	texts := append(erasurereport.QuotedTexts(f.Where), f.Text)
+	return slices.ContainsFunc(texts, func(text string) bool { return len(text) > 4 && spelling.NewText(text).In([]byte(reason)) })
+}

@@ -1,0 +1,164 @@
+package deletion_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/exonode/exonode/api"
+	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/server/internal/deletion"
+	"github.com/exonode/exonode/node/server/internal/guardedtest"
+	"github.com/exonode/exonode/node/server/internal/limit"
+	"github.com/exonode/exonode/node/server/internal/staleness"
+)
+
+// readyNode is a node that is never stale.
+type readyNode struct{ *guardedtest.Node }
+
+func (readyNode) Ready() error { return nil }
+
+// serviceOf returns a service that has none of the node's optional interfaces.
+func serviceOf(t *testing.T, node *guardedtest.Node, access *guardedtest.Access) *deletion.Service {
+	noProbes := func(func()) error { return nil }
+	return &deletion.Service{
+		Reader:      access.Reader(node),
+		Monitor:     staleness.NewMonitor(t.Context(), readyNode{node}, noProbes),
+		Forecasting: make(limit.Turn, 1),
+	}
+}
+
+// previewer is an Eraser that keeps the targets of a preview.
+type previewer struct {
+	deletion.Eraser
+	targets *nodeapi.Targets
+}
+
+func (p *previewer) PreviewErasure(_ context.Context, _ nodeapi.Caller, of nodeapi.Targets, _ string) (api.Erasure, error) {
+	p.targets = &of
+	return api.Erasure{State: api.ErasurePreview}, nil
+}
+
+func TestErasureSelectsEventsAndTheirRequests(t *testing.T) {
+	node := guardedtest.NewNode(t)
+	event := node.Append("shop", "order.placed", `{"customer":"Ann Lee"}`)
+	node.Append("shop", "order.placed", `{"customer":"Bob Ray"}`)
+	node.Append("clinic", "visit.ended", `{"patient":"Ann Lee"}`)
+	request := node.Append("shop", guardedtest.Protected, `{"customer":"Ann Lee"}`)
+	eraser := new(previewer)
+	s := serviceOf(t, node, guardedtest.With("", gates.Auditor))
+	s.Eraser = eraser
+	if _, err := s.PreviewErasure(t.Context(), api.ErasureRequest{Selection: map[string]string{"workspace": "shop", "person": "Ann Lee"}}); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := eraser.targets.Sequences, []uint64{event, request}; !slices.Equal(got, want) {
+		t.Errorf("selected %v, want %v", got, want)
+	}
+}
+
+func TestRefusedErasuresReachNoNode(t *testing.T) {
+	node := guardedtest.NewNode(t)
+	ann := map[string]string{"person": "Ann Lee"}
+	for name, test := range map[string]struct {
+		access *guardedtest.Access
+		req    api.ErasureRequest
+		want   api.Code
+	}{
+		"a caller who would miss entries": {guardedtest.With("shop", gates.Reader), api.ErasureRequest{Selection: ann}, api.Unauthorized},
+		"a reason that names the person":  {new(guardedtest.Access), api.ErasureRequest{Selection: ann, Reason: "Ann Lee asked"}, api.BadField},
+		"a blank filter":                  {new(guardedtest.Access), api.ErasureRequest{Selection: map[string]string{"subject": " "}}, api.BadField},
+		"the rest, without a history":     {new(guardedtest.Access), api.ErasureRequest{RestOf: 1}, api.Unimplemented},
+	} {
+		eraser := new(previewer)
+		s := serviceOf(t, node, test.access)
+		s.Eraser = eraser
+		_, err := s.PreviewErasure(t.Context(), test.req)
+		if api.CodeOf(err) != test.want || eraser.targets != nil {
+			t.Errorf("%s: got %v and the targets %v, want %s", name, err, eraser.targets, test.want)
+		}
+	}
+}
+
+func TestHoldCountsOnlyVisibleEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // so that the count can't run out of time
+		node := guardedtest.NewNode(t)
+		node.Append("shop", "order.placed", `{}`)
+		node.Append("shop", guardedtest.Protected, `{}`)
+		node.Append("clinic", "order.placed", `{}`)
+		for _, test := range []struct {
+			access  *guardedtest.Access
+			entries uint64
+			exact   bool
+		}{
+			{guardedtest.With("", gates.Auditor), 3, true},
+			{guardedtest.With("shop", gates.Reader), 2, false},
+		} {
+			req := &exonodev1.PlaceHoldRequest{Selection: map[string]string{"source": "test"}, Preview: true}
+			res, err := serviceOf(t, node, test.access).PlaceHold(t.Context(), req)
+			if c := res.GetCoverage(); err != nil || c.GetEntries() != test.entries || c.GetExact() != test.exact {
+				t.Errorf("got %v, %v; want %d entries, exact %t", c, err, test.entries, test.exact)
+			}
+			if reads := test.access.Reads(); reads != nil {
+				t.Errorf("a count reported the reads %v", reads)
+			}
+		}
+	})
+}
+
+// busyLister commits an event just before each hold.
+type busyLister struct {
+	commit func() uint64
+	listed []uint64
+}
+
+func (l *busyLister) HoldEntries(_ context.Context, _ nodeapi.Caller, h nodeapi.ListedHold) (nodeapi.HeldEntries, error) {
+	l.listed = append(l.listed, h.Sequences...)
+	return nodeapi.HeldEntries{Sequence: l.commit() + 1, Listed: len(l.listed), Added: len(h.Sequences)}, nil
+}
+
+func TestHoldCoversWhatArrivesDuringItsSearch(t *testing.T) {
+	node := guardedtest.NewNode(t)
+	var events []uint64
+	lister := &busyLister{commit: func() uint64 {
+		events = append(events, node.Append("shop", "order.placed", `{"customer":"Ann Lee"}`))
+		return events[len(events)-1]
+	}}
+	lister.commit()
+	s := serviceOf(t, node, new(guardedtest.Access))
+	s.Lister = lister
+	got, err := s.PlaceHold(t.Context(), &exonodev1.PlaceHoldRequest{Id: "h", Reason: "r", Selection: map[string]string{"person": "Ann Lee"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(lister.listed, events[:2]) || got.GetAdded() != 2 || got.GetCoverage().GetEntries() != 2 {
+		t.Errorf("listed %v of %v, and answered %v", lister.listed, events, got)
+	}
+}
+
+func TestHiddenHoldIsNotListed(t *testing.T) {
+	node := guardedtest.NewNode(t)
+	node.Act(catalog.ChainHold{HoldID: "audit", Workspace: "shop", Reason: "r"})
+	node.Act(catalog.ChainHold{HoldID: "lawsuit", Workspace: "clinic", Reason: "r"})
+	s := serviceOf(t, node, guardedtest.With("shop", gates.Reader))
+	res, err := s.ListHolds(t.Context(), &exonodev1.ListHoldsRequest{SkipCoverage: true})
+	if holds := res.GetHolds(); err != nil || len(holds) != 1 || holds[0].GetId() != "audit" || !res.GetPartial() {
+		t.Errorf("got %v, %v; want a partial list with only the shop's hold", res, err)
+	}
+}
+
+func TestPreviewOfChangeNeedsRights(t *testing.T) {
+	node := guardedtest.NewNode(t)
+	loss := api.DeletionRequest{Loss: chain.Losses{{First: 1, Last: 1}}}
+	node.Append("clinic", "visit.ended", `{}`)
+	if _, err := serviceOf(t, node, guardedtest.With("", gates.Auditor)).PreviewChange(t.Context(), loss); err != nil {
+		t.Errorf("an auditor: %v", err)
+	}
+	if _, err := serviceOf(t, node, guardedtest.With("shop", gates.Reader)).PreviewChange(t.Context(), loss); api.CodeOf(err) != api.Unauthorized {
+		t.Errorf("the shop's reader: got %v, want a refusal", err)
+	}
+}

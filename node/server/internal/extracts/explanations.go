@@ -1,0 +1,125 @@
+package extracts
+
+import (
+	"container/heap"
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/server/internal/guarded"
+)
+
+// explanations collects the redactions, sweeps and losses that explain the absent payloads of an extract. Each comes
+// later in the chain than the payload, so it waits here for its turn, in 8 bytes.
+type explanations struct {
+	reader     *guarded.Reader
+	redactions RedactionFinder // may be nil
+
+	waiting sequenceHeap
+	newest  uint64
+	// known has the sweeps and losses that were added. One of them explains many payloads.
+	known map[any]bool
+}
+
+func (x *explanations) add(seq uint64) {
+	heap.Push(&x.waiting, seq)
+	x.newest = max(x.newest, seq)
+}
+
+// find adds the entries that explain why a record lacks its payload.
+func (x *explanations) find(ctx context.Context, r *chain.Record) error {
+	if found, err := x.look(ctx, r); found || err != nil {
+		return err
+	}
+	// The store hides a payload just before the folded state shows why.
+	if _, err := x.reader.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable}); err != nil {
+		return err
+	}
+	_, err := x.look(ctx, r)
+	return err
+}
+
+// look is one attempt of find. It reports whether it found an explanation.
+func (x *explanations) look(ctx context.Context, r *chain.Record) (found bool, err error) {
+	if x.redactions != nil {
+		redaction, err := x.redactions.RedactedBy(r.Sequence)
+		if err != nil {
+			return false, nodeapi.StoreError(err)
+		}
+		if redaction != 0 {
+			found = true
+			x.add(redaction)
+		}
+	}
+	if loss := x.reader.LostBy(r); loss != 0 {
+		if x.isNew(loss) {
+			x.add(loss)
+		}
+		return true, nil
+	}
+	e, _, err := chain.ErasableOf(r)
+	if found || err != nil {
+		return found, err
+	}
+	for _, sweep := range slices.Backward(x.reader.View().Expiry().Sweeps()) {
+		if sweep.Covers(e) {
+			return true, x.addSweep(ctx, sweep)
+		}
+	}
+	return false, nil
+}
+
+// isNew reports whether a sweep or loss is new, and remembers it.
+func (x *explanations) isNew(key any) bool {
+	if x.known == nil {
+		x.known = make(map[any]bool)
+	}
+	known := x.known[key]
+	x.known[key] = true
+	return !known
+}
+
+// addSweep adds the entry of a sweep.
+func (x *explanations) addSweep(ctx context.Context, sweep *chain.Sweep) error {
+	if !x.isNew(sweep) {
+		return nil
+	}
+	seq, found, err := x.reader.FindSweep(ctx, sweep)
+	if found {
+		x.add(seq)
+	}
+	return err
+}
+
+// before removes and yields the waiting entries before a sequence, in ascending order. It drops the one at that sequence.
+func (x *explanations) before(end uint64) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		last := end
+		for len(x.waiting) > 0 && x.waiting[0] <= end {
+			seq := heap.Pop(&x.waiting).(uint64)
+			if seq == end || seq == last {
+				continue
+			}
+			last = seq
+			if !yield(seq) {
+				return
+			}
+		}
+	}
+}
+
+// sequenceHeap implements heap.Interface.
+type sequenceHeap []uint64
+
+func (h sequenceHeap) Len() int           { return len(h) }
+func (h sequenceHeap) Less(i, j int) bool { return h[i] < h[j] }
+func (h sequenceHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *sequenceHeap) Push(v any)        { *h = append(*h, v.(uint64)) }
+
+func (h *sequenceHeap) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
+}

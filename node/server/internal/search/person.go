@@ -1,0 +1,79 @@
+package search
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/facts"
+	"github.com/exonode/exonode/node/erasure/erasurereport"
+	"github.com/exonode/exonode/node/erasure/spelling"
+)
+
+// The values of the filter others.
+const (
+	omitOthers = "omit"
+	onlyOthers = "only"
+)
+
+// personFindings says what each way to name a person means for a search.
+var personFindings = [...]facts.Finding{
+	spelling.Absent: NoMatch,
+	spelling.Part:   {Answer: facts.No, Hint: "person leaves out entries that have the value only within a longer ID or name: to see those too, search by text"},
+	spelling.Unsure: {Answer: facts.Unknown, Hint: "undecided entries have the person's name, but don't show where words begin or end: search them by text"},
+	spelling.Whole:  isMatch,
+}
+
+// These findings are counted, and their hints aren't shown.
+var (
+	// aboutOther is a match whose subject is someone or something else.
+	aboutOther = facts.Finding{Answer: facts.Yes, Hint: countedHint}
+	// omitted is an entry that names the person, but that the filter others leaves out.
+	omitted = facts.Finding{Answer: facts.No, Hint: countedHint}
+	// nearMiss is an entry that has only a similar spelling.
+	nearMiss = facts.Finding{Answer: facts.No, Hint: nearMissHint}
+)
+
+const (
+	countedHint  = "others"
+	nearMissHint = "near"
+)
+
+// personIn checks the filters person and others. It returns nil if there is no person.
+func personIn(f *chain.Filter) (*spelling.Person, error) {
+	switch {
+	case f.Others != "" && f.Others != omitOthers && f.Others != onlyOthers:
+		return nil, &api.Error{Code: api.BadField, Field: "others", Message: fmt.Sprintf("others is %.40q", f.Others), Hint: "use omit or only"}
+	case f.Others != "" && f.Person == "":
+		return nil, &api.Error{Code: api.BadField, Field: "person", Message: "the filter others needs the filter person", Hint: "name the person"}
+	case f.Person == "":
+		return nil, nil
+	}
+	person, err := spelling.NewPerson(strings.Split(f.Person, "\n"))
+	if err != nil {
+		return nil, &api.Error{Code: api.BadField, Field: "person", Message: "person: " + err.Error(), Hint: "give an ID, a name or an email address"}
+	}
+	return person, nil
+}
+
+// findPerson applies the filters person and others.
+func (s *Search) findPerson(h *chain.Header, payloads [][]byte) facts.Finding {
+	if s.person == nil {
+		return isMatch
+	}
+	best := max(s.person.In([]byte(h.Actor())), s.person.In([]byte(h.OperationSubject())), s.person.In([]byte(erasurereport.LongSubject(h))))
+	for _, payload := range payloads {
+		best = max(best, s.person.In(payload))
+	}
+	if best != spelling.Whole {
+		return personFindings[best]
+	}
+	switch other := erasurereport.AboutOther(s.person, h); {
+	case other && s.Filter.Others == omitOthers, !other && s.Filter.Others == onlyOthers:
+		return omitted
+	case other:
+		return aboutOther
+	}
+	return isMatch
+}

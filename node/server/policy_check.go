@@ -1,0 +1,160 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/operations"
+	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/node/server/internal/query"
+)
+
+// candidate is a policy that a caller sent, with the state that it would amend.
+type candidate struct {
+	now gates.State
+	// size is the size of the chain. policy is nil if there are problems.
+	size             uint64
+	policy           *gates.Policy
+	problems, doubts []policyfile.Problem
+}
+
+// readCandidate reads the body of a request: a policy file, or the canonical form if the query has "canonical". The
+// caller must have read its own parameters from q.
+func (s *service) readCandidate(r *http.Request, q *query.Params) (c candidate, err error) {
+	canonical := q.Bool("canonical")
+	consistency := q.Consistency()
+	if err := q.Done(); err != nil {
+		return c, err
+	}
+	text, err := io.ReadAll(io.LimitReader(r.Body, policyfile.MaxSize+1))
+	if err != nil {
+		return c, &api.Error{Code: api.Malformed, Message: "read the policy: " + err.Error()}
+	}
+	if len(text) > policyfile.MaxSize {
+		return c, &api.Error{Code: api.TooLarge, Message: fmt.Sprintf("the policy is larger than %d bytes", policyfile.MaxSize)}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
+	defer cancel()
+	folded, err := s.view(ctx, consistency)
+	if err = cmp.Or(err, s.node.MayReadPolicy(ctx)); err != nil { // a comparison would reveal it
+		return c, err
+	}
+	c.now = folded.Gates()
+	c.size = folded.Head().Size
+	if c.now.Policy() == nil {
+		return c, &api.Error{Code: api.NotReady, Message: "the chain has no policy yet"}
+	}
+	end, err := s.checking.Take(ctx)
+	if err != nil {
+		return c, err
+	}
+	defer end()
+	if canonical {
+		p, err := gates.DecodePolicy(bytes.TrimSuffix(text, []byte("\n")))
+		if err != nil {
+			return c, &api.Error{Code: api.BadField, Field: "policy", Message: err.Error(), Hint: "to send a policy file, leave out the parameter canonical"}
+		}
+		operations.Mark(&p) // as an amendment would
+		c.policy = &p
+		return c, nil
+	}
+	kinds := make(map[string]string)
+	for _, k := range c.now.Catalog().Kinds() {
+		kinds[k.Name] = k.Gate
+	}
+	p, doubts, err := policyfile.Check(text, kinds)
+	if err == nil {
+		err = policyfile.Futile(c.now.Policy(), &p)
+	}
+	if bad, ok := errors.AsType[*policyfile.Error](err); ok {
+		c.problems = bad.Problems
+		return c, nil
+	}
+	c.problems = s.undone(ctx, text, c.now.Policy(), &p)
+	if c.problems == nil {
+		c.policy = &p
+		c.doubts = doubts
+	}
+	return c, err
+}
+
+// undone returns a problem if a file was made from an earlier policy of this chain, and would undo later changes.
+func (s *service) undone(ctx context.Context, text []byte, now, next *gates.Policy) []policyfile.Problem {
+	origin, ok := policyfile.OriginOf(text)
+	if !ok || origin.Sequence >= s.node.View().Head().Size {
+		return nil
+	}
+	from, base, err := s.policyAt(ctx, origin.Sequence+1)
+	if err != nil || from.Hash != origin.Hash {
+		return nil // the file is from another cluster
+	}
+	paths := policyfile.Undone(base, now, next)
+	if paths == nil {
+		return nil
+	}
+	return []policyfile.Problem{{Text: fmt.Sprintf("this was made from policy %d, and would undo later changes of %s. Start from the policy in force or, to undo them, delete the comment \"# Policy %[1]d …\"",
+		origin.Revision, strings.Join(paths, ", "))}}
+}
+
+// checkJSON is the response of POST /v1/policy/check.
+type checkJSON struct {
+	OK       bool                 `json:"ok"`
+	Problems []policyfile.Problem `json:"problems,omitempty"`
+	Doubts   []policyfile.Problem `json:"doubts,omitempty"`
+	// Notes say what one person can do alone, and what leaves no entry.
+	Notes []string `json:"notes,omitempty"`
+	// Canonical is a string, since the policy's hash depends on its exact bytes.
+	Canonical    string                  `json:"canonical,omitempty"`
+	Hash         chain.Hash              `json:"hash,omitzero"`
+	FromRevision uint64                  `json:"from_revision"`
+	Differences  []policyfile.Difference `json:"differences,omitempty"`
+}
+
+// postPolicyCheck checks a policy, and compares it with the one in force.
+func (s *service) postPolicyCheck(r *http.Request) (any, error) {
+	c, err := s.readCandidate(r, query.FromRequest(r))
+	if err != nil {
+		return nil, err
+	}
+	res := checkJSON{OK: c.policy != nil, Problems: c.problems, Doubts: c.doubts, FromRevision: c.now.PolicyRevision()}
+	if res.OK {
+		canonical := c.policy.Encode()
+		res.Canonical = string(canonical)
+		res.Hash = chain.PolicyHash(canonical)
+		res.Doubts = append(res.Doubts, policyfile.DeletionGaps(c.policy)...)
+		res.Notes = policyfile.Notes(c.policy)
+		res.Differences = policyfile.Compare(c.now.Policy(), c.policy)
+		if len(res.Differences) > 0 && c.now.SplitsCounts() {
+			res.Differences = append(res.Differences, policyfile.SplitCounts(c.policy)...)
+		}
+	}
+	return res, nil
+}
+
+// parsePolicy reads a policy in either form. document is text if that is a policy file.
+func (s *service) parsePolicy(ctx context.Context, text []byte) (p gates.Policy, document []byte, err error) {
+	if len(text) > policyfile.MaxSize {
+		return p, nil, &api.Error{Code: api.TooLarge, Field: "policy", Message: fmt.Sprintf("the policy is larger than %d bytes", policyfile.MaxSize)}
+	}
+	end, err := s.checking.Take(ctx)
+	if err != nil {
+		return p, nil, err
+	}
+	defer end()
+	if p, err = gates.DecodePolicy(text); err == nil {
+		return p, nil, nil
+	}
+	if p, _, err = policyfile.Check(text, nil); err != nil {
+		return p, nil, &api.Error{Code: api.BadField, Field: "policy", Message: err.Error()}
+	}
+	return p, text, nil
+}
