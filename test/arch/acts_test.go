@@ -30,7 +30,7 @@ func TestCarriersNameFewActs(t *testing.T) {
 	mention := regexp.MustCompile(`\b(?:catalog|chain)\.\w*Kind\w*|"[a-z_]+\.[a-z_.]+"`)
 	got := map[string][]string{}
 	eachFile(t, carriers, func(path string, source []byte, _ *ast.File) {
-		if strings.HasPrefix(path, "node/ledger/ledgertest/") {
+		if within(path, "node/ledger/ledgertest") || within(path, "node/ledger/seek") { // seek says what searches mean
 			return
 		}
 		for _, name := range mention.FindAllString(string(source), -1) {

@@ -20,9 +20,7 @@ var mayDial = map[string]string{
 	"cmd/exonode/internal/cli/connect.go": "only finds out whether an address refuses connections",
 
 	"internal/faults/backlog.go": "only fills the node's own backlog",
-	"chaos/bench":                "measures plain HTTP clients, at nodes that it has started",
-	"chaos":                      "reaches only its own lab",
-	"test/kit/strictproxy":       "for tests",
+	"chaos":                      "reaches only the nodes that it has started",
 	"test":                       "for tests",
 }
 

@@ -36,10 +36,10 @@ const plantedPart = `package search
 		"context"
 		"unsafe"
 		"github.com/exonode/exonode/chain"
-		"github.com/exonode/exonode/internal/nodeapi"
-		"github.com/exonode/exonode/internal/records/forecast"
-		"github.com/exonode/exonode/server/internal/guarded"
-		"github.com/exonode/exonode/server/internal/unguarded"
+		"github.com/exonode/exonode/node/nodeapi"
+		"github.com/exonode/exonode/node/erasure/forecast"
+		"github.com/exonode/exonode/node/server/internal/guarded"
+		"github.com/exonode/exonode/node/server/internal/unguarded"
 	)
 	type Planted struct {
 		Node     nodeapi.Reader

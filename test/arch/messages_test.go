@@ -16,7 +16,7 @@ var readsMessages = map[string]map[string]int{
 	"older nodes send only sentences": {"api/oldnodes.go": 3, "cmd/exonode/internal/cli/oldnodes.go": 1, "node/oldnodes.go": 1, "node/server/console/ui/oldnodes.js": 2},
 	"another project's error has no type": {
 		"cmd/exonode/audit/gocode/load.go": 1, "catalog/schema.go": 1, "client/errors.go": 1, "cmd/exonode/internal/cli/run.go": 1,
-		"internal/network/idtoken/verify.go": 2, "internal/text/textfile/plaintext.go": 1, "internal/text/yamldoc/yamldoc.go": 2, "node/ledger/inspect.go": 1,
+		"internal/network/idtoken/verify.go": 2, "internal/text/textfile/textfile.go": 1, "internal/text/yamldoc/yamldoc.go": 2, "node/ledger/inspect.go": 1,
 		"node/cluster/rafthost/snapshots.go": 1, "internal/network/outbound/httpanswer.go": 1, "node/server/codec.go": 1, "api/otlp/salvage.go": 1,
 	},
 	"it only shortens a text for people": {

@@ -43,7 +43,7 @@ func TestNodeReadsWithContext(t *testing.T) {
 	// These need payloads that a later sweep has expired: the replay, and peers that catch up.
 	var stored []string
 	eachFile(t, []string{"node"}, func(name string, source []byte, _ *ast.File) {
-		if containsAny(source, ".Stored()") {
+		if !within(name, "node/ledger") && containsAny(source, ".Stored()") {
 			stored = append(stored, name)
 		}
 	})
@@ -61,7 +61,7 @@ func TestNodeReadsWithContext(t *testing.T) {
 		}
 	}
 	found := check("node", `package node
-		import "github.com/exonode/exonode/ledger"
+		import "github.com/exonode/exonode/node/ledger"
 		type headers interface{ Header(uint64) ([]byte, error) }
 		type embeds struct{ *ledger.Store }
 		func takes(headers) {}
@@ -86,7 +86,7 @@ func findUnboundedReads(t *testing.T, pkg, planted string, forbidden []string, e
 	isUnbounded := func(o types.Object) bool {
 		f, ok := o.(*types.Func)
 		return ok && slices.Contains(forbidden, f.Name()) &&
-			slices.Contains([]string{"(*" + module + "ledger.Store)", "(" + module + "ledger.Patient)"}, strings.TrimSuffix(f.FullName(), "."+f.Name()))
+			slices.Contains([]string{"(*" + module + "node/ledger.Store)", "(" + module + "node/ledger.Patient)"}, strings.TrimSuffix(f.FullName(), "."+f.Name()))
 	}
 	// assigned reports a value that gives an interface such a read.
 	assigned := func(to types.Type, value ast.Expr) {

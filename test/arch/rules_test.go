@@ -11,135 +11,133 @@ import (
 
 // rules holds the tables of imports_test.go.
 type rules struct {
-	may, foreign map[string][]string
-	pure         []string
+	layers         map[string][][]string
+	walls, foreign map[string][]string
+	pure           []string
 }
+
+// generator writes the catalog's tables. It lies in a pure folder, but no package imports it.
+const generator = "catalog/internal/gen"
 
 // check returns the violations of the rules, and the mistakes in the rules themselves, sorted.
 func (r rules) check(packages graph) []string {
-	problems := r.checkTables(packages)
+	problems := slices.Concat(r.checkTables(packages), r.checkWalls(packages))
 	for pkg, imports := range packages {
-		rule := r.ruleOf(pkg)
-		if rule == "" {
-			problems = append(problems, fmt.Sprintf(
-				"%s has no rule: in test/arch/imports_test.go, add `%q: {%s},` to may, and name it in the rule of its lowest user",
-				pkg, pkg, r.suggest(imports)))
-			continue
-		}
 		for _, imported := range imports {
-			if why := r.forbids(rule, imported); why != "" {
+			if why := r.forbids(pkg, imported); why != "" {
 				problems = append(problems, fmt.Sprintf("%s imports %s: %s", pkg, strings.TrimPrefix(imported, module), why))
 			}
 		}
 	}
 	slices.Sort(problems)
-	return problems
+	return slices.Compact(problems)
 }
 
-// forbids says why the packages of a rule must not have an import. It returns "" if they may.
-func (r rules) forbids(rule, imported string) string {
-	if pkg, ours := strings.CutPrefix(imported, module); ours {
-		switch target := r.ruleOf(pkg); {
-		case target == "" || target == rule || r.below(rule)[target]: // check reports a missing rule
-			return ""
-		case r.below(target)[rule]:
-			return fmt.Sprintf("%s is above %s; move what they share below both", target, rule)
-		default:
-			return fmt.Sprintf("%s is not below %s; if it should be, add it to may[%q]", target, rule, rule)
+// forbids says why a package must not have an import. It returns "" if it may.
+func (r rules) forbids(pkg, imported string) string {
+	target, ours := strings.CutPrefix(imported, module)
+	if ours {
+		if why := r.againstLayers(pkg, target); why != "" {
+			return why
 		}
 	}
-	if slices.Contains(r.pure, rule) && slices.Contains(impure, imported) {
-		return rule + " must be pure"
+	isImpure := slices.Contains(impure, imported) || ours && !withinAny(target, r.pure)
+	if isImpure && withinAny(pkg, r.pure) && pkg != generator {
+		return "it must be pure"
 	}
 	for dependency, users := range r.foreign {
-		allowed := rule == "test" || slices.ContainsFunc(users, func(user string) bool { return matches(user, rule) })
-		if within(imported, dependency) && !allowed {
+		if within(imported, dependency) && !within(pkg, "test") && !withinAny(pkg, users) {
 			return fmt.Sprintf("foreign restricts it to %v", users)
 		}
 	}
 	return ""
 }
 
-// checkTables finds cycles in the rules, and names of packages that don't exist.
-func (r rules) checkTables(packages graph) (problems []string) {
-	used := map[string]bool{}
-	for pkg := range packages {
-		used[r.ruleOf(pkg)] = true
-	}
-	known := func(table string, names []string) {
-		for _, name := range names {
-			if _, ok := r.may[strings.TrimSuffix(name, "/...")]; !ok {
-				problems = append(problems, fmt.Sprintf("%s names %s, which has no rule", table, name))
-			}
-		}
-	}
-	for rule, lower := range r.may {
-		if !used[rule] {
-			problems = append(problems, fmt.Sprintf("may[%q] covers no package: remove it", rule))
-		}
-		if r.below(rule)[rule] {
-			problems = append(problems, fmt.Sprintf("may[%q] is part of a cycle", rule))
-		}
-		known(fmt.Sprintf("may[%q]", rule), lower)
-	}
-	for dependency, users := range r.foreign {
-		known(fmt.Sprintf("foreign[%q]", dependency), users)
-	}
-	known("pure", r.pure)
-	return problems
-}
-
-// ruleOf returns the key in may that covers a package, or "" if there is none.
-func (r rules) ruleOf(pkg string) string {
-	for ; pkg != "."; pkg = path.Dir(pkg) {
-		if _, ok := r.may[pkg]; ok {
-			return pkg
-		}
-		if slices.Contains(strings.Split(pkg, "/"), "internal") || within(pkg, "node") {
-			break
+// againstLayers says why the layers forbid an import of one of our packages. It returns "" if they allow it.
+func (r rules) againstLayers(pkg, target string) string {
+	for folder := range r.layers {
+		from, to := subfolder(folder, pkg), subfolder(folder, target)
+		if from != "" && to != "" && from != to && r.row(folder, from) >= r.row(folder, to) {
+			return fmt.Sprintf("%s is not below %s; move what they share below both", path.Join(folder, to), path.Join(folder, from))
 		}
 	}
 	return ""
 }
 
-// below returns the rules whose packages those of a rule may import.
-func (r rules) below(rule string) map[string]bool {
-	seen := map[string]bool{}
-	for queue := slices.Clone(r.may[rule]); len(queue) > 0; queue = queue[1:] {
-		if next := queue[0]; !seen[next] {
-			seen[next] = true
-			queue = append(queue, r.may[next]...)
-		}
-	}
-	return seen
+// row returns the position of a subfolder in its folder's layers, or -1.
+func (r rules) row(folder, sub string) int {
+	return slices.IndexFunc(r.layers[folder], func(row []string) bool { return slices.Contains(row, sub) })
 }
 
-// suggest returns the shortest list for may that allows the imports, as Go source.
-func (r rules) suggest(imports []string) string {
-	needed, implied := map[string]bool{}, map[string]bool{}
-	for _, imported := range imports {
-		if pkg, ours := strings.CutPrefix(imported, module); ours {
-			if rule := r.ruleOf(pkg); rule != "" {
-				pkg = rule
+// subfolder returns the subfolder of folder that has a package: "." for the folder's own package, and "" for one elsewhere.
+func subfolder(folder, pkg string) string {
+	if pkg == folder {
+		return "."
+	}
+	rest, inside := strings.CutPrefix(pkg, folder+"/")
+	if !inside && folder != "." {
+		return ""
+	}
+	first, _, _ := strings.Cut(rest, "/")
+	return first
+}
+
+// checkWalls finds the packages that need something behind their wall.
+func (r rules) checkWalls(packages graph) (problems []string) {
+	for pkg, forbidden := range r.walls {
+		seen := map[string]bool{}
+		for queue := []string{pkg}; len(queue) > 0; queue = queue[1:] {
+			for _, imported := range packages[queue[0]] {
+				next, ours := strings.CutPrefix(imported, module)
+				switch {
+				case !ours || seen[next]:
+				case withinAny(next, forbidden):
+					problems = append(problems, fmt.Sprintf("%s imports %s: walls keeps that from %s", queue[0], next, pkg))
+				default:
+					seen[next] = true
+					queue = append(queue, next)
+				}
 			}
-			needed[pkg] = true
-			maps.Copy(implied, r.below(pkg))
 		}
 	}
-	var quoted []string
-	for _, rule := range slices.Sorted(maps.Keys(needed)) {
-		if !implied[rule] {
-			quoted = append(quoted, fmt.Sprintf("%q", rule))
+	return problems
+}
+
+// checkTables finds the folders that the layers lack, and names of folders that don't exist.
+func (r rules) checkTables(packages graph) (problems []string) {
+	all := slices.Collect(maps.Keys(packages))
+	known := func(table string, folders ...string) {
+		for _, folder := range folders {
+			if !slices.ContainsFunc(all, func(pkg string) bool { return within(pkg, folder) }) {
+				problems = append(problems, fmt.Sprintf("%s names %s, which has no package", table, folder))
+			}
 		}
 	}
-	return strings.Join(quoted, ", ")
+	for folder, rows := range r.layers {
+		for _, sub := range slices.Concat(rows...) {
+			known("layers", path.Join(folder, sub))
+		}
+		for _, pkg := range all {
+			if sub := subfolder(folder, pkg); sub != "" && r.row(folder, sub) < 0 {
+				problems = append(problems, fmt.Sprintf("%s has no row: move it below its subject, or add it to layers in test/arch/imports_test.go", path.Join(folder, sub)))
+			}
+		}
+	}
+	for pkg, forbidden := range r.walls {
+		known("walls", pkg)
+		known("walls", forbidden...)
+	}
+	for _, users := range r.foreign {
+		known("foreign", users...)
+	}
+	known("pure", r.pure...)
+	return problems
 }
 
 func within(pkg, folder string) bool { return strings.HasPrefix(pkg+"/", folder+"/") }
 
-func matches(pattern, rule string) bool {
-	folder, wild := strings.CutSuffix(pattern, "/...")
-	return rule == pattern || wild && within(rule, folder)
+func withinAny(pkg string, folders []string) bool {
+	return slices.ContainsFunc(folders, func(folder string) bool { return within(pkg, folder) })
 }
 
 // wantProblem checks that the rules report a problem that contains a text.
@@ -154,20 +152,24 @@ func wantProblem(t *testing.T, r rules, packages graph, want string) {
 func TestPlantedImports(t *testing.T) {
 	actual := readImports(t)
 	for _, c := range []struct{ pkg, imported, why string }{
-		{"chain", module + "internal/network/framed", "internal/network/framed is above chain"},
-		{"chain/receipt", module + "internal/durable", "internal/durable is not below chain"},
-		{"internal/durable", module + "node", "node is above internal/durable"},
-		{"internal/durable", module + "internal/storage/datadir", "internal/storage/datadir is above internal/durable"},
-		{"internal/storage/datadir", module + "discovery", "discovery is not below internal/storage/datadir"},
-		{"internal/storage/datadir", module + "membership", "membership is not below internal/storage/datadir"},
-		{"internal/storage/datadir", module + "server", "server is not below internal/storage/datadir"},
-		{"internal/storage/datadir", "github.com/hashicorp/memberlist", "foreign restricts it"},
-		{"node/pipeline", module + "server", "server is not below node/pipeline"},
-		{"node/signing", module + "node/checkpoints", "node/checkpoints is above node/signing"},
-		{"client", module + "client/clienttest", "client/clienttest is above client"},
-		{"client/web/wasm", module + "api", "api is not below client/web/wasm"},
-		{"internal/helpers/wait", "github.com/cockroachdb/pebble/v2/vfs", "foreign restricts it"},
-		{"gates/facts", "os", "gates must be pure"},
+		{"chain", module + "api/framed", "api is not below chain"},
+		{"gates", module + "api", "api is not below gates"},
+		{"chain/receipt", module + "internal/files/atomicfile", "it must be pure"},
+		{"gates/facts", "os", "it must be pure"},
+		{"internal/files/atomicfile", module + "chain", "chain is not below internal"},
+		{"internal/files/atomicfile", module + "node/datadir", "node is not below internal"},
+		{"node/datadir", module + "discovery", "walls keeps that from node/datadir"},
+		{"node/raftstore", module + "membership", "walls keeps that from node/datadir"},
+		{"node/datadir", module + "node/server", "node/server is not below node/datadir"},
+		{"node/datadir", "github.com/hashicorp/memberlist", "foreign restricts it"},
+		{"node/pipeline", module + "node/server", "node/server is not below node/pipeline"},
+		{"node/acts", module + "node", "node is not below node/acts"},
+		{"node/ledger/segments", module + "node/ledger/archive", "node/ledger/archive is not below node/ledger/segments"},
+		{"cmd/exonode/internal/cli/audit", module + "cmd/exonode/internal/cli/govern", "cmd/exonode/internal/cli/govern is not below"},
+		{"client/clienttest", module + "chaos", "chaos is not below client"},
+		{"client/resend", module + "node/embedded", "walls keeps that from client"},
+		{"client/web/wasm", module + "api", "walls keeps that from client/web/wasm"},
+		{"internal/timing/wait", "github.com/cockroachdb/pebble/v2/vfs", "foreign restricts it"},
 	} {
 		planted := maps.Clone(actual)
 		planted[c.pkg] = append(slices.Clone(actual[c.pkg]), c.imported)
@@ -177,18 +179,18 @@ func TestPlantedImports(t *testing.T) {
 
 func TestMistakesInRules(t *testing.T) {
 	r := rules{
-		may:     map[string][]string{"high": {"internal/low", "typo"}, "internal/low": nil, "gone": nil, "a": {"b"}, "b": {"a"}},
-		foreign: map[string][]string{"example.com/x": {"moved/..."}},
+		layers:  map[string][][]string{".": {{"high", "gone"}, {"low"}}, "high": {{"."}}},
+		walls:   map[string][]string{"high": {"typo"}},
+		foreign: map[string][]string{"example.com/x": {"moved"}},
 		pure:    []string{"renamed"},
 	}
-	packages := graph{"high/sub": nil, "internal/low": nil, "internal/low/sub": nil, "new": {"os", module + "high/sub", module + "internal/low"}}
+	packages := graph{"high": nil, "high/sub": nil, "low/sub": nil, "new": nil}
 	for _, want := range []string{
-		"internal/low/sub has no rule",
-		"add `\"new\": {\"high\"},` to may",
-		`may["gone"] covers no package`,
-		`may["a"] is part of a cycle`,
-		`may["high"] names typo`,
-		`foreign["example.com/x"] names moved/...`,
+		"new has no row",
+		"high/sub has no row",
+		"layers names gone",
+		"walls names typo",
+		"foreign names moved",
 		"pure names renamed",
 	} {
 		wantProblem(t, r, packages, want)

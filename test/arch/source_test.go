@@ -133,9 +133,9 @@ func TestOneOwnerOfWrappedEvents(t *testing.T) {
 		"chain/filter.go",           // verifiers import nothing else
 		"chaos/check/approvals.go",  // a checker must not share the product's mistakes
 		"chaos/check/redactions.go", // likewise
+		"gates/about/about.go",
 		"gates/act_call.go",         // keeps a function for other programs
 		"gates/act_permit.go",       // likewise
-		"gates/about/about.go",
 		"node/acts/call_earlier.go", // needs the rest of a request, such as its ID and its deadline
 		"node/acts/requests.go",     // likewise
 		"node/notify.go",            // likewise
