@@ -1,9 +1,6 @@
 // Package otlp converts OpenTelemetry log records to events, and results to the responses of OTLP
 // (opentelemetry.io/docs/specs/otlp). It checks no policy and submits nothing. The server calls it for
 // POST /v1/logs and for the gRPC service, and package forward to encode its requests. Package client must not import it.
-//
-// This package is not meant for use in other programs.
-// To record log messages, use [github.com/exonode/exonode/bridge/slogbridge].
 package otlp
 
 import (

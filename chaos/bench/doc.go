@@ -2,9 +2,6 @@
 // submits events with the Go client and with other clients. It reports rates and latencies,
 // together with the resource usage of the processes and the limits of the machine.
 //
-// This package is not meant for use in other programs.
-// To run a cluster in a test, use [github.com/exonode/exonode/chaos/chaostest].
-//
 // Afterwards it checks the acknowledged events: it counts them, reads back samples, compares the
 // heads of all nodes and verifies the chain of one. The benchmark fails if an event was lost.
 //

@@ -1,9 +1,6 @@
 // Package check evaluates a run. From what the clients did and saw, and from the final state of the
 // nodes, it computes a verdict for each promise that the cluster makes.
 //
-// This package is not meant for use in other programs.
-// To test a program against faults, use [github.com/exonode/exonode/chaos/chaostest].
-//
 // The checkers are pure functions, except that Porcupine has a time limit. Their time and memory
 // are almost linear in the history, so millions of operations take seconds. A checker without any
 // data proves nothing, and fails. The package runs no cluster and draws no report; the caller of

@@ -1,9 +1,6 @@
 // Package effects decides whether the lab's faults did what their names say. It compares what each
 // fault claims with what the nodes have measured. It does no I/O, and reads no clock.
 //
-// This package is not meant for use in other programs.
-// To test a program against faults, use [github.com/exonode/exonode/chaos/chaostest].
-//
 // A contradiction must not depend on the machine's speed. So each rule is a lower bound on a time, or
 // an upper bound on what arrived, and a busy machine only moves a measurement away from it. A rule
 // looks only at a fault's window: from when every node had the fault, until its repair began.

@@ -1,9 +1,6 @@
 // Package history contains the record of a run: what the clients of a cluster did and saw during
 // faults, and the final state of its nodes. The checkers and the report use nothing else.
 //
-// This package is not meant for use in other programs.
-// To test a program against faults, use [github.com/exonode/exonode/chaos/chaostest].
-//
 // The package contains only data. Times are durations since the start of the run, measured with one
 // monotonic clock in the recording process. The package must not know who records the history: that
 // may be a workload against a lab or another cluster, or the simulation.

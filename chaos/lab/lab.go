@@ -2,9 +2,6 @@
 // creates the cluster file, assigns ports, starts, kills, pauses and restarts the processes, and
 // waits until they serve.
 //
-// This package is not meant for use in other programs.
-// To test a program against faults, use [github.com/exonode/exonode/chaos/chaostest].
-//
 // `exonode dev`, the demo, the benchmark, the end-to-end tests and the chaos lab use it. The
 // package knows a node only as a program with flags and an HTTP address, and must not import the
 // packages that nodes consist of.

@@ -1,9 +1,6 @@
 // Package report shows the results of a run of the chaos lab: as a self-contained HTML file, as
 // JSON, and as a line for a terminal.
 //
-// This package is not meant for use in other programs.
-// To test a program against faults, use [github.com/exonode/exonode/chaos/chaostest].
-//
 // It only presents the recorded history and the verdicts of the checkers. It is a function of its
 // input, without clock, network or files. The history may contain data from a broken cluster or
 // from somebody else's, so the package trusts none of it and escapes everything.

@@ -1,8 +1,5 @@
 // Package celexpr has the conditions of a policy's rules.
 //
-// This package is not meant for use in other programs.
-// To read or change a policy, use [github.com/exonode/exonode/client].
-//
 // A condition is an expression of the Common Expression Language, in the profile cel/1. The profile
 // has integers, strings, booleans, and lists of literals on the right of "in". It has no macros,
 // loops, time zones or regular expressions. Variables and Functions list all its names. A

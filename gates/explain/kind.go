@@ -1,8 +1,5 @@
 // Package explain says what a policy decides, and why, for the command line and the API. It only describes:
 // package gates makes every decision. Its types have the JSON form that both print.
-//
-// This package is not meant for use in other programs.
-// To read or change a policy, use [github.com/exonode/exonode/client].
 package explain
 
 import (

@@ -1,9 +1,6 @@
 // Package facts evaluates conditions on payloads, and reads the few fields that a policy declares as facts.
 // Verdicts hold those facts and each condition's result, so they can be evaluated again after the payload is redacted.
 //
-// This package is not meant for use in other programs.
-// To read or change a policy, use [github.com/exonode/exonode/client].
-//
 // The fold uses this package, so what it accepts and returns is frozen. That is why it doesn't use
 // the CEL library, as package celexpr does. It is pure. Package gates calls it.
 package facts

@@ -1,8 +1,5 @@
 // Package fields reads the fields of a JSON object for the fold. It accepts the same bytes in every
 // version, which encoding/json doesn't promise. It is pure. Packages gates and fsm call it.
-//
-// This package is not meant for use in other programs.
-// To read or change a policy, use [github.com/exonode/exonode/client].
 package fields
 
 import (

@@ -1,9 +1,6 @@
 // Package policyfile reads and writes policy files: YAML or JSON documents for people. The
 // chain stores the canonical form of package gates instead.
 //
-// This package is not meant for use in other programs.
-// To read or change a policy, use [github.com/exonode/exonode/client].
-//
 // A document names an environment, and the values that differ from its built-in ones:
 //
 //	environment: production        # development, staging or production

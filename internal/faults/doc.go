@@ -1,9 +1,6 @@
 // Package faults injects faults into a node for tests: cut, slow or lossy links to other nodes and
 // to clients, slow, hanging or failing disks, a wrong clock, and a crash at a given point.
 //
-// This package is not meant for use in other programs.
-// To test a program against faults, use [github.com/exonode/exonode/chaos/chaostest].
-//
 // Only a node that was started for chaos tests has a [Set]. It passes the Set to its transport,
 // gossip, stores and clock. The current faults are one [Plan], which Apply or a PUT to the Set's
 // Handler replaces as a whole. So a caller describes the wanted state, not a change. Work that a

@@ -2,9 +2,6 @@
 // holds, and changes to people, policy and catalog. An act is an event of workspace system that a node writes
 // in a caller's name. The caller's node prepares it from its own state, and the leader commits it.
 //
-// This package is not meant for use in other programs.
-// To work with a cluster, use [github.com/exonode/exonode/client].
-//
 // The package refuses early what cannot succeed, but enforces nothing: the state machine checks every act
 // again. Package server calls it.
 package acts

@@ -1,8 +1,5 @@
 // Package checkpoints makes a cluster's checkpoints (c2sp.org/tlog-checkpoint).
 //
-// This package is not meant for use in other programs.
-// To verify checkpoints, use [github.com/exonode/exonode/chain/checkpoint].
-//
 // The leader signs its applied tree with the log's key, and asks the voters to cosign it. Each
 // voter checks the tree against its own copy, its own clock and its own evaluation of every
 // verdict. It records on disk what it is about to sign, then signs. With the signatures of a

@@ -1,8 +1,5 @@
 // Package embedded runs a cluster of one node inside the current process, for tests and audits.
 //
-// This package is not meant for use in other programs.
-// To run a node in a test, use [github.com/exonode/exonode/client/clienttest].
-//
 // The node listens on loopback alone, is open to every local caller, and is ready in a moment: it
 // has no rival to wait for in an election.
 package embedded

@@ -1,9 +1,6 @@
 // Package forward copies entries to SIEMs, syslog, webhooks, files and buckets. The leader sends them in order, and
 // skips only those whose content or size a SIEM refuses.
 //
-// This package is not meant for use in other programs.
-// To follow new entries, use [github.com/exonode/exonode/client].
-//
 // It only reads the chain, so it can't delay commits, and needs no queue: a destination that is
 // down just falls behind. A quorum stores the position after each batch, so a crash repeats at most the batch
 // in flight. Package node calls it.

@@ -2,9 +2,6 @@
 // everything else is in a Pebble database. It implements package fsm's Store and Staging, serves
 // reads and proofs beside the one writer, and refuses to open if its parts disagree.
 //
-// This package is not meant for use in other programs.
-// To submit and read events, use [github.com/exonode/exonode/client].
-//
 // It doesn't decide whether an entry may be in the chain, who may see it, or when to take a snapshot. Its search index stores
 // each entry's topic, so that the server can decide who sees it; package seek derives that, and the ledger only hands it back.
 // It knows the few acts that affect its own files, such as redactions and recoveries: test/arch/acts_test.go lists them.

@@ -2,9 +2,6 @@
 // them, then commits them in groups on the leader, or forwards them on a follower.
 // It also finds the chain size that a linearizable read must wait for.
 //
-// This package is not meant for use in other programs.
-// To submit and read events, use [github.com/exonode/exonode/client].
-//
 // One goroutine, the dispatcher, takes queued events as soon as there is room for
 // another group, without a timer. Events wait in lines, which take turns. A line
 // keeps its order unless an event is retried or has a higher priority. An emergency

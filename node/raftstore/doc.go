@@ -1,9 +1,6 @@
 // Package raftstore gives hashicorp/raft its three stores: the log, the stable
 // store for term and vote, and snapshots, which are manifests.
 //
-// This package is not meant for use in other programs.
-// To work with a cluster, use [github.com/exonode/exonode/client].
-//
 // It wraps raft-wal or raft-boltdb, and adds the guarantees that they lack:
 //
 //   - Vote keeps term and vote in one record, so that no crash pairs the term

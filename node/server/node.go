@@ -2,9 +2,6 @@
 // over HTTP, plain JSON reads, health and metrics. It converts requests and responses. All decisions about events
 // belong to the node, which it calls through the interface Node. Searches, erasures, holds, extracts and intake have
 // packages below internal, which parts.go connects.
-//
-// This package is not meant for use in other programs.
-// To call the API, use [github.com/exonode/exonode/client].
 package server
 
 // Node is the part of a node that the server uses. All methods are safe for concurrent use. Errors are *api.Error or

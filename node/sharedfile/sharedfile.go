@@ -1,9 +1,6 @@
 // Package sharedfile keeps a small value that all members should know, but that doesn't belong in the
 // chain. Each node stores its copy in a file, and merges it with those of its peers. There is no
 // consensus: a crash can lose the changes since the last Agree. Packages tokenuse, webhook and forward use it.
-//
-// This package is not meant for use in other programs.
-// To work with a cluster, use [github.com/exonode/exonode/client].
 package sharedfile
 
 import (

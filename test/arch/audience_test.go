@@ -2,6 +2,7 @@ package arch
 
 import (
 	"go/ast"
+	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -14,15 +15,21 @@ const notForUsers = "This package is not meant for use in other programs."
 // useInstead matches that sentence, and the advice that must follow it.
 var useInstead = regexp.MustCompile(regexp.QuoteMeta(notForUsers) + ` To [^.]+, use \[` + regexp.QuoteMeta(module) + `([\w/]+)\]\.`)
 
-// userFolders returns the folders whose packages are meant for users. The table in CONTRIBUTING.md is the only list.
-func userFolders(t *testing.T) []string {
-	_, table, _ := strings.Cut(read(t, "../../CONTRIBUTING.md"), "are meant for use in other programs:\n\n")
-	table, _, _ = strings.Cut(table, "\n\n")
-	folders := firstColumn(table)
-	if !slices.Contains(folders, "client") {
-		t.Fatalf("CONTRIBUTING.md lists the packages %v for users", folders)
+// offeredPackages returns the packages that are meant for users. The table in CONTRIBUTING.md is the only list, and
+// scripts/api-check.sh reads it too.
+func offeredPackages(t *testing.T) []string {
+	_, text, _ := strings.Cut(read(t, "../../CONTRIBUTING.md"), "\n## The Go API\n")
+	text, _, _ = strings.Cut(text, "\n## ")
+	offered := firstColumn(text)
+	if !slices.Contains(offered, "client") {
+		t.Fatalf("CONTRIBUTING.md lists the packages %v for users", offered)
 	}
-	return folders
+	for _, pkg := range offered {
+		if _, exists := readImports(t)[pkg]; !exists {
+			t.Fatalf("CONTRIBUTING.md offers %s, which doesn't exist", pkg)
+		}
+	}
+	return offered
 }
 
 // firstColumn returns the names in backquotes that the first column of a text's tables has.
@@ -37,54 +44,42 @@ func firstColumn(text string) []string {
 	return names
 }
 
-// importableDocs returns the doc comment of each package that the promise of the Go API covers, on one line.
-func importableDocs(t *testing.T) map[string]string {
-	mainModule := readImports(t)
+// TestManualImportsOfferedPackages checks that the API check covers each package that the manual or an example imports.
+func TestManualImportsOfferedPackages(t *testing.T) {
+	offered := offeredPackages(t)
+	found, err := exec.Command("git", "-C", "../..", "grep", "--untracked", "-oE", module+"[a-z0-9/]+", "--",
+		"README.md", "docs", "examples", ":!docs/ARCHITECTURE.md", ":!docs/decisions").Output()
+	if err != nil {
+		t.Fatalf("found no imports: %v", err)
+	}
+	for _, line := range strings.Fields(string(found)) {
+		file, pkg, _ := strings.Cut(line, ":"+module)
+		if !slices.Contains(offered, pkg) && !within(pkg, "examples") {
+			t.Errorf("%s imports %s: add it to the table of the Go API in CONTRIBUTING.md", file, pkg)
+		}
+	}
+}
+
+// TestPackagesSayWhoTheyAreFor checks that each top-level package is meant for users, or names one that is.
+func TestPackagesSayWhoTheyAreFor(t *testing.T) {
+	offered := offeredPackages(t)
 	docs := map[string]string{}
 	eachFile(t, []string{"."}, func(name string, _ []byte, file *ast.File) {
-		pkg := path.Dir(name)
-		_, ours := mainModule[pkg]
-		private := slices.Contains(strings.Split(pkg, "/"), "internal") || within(pkg, "test") || within(pkg, "scripts")
-		if ours && !private && file.Name.Name != "main" {
+		if pkg := path.Dir(name); !strings.Contains(pkg, "/") {
 			docs[pkg] += strings.Join(strings.Fields(file.Doc.Text()), " ")
 		}
 	})
-	return docs
-}
-
-// TestPackagesSayWhoTheyAreFor checks that each importable package is meant for users, or names one that is.
-func TestPackagesSayWhoTheyAreFor(t *testing.T) {
-	folders := userFolders(t)
-	docs := importableDocs(t)
-	forUsers := func(pkg string) bool {
-		_, exists := docs[pkg]
-		return exists && slices.ContainsFunc(folders, func(folder string) bool { return within(pkg, folder) })
-	}
-	for _, folder := range folders {
-		if !hasPackageWithin(docs, folder) {
-			t.Errorf("CONTRIBUTING.md lists %s, which has no importable package", folder)
-		}
-	}
 	for pkg, doc := range docs {
 		advice := useInstead.FindStringSubmatch(doc)
 		switch {
-		case forUsers(pkg):
+		case slices.Contains(offered, pkg):
 			if strings.Contains(doc, notForUsers) {
 				t.Errorf("CONTRIBUTING.md lists %s for users, but its doc comment says otherwise", pkg)
 			}
 		case advice == nil:
-			t.Errorf("move %s below internal, or add to its doc comment:\n%s\nTo PURPOSE, use [%sPACKAGE].", pkg, notForUsers, module)
-		case !forUsers(advice[1]):
+			t.Errorf("add to the doc comment of %s:\n%s\nTo PURPOSE, use [%sPACKAGE].", pkg, notForUsers, module)
+		case !slices.Contains(offered, advice[1]):
 			t.Errorf("%s names %s, which doesn't exist or isn't meant for users", pkg, advice[1])
 		}
 	}
-}
-
-func hasPackageWithin(docs map[string]string, folder string) bool {
-	for pkg := range docs {
-		if within(pkg, folder) {
-			return true
-		}
-	}
-	return false
 }

@@ -2,9 +2,6 @@
 // has listeners, dialers and connections with deadlines. Each direction of a link can be cut or
 // slowed, and connections can be reset. It uses no sockets and no clock of its own, so a whole
 // cluster can run inside one testing/synctest bubble. Production code must not import it.
-//
-// This package is not meant for use in other programs.
-// To test a program against faults, use [github.com/exonode/exonode/chaos/chaostest].
 package transporttest
 
 import (

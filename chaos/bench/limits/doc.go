@@ -1,7 +1,4 @@
 // Package limits measures the upper limits of a machine, to compare a cluster's rates with: how
 // often its disk can sync, how fast loopback is, and what raft alone achieves. It knows nothing about
 // Exonode. Package bench calls it.
-//
-// This package is not meant for use in other programs.
-// To run a cluster in a test, use [github.com/exonode/exonode/chaos/chaostest].
 package limits

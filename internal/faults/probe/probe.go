@@ -1,8 +1,5 @@
 // Package probe measures the links between the nodes of a chaos lab, at the end where the bytes arrive.
 //
-// This package is not meant for use in other programs.
-// To test a program against faults, use [github.com/exonode/exonode/chaos/chaostest].
-//
 // Probes take the same way as the node's own traffic, and carry the time at which they were sent. All
 // nodes share the machine's clock, so the receiver knows how long each one took. The package must not
 // know which faults are planned, or how they are injected: it is there to catch an injector that fails.

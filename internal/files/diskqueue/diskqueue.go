@@ -2,9 +2,6 @@
 // crash, and come out in order until they are acknowledged. After a crash, acknowledged items may
 // come out again, so receivers need IDs to recognise them.
 //
-// This package is not meant for use in other programs.
-// To queue events on disk, use [github.com/exonode/exonode/client].
-//
 // Nodes keep records about themselves in an outbox until the cluster has them, and clients the
 // events that they can't deliver yet. The package doesn't interpret the items, and starts no
 // goroutines.

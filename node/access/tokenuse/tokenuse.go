@@ -1,8 +1,5 @@
 // Package tokenuse tracks when tokens were last used, on any node. Reads count as use, so the times
 // are kept outside the chain. They inform operators, and must not decide access. Package node calls it.
-//
-// This package is not meant for use in other programs.
-// To work with a cluster, use [github.com/exonode/exonode/client].
 package tokenuse
 
 import (

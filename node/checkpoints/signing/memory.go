@@ -1,9 +1,6 @@
 // Package signing keeps the signing keys of a node, and a record of the trees that it has signed.
 // With that record the node never signs two statements about a log that contradict each other,
 // even after a crash.
-//
-// This package is not meant for use in other programs.
-// To verify checkpoints, use [github.com/exonode/exonode/chain/checkpoint].
 package signing
 
 import (

@@ -1,8 +1,5 @@
 // Package tallies is a node's work on tallies. A Counter builds their trees, a Recorder records them on the leader, and a
 // Prover chooses them for extracts. docs/decisions/0026-tallies.md has the design.
-//
-// This package is not meant for use in other programs.
-// To work with a cluster, use [github.com/exonode/exonode/client].
 package tallies
 
 import (

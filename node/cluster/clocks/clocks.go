@@ -2,9 +2,6 @@
 // it may stamp entries. Timestamps never go back in a chain: one entry dated next year would keep
 // all later ones from becoming final until next year. Package node asks the other nodes, and
 // hands over leadership.
-//
-// This package is not meant for use in other programs.
-// To work with a cluster, use [github.com/exonode/exonode/client].
 package clocks
 
 import (

@@ -1,8 +1,5 @@
 // Package rotation decides which cluster secret is in force. Members merge their states, so they agree
 // in whatever order they learn of rotations. It does no I/O: package node stores and exchanges the states.
-//
-// This package is not meant for use in other programs.
-// To work with a cluster, use [github.com/exonode/exonode/client].
 package rotation
 
 import (

@@ -1,8 +1,5 @@
 // Package webhook tells an HTTP endpoint when requests open and end. The leader sends each message at
 // least once. The sender only reads the chain, so it can't delay commits. Package node calls it.
-//
-// This package is not meant for use in other programs.
-// To work with a cluster, use [github.com/exonode/exonode/client].
 package webhook
 
 import (

@@ -1,8 +1,5 @@
 // Package segments stores a chain's entries by sequence.
 //
-// This package is not meant for use in other programs.
-// To read entries from a file, use [github.com/exonode/exonode/chain/export].
-//
 // A segment has adjacent entries, and never crosses a multiple of 65,536. It begins *plain*: entries are
 // appended to its files. Once it is closed, it can be *compressed* (block.go), and its files can be replaced by a
 // stub that points to a copy in an *archive* (archived.go). The names of the files say which entries they have

@@ -1,8 +1,5 @@
 // Package console serves the files of the web console. The page is plain HTML, CSS and ES modules in ui/, and
 // calls the API like any other client. docs/audit/CONSOLE.md describes it.
-//
-// This package is not meant for use in other programs.
-// To call the API, use [github.com/exonode/exonode/client].
 package console
 
 import (

@@ -1,9 +1,6 @@
 // Package describe puts requests into words for their approvers. The command line calls it with an event
 // that it has verified, and the server calls it for DescribeRequest, so both say the same.
 //
-// This package is not meant for use in other programs.
-// To read requests, use [github.com/exonode/exonode/client].
-//
 // It reads no state, and doesn't escape user input: callers must do so for their medium.
 package describe
 

@@ -1,9 +1,6 @@
 // Package servertest is a complete ledger in memory, without consensus, for tests of the server and
 // of clients. It seals real entries and keeps the promises of server.Node: order, exactly-once,
 // conflicts and durable denials. It fails on request, before or after an event is in the chain.
-//
-// This package is not meant for use in other programs.
-// To run a node in a test, use [github.com/exonode/exonode/client/clienttest].
 package servertest
 
 import (

@@ -1,9 +1,6 @@
 // Package auditreport writes an auditor's report about a period of a chain: what changed, who allowed
 // it, and how anyone can check that nothing is missing.
 //
-// This package is not meant for use in other programs.
-// To verify entries, use [github.com/exonode/exonode/chain].
-//
 // A report is a pure function of the chain, a checkpoint and [Parameters]: the same input gives the
 // same bytes. To verify a report, compute it again with a [Comparison] as the output. Governance is
 // never interpreted here: package fsm folds the entries, as it does for every verification.

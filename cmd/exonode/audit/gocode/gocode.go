@@ -1,8 +1,5 @@
 // Package gocode finds state changes in Go code that can succeed without a checked record.
 //
-// This package is not meant for use in other programs.
-// To test that a program records its changes, use [github.com/exonode/exonode/client/clienttest].
-//
 // A change writes a file or a database, starts a process, calls another system, or modifies memory
 // that the team names. A record is a call to Exonode's client, or to a function that audit.yaml
 // names. It is checked if the function can't succeed after the record has failed.

@@ -13,9 +13,6 @@
 //
 // A missing entry is a finding only if no error explains it: the comparison rather misses a gap than
 // reports a correct program.
-//
-// This package is not meant for use in other programs.
-// To test that a program records its changes, use [github.com/exonode/exonode/client/clienttest].
 package reconcile
 
 import (
