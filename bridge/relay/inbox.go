@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/files/diskqueue"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -27,30 +28,30 @@ type inbox struct {
 	mu   sync.Mutex // guards the fields below
 	away bool       // the log says that the cluster doesn't answer
 	// waiting has the programs that wait for an event, in the order of the queue.
-	waiting map[chain.Key][]chan server.Ack
+	waiting map[chain.Key][]chan nodeapi.Ack
 }
 
 // submitted are the events of one request.
 type submitted struct {
 	inbox   *inbox
 	keys    []chain.Key
-	answers []chan server.Ack
+	answers []chan nodeapi.Ack
 	until   time.Time
 }
 
 // maxPayload is above what clusters accept: they decide.
 const maxPayload = diskqueue.MaxItem / 2
 
-// Submit implements server.Writer. It stores the events. An invalid one gets its error, and doesn't affect the others.
-func (b *inbox) Submit(_ context.Context, _ server.Caller, events []chain.Event) (server.Pending, error) {
-	p := &submitted{inbox: b, keys: make([]chain.Key, len(events)), answers: make([]chan server.Ack, len(events)), until: time.Now().Add(b.wait)}
+// Submit implements nodeapi.Writer. It stores the events. An invalid one gets its error, and doesn't affect the others.
+func (b *inbox) Submit(_ context.Context, _ nodeapi.Caller, events []chain.Event) (nodeapi.Pending, error) {
+	p := &submitted{inbox: b, keys: make([]chain.Key, len(events)), answers: make([]chan nodeapi.Ack, len(events)), until: time.Now().Add(b.wait)}
 	valid := make([]chain.Event, 0, len(events))
 	for i := range events {
 		events[i].SetDefaults()
 		p.keys[i] = events[i].Key()
-		p.answers[i] = make(chan server.Ack, 1)
+		p.answers[i] = make(chan nodeapi.Ack, 1)
 		if err := events[i].Validate(maxPayload); err != nil {
-			p.answers[i] <- server.Ack{Err: invalid(err)}
+			p.answers[i] <- nodeapi.Ack{Err: invalid(err)}
 			continue
 		}
 		b.expect(p.keys[i], p.answers[i]) // first: the answer may come before Enqueue returns
@@ -88,14 +89,14 @@ func refusal(err error) *api.Error {
 	return &api.Error{Code: api.UnknownOutcome, Message: "the relay can't store events: " + err.Error(), Hint: "check its disk, restart it, and retry with the same ids"}
 }
 
-func (b *inbox) expect(key chain.Key, answer chan server.Ack) {
+func (b *inbox) expect(key chain.Key, answer chan nodeapi.Ack) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.waiting[key] = append(b.waiting[key], answer)
 }
 
 // answer tells the first program that waits for an event what became of it.
-func (b *inbox) answer(key chain.Key, ack server.Ack) {
+func (b *inbox) answer(key chain.Key, ack nodeapi.Ack) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if list := b.waiting[key]; len(list) > 0 {
@@ -105,8 +106,8 @@ func (b *inbox) answer(key chain.Key, ack server.Ack) {
 }
 
 // drop removes a program that waits for an event. The caller holds b.mu.
-func (b *inbox) drop(key chain.Key, answer chan server.Ack) {
-	list := slices.DeleteFunc(b.waiting[key], func(c chan server.Ack) bool { return c == answer })
+func (b *inbox) drop(key chain.Key, answer chan nodeapi.Ack) {
+	list := slices.DeleteFunc(b.waiting[key], func(c chan nodeapi.Ack) bool { return c == answer })
 	b.waiting[key] = list
 	if len(list) == 0 {
 		delete(b.waiting, key)
@@ -130,10 +131,10 @@ func (b *inbox) delivered(a client.Ack) {
 		b.log.Info("the cluster answers again", "queued", b.queue.Len())
 	}
 	b.mu.Unlock()
-	b.answer(a.Key, server.Ack{Sequence: a.Sequence, Hash: a.Hash, Time: a.Time, Duplicate: a.Duplicate, Verdict: a.Verdict})
+	b.answer(a.Key, nodeapi.Ack{Sequence: a.Sequence, Hash: a.Hash, Time: a.Time, Duplicate: a.Duplicate, Verdict: a.Verdict})
 }
 
-func (b *inbox) refused(l client.DeadLetter) { b.answer(l.Event.Key(), server.Ack{Err: l.Err}) }
+func (b *inbox) refused(l client.DeadLetter) { b.answer(l.Event.Key(), nodeapi.Ack{Err: l.Err}) }
 
 // forget stops waiting for all events.
 func (p *submitted) forget() {
@@ -144,13 +145,13 @@ func (p *submitted) forget() {
 	}
 }
 
-// Wait implements server.Pending. It returns what the cluster answers in time. It doesn't wait at all
+// Wait implements nodeapi.Pending. It returns what the cluster answers in time. It doesn't wait at all
 // while the cluster is unreachable.
-func (p *submitted) Wait(ctx context.Context) ([]server.Ack, error) {
+func (p *submitted) Wait(ctx context.Context) ([]nodeapi.Ack, error) {
 	defer p.forget()
 	ctx, cancel := context.WithDeadline(ctx, p.until)
 	defer cancel()
-	acks := make([]server.Ack, len(p.answers))
+	acks := make([]nodeapi.Ack, len(p.answers))
 	for i, answer := range p.answers {
 		if err := p.inbox.queue.LastError(); err != nil {
 			p.inbox.unreachable(err)
@@ -180,6 +181,6 @@ func (b *inbox) Now() time.Time { return time.Now() }
 func (b *inbox) View() *fsm.View { return new(fsm.View) }
 
 // Await implements server.Node. The server asks in order to compare an event with an entry.
-func (b *inbox) Await(context.Context, server.Consistency) (uint64, error) {
+func (b *inbox) Await(context.Context, nodeapi.Consistency) (uint64, error) {
 	return 0, &api.Error{Code: api.Unimplemented, Message: "this is a relay, which has no entries"}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/exonode/exonode/api/framed"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -50,7 +51,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	inbox := &inbox{wait: cfg.Wait, log: cfg.Log, waiting: make(map[chain.Key][]chan server.Ack)}
+	inbox := &inbox{wait: cfg.Wait, log: cfg.Log, waiting: make(map[chain.Key][]chan nodeapi.Ack)}
 	queue, err := cfg.Client.Durable(cfg.Dir, client.DurableOptions{
 		MaxBytes: cfg.MaxBytes, Keep: cfg.Keep, KeepBytes: cfg.KeepBytes, Delivered: inbox.delivered, Refused: inbox.refused,
 	})

@@ -19,6 +19,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/bench"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -64,7 +65,7 @@ func config(addrs []string) bench.Config {
 func TestEveryCell(t *testing.T) {
 	ledger := servertest.NewLedger()
 	n1, n2 := ledger.Node("n1"), ledger.Node("n2")
-	n2.SetStatus(server.Status{State: "Leader"})
+	n2.SetStatus(nodeapi.Status{State: "Leader"})
 	cfg := config(serve(t, n1, n2))
 	var told []string
 	cfg.Progress = func(done, total int, name string) { told = append(told, name) }
@@ -158,13 +159,13 @@ func TestNamedCells(t *testing.T) {
 // TestForkIsFound benches two ledgers that pretend to be one.
 func TestForkIsFound(t *testing.T) {
 	a, b := servertest.New(), servertest.New()
-	a.SetStatus(server.Status{State: "Leader"})
+	a.SetStatus(nodeapi.Status{State: "Leader"})
 	cfg := config(serve(t, a, b))
 	// The check would wait for a shorter ledger to catch up, so make the second one longer first.
 	cfg.Row = func(bench.Row) {
 		for i := range a.Ledger().Records() {
 			event := chain.Event{Workspace: "w", Source: "s", ID: strconv.Itoa(i), Kind: "note.add"}
-			if _, err := b.Submit(t.Context(), server.Caller{Principal: "ann"}, []chain.Event{event}); err != nil {
+			if _, err := b.Submit(t.Context(), nodeapi.Caller{Principal: "ann"}, []chain.Event{event}); err != nil {
 				t.Fatal(err)
 			}
 		}

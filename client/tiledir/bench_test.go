@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/tiledir"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -22,7 +23,7 @@ type node struct {
 
 func (n *node) Ready() error { return nil }
 
-func (n *node) Await(ctx context.Context, _ server.Consistency) (uint64, error) {
+func (n *node) Await(ctx context.Context, _ nodeapi.Consistency) (uint64, error) {
 	return n.TreeSize(ctx)
 }
 

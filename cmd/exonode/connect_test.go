@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -20,17 +21,17 @@ type onLoopback struct {
 	left chan struct{}
 }
 
-func (n *onLoopback) Status(ctx context.Context) (server.Status, error) {
+func (n *onLoopback) Status(ctx context.Context) (nodeapi.Status, error) {
 	s, err := n.Node.Status(ctx)
 	s.NodeID, s.Leader = "nhere", "nthere"
-	s.Members = []server.Member{
+	s.Members = []nodeapi.Member{
 		{NodeID: "nhere", Name: "here", APIAddr: n.addr, Suffrage: "voter"},
 		{NodeID: "nthere", Name: "there", APIAddr: n.addr, Suffrage: "voter", Leader: true},
 	}
 	return s, err
 }
 
-func (n *onLoopback) Leave(context.Context, server.Caller) error { close(n.left); return nil }
+func (n *onLoopback) Leave(context.Context, nodeapi.Caller) error { close(n.left); return nil }
 
 // served serves a node's API until the test ends. It returns a function that runs commands against
 // the node.

@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/servertest"
 )
 
@@ -22,11 +22,11 @@ type unwitnessed struct {
 	final, witnessed *checkpoint.Note
 }
 
-func (n *unwitnessed) FinalCheckpoint(_ context.Context, _ uint64, witnessed bool) (server.Checkpoint, error) {
+func (n *unwitnessed) FinalCheckpoint(_ context.Context, _ uint64, witnessed bool) (nodeapi.Checkpoint, error) {
 	if witnessed {
-		return server.Checkpoint{Note: n.witnessed.Bytes()}, nil
+		return nodeapi.Checkpoint{Note: n.witnessed.Bytes()}, nil
 	}
-	return server.Checkpoint{Note: n.final.Bytes()}, nil
+	return nodeapi.Checkpoint{Note: n.final.Bytes()}, nil
 }
 
 // TestTilesWitnessed: while outside witnesses are down, a policy that asks for them has the newest

@@ -11,7 +11,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/servertest"
 )
 
@@ -26,14 +26,14 @@ func TestExportHasAcknowledgedEvents(t *testing.T) {
 		}
 		n := servertest.New()
 		replicate := sync.OnceValue(func() error {
-			_, err := n.Submit(t.Context(), server.Caller{Principal: "ann"}, []chain.Event{
+			_, err := n.Submit(t.Context(), nodeapi.Caller{Principal: "ann"}, []chain.Event{
 				{Workspace: "w", Source: "s", ID: "the-newest", Kind: "note.add", ContentType: "application/json", Payload: []byte("{}")},
 			})
 			return err
 		})
-		n.SetHooks(servertest.Hooks{Await: func(_ context.Context, c server.Consistency) error {
+		n.SetHooks(servertest.Hooks{Await: func(_ context.Context, c nodeapi.Consistency) error {
 			switch {
-			case c.Level != server.Linearizable:
+			case c.Level != nodeapi.Linearizable:
 				return nil
 			case hasLeader:
 				return replicate()

@@ -8,23 +8,23 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/servertest"
 )
 
 // purging is a node whose members report a certain progress of a redaction.
 type purging struct {
 	*servertest.Node
-	members []server.MemberPurge
+	members []nodeapi.MemberPurge
 	kept    uint64
 }
 
-func (p *purging) Purged(context.Context, uint64) ([]server.MemberPurge, error) {
+func (p *purging) Purged(context.Context, uint64) ([]nodeapi.MemberPurge, error) {
 	return p.members, nil
 }
 
-func (p *purging) Redact(context.Context, server.Caller, []uint64, string) ([]server.Redaction, error) {
-	return []server.Redaction{{Target: 5, Sequence: 9, Kept: p.kept, Stays: "the fact amount"}}, nil
+func (p *purging) Redact(context.Context, nodeapi.Caller, []uint64, string) ([]nodeapi.Redaction, error) {
+	return []nodeapi.Redaction{{Target: 5, Sequence: 9, Kept: p.kept, Stays: "the fact amount"}}, nil
 }
 
 // TestRedactOutOfReach checks that the output says, for each node, how old a copy of its disk must
@@ -38,20 +38,20 @@ func TestRedactOutOfReach(t *testing.T) {
 	n := &purging{Node: servertest.New()}
 	command := served(t, n, l)
 	gone := time.Date(2026, 12, 23, 20, 19, 41, 1, time.UTC) // a copy from the same second may contain it
-	one := server.MemberPurge{NodeID: "na", Name: "n1", Answers: true, Gone: gone}
+	one := nodeapi.MemberPurge{NodeID: "na", Name: "n1", Answers: true, Gone: gone}
 	for name, test := range map[string]struct {
-		other server.MemberPurge
+		other nodeapi.MemberPurge
 		code  int
 		want  string
 		kept  uint64
 	}{
-		"done":     {server.MemberPurge{NodeID: "nb", Name: "n4", Answers: true, Gone: gone.Add(time.Hour)}, cli.ExitOK, "of the disk of n4 made before 2026-12-23T21:19:42Z", 0},
-		"away":     {server.MemberPurge{NodeID: "nb", Name: "n4"}, cli.ExitPending, "of the disk of n4 made before it is done", 0},
-		"at it":    {server.MemberPurge{NodeID: "nb", Name: "n4", Answers: true}, cli.ExitPending, "of the disk of n4 made before it is done", 0},
-		"failing":  {server.MemberPurge{NodeID: "nb", Answers: true, Problem: "no room"}, cli.ExitPending, "of the disk of nb made before it is done", 0},
-		"approved": {server.MemberPurge{NodeID: "nb", Name: "n4", Answers: true, Gone: gone}, cli.ExitPending, "permit 3, which keeps the approved command and data of entry 5", 3},
+		"done":     {nodeapi.MemberPurge{NodeID: "nb", Name: "n4", Answers: true, Gone: gone.Add(time.Hour)}, cli.ExitOK, "of the disk of n4 made before 2026-12-23T21:19:42Z", 0},
+		"away":     {nodeapi.MemberPurge{NodeID: "nb", Name: "n4"}, cli.ExitPending, "of the disk of n4 made before it is done", 0},
+		"at it":    {nodeapi.MemberPurge{NodeID: "nb", Name: "n4", Answers: true}, cli.ExitPending, "of the disk of n4 made before it is done", 0},
+		"failing":  {nodeapi.MemberPurge{NodeID: "nb", Answers: true, Problem: "no room"}, cli.ExitPending, "of the disk of nb made before it is done", 0},
+		"approved": {nodeapi.MemberPurge{NodeID: "nb", Name: "n4", Answers: true, Gone: gone}, cli.ExitPending, "permit 3, which keeps the approved command and data of entry 5", 3},
 	} {
-		n.members, n.kept = []server.MemberPurge{one, test.other}, test.kept
+		n.members, n.kept = []nodeapi.MemberPurge{one, test.other}, test.kept
 		for _, output := range []string{"text", "json"} {
 			code, stdout, stderr := command("redact", "5", "--reason", "r", "--yes", "--wait", "1ms", "-o", output)
 			if code != test.code || !strings.Contains(stdout, "of the disk of n1 made before 2026-12-23T20:19:42Z") || !strings.Contains(stdout, test.want) ||

@@ -38,7 +38,7 @@ import (
 	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
 	"github.com/exonode/exonode/node/ledger/segments"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 func TestMain(m *testing.M) {
@@ -244,7 +244,7 @@ func begin(ts *testscript.TestScript, cfg node.Config) *node.Node {
 func await(ts *testscript.TestScript, n *node.Node) {
 	ready, stop := context.WithTimeout(context.Background(), time.Minute)
 	defer stop()
-	_, err := n.Await(ready, server.Consistency{Level: server.Linearizable})
+	_, err := n.Await(ready, nodeapi.Consistency{Level: nodeapi.Linearizable})
 	ts.Check(err)
 	// The node reports that it is ready only after a read of its own, which may end later.
 	for poll := time.Tick(5 * time.Millisecond); api.CodeOf(n.Ready()) == api.NotReady; <-poll {

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -27,20 +28,20 @@ var errCutOff = &api.Error{Code: api.NoLeader, Message: "no leader"}
 
 func (cutOffNode) Ready() error { return errCutOff }
 
-func (cutOffNode) Await(_ context.Context, c server.Consistency) (uint64, error) {
-	if c.Level == server.Linearizable {
+func (cutOffNode) Await(_ context.Context, c nodeapi.Consistency) (uint64, error) {
+	if c.Level == nodeapi.Linearizable {
 		return 0, errCutOff
 	}
 	return 1, nil
 }
 
-func (n cutOffNode) Status(ctx context.Context) (server.Status, error) {
+func (n cutOffNode) Status(ctx context.Context) (nodeapi.Status, error) {
 	s, err := n.Node.Status(ctx)
 	s.Leader = ""
 	return s, err
 }
 
-func (cutOffNode) Submit(context.Context, server.Caller, []chain.Event) (server.Pending, error) {
+func (cutOffNode) Submit(context.Context, nodeapi.Caller, []chain.Event) (nodeapi.Pending, error) {
 	return nil, errCutOff
 }
 
@@ -70,7 +71,7 @@ func listenOn(t *testing.T, h http.Handler) string {
 func TestCommandsWithCutOffNode(t *testing.T) {
 	t.Parallel()
 	n := servertest.New()
-	if _, err := n.Submit(t.Context(), server.Caller{Principal: "ann"}, []chain.Event{{Workspace: "w", Source: "s", ID: "the-newest", Kind: "a.b"}}); err != nil {
+	if _, err := n.Submit(t.Context(), nodeapi.Caller{Principal: "ann"}, []chain.Event{{Workspace: "w", Source: "s", ID: "the-newest", Kind: "a.b"}}); err != nil {
 		t.Fatal(err)
 	}
 	stale, current := nodeAPI(t, n, 1, true), nodeAPI(t, n, 2, false)

@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/tlogwitness"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/visibility"
 )
 
@@ -23,14 +24,14 @@ type Access interface {
 	Open() bool
 	// Identify returns the owner of a token or certificate. "" means that the caller presented
 	// neither. Errors are *api.Error.
-	Identify(shown Secret) (Caller, error)
+	Identify(shown nodeapi.Secret) (nodeapi.Caller, error)
 	// Rights returns the current governance state.
 	Rights() Rights
 	// Refused records a request that authorization refused with err, and the address that it came from.
 	// It returns the error for the caller: err, or another one after too many refusals.
-	Refused(caller Caller, remote string, err error) error
+	Refused(caller nodeapi.Caller, remote string, err error) error
 	// Rejected counts records that a sender won't send again, by protocol and error code.
-	Rejected(caller Caller, protocol string, code api.Code, count int)
+	Rejected(caller nodeapi.Caller, protocol string, code api.Code, count int)
 	// Shown is called with the header of each entry that a principal reads, since policy can require a
 	// record of that. about returns the workspace of the event that an entry is about.
 	Shown(principal string, header []byte, about func(*chain.Header) string)
@@ -49,9 +50,11 @@ type Rights interface {
 // open is the Access of a server without one. The server calls no other method of an open Access.
 type open struct{ Access }
 
-func (open) Open() bool                                       { return true }
-func (open) Identify(Secret) (Caller, error)                  { return Caller{Principal: "local"}, nil }
-func (open) Rejected(Caller, string, api.Code, int)           {}
+func (open) Open() bool { return true }
+func (open) Identify(nodeapi.Secret) (nodeapi.Caller, error) {
+	return nodeapi.Caller{Principal: "local"}, nil
+}
+func (open) Rejected(nodeapi.Caller, string, api.Code, int)   {}
 func (open) Shown(string, []byte, func(*chain.Header) string) {}
 
 // need is what a procedure or route requires of its caller.
@@ -263,7 +266,7 @@ func (s *Server) authorized(r *http.Request, n need, known bool) (context.Contex
 
 // admit returns nil if a caller has what a request needs, and otherwise records the refusal. err is the
 // result of identifying the caller.
-func (s *Server) admit(r *http.Request, caller Caller, err error, n need, known bool) error {
+func (s *Server) admit(r *http.Request, caller nodeapi.Caller, err error, n need, known bool) error {
 	access := s.cfg.Access
 	unidentified := err
 	unknown := err != nil
@@ -286,7 +289,7 @@ func (s *Server) admit(r *http.Request, caller Caller, err error, n need, known 
 
 // doubtsRefusal returns an error that sends a caller to another node, if its token may be newer than what this node has.
 // Services replace their tokens every hour, and no client tries another node once its token is refused.
-func (s *Server) doubtsRefusal(r *http.Request, caller Caller, unidentified error) error {
+func (s *Server) doubtsRefusal(r *http.Request, caller nodeapi.Caller, unidentified error) error {
 	neverSeen := api.ReasonOf(unidentified) == api.CredentialUnknown && caller.Principal == ""
 	looksLikeToken := strings.Contains(r.Header.Get("Authorization"), " exo_")
 	if !neverSeen || !looksLikeToken || unfenced[r.URL.Path] { // those paths are about this node
@@ -313,17 +316,17 @@ func challenge(r *http.Request) string {
 // identify returns the owner of a request's bearer token, or of the connection's client certificate if there
 // is no token. Access decides about requests without either. The error never quotes the Authorization header,
 // because a token without a scheme looks like a scheme.
-func identify(access Access, r *http.Request) (Caller, error) {
+func identify(access Access, r *http.Request) (nodeapi.Caller, error) {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	shown := Secret(strings.TrimSpace(token))
+	shown := nodeapi.Secret(strings.TrimSpace(token))
 	switch {
 	case strings.EqualFold(scheme, "bearer") && shown != "":
 		if shown.Certificate() != nil { // certificates are public; only a handshake proves possession
-			return Caller{Credential: "token"}, &api.Error{Code: api.Unauthorized, Message: "a certificate cannot be used as a bearer token", Hint: "present it in the TLS handshake"}
+			return nodeapi.Caller{Credential: "token"}, &api.Error{Code: api.Unauthorized, Message: "a certificate cannot be used as a bearer token", Hint: "present it in the TLS handshake"}
 		}
 		return access.Identify(shown)
 	case r.TLS != nil && len(r.TLS.PeerCertificates) > 0:
-		return access.Identify(Secret(r.TLS.PeerCertificates[0].Raw))
+		return access.Identify(nodeapi.Secret(r.TLS.PeerCertificates[0].Raw))
 	}
 	caller, err := access.Identify("")
 	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.Unauthorized && r.Header.Get("Authorization") != "" {

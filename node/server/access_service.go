@@ -116,7 +116,7 @@ func principals(s gates.State) map[string]*exonodev1.Principal {
 
 // seal commits an act of the caller. Each call has a new ID, so a repeated change is refused as already made.
 func (s *service) seal(ctx context.Context, payload any) (uint64, error) {
-	ack, err := s.node.Seal(ctx, callerOf(ctx), Act{Payload: payload})
+	ack, err := s.node.Seal(ctx, callerOf(ctx), nodeapi.Act{Payload: payload})
 	return ack.Sequence, err
 }
 
@@ -164,7 +164,7 @@ func certificateOf(req *exonodev1.IssueTokenRequest) (*x509.Certificate, error) 
 	if len(req.GetCertificate()) == 0 {
 		return nil, nil
 	}
-	cert := Secret(req.GetCertificate()).Certificate()
+	cert := nodeapi.Secret(req.GetCertificate()).Certificate()
 	if cert == nil {
 		return nil, &api.Error{Code: api.BadField, Field: "certificate", Message: "certificate is not an X.509 certificate", Hint: "send it in DER form"}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -189,7 +190,7 @@ type guard struct {
 
 func (*guard) Open() bool { return false }
 
-func (g *guard) Identify(token server.Secret) (server.Caller, error) {
+func (g *guard) Identify(token nodeapi.Secret) (nodeapi.Caller, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	name := string(token)
@@ -198,9 +199,9 @@ func (g *guard) Identify(token server.Secret) (server.Caller, error) {
 	}
 	switch name {
 	case "", "expired", "revoked", g.revoked:
-		return server.Caller{}, &api.Error{Code: api.Unauthorized, Message: "the token is " + name}
+		return nodeapi.Caller{}, &api.Error{Code: api.Unauthorized, Message: "the token is " + name}
 	default:
-		return server.Caller{Principal: name, Credential: "token:test", Token: token}, nil
+		return nodeapi.Caller{Principal: name, Credential: "token:test", Token: token}, nil
 	}
 }
 
@@ -248,14 +249,14 @@ func (g *guard) Curbed(principal string) error {
 	return g.Stopped(principal, from, "")
 }
 
-func (g *guard) Refused(caller server.Caller, remote string, err error) error {
+func (g *guard) Refused(caller nodeapi.Caller, remote string, err error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.refused = append(g.refused, fmt.Sprintf("%s from %s", caller.Principal, remote))
 	return err
 }
 
-func (g *guard) Rejected(caller server.Caller, protocol string, code api.Code, count int) {
+func (g *guard) Rejected(caller nodeapi.Caller, protocol string, code api.Code, count int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.refused = append(g.refused, fmt.Sprintf("%s: %d %s %s", caller.Principal, count, protocol, code))
@@ -557,7 +558,7 @@ func TestEndedRequestsAreShown(t *testing.T) {
 		{catalog.KindChainRedact, func(n uint64) any { return catalog.ChainRedact{TargetSeq: int64(n)} }},
 	} {
 		e := chain.Event{Workspace: "a", Source: "test", ID: fmt.Sprint(i), Kind: "agent.spawn", Payload: []byte("{}"), ContentType: "application/json"}
-		pending, err := r.node.Submit(t.Context(), server.Caller{Principal: "x"}, []chain.Event{e})
+		pending, err := r.node.Submit(t.Context(), nodeapi.Caller{Principal: "x"}, []chain.Event{e})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -597,7 +598,7 @@ func TestReadsAreTold(t *testing.T) {
 	for i, workspace := range []string{"a", "b", "a"} {
 		e := event(i + 1)
 		e.Workspace = workspace
-		if _, err := r.node.Submit(t.Context(), server.Caller{Principal: "x"}, []chain.Event{{
+		if _, err := r.node.Submit(t.Context(), nodeapi.Caller{Principal: "x"}, []chain.Event{{
 			Workspace: workspace, Source: "test", ID: e.GetId(), Kind: "agent.spawn", Payload: []byte("{}"), ContentType: "application/json",
 		}}); err != nil {
 			t.Fatal(err)
@@ -649,7 +650,7 @@ func endsWatch(t *testing.T, subject string, by func(*guard)) {
 	g.mu.Lock()
 	by(g)
 	g.mu.Unlock()
-	if _, err := r.node.Submit(t.Context(), server.Caller{Principal: "a"}, []chain.Event{{Workspace: "w", Source: "s", ID: "1", Kind: "agent.spawn", Payload: []byte("{}"), ContentType: "application/json"}}); err != nil {
+	if _, err := r.node.Submit(t.Context(), nodeapi.Caller{Principal: "a"}, []chain.Event{{Workspace: "w", Source: "s", ID: "1", Kind: "agent.spawn", Payload: []byte("{}"), ContentType: "application/json"}}); err != nil {
 		t.Fatal(err)
 	}
 	for stream.Receive() {
@@ -698,7 +699,7 @@ func TestRevokedDuringStream(t *testing.T) {
 
 // TestSecretDoesNotPrint checks that no format verb prints a caller's secret.
 func TestSecretDoesNotPrint(t *testing.T) {
-	caller := server.Caller{Principal: "a", Token: "exo_s3cret"}
+	caller := nodeapi.Caller{Principal: "a", Token: "exo_s3cret"}
 	for _, format := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x"} {
 		if text := fmt.Sprintf(format, caller); strings.Contains(text, "s3cret") || strings.Contains(text, "733363726574") {
 			t.Errorf("%s prints %s", format, text)
@@ -734,7 +735,7 @@ func TestWhoDecidesSees(t *testing.T) {
 	r.node.Ledger().Decide(func(chain.Event) *chain.Verdict { return &chain.Verdict{Gate: "agent.spawn", Decision: chain.Escalate} })
 	for i := range requests[1] { // entries with the requests' sequences
 		e := chain.Event{Workspace: "a", Source: "test", ID: fmt.Sprint(i), Kind: "agent.spawn", Payload: []byte("{}"), ContentType: "application/json"}
-		if _, err := r.node.Submit(t.Context(), server.Caller{Principal: "x"}, []chain.Event{e}); err != nil {
+		if _, err := r.node.Submit(t.Context(), nodeapi.Caller{Principal: "x"}, []chain.Event{e}); err != nil {
 			t.Fatal(err)
 		}
 	}

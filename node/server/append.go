@@ -19,7 +19,7 @@ type submission struct {
 	// refused has the errors of the events that the server has refused, by index. events has the others.
 	refused map[int]error
 	events  []chain.Event
-	pending Pending // nil unless the node has events
+	pending nodeapi.Pending // nil unless the node has events
 	weight  int64
 	// about describes all events, for the count of refusals.
 	about subjects
@@ -81,7 +81,7 @@ func (s *submission) admit(ctx context.Context, r *rates) error {
 }
 
 // submit passes the events to the node, where they wait in a line.
-func (s *submission) submit(ctx context.Context, w Writer, line nodeapi.Line) (err error) {
+func (s *submission) submit(ctx context.Context, w nodeapi.Writer, line nodeapi.Line) (err error) {
 	if len(s.events) == 0 {
 		return nil
 	}
@@ -95,8 +95,8 @@ func (s *submission) submit(ctx context.Context, w Writer, line nodeapi.Line) (e
 }
 
 // wait returns one Ack for each event, in order.
-func (s *submission) wait(ctx context.Context) ([]Ack, error) {
-	var taken []Ack
+func (s *submission) wait(ctx context.Context) ([]nodeapi.Ack, error) {
+	var taken []nodeapi.Ack
 	if s.pending != nil {
 		var err error
 		if taken, err = s.pending.Wait(ctx); err != nil {
@@ -107,17 +107,17 @@ func (s *submission) wait(ctx context.Context) ([]Ack, error) {
 }
 
 // merge adds the refused events to the node's results.
-func (s *submission) merge(taken []Ack) ([]Ack, error) {
+func (s *submission) merge(taken []nodeapi.Ack) ([]nodeapi.Ack, error) {
 	if len(taken)+len(s.refused) != s.count {
 		return nil, &api.Error{Code: api.Internal, Message: fmt.Sprintf("the node answered %d of %d events", len(taken), s.count-len(s.refused))}
 	}
 	if len(s.refused) == 0 {
 		return taken, nil
 	}
-	acks := make([]Ack, 0, s.count)
+	acks := make([]nodeapi.Ack, 0, s.count)
 	for i := range s.count {
 		if err, ok := s.refused[i]; ok {
-			acks = append(acks, Ack{Err: err})
+			acks = append(acks, nodeapi.Ack{Err: err})
 			continue
 		}
 		acks = append(acks, taken[0])
@@ -127,7 +127,7 @@ func (s *submission) merge(taken []Ack) ([]Ack, error) {
 }
 
 // results submits the events of a call, waits for their Acks, and counts them.
-func (s *service) results(ctx context.Context, sub submission) ([]Ack, error) {
+func (s *service) results(ctx context.Context, sub submission) ([]nodeapi.Ack, error) {
 	if err := sub.admit(ctx, s.rates); err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (s *service) results(ctx context.Context, sub submission) ([]Ack, error) {
 func (s *service) Append(ctx context.Context, req *exonodev1.AppendRequest) (*exonodev1.AppendResponse, error) {
 	sub := newSubmission([]*exonodev1.Event{req.GetEvent()})
 	if err := sub.refused[0]; err != nil {
-		consignmentOf(ctx).answered([]Ack{{Err: err}}, sub.about)
+		consignmentOf(ctx).answered([]nodeapi.Ack{{Err: err}}, sub.about)
 		return nil, err
 	}
 	acks, err := s.results(ctx, sub)
@@ -170,7 +170,7 @@ func (s *service) AppendBatch(ctx context.Context, req *exonodev1.AppendBatchReq
 }
 
 // acksToProto converts acks. The result shares their hashes and verdicts.
-func acksToProto(acks []Ack) []*exonodev1.Ack {
+func acksToProto(acks []nodeapi.Ack) []*exonodev1.Ack {
 	list := make([]*exonodev1.Ack, len(acks))
 	slab := make([]exonodev1.Ack, len(acks))
 	for i := range acks {

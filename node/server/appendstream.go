@@ -33,7 +33,7 @@ const (
 // appendStream is one AppendStream call. A reader submits events in the order of arrival, a waiter collects
 // their results in the same order, and the handler's own goroutine sends all available results in one message.
 type appendStream struct {
-	node    Writer
+	node    nodeapi.Writer
 	metrics *metrics
 	rates   *rates
 	// line is where the events wait. The reader owns it.
@@ -43,7 +43,7 @@ type appendStream struct {
 	// pending goes from reader to waiter; the reader closes it.
 	pending chan submission
 	// acks goes from waiter to sender; the waiter closes it.
-	acks chan []Ack
+	acks chan []nodeapi.Ack
 	// stop is closed when the server shuts down. The reader then submits nothing more, and the waiter
 	// finishes what was submitted. begun counts the submissions.
 	stop  <-chan struct{}
@@ -56,13 +56,13 @@ type appendStream struct {
 // acknowledged. If the stream breaks, unacknowledged events may still commit. The client must resend them with
 // the same ids.
 func (s *service) AppendStream(ctx context.Context, stream *connect.BidiStream[exonodev1.AppendStreamRequest, exonodev1.AppendStreamResponse]) error {
-	return s.appendStream(ctx, stream.Receive, func(acks []Ack) error {
+	return s.appendStream(ctx, stream.Receive, func(acks []nodeapi.Ack) error {
 		return stream.Send(&exonodev1.AppendStreamResponse{Acks: acksToProto(acks)})
 	})
 }
 
 // appendStream serves a stream in any protocol. receive returns io.EOF after a half-close.
-func (s *service) appendStream(ctx context.Context, receive func() (*exonodev1.AppendStreamRequest, error), send func([]Ack) error) error {
+func (s *service) appendStream(ctx context.Context, receive func() (*exonodev1.AppendStreamRequest, error), send func([]nodeapi.Ack) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a := &appendStream{
@@ -71,7 +71,7 @@ func (s *service) appendStream(ctx context.Context, receive func() (*exonodev1.A
 		rates:   s.rates,
 		window:  semaphore.NewWeighted(streamWindow),
 		pending: make(chan submission, streamPendings),
-		acks:    make(chan []Ack, streamPendings),
+		acks:    make(chan []nodeapi.Ack, streamPendings),
 		stop:    s.stopping.Done(),
 	}
 
@@ -214,7 +214,7 @@ func (a *appendStream) wait(ctx context.Context) error {
 				return ctx.Err()
 			}
 			// The node gave up on these events. The stream continues.
-			acks = slices.Repeat([]Ack{{Err: err}}, s.count)
+			acks = slices.Repeat([]nodeapi.Ack{{Err: err}}, s.count)
 		}
 		a.metrics.acks(acks)
 		consignmentOf(ctx).answered(acks, s.about)
@@ -245,7 +245,7 @@ func (a *appendStream) next(taken int64) (s submission, ok bool, err error) {
 }
 
 // send sends the results from wait, as many per message as are available.
-func (a *appendStream) send(send func([]Ack) error) error {
+func (a *appendStream) send(send func([]nodeapi.Ack) error) error {
 	for acks := range a.acks {
 		acks = slices.Clip(acks)
 		for len(acks) < maxAcks && len(a.acks) > 0 { // this goroutine is the only receiver

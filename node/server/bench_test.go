@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -25,8 +26,8 @@ type sink struct {
 	next    atomic.Uint64
 }
 
-// Submit implements server.Writer.
-func (s *sink) Submit(_ context.Context, _ server.Caller, events []chain.Event) (server.Pending, error) {
+// Submit implements nodeapi.Writer.
+func (s *sink) Submit(_ context.Context, _ nodeapi.Caller, events []chain.Event) (nodeapi.Pending, error) {
 	n := uint64(len(events))
 	return sunk{s.next.Add(n) - n, n, s.verdict}, nil
 }
@@ -36,11 +37,11 @@ type sunk struct {
 	verdict  *chain.Verdict
 }
 
-// Wait implements server.Pending.
-func (p sunk) Wait(context.Context) ([]server.Ack, error) {
-	acks := make([]server.Ack, p.n)
+// Wait implements nodeapi.Pending.
+func (p sunk) Wait(context.Context) ([]nodeapi.Ack, error) {
+	acks := make([]nodeapi.Ack, p.n)
 	for i := range acks {
-		acks[i] = server.Ack{Sequence: p.first + uint64(i), Hash: chain.Hash{1}, Time: 1, Verdict: p.verdict}
+		acks[i] = nodeapi.Ack{Sequence: p.first + uint64(i), Hash: chain.Hash{1}, Time: 1, Verdict: p.verdict}
 	}
 	return acks, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -70,7 +71,7 @@ func TestWatchByCertificate(t *testing.T) {
 	r := start(t, func(c *server.Config) { c.Access, c.TLS = new(guard), forServer })
 	for i, workspace := range []string{"a", "b", "a"} { // entries 1 to 3
 		e := chain.Event{Workspace: workspace, Source: "s", ID: string(rune('a' + i)), Kind: "agent.spawn", Payload: []byte("{}"), ContentType: "application/json"}
-		if _, err := r.node.Submit(t.Context(), server.Caller{Principal: "a"}, []chain.Event{e}); err != nil {
+		if _, err := r.node.Submit(t.Context(), nodeapi.Caller{Principal: "a"}, []chain.Event{e}); err != nil {
 			t.Fatal(err)
 		}
 	}

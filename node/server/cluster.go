@@ -28,7 +28,7 @@ func (s *service) Status(ctx context.Context, req *exonodev1.StatusRequest) (*ex
 }
 
 // status returns the node's status with its readiness. If ask is set, it includes what the members report.
-func (s *service) status(ctx context.Context, ask bool) (Status, error) {
+func (s *service) status(ctx context.Context, ask bool) (nodeapi.Status, error) {
 	status, err := s.node.Status(ctx)
 	if err == nil && ask {
 		s.node.AskMembers(ctx, &status)

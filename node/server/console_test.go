@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/timing/latency"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
 // withMembers starts a server in a cluster whose members have all kinds of addresses.
 func withMembers(t *testing.T) *rig {
 	r := start(t, nil)
-	r.node.SetStatus(server.Status{Members: []server.Member{
+	r.node.SetStatus(nodeapi.Status{Members: []nodeapi.Member{
 		{Suffrage: "voter", APIAddr: "127.0.0.1:7492"},
 		{Suffrage: "voter", APIAddr: "n3.example:7482"},
 		{Suffrage: "voter", APIAddr: "127.0.0.1:1; script-src *"},

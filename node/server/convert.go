@@ -8,7 +8,7 @@ import (
 )
 
 // fillAck writes a into the message p. It shares a's hash and verdict.
-func fillAck(p *exonodev1.Ack, a *Ack) {
+func fillAck(p *exonodev1.Ack, a *nodeapi.Ack) {
 	p.Sequence = a.Sequence
 	p.Duplicate = a.Duplicate
 	p.TimeUnixNano = a.Time

@@ -12,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/framed"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -50,7 +51,7 @@ func TestEveryRouteRepeatsMark(t *testing.T) {
 // slowHead is a node that takes long to find its head.
 type slowHead struct{ *servertest.Node }
 
-func (n slowHead) Head(ctx context.Context) (server.Head, error) {
+func (n slowHead) Head(ctx context.Context) (nodeapi.Head, error) {
 	<-time.After(7 * time.Second)
 	return n.Node.Head(ctx)
 }

@@ -34,7 +34,7 @@ type ackJSON struct {
 	Error     *api.ErrorJSON     `json:"error,omitempty"`
 }
 
-func newAckJSON(a *Ack) ackJSON {
+func newAckJSON(a *nodeapi.Ack) ackJSON {
 	if a.Err != nil {
 		e := nodeapi.AckError(a).JSON()
 		return ackJSON{Error: &e, Verdict: entryjson.NewVerdict(a.Verdict)}
@@ -51,7 +51,7 @@ func newAckJSON(a *Ack) ackJSON {
 // ackStatus returns the HTTP status of one event: 201 for a new entry, 200 for a duplicate, and the
 // error's status otherwise. Clients that ask for it (RFC 7240) get 202 for an event that requires
 // approval.
-func ackStatus(a *Ack, async bool) int {
+func ackStatus(a *nodeapi.Ack, async bool) int {
 	switch {
 	case a.Err != nil:
 		if code := nodeapi.AckError(a).Code; code != api.Escalated || !async {
@@ -126,7 +126,7 @@ func (s *service) optionsEvents(w http.ResponseWriter, r *http.Request) error {
 }
 
 // dropPermits removes the verdicts that only permit. They are most of a batch's response.
-func dropPermits(acks []Ack) {
+func dropPermits(acks []nodeapi.Ack) {
 	for i := range acks {
 		if a := &acks[i]; a.Err == nil && a.Verdict != nil && a.Verdict.Decision == chain.Permit {
 			a.Verdict = nil
@@ -165,7 +165,7 @@ type batchJSON struct {
 // writeBatch answers a batch: with 200 if no event failed, with the common status if all events have
 // the same one, and with 207 otherwise. Senders take 207 for success, so if all events were refused, the status is
 // that of a refusal.
-func writeBatch(w http.ResponseWriter, acks []Ack, async bool) {
+func writeBatch(w http.ResponseWriter, acks []nodeapi.Ack, async bool) {
 	status := http.StatusOK
 	results := make([]ackJSON, len(acks))
 	failed := 0

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -104,7 +105,7 @@ func TestForkEndsRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer events.Body.Close()
-	r.node.SetHooks(servertest.Hooks{Hold: make(chan struct{}), Submit: func(server.Caller, []chain.Event) error {
+	r.node.SetHooks(servertest.Hooks{Hold: make(chan struct{}), Submit: func(nodeapi.Caller, []chain.Event) error {
 		submitted <- struct{}{}
 		return nil
 	}})

@@ -137,7 +137,7 @@ func (f *framedStream) reserve(n int) error {
 	return nil
 }
 
-func (f *framedStream) send(acks []Ack) error {
+func (f *framedStream) send(acks []nodeapi.Ack) error {
 	list := make([]framed.Ack, len(acks))
 	for i := range acks {
 		a := &acks[i]

@@ -22,6 +22,7 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/api/framed"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -89,7 +90,7 @@ func (u upgraded) ends(code api.Code) {
 func TestFramedCallers(t *testing.T) {
 	g, node := new(guard), servertest.New()
 	var callers []string
-	node.SetHooks(servertest.Hooks{Submit: func(c server.Caller, _ []chain.Event) error {
+	node.SetHooks(servertest.Hooks{Submit: func(c nodeapi.Caller, _ []chain.Event) error {
 		callers = append(callers, c.Principal)
 		return nil
 	}})

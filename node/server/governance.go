@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/guarded"
 	"github.com/exonode/exonode/node/server/internal/query"
 	"github.com/exonode/exonode/node/server/internal/visibility"
@@ -189,7 +190,7 @@ func (s *service) Decide(ctx context.Context, req *exonodev1.DecideRequest) (*ex
 		return nil, &api.Error{Code: api.BadField, Field: "reason", Message: "reason is required to reject a request"}
 	}
 	reason := s.reasonToRecord(ctx, req.GetSequence(), req.GetReason())
-	seq, decided, err := s.node.Decide(ctx, callerOf(ctx), Decision{
+	seq, decided, err := s.node.Decide(ctx, callerOf(ctx), nodeapi.Decision{
 		Request: req.GetSequence(), Approve: req.GetApprove(), Reason: reason,
 		Branch: req.GetBranch(), KeyID: req.GetKeyId(), Signature: req.GetSignature(), Message: req.GetMessage(),
 	})
@@ -238,7 +239,7 @@ func (s *service) Authorize(ctx context.Context, req *exonodev1.AuthorizeRequest
 	if err != nil {
 		return nil, err
 	}
-	a := Authorization{
+	a := nodeapi.Authorization{
 		ID: req.GetId(), Workspace: cmp.Or(req.GetWorkspace(), api.DefaultWorkspace), Source: req.GetSource(), Kind: req.GetKind(), Subject: req.GetSubject(),
 		ArgsHash: req.GetArgsHash(), Command: req.GetCommand(), Data: req.GetData(), Call: req.GetCall(), TTL: ttl,
 	}
@@ -308,7 +309,7 @@ func (s *service) DeclareEmergency(ctx context.Context, req *exonodev1.DeclareEm
 			Hint: fmt.Sprintf("use %d random bytes, and submit the event with the same salt", chain.SaltSize),
 		}
 	}
-	seq, id, err := s.node.DeclareEmergency(ctx, callerOf(ctx), Emergency{Event: event, Reason: req.GetReason(), Review: review})
+	seq, id, err := s.node.DeclareEmergency(ctx, callerOf(ctx), nodeapi.Emergency{Event: event, Reason: req.GetReason(), Review: review})
 	return &exonodev1.DeclareEmergencyResponse{Sequence: seq, ReviewId: id}, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/guarded"
 	"github.com/exonode/exonode/node/server/internal/ingest"
 	"github.com/exonode/exonode/node/server/internal/staleness"
@@ -44,10 +45,10 @@ func newGuardedNode(cfg *Config, monitor *staleness.Monitor) *guardedNode {
 type partAccess struct{ Access }
 
 // Caller implements guarded.Access.
-func (partAccess) Caller(ctx context.Context) Caller { return callerOf(ctx) }
+func (partAccess) Caller(ctx context.Context) nodeapi.Caller { return callerOf(ctx) }
 
 // RecordDroppedLogs implements ingest.Callers.
-func (a partAccess) RecordDroppedLogs(caller Caller, protocol string, code api.Code, count int) {
+func (a partAccess) RecordDroppedLogs(caller nodeapi.Caller, protocol string, code api.Code, count int) {
 	a.Rejected(caller, protocol, code, count)
 }
 
@@ -92,7 +93,7 @@ func (g *guardedNode) requested(ctx context.Context, r *gates.Request) (chain.Re
 
 // Submit implements Writer. It checks the token again, since a stream can outlive it. The client can resend
 // the refused events with another token.
-func (g *guardedNode) Submit(ctx context.Context, caller Caller, events []chain.Event) (Pending, error) {
+func (g *guardedNode) Submit(ctx context.Context, caller nodeapi.Caller, events []chain.Event) (nodeapi.Pending, error) {
 	if err := g.Recheck(caller); err != nil {
 		return nil, err
 	}
@@ -106,7 +107,7 @@ func (g *guardedNode) Submit(ctx context.Context, caller Caller, events []chain.
 // Headers implements Tiles. It hides no header, but records the reads. Readers of a public log aren't identified.
 func (g *guardedNode) Headers(ctx context.Context, from, to uint64) iter.Seq2[[]byte, error] {
 	all := g.Node.Headers(ctx, from, to)
-	if _, known := ctx.Value(callerKey{}).(Caller); !known {
+	if _, known := ctx.Value(callerKey{}).(nodeapi.Caller); !known {
 		return all
 	}
 	return func(yield func([]byte, error) bool) {

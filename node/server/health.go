@@ -20,7 +20,7 @@ import (
 
 // healthChecker answers /readyz and grpc.health.v1.
 type healthChecker struct {
-	node      Operator
+	node      nodeapi.Operator
 	rehearsal bool
 	// voteless is when a check last found the node without a vote, or nil.
 	voteless atomic.Pointer[time.Time]
@@ -116,7 +116,7 @@ func (h *healthChecker) readyz() http.HandlerFunc {
 
 // mayStop returns an error if the cluster would lose its quorum without this node, and waiting can change that.
 // It can't if the quorum is already lost, or needs every voter. The members' own reports must be in status.
-func mayStop(status Status) *api.Error {
+func mayStop(status nodeapi.Status) *api.Error {
 	var votes bool
 	var voters, running, current int // the last two count only other voters
 	for _, m := range status.Members {
@@ -145,7 +145,7 @@ func mayStop(status Status) *api.Error {
 }
 
 // mayLoseData returns an error if this node may have the last copy of an entry. status is as for mayStop.
-func mayLoseData(status Status) *api.Error {
+func mayLoseData(status nodeapi.Status) *api.Error {
 	var members []lastcopy.Member
 	for _, m := range status.Members {
 		if m.Suffrage != "none" {

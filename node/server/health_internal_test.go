@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // TestMayStop describes each member by a letter. The first one is asked whether it may stop.
 func TestMayStop(t *testing.T) {
-	kinds := map[rune]Member{
+	kinds := map[rune]nodeapi.Member{
 		'v': {Suffrage: "voter", State: "Follower", Applied: 990},
 		'L': {Suffrage: "voter", State: "Leader", Applied: 1010},
 		'b': {Suffrage: "voter", State: "Follower", Applied: 10},                       // behind
@@ -24,7 +26,7 @@ func TestMayStop(t *testing.T) {
 		// Waiting can't help.
 		"v--": true, "vv---": true, "L": true, "Lv": true,
 	} {
-		s := Status{NodeID: "0", AppliedIndex: 1000}
+		s := nodeapi.Status{NodeID: "0", AppliedIndex: 1000}
 		for i, kind := range members {
 			m := kinds[kind]
 			m.NodeID = fmt.Sprint(i)

@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // TestSlowReplacement checks that a node that took long to fetch the chain still waits for its predecessor's removal.
 func TestSlowReplacement(t *testing.T) {
 	r := start(t, nil)
 	for _, step := range []struct{ suffrage, reason string }{{"nonvoter", "not a voter yet"}, {"voter", "removal of dead voters"}} {
-		r.node.SetStatus(server.Status{NodeID: "n1", Joined: true, Started: time.Now().Add(-time.Hour), Members: []server.Member{
+		r.node.SetStatus(nodeapi.Status{NodeID: "n1", Joined: true, Started: time.Now().Add(-time.Hour), Members: []nodeapi.Member{
 			{NodeID: "n0", Suffrage: "voter", Gossip: "dead"}, {NodeID: "n1", Suffrage: step.suffrage, Gossip: "alive"},
 		}})
 		if res, body := r.do(t, "GET", "/readyz", nil, nil); res.StatusCode != 503 || !strings.Contains(body, step.reason) {
@@ -28,7 +28,7 @@ func TestSlowReplacement(t *testing.T) {
 func TestReadyToStop(t *testing.T) {
 	r := start(t, nil)
 	for applied, want := range map[uint64]string{1000: "200 may stop\n", 10: `409 {"code":"not_ready","message":"the quorum needs this node`} {
-		r.node.SetStatus(server.Status{NodeID: "n0", AppliedIndex: 1000, Members: []server.Member{
+		r.node.SetStatus(nodeapi.Status{NodeID: "n0", AppliedIndex: 1000, Members: []nodeapi.Member{
 			{NodeID: "n0", Suffrage: "voter"}, {NodeID: "n1", Suffrage: "voter", Applied: 1000}, {NodeID: "n2", Suffrage: "voter", Applied: applied},
 		}})
 		if res, body := r.do(t, "GET", "/readyz?to=stop", nil, nil); !strings.HasPrefix(fmt.Sprint(res.StatusCode, " ", body), want) {
@@ -42,7 +42,7 @@ func TestReadyToStopWithLastCopy(t *testing.T) {
 	r := start(t, nil)
 	for kind, want := range map[string]string{api.ArchiveUnavailable: "200 may stop\n", api.ArchiveObject: "412 "} {
 		evicted := &api.DiskUsage{Archived: api.Tier{Entries: 1}, Archive: &api.ArchiveStatus{Problems: []api.ArchiveProblem{{Kind: kind}}}}
-		r.node.SetStatus(server.Status{NodeID: "n0", Members: []server.Member{
+		r.node.SetStatus(nodeapi.Status{NodeID: "n0", Members: []nodeapi.Member{
 			{NodeID: "n0", Suffrage: "voter", Storage: &api.StorageStatus{Usage: &api.DiskUsage{Plain: api.Tier{Entries: 1}}}},
 			{NodeID: "n1", Suffrage: "voter", Storage: &api.StorageStatus{Usage: evicted}}, {NodeID: "n2", Suffrage: "voter"},
 		}})

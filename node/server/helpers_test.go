@@ -20,7 +20,7 @@ import (
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/servertest"
 )
 
@@ -29,7 +29,7 @@ func servertestHooks(err error) servertest.Hooks {
 	if err == nil {
 		return servertest.Hooks{}
 	}
-	return servertest.Hooks{Submit: func(server.Caller, []chain.Event) error { return err }}
+	return servertest.Hooks{Submit: func(nodeapi.Caller, []chain.Event) error { return err }}
 }
 
 func asConnect(err error) *connect.Error {

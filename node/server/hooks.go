@@ -11,6 +11,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/mapping"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/ingest"
 )
 
@@ -26,10 +27,10 @@ type Hook struct {
 	Signature *Signature
 	// Token is the credential with which the hook submits signed deliveries. The leader checks it like
 	// any other, so it can be revoked.
-	Token Secret
+	Token nodeapi.Secret
 	// Signatures and Tokens, if not nil, supply the replacements of Signature and Token.
 	Signatures Renewable[*Signature]
-	Tokens     Renewable[Secret]
+	Tokens     Renewable[nodeapi.Secret]
 }
 
 // Renewable is a secret that can be replaced while the server runs. It must be safe for concurrent use.
@@ -182,7 +183,7 @@ func (s *service) postHook(w http.ResponseWriter, r *http.Request) error {
 const maxFailures = 100
 
 // sender returns the principal of a request to a hook without a signature.
-func (s *service) sender(r *http.Request) (caller Caller, err error) {
+func (s *service) sender(r *http.Request) (caller nodeapi.Caller, err error) {
 	// Falco can't set headers, but sends the password of its URL.
 	if _, token, ok := r.BasicAuth(); ok {
 		r = r.Clone(r.Context())
@@ -197,7 +198,7 @@ func (s *service) sender(r *http.Request) (caller Caller, err error) {
 
 // delivery returns the principal of a delivery, and its body. It neither decompresses nor parses the body of
 // an unknown sender.
-func (s *service) delivery(w http.ResponseWriter, r *http.Request, hook *Hook) (caller Caller, body []byte, err error) {
+func (s *service) delivery(w http.ResponseWriter, r *http.Request, hook *Hook) (caller nodeapi.Caller, body []byte, err error) {
 	access := s.cfg.Access
 	if hook.Signature == nil {
 		if caller, err = s.sender(r); err == nil {
@@ -219,10 +220,10 @@ func (s *service) delivery(w http.ResponseWriter, r *http.Request, hook *Hook) (
 		})
 	}
 	if err != nil {
-		return caller, nil, s.admit(r, Caller{Credential: "signature"}, err, submits, true)
+		return caller, nil, s.admit(r, nodeapi.Caller{Credential: "signature"}, err, submits, true)
 	}
 	consignmentOf(r.Context()).signedForHook()
-	_ = try(hook.Token, hook.Tokens, func(token Secret) error { // admit reports a missing role
+	_ = try(hook.Token, hook.Tokens, func(token nodeapi.Secret) error { // admit reports a missing role
 		if caller, err = access.Identify(token); err != nil || access.Open() {
 			return err
 		}

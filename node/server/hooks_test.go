@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/api/mapping"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -31,7 +32,7 @@ type hookRig struct {
 
 func startHooks(t *testing.T) *hookRig {
 	r := &hookRig{t: t, node: servertest.New(), access: new(guard)}
-	hook := func(spec mapping.Spec, header string, token server.Secret) server.Hook {
+	hook := func(spec mapping.Spec, header string, token nodeapi.Secret) server.Hook {
 		m, err := mapping.New(spec, nil)
 		h := server.Hook{Mapping: m, Workspace: "default", Source: "hook", Token: token}
 		if err == nil && header != "" {

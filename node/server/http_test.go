@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -91,7 +92,7 @@ func TestUnauthenticatedCalls(t *testing.T) {
 
 func TestPanic(t *testing.T) {
 	r := start(t, nil)
-	r.node.SetHooks(servertest.Hooks{Submit: func(server.Caller, []chain.Event) error { panic("test") }})
+	r.node.SetHooks(servertest.Hooks{Submit: func(nodeapi.Caller, []chain.Event) error { panic("test") }})
 	res, a := r.post(t, "/v1/events", structured, nil, fmt.Sprintf(artifact, 1))
 	if res.StatusCode != 500 || a.Code != "internal" {
 		t.Errorf("%s %+v", res.Status, a)

@@ -18,7 +18,7 @@ func (s *Server) maxDelivery() int { return 4 * s.cfg.MaxRequest }
 type recordSubmitter struct{ *service }
 
 // Submit implements ingest.Submitter.
-func (s recordSubmitter) Submit(ctx context.Context, events []chain.Event, rated bool) ([]Ack, error) {
+func (s recordSubmitter) Submit(ctx context.Context, events []chain.Event, rated bool) ([]nodeapi.Ack, error) {
 	if rated {
 		return s.submitAtRate(ctx, events, s.rates)
 	}
@@ -31,7 +31,7 @@ func (s recordSubmitter) Repeats(ctx context.Context, from *intake.Source, it *i
 }
 
 // Answered implements ingest.Submitter.
-func (s recordSubmitter) Answered(ctx context.Context, items []*intake.Item, acks []Ack) {
+func (s recordSubmitter) Answered(ctx context.Context, items []*intake.Item, acks []nodeapi.Ack) {
 	var about subjects
 	for i, it := range items {
 		about.add(i, &it.Event)
@@ -43,7 +43,7 @@ func (s recordSubmitter) Answered(ctx context.Context, items []*intake.Item, ack
 // payload returns the payload of an entry, or of the event that its request holds. It is for a comparison, and
 // not for the caller. It returns nil if there is none.
 func (s *service) payload(ctx context.Context, sequence uint64) []byte {
-	if _, err := s.node.Await(ctx, Consistency{Level: Session, Sequence: sequence}); err != nil {
+	if _, err := s.node.Await(ctx, nodeapi.Consistency{Level: nodeapi.Session, Sequence: sequence}); err != nil {
 		return nil
 	}
 	record, err := s.cfg.Node.Record(ctx, sequence)
@@ -59,7 +59,7 @@ func (s *service) payload(ctx context.Context, sequence uint64) []byte {
 }
 
 // submitAtRate is submitAll for events that count towards their workspaces' rate.
-func (s *service) submitAtRate(ctx context.Context, events []chain.Event, limit *rates) ([]Ack, error) {
+func (s *service) submitAtRate(ctx context.Context, events []chain.Event, limit *rates) ([]nodeapi.Ack, error) {
 	sub := submission{count: len(events), events: events}
 	if err := sub.admit(ctx, limit); err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func (s *service) submitAtRate(ctx context.Context, events []chain.Event, limit 
 
 // submitAll submits events in order, in parts that fit the node's queue. A sender retries a request unchanged, so
 // one that exceeds the whole queue would otherwise never succeed.
-func (s *service) submitAll(ctx context.Context, events []chain.Event) (acks []Ack, err error) {
+func (s *service) submitAll(ctx context.Context, events []chain.Event) (acks []nodeapi.Ack, err error) {
 	line := lineAfter(nodeapi.Line{}, events)
 	for size := maxEvents; len(events) > 0; {
 		part := events[:min(size, len(events))]

@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/api/otlp"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -370,7 +371,7 @@ type submitCounter struct {
 	events int
 }
 
-func (c *submitCounter) Submit(ctx context.Context, caller server.Caller, events []chain.Event) (server.Pending, error) {
+func (c *submitCounter) Submit(ctx context.Context, caller nodeapi.Caller, events []chain.Event) (nodeapi.Pending, error) {
 	c.events += len(events)
 	return c.Node.Submit(ctx, caller, events)
 }

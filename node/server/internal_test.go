@@ -10,6 +10,7 @@ import (
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // The tests in this file use unexported code: a watch without a connection, so that it can run in
@@ -18,10 +19,10 @@ import (
 // emptyChain is a node whose chain has one entry and never grows.
 type emptyChain struct{ Node }
 
-func (emptyChain) Await(context.Context, Consistency) (uint64, error) { return 1, nil }
-func (emptyChain) Grown(uint64) <-chan struct{}                       { return nil }
-func (emptyChain) Head(context.Context) (Head, error) {
-	return Head{Head: chain.Head{Size: 1}}, nil
+func (emptyChain) Await(context.Context, nodeapi.Consistency) (uint64, error) { return 1, nil }
+func (emptyChain) Grown(uint64) <-chan struct{}                               { return nil }
+func (emptyChain) Head(context.Context) (nodeapi.Head, error) {
+	return nodeapi.Head{Head: chain.Head{Size: 1}}, nil
 }
 
 // TestWatchHeartbeat checks that an idle watch sends its head at once, and then at the requested

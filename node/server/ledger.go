@@ -70,7 +70,7 @@ func (s *service) Head(ctx context.Context, req *exonodev1.HeadRequest) (*exonod
 }
 
 // prover returns the node's Prover for one request.
-func (s *Server) prover(ctx context.Context) Prover {
+func (s *Server) prover(ctx context.Context) nodeapi.Prover {
 	if node, ok := s.cfg.Node.(nodeapi.ContextProver); ok {
 		return node.ProverFor(ctx)
 	}
@@ -90,7 +90,7 @@ func (s *service) GetInclusionProof(ctx context.Context, req *exonodev1.GetInclu
 	root, rootErr := s.prover(ctx).RootAt(size)
 	return &exonodev1.GetInclusionProofResponse{
 		Sequence: req.GetSequence(), TreeSize: size, Root: root[:], Hashes: hashesToProto(hashes),
-	}, StoreError(cmp.Or(err, rootErr))
+	}, nodeapi.StoreError(cmp.Or(err, rootErr))
 }
 
 // GetConsistencyProof implements exonodev1connect.LedgerServiceHandler.
@@ -108,7 +108,7 @@ func (s *service) GetConsistencyProof(ctx context.Context, req *exonodev1.GetCon
 	rootTo, toErr := s.prover(ctx).RootAt(to)
 	return &exonodev1.GetConsistencyProofResponse{
 		SizeFrom: from, SizeTo: to, RootFrom: rootFrom[:], RootTo: rootTo[:], Hashes: hashesToProto(hashes),
-	}, StoreError(cmp.Or(err, fromErr, toErr))
+	}, nodeapi.StoreError(cmp.Or(err, fromErr, toErr))
 }
 
 // GetCheckpoint implements exonodev1connect.LedgerServiceHandler.

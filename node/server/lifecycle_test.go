@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -19,7 +20,7 @@ import (
 // TestAnswerBeforeDeadline: what a node knows when time is over reaches the caller.
 func TestAnswerBeforeDeadline(t *testing.T) {
 	rigInBubble(t, nil, func(t *testing.T, r *rig) {
-		r.node.SetHooks(servertest.Hooks{Await: func(ctx context.Context, _ server.Consistency) error {
+		r.node.SetHooks(servertest.Hooks{Await: func(ctx context.Context, _ nodeapi.Consistency) error {
 			<-ctx.Done()
 			return &api.Error{Code: api.NoLeader, Message: "no leader answered"}
 		}})
@@ -119,7 +120,7 @@ func TestCallsAreDrained(t *testing.T) {
 	t.Parallel()
 	r := start(t, nil)
 	hold, submitted := make(chan struct{}), make(chan struct{})
-	r.node.SetHooks(servertest.Hooks{Hold: hold, Submit: func(server.Caller, []chain.Event) error {
+	r.node.SetHooks(servertest.Hooks{Hold: hold, Submit: func(nodeapi.Caller, []chain.Event) error {
 		close(submitted)
 		return nil
 	}})

@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/otlp"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -28,7 +29,7 @@ func TestLogsEnterOnce(t *testing.T) {
 	g := new(guard)
 	r := start(t, func(c *server.Config) { c.Access = g })
 	submitted := make(chan []chain.Event, 4)
-	r.node.SetHooks(servertest.Hooks{Submit: func(_ server.Caller, events []chain.Event) error { submitted <- slices.Clone(events); return nil }})
+	r.node.SetHooks(servertest.Hooks{Submit: func(_ nodeapi.Caller, events []chain.Event) error { submitted <- slices.Clone(events); return nil }})
 	size := func() uint64 { n, _ := r.node.TreeSize(t.Context()); return n }
 	before := size()
 	header := map[string]string{"Content-Type": otlp.JSON, "Content-Encoding": "gzip", "Authorization": "Bearer submitter"}
@@ -69,7 +70,7 @@ func TestLogsAreRetried(t *testing.T) {
 	}
 	rpc := connect.NewClient[otlp.Request, otlp.Response](r.http, r.url+otlp.Procedure, connect.WithGRPC())
 	for _, hooks := range []servertest.Hooks{
-		{Submit: func(server.Caller, []chain.Event) error {
+		{Submit: func(nodeapi.Caller, []chain.Event) error {
 			return &api.Error{Code: api.QueueFull, RetryAfterMillis: 1000}
 		}},
 		{Lost: func([]chain.Event) error { return &api.Error{Code: api.NoLeader} }},
@@ -92,7 +93,7 @@ func TestLogsAreRetried(t *testing.T) {
 
 func TestLogsLargerThanTheQueue(t *testing.T) {
 	r := start(t, nil)
-	r.node.SetHooks(servertest.Hooks{Submit: func(_ server.Caller, events []chain.Event) error {
+	r.node.SetHooks(servertest.Hooks{Submit: func(_ nodeapi.Caller, events []chain.Event) error {
 		if len(events) > 3 {
 			return &api.Error{Code: api.QueueFull}
 		}

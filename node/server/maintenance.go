@@ -9,21 +9,22 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Maintenance lets operators inspect and adjust running nodes. A nodeID names this node or another member.
 // Its methods are safe for concurrent use, and only RotateNodeKey needs a leader.
 type Maintenance interface {
 	// Debug returns a node's diagnostic files by name. cpu is the duration of the CPU profile.
-	Debug(ctx context.Context, caller Caller, nodeID string, cpu time.Duration) (map[string][]byte, error)
+	Debug(ctx context.Context, caller nodeapi.Caller, nodeID string, cpu time.Duration) (map[string][]byte, error)
 	// SetLogLevel changes a node's log level until it restarts.
-	SetLogLevel(ctx context.Context, caller Caller, nodeID string, level slog.Level) error
+	SetLogLevel(ctx context.Context, caller nodeapi.Caller, nodeID string, level slog.Level) error
 	// RotateNodeKey replaces a node's identity and cosigning keys. It returns once the chain has the new
 	// ones, and the node has deleted the old ones.
-	RotateNodeKey(ctx context.Context, caller Caller, nodeID string) error
+	RotateNodeKey(ctx context.Context, caller nodeapi.Caller, nodeID string) error
 	// RotateSecret replaces the cluster's secret, which needs a quorum. It returns the IDs of the members that
 	// don't have the new one yet.
-	RotateSecret(ctx context.Context, caller Caller, current, next Secret) (missing []string, err error)
+	RotateSecret(ctx context.Context, caller nodeapi.Caller, current, next nodeapi.Secret) (missing []string, err error)
 }
 
 // maxMaintenance is the maximum size of a maintenance request, in bytes.
@@ -76,6 +77,6 @@ func postNodeKey(ctx context.Context, m Maintenance, q api.NodeKeyRequest) (any,
 }
 
 func postSecret(ctx context.Context, m Maintenance, q api.SecretRequest) (any, error) {
-	missing, err := m.RotateSecret(ctx, callerOf(ctx), Secret(q.Current), Secret(q.Next))
+	missing, err := m.RotateSecret(ctx, callerOf(ctx), nodeapi.Secret(q.Current), nodeapi.Secret(q.Next))
 	return api.SecretResponse{Missing: missing}, err
 }

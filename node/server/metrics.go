@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // metrics contains the server's metrics. Their labels have few values: routes, and the codes of
@@ -28,7 +29,7 @@ type metrics struct {
 	backup prometheus.Gauge
 }
 
-func newMetrics(registry *prometheus.Registry, node Operator) (*metrics, error) {
+func newMetrics(registry *prometheus.Registry, node nodeapi.Operator) (*metrics, error) {
 	m := &metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "exonode_api_requests_total",
@@ -75,7 +76,7 @@ func (m *metrics) stream(route string) (end func()) {
 }
 
 // acks counts the results of events.
-func (m *metrics) acks(acks []Ack) {
+func (m *metrics) acks(acks []nodeapi.Ack) {
 	sealed := 0
 	duplicate := 0
 	for i := range acks {
@@ -150,7 +151,7 @@ func (s *service) metricsHandler() http.Handler {
 const scrapeTimeout = 2 * time.Second
 
 // nodeCollector exports the node's status at each scrape.
-type nodeCollector struct{ node Operator }
+type nodeCollector struct{ node nodeapi.Operator }
 
 // Describe implements prometheus.Collector. It describes nothing, so that registration doesn't call the node.
 func (nodeCollector) Describe(chan<- *prometheus.Desc) {}
@@ -195,7 +196,7 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 }
 
 // standbyLag returns the largest lag of any standby, in seconds.
-func standbyLag(members []Member) (seconds float64) {
+func standbyLag(members []nodeapi.Member) (seconds float64) {
 	for _, m := range members {
 		switch {
 		case m.Lacks != nil:
@@ -208,7 +209,7 @@ func standbyLag(members []Member) (seconds float64) {
 }
 
 // silent reports whether a member seems to be down. Only the leader knows its last contact.
-func silent(m Member) bool {
+func silent(m nodeapi.Member) bool {
 	return m.LastContact > 0 || m.LastContact < 0 && m.Gossip != "alive"
 }
 

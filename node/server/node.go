@@ -4,16 +4,18 @@
 // packages below internal, which parts.go connects.
 package server
 
+import "github.com/exonode/exonode/node/nodeapi"
+
 // Node is the part of a node that the server uses. All methods are safe for concurrent use. Errors are *api.Error or
 // context errors, except for those of Prover.
 type Node interface {
-	Writer
-	Reader
-	Prover
-	Operator
-	Acts
-	Tiles
-	Checkpoints
-	Witness
-	Tokens
+	nodeapi.Writer
+	nodeapi.Reader
+	nodeapi.Prover
+	nodeapi.Operator
+	nodeapi.Acts
+	nodeapi.Tiles
+	nodeapi.Checkpoints
+	nodeapi.Witness
+	nodeapi.Tokens
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -40,7 +41,7 @@ var bodies = map[string]any{
 	"NodeKeyRequest":      api.NodeKeyRequest{},
 	"SecretRequest":       api.SecretRequest{},
 	"SecretResponse":      api.SecretResponse{},
-	"Status":              server.Status{},
+	"Status":              nodeapi.Status{},
 
 	"Deletion":        api.Deletion{},
 	"DeletionRequest": api.DeletionRequest{},
@@ -133,8 +134,8 @@ func (c typeChecker) check(typ reflect.Type, schema part) {
 func (c typeChecker) checkMembers(typ reflect.Type, schema part) {
 	c.checked[schema.pointer] = true
 	var names, always []string
-	if typ == reflect.TypeFor[server.Head]() { // it encodes itself
-		names, always = membersOf(c.T, server.Head{Head: chain.Head{Size: 1}}), membersOf(c.T, server.Head{})
+	if typ == reflect.TypeFor[nodeapi.Head]() { // it encodes itself
+		names, always = membersOf(c.T, nodeapi.Head{Head: chain.Head{Size: 1}}), membersOf(c.T, nodeapi.Head{})
 	} else {
 		for _, f := range reflect.VisibleFields(typ) {
 			name, options, _ := strings.Cut(f.Tag.Get("json"), ",")

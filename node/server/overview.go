@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/timing/latency"
 	"github.com/exonode/exonode/node/ledger/seek"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/query"
 	"github.com/exonode/exonode/node/server/internal/unguarded"
 )
@@ -108,7 +109,7 @@ func (s *service) getActivity(r *http.Request) (any, error) {
 	if s.cfg.Latency != nil {
 		p99 = s.cfg.Latency(ctx)
 	}
-	size, err := node.Await(ctx, Consistency{Level: Stale})
+	size, err := node.Await(ctx, nodeapi.Consistency{Level: nodeapi.Stale})
 	if err != nil {
 		return nil, err
 	}

@@ -216,7 +216,7 @@ func (s *service) postOutcome(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 	defer cancel()
-	ack, err := staleness.ViaLeader(ctx, s.node.monitor, func(ctx context.Context) (Ack, error) {
+	ack, err := staleness.ViaLeader(ctx, s.node.monitor, func(ctx context.Context) (nodeapi.Ack, error) {
 		return calls.Tell(ctx, callerOf(ctx), permit, report)
 	})
 	if err == nil {

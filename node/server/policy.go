@@ -5,6 +5,7 @@ import (
 	"context"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/query"
 )
 
@@ -34,7 +35,7 @@ func (s *service) Amend(ctx context.Context, req *exonodev1.AmendRequest) (*exon
 	); err != nil {
 		return nil, err
 	}
-	seq, err := s.node.Amend(ctx, callerOf(ctx), Amendment{
+	seq, err := s.node.Amend(ctx, callerOf(ctx), nodeapi.Amendment{
 		ID: req.GetId(), Document: []byte(req.GetPolicy()), From: req.GetFromRevision(), Reason: req.GetReason(), Supersede: req.GetSupersede(),
 	})
 	return &exonodev1.AmendResponse{Sequence: seq}, err

@@ -23,7 +23,7 @@ import (
 )
 
 // policyAt returns the policy after the first size entries of the chain.
-func (s *service) policyAt(ctx context.Context, size uint64) (Policy, *gates.Policy, error) {
+func (s *service) policyAt(ctx context.Context, size uint64) (nodeapi.Policy, *gates.Policy, error) {
 	p, err := s.node.PolicyAt(ctx, size)
 	if err != nil {
 		return p, nil, err

@@ -32,8 +32,8 @@ type waiting struct {
 	probes atomic.Int32
 }
 
-func (n *waiting) Await(ctx context.Context, c server.Consistency) (uint64, error) {
-	if c.Level == server.Linearizable {
+func (n *waiting) Await(ctx context.Context, c nodeapi.Consistency) (uint64, error) {
+	if c.Level == nodeapi.Linearizable {
 		n.probes.Add(1)
 		select {
 		case <-n.back:
@@ -46,22 +46,22 @@ func (n *waiting) Await(ctx context.Context, c server.Consistency) (uint64, erro
 
 func (n *waiting) Grown(uint64) <-chan struct{} { return nil }
 
-func (n *waiting) FinalCheckpoint(ctx context.Context, _ uint64, _ bool) (server.Checkpoint, error) {
+func (n *waiting) FinalCheckpoint(ctx context.Context, _ uint64, _ bool) (nodeapi.Checkpoint, error) {
 	<-ctx.Done()
-	return server.Checkpoint{}, ctx.Err()
+	return nodeapi.Checkpoint{}, ctx.Err()
 }
 
-func (n *waiting) Transfer(ctx context.Context, _ server.Caller, _ string) error {
+func (n *waiting) Transfer(ctx context.Context, _ nodeapi.Caller, _ string) error {
 	<-ctx.Done()
 	return ctx.Err()
 }
 
-func (n *waiting) Remove(ctx context.Context, _ server.Caller, _ string) error {
+func (n *waiting) Remove(ctx context.Context, _ nodeapi.Caller, _ string) error {
 	<-ctx.Done()
 	return &api.Error{Code: api.NoLeader}
 }
 
-func (n *waiting) Ask(ctx context.Context, _ server.Caller, c nodeapi.Call) (api.CallPermit, error) {
+func (n *waiting) Ask(ctx context.Context, _ nodeapi.Caller, c nodeapi.Call) (api.CallPermit, error) {
 	if c.Kind == "needs.leader" {
 		<-ctx.Done()
 		return api.CallPermit{}, ctx.Err()
@@ -69,9 +69,9 @@ func (n *waiting) Ask(ctx context.Context, _ server.Caller, c nodeapi.Call) (api
 	return api.CallPermit{}, &api.Error{Code: api.Escalated, Sequence: 100, HasSequence: true}
 }
 
-func (n *waiting) Tell(ctx context.Context, _ server.Caller, _ uint64, _ api.CallReport) (server.Ack, error) {
+func (n *waiting) Tell(ctx context.Context, _ nodeapi.Caller, _ uint64, _ api.CallReport) (nodeapi.Ack, error) {
 	<-ctx.Done()
-	return server.Ack{}, ctx.Err()
+	return nodeapi.Ack{}, ctx.Err()
 }
 
 func onWaitingNode(t *testing.T, f func(t *testing.T, r *rig, n *waiting)) {

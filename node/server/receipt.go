@@ -5,6 +5,7 @@ import (
 
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/receipt"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/oldclients"
 	"github.com/exonode/exonode/node/server/internal/query"
 )
@@ -35,7 +36,7 @@ func (s *service) getReceipt(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := s.node.Await(ctx, Consistency{Level: Session, Sequence: final.Size - 1}); err != nil {
+	if _, err := s.node.Await(ctx, nodeapi.Consistency{Level: nodeapi.Session, Sequence: final.Size - 1}); err != nil {
 		return err
 	}
 	out := receipt.Receipt{Index: seq, Header: record.Header}

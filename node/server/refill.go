@@ -11,11 +11,12 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // refiller refills the archive. Config.Node may implement it.
 type refiller interface {
-	RefillArchive(context.Context, Caller, api.Refill) (api.Refilled, error)
+	RefillArchive(context.Context, nodeapi.Caller, api.Refill) (api.Refilled, error)
 }
 
 // refillSilence is how long a refill waits for its next message. The node's other work on the archive waits meanwhile.

@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/api/otlp"
 	"github.com/exonode/exonode/chain/tlogwitness"
 	"github.com/exonode/exonode/internal/logging"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/deletion"
 	"github.com/exonode/exonode/node/server/internal/extracts"
 	"github.com/exonode/exonode/node/server/internal/ingest"
@@ -226,11 +227,11 @@ func noRoute(muxes ...*muxer) webRoute {
 type callerKey struct{}
 
 // callerOf returns the caller of a request.
-func callerOf(ctx context.Context) Caller {
-	if c, ok := ctx.Value(callerKey{}).(Caller); ok {
+func callerOf(ctx context.Context) nodeapi.Caller {
+	if c, ok := ctx.Value(callerKey{}).(nodeapi.Caller); ok {
 		return c
 	}
-	return Caller{Principal: "local"}
+	return nodeapi.Caller{Principal: "local"}
 }
 
 // recovered logs a panic of a handler and answers the request. The interceptor does so for RPCs.

@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -346,21 +347,21 @@ func TestProofsVerify(t *testing.T) {
 
 func TestReadsAwaitWhatIsAsked(t *testing.T) {
 	r := start(t, nil)
-	asked := make(chan server.Consistency, 1)
+	asked := make(chan nodeapi.Consistency, 1)
 	hooks := servertestHooks(nil)
-	hooks.Await = func(_ context.Context, c server.Consistency) error {
+	hooks.Await = func(_ context.Context, c nodeapi.Consistency) error {
 		asked <- c
 		return &api.Error{Code: api.BehindSession, Message: "behind"}
 	}
 	r.node.SetHooks(hooks)
 	for _, test := range []struct {
 		send *exonodev1.Consistency
-		want server.Consistency
+		want nodeapi.Consistency
 	}{
-		{nil, server.Consistency{Level: server.Linearizable}},
-		{&exonodev1.Consistency{Level: exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_LINEARIZABLE}, server.Consistency{Level: server.Linearizable}},
-		{&exonodev1.Consistency{Level: exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_SESSION, Sequence: 9}, server.Consistency{Level: server.Session, Sequence: 9}},
-		{&exonodev1.Consistency{Level: exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_STALE}, server.Consistency{Level: server.Stale}},
+		{nil, nodeapi.Consistency{Level: nodeapi.Linearizable}},
+		{&exonodev1.Consistency{Level: exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_LINEARIZABLE}, nodeapi.Consistency{Level: nodeapi.Linearizable}},
+		{&exonodev1.Consistency{Level: exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_SESSION, Sequence: 9}, nodeapi.Consistency{Level: nodeapi.Session, Sequence: 9}},
+		{&exonodev1.Consistency{Level: exonodev1.ConsistencyLevel_CONSISTENCY_LEVEL_STALE}, nodeapi.Consistency{Level: nodeapi.Stale}},
 	} {
 		c, ctx := r.ledger(), t.Context()
 		for name, call := range map[string]func() error{
@@ -391,11 +392,11 @@ func TestReadsAwaitWhatIsAsked(t *testing.T) {
 func TestCluster(t *testing.T) {
 	r := start(t, nil)
 	started := time.Unix(1_700_000_000, 5).UTC()
-	r.node.SetStatus(server.Status{
+	r.node.SetStatus(nodeapi.Status{
 		NodeID: "n1", Version: "v1", Phase: "READY", Leader: "n2", State: "Follower", Term: 3,
 		CommitIndex: 9, AppliedIndex: 8, LastLogIndex: 10, QueueLength: 4, Started: started,
-		CatchUp: &server.Progress{Have: 5, Want: 9},
-		Members: []server.Member{
+		CatchUp: &nodeapi.Progress{Have: 5, Want: 9},
+		Members: []nodeapi.Member{
 			{NodeID: "n1", ServerID: "n1-a", Name: "one", PeerAddr: "p:1", APIAddr: "a:1", Suffrage: "voter", Gossip: "alive", LastContact: -1, Version: "v1"},
 			{NodeID: "n2", Suffrage: "nonvoter", Leader: true, LastContact: 20 * time.Millisecond, Applied: 8},
 			{NodeID: "n3", Suffrage: "none", Gossip: "suspect", LastContact: 0},

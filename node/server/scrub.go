@@ -5,13 +5,14 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Scrubber starts scrubs, the background passes that check all files of a node. Config.Maintenance may
 // implement it. It is safe for concurrent use, and needs no leader.
 type Scrubber interface {
 	// Scrub asks this node or another member for a scrub, and returns its state just before the request.
-	Scrub(ctx context.Context, caller Caller, nodeID string) (*api.StorageStatus, error)
+	Scrub(ctx context.Context, caller nodeapi.Caller, nodeID string) (*api.StorageStatus, error)
 }
 
 // Scrub implements exonodev1connect.ClusterServiceHandler.

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -35,7 +36,7 @@ func (r *rig) submit(t *testing.T, events ...chain.Event) {
 	for i := range events {
 		events[i].Source, events[i].Kind = "shop", "shop.order"
 	}
-	if _, err := r.node.Submit(t.Context(), server.Caller{Principal: "p"}, events); err != nil {
+	if _, err := r.node.Submit(t.Context(), nodeapi.Caller{Principal: "p"}, events); err != nil {
 		t.Fatal(err)
 	}
 }

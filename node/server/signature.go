@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 const (
@@ -49,11 +50,11 @@ var signings = map[string]signing{
 type Signature struct {
 	signing
 	header string
-	key    Secret
+	key    nodeapi.Secret
 }
 
 // NewSignature returns the signature in a header. Its error doesn't quote the secret.
-func NewSignature(header string, secret Secret) (*Signature, error) {
+func NewSignature(header string, secret nodeapi.Secret) (*Signature, error) {
 	header = http.CanonicalHeaderKey(header)
 	s := &Signature{signings[header], header, secret}
 	if s.base64Key {
@@ -61,7 +62,7 @@ func NewSignature(header string, secret Secret) (*Signature, error) {
 		if err != nil {
 			return nil, errors.New("a secret of Standard Webhooks is in Base64, with or without the prefix whsec_")
 		}
-		s.key = Secret(key)
+		s.key = nodeapi.Secret(key)
 	}
 	if len(s.key) < minHookSecret {
 		return nil, fmt.Errorf("the secret has fewer than %d bytes", minHookSecret)

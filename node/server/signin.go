@@ -17,7 +17,7 @@ import (
 // call it.
 func (s *service) ListProviders(ctx context.Context, _ *exonodev1.ListProvidersRequest) (*exonodev1.ListProvidersResponse, error) {
 	res := new(exonodev1.ListProvidersResponse)
-	if _, err := s.node.Await(ctx, Consistency{Level: Linearizable}); err != nil {
+	if _, err := s.node.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable}); err != nil {
 		return nil, err
 	}
 	policy := s.node.View().Gates().Policy()
@@ -45,10 +45,10 @@ func (s *service) SignIn(ctx context.Context, req *exonodev1.SignInRequest) (*ex
 	if err := query.Required("id_token", req.GetIdToken(), "send the ID token of your provider, or run `exonode login`"); err != nil {
 		return nil, err
 	}
-	in, err := s.signIn(ctx, Secret(req.GetIdToken()), Secret(req.GetAccessToken()))
+	in, err := s.signIn(ctx, nodeapi.Secret(req.GetIdToken()), nodeapi.Secret(req.GetAccessToken()))
 	if call, ok := connect.CallInfoForHandlerContext(ctx); ok && err != nil && !s.cfg.Access.Open() {
 		host, _, _ := net.SplitHostPort(call.Peer().Addr)
-		err = s.cfg.Access.Refused(Caller{Credential: "oidc"}, host, err)
+		err = s.cfg.Access.Refused(nodeapi.Caller{Credential: "oidc"}, host, err)
 	}
 	return &exonodev1.SignInResponse{
 		Token: string(in.Token), TokenId: in.TokenID, Principal: in.Principal, Teams: in.Teams,
@@ -57,7 +57,7 @@ func (s *service) SignIn(ctx context.Context, req *exonodev1.SignInRequest) (*ex
 }
 
 // signIn passes the access token on if the node can use it.
-func (s *service) signIn(ctx context.Context, idToken, accessToken Secret) (SignedIn, error) {
+func (s *service) signIn(ctx context.Context, idToken, accessToken nodeapi.Secret) (nodeapi.SignedIn, error) {
 	if node, ok := s.cfg.Node.(nodeapi.UserInfoSignIn); ok {
 		return node.SignInWithAccessToken(ctx, idToken, accessToken)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/servertest"
 	"github.com/exonode/exonode/test/kit/property"
 )
@@ -125,7 +125,7 @@ func TestStreamsKeepTheirOrder(t *testing.T) {
 func TestStreamWaitsForAFullQueue(t *testing.T) {
 	r := start(t, nil)
 	var refusals atomic.Int64
-	r.node.SetHooks(servertest.Hooks{Submit: func(server.Caller, []chain.Event) error {
+	r.node.SetHooks(servertest.Hooks{Submit: func(nodeapi.Caller, []chain.Event) error {
 		if refusals.Add(1)%3 != 0 {
 			return &api.Error{Code: api.QueueFull, Message: "full", RetryAfterMillis: 1}
 		}
@@ -193,7 +193,7 @@ func TestStreamSurvivesALostSubmit(t *testing.T) {
 // accepts no more events. The accepted events must be answered first.
 func TestStreamEndsWithTheNodesError(t *testing.T) {
 	r := start(t, nil)
-	r.node.SetHooks(servertest.Hooks{Submit: func(_ server.Caller, events []chain.Event) error {
+	r.node.SetHooks(servertest.Hooks{Submit: func(_ nodeapi.Caller, events []chain.Event) error {
 		if events[0].ID == "e1" {
 			return &api.Error{Code: api.NotReady, Message: "stopping"}
 		}
@@ -223,7 +223,7 @@ func TestStreamIsDrainedWhenTheServerStops(t *testing.T) {
 	r := start(t, nil)
 	hold := make(chan struct{})
 	submitted := make(chan struct{}, 1)
-	r.node.SetHooks(servertest.Hooks{Hold: hold, Submit: func(server.Caller, []chain.Event) error {
+	r.node.SetHooks(servertest.Hooks{Hold: hold, Submit: func(nodeapi.Caller, []chain.Event) error {
 		submitted <- struct{}{}
 		return nil
 	}})
@@ -256,7 +256,7 @@ func TestStreamOfAClientThatGoesAway(t *testing.T) {
 	hold := make(chan struct{})
 	defer close(hold)
 	submitted := make(chan struct{}, 1)
-	r.node.SetHooks(servertest.Hooks{Hold: hold, Submit: func(server.Caller, []chain.Event) error {
+	r.node.SetHooks(servertest.Hooks{Hold: hold, Submit: func(nodeapi.Caller, []chain.Event) error {
 		submitted <- struct{}{}
 		return nil
 	}})

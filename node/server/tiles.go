@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/tlogtiles"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/httpgzip"
 )
 
@@ -89,7 +90,7 @@ func (s *service) lasting(ctx context.Context, tile tlogtiles.Tile) (string, err
 
 // cacheable returns whether caches may serve a response to other callers.
 func cacheable(ctx context.Context) string {
-	if _, authenticated := ctx.Value(callerKey{}).(Caller); authenticated {
+	if _, authenticated := ctx.Value(callerKey{}).(nodeapi.Caller); authenticated {
 		return "private"
 	}
 	return "public"

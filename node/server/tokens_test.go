@@ -6,13 +6,14 @@ import (
 
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
 // forgetful is a node with a forgotten token.
 type forgetful struct{ server.Node }
 
-func (forgetful) AskMembers(_ context.Context, s *server.Status) {
+func (forgetful) AskMembers(_ context.Context, s *nodeapi.Status) {
 	s.ForgottenTokens = []gates.Token{{ID: "3k5ma7qwzx", Principal: "ci"}}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Spans contain routes, error codes and sequences, but no text from callers: a redaction can't reach a
@@ -66,7 +67,7 @@ func tracedRoute(tracer trace.Tracer, pattern string, next http.Handler) http.Ha
 
 // tracedSubmit submits events, and records a span for each that has a Traceparent. A stream or batch
 // carries events of many traces, so its headers can't name their parents.
-func tracedSubmit(ctx context.Context, tracer trace.Tracer, w Writer, caller Caller, events []chain.Event) (Pending, error) {
+func tracedSubmit(ctx context.Context, tracer trace.Tracer, w nodeapi.Writer, caller nodeapi.Caller, events []chain.Event) (nodeapi.Pending, error) {
 	p := &tracedPending{spans: make(map[int]trace.Span)}
 	for i := range events {
 		if events[i].Traceparent == "" {
@@ -87,18 +88,18 @@ func tracedSubmit(ctx context.Context, tracer trace.Tracer, w Writer, caller Cal
 
 // tracedPending ends the spans of events once their results are known.
 type tracedPending struct {
-	Pending
+	nodeapi.Pending
 	spans map[int]trace.Span // by the index of the event
 }
 
 // Wait implements Pending.
-func (p *tracedPending) Wait(ctx context.Context) ([]Ack, error) {
+func (p *tracedPending) Wait(ctx context.Context) ([]nodeapi.Ack, error) {
 	acks, err := p.Pending.Wait(ctx)
 	p.end(acks, err)
 	return acks, err
 }
 
-func (p *tracedPending) end(acks []Ack, err error) {
+func (p *tracedPending) end(acks []nodeapi.Ack, err error) {
 	for i, span := range p.spans {
 		if i >= len(acks) {
 			endSpan(span, err)

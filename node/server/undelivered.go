@@ -84,7 +84,7 @@ func (s *Server) unreadAbove(path string) int64 {
 
 // noteAdmission tells a request's consignment about its caller, and counts a refusal. unidentified is the error of
 // identifying the caller, and refusal that or a later one.
-func (s *Server) noteAdmission(r *http.Request, caller Caller, unidentified, refusal error) {
+func (s *Server) noteAdmission(r *http.Request, caller nodeapi.Caller, unidentified, refusal error) {
 	c := consignmentOf(r.Context())
 	expired := api.ReasonOf(unidentified) == api.CredentialExpired
 	if expired && c == nil && r.Header.Get(api.SenderHeader) == "true" {
@@ -136,7 +136,7 @@ func (c *consignment) failed(err error) {
 }
 
 // answered counts the refusals among the results of some events.
-func (c *consignment) answered(acks []Ack, about subjects) {
+func (c *consignment) answered(acks []nodeapi.Ack, about subjects) {
 	if c == nil {
 		return
 	}

@@ -75,39 +75,39 @@ func (n *countingNode) counts(code api.Code, send func()) string {
 	return strings.Join(texts, ", ")
 }
 
-type answers []server.Ack
+type answers []nodeapi.Ack
 
-func (a answers) Wait(context.Context) ([]server.Ack, error) { return a, nil }
+func (a answers) Wait(context.Context) ([]nodeapi.Ack, error) { return a, nil }
 
-func (n *countingNode) Submit(_ context.Context, _ server.Caller, events []chain.Event) (server.Pending, error) {
-	return answers(slices.Repeat([]server.Ack{{Err: n.err()}}, len(events))), nil
+func (n *countingNode) Submit(_ context.Context, _ nodeapi.Caller, events []chain.Event) (nodeapi.Pending, error) {
+	return answers(slices.Repeat([]nodeapi.Ack{{Err: n.err()}}, len(events))), nil
 }
 
-func (n *countingNode) Authorize(context.Context, server.Caller, server.Authorization) (server.Ack, int64, error) {
-	return server.Ack{}, 0, n.err()
+func (n *countingNode) Authorize(context.Context, nodeapi.Caller, nodeapi.Authorization) (nodeapi.Ack, int64, error) {
+	return nodeapi.Ack{}, 0, n.err()
 }
 
-func (n *countingNode) DeclareEmergency(context.Context, server.Caller, server.Emergency) (uint64, string, error) {
+func (n *countingNode) DeclareEmergency(context.Context, nodeapi.Caller, nodeapi.Emergency) (uint64, string, error) {
 	return 0, "", n.err()
 }
 
-func (n *countingNode) Ask(context.Context, server.Caller, nodeapi.Call) (api.CallPermit, error) {
+func (n *countingNode) Ask(context.Context, nodeapi.Caller, nodeapi.Call) (api.CallPermit, error) {
 	return api.CallPermit{}, n.err()
 }
 
-func (n *countingNode) Tell(context.Context, server.Caller, uint64, api.CallReport) (server.Ack, error) {
-	return server.Ack{}, n.err()
+func (n *countingNode) Tell(context.Context, nodeapi.Caller, uint64, api.CallReport) (nodeapi.Ack, error) {
+	return nodeapi.Ack{}, n.err()
 }
 
 // lapsingGuard is a guard that knows the owner of two more tokens: "late" has expired, and "guessed" has a wrong secret.
 type lapsingGuard struct{ guard }
 
-func (g *lapsingGuard) Identify(token server.Secret) (server.Caller, error) {
-	reason := map[server.Secret]api.Reason{"late": api.CredentialExpired, "guessed": api.CredentialUnknown}[token]
+func (g *lapsingGuard) Identify(token nodeapi.Secret) (nodeapi.Caller, error) {
+	reason := map[nodeapi.Secret]api.Reason{"late": api.CredentialExpired, "guessed": api.CredentialUnknown}[token]
 	if reason == "" {
 		return g.guard.Identify(token)
 	}
-	return server.Caller{Principal: "submitter", Credential: "token:test"}, &api.Error{Code: api.Unauthorized, Reason: reason, Message: "no"}
+	return nodeapi.Caller{Principal: "submitter", Credential: "token:test"}, &api.Error{Code: api.Unauthorized, Reason: reason, Message: "no"}
 }
 
 // senderRig sends single events to a server on pipes.
@@ -126,7 +126,7 @@ func withSenders(t *testing.T, rate int, test func(*senderRig)) {
 		t.Fatal(err)
 	}
 	hooks := map[string]server.Hook{"plain": {Mapping: plain, Workspace: "default", Source: "hook"}}
-	for _, token := range []server.Secret{"submitter", "late", "guessed"} {
+	for _, token := range []nodeapi.Secret{"submitter", "late", "guessed"} {
 		hooks[string(token)] = server.Hook{Mapping: plain, Workspace: "default", Source: "hook", Signature: signature, Token: token}
 	}
 	configure := func(c *server.Config) {

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -78,14 +79,14 @@ func (f *folding) fold(workspace string, payload any) (uint64, error) {
 
 func (f *folding) View() *fsm.View { return f.machine.View() }
 
-func (f *folding) AddHold(_ context.Context, _ server.Caller, h catalog.ChainHold) (uint64, error) {
+func (f *folding) AddHold(_ context.Context, _ nodeapi.Caller, h catalog.ChainHold) (uint64, error) {
 	return f.fold(catalog.SystemWorkspace, h)
 }
 
-func (f *folding) ReleaseHold(_ context.Context, _ server.Caller, id, reason string) (uint64, error) {
+func (f *folding) ReleaseHold(_ context.Context, _ nodeapi.Caller, id, reason string) (uint64, error) {
 	return f.fold(catalog.SystemWorkspace, catalog.ChainRelease{HoldID: id, Reason: reason})
 }
 
 func (*folding) Ended(_ context.Context, request uint64) (gates.Request, string, error) {
-	return gates.Request{}, "", server.NoRequest(request)
+	return gates.Request{}, "", nodeapi.NoRequest(request)
 }

@@ -84,9 +84,9 @@ func runWatch(ctx context.Context, node *guardedNode, all *watchers, req *exonod
 		}
 		// Entries acknowledged before the call must not be delivered. This node may not have all of them
 		// yet.
-		now := Consistency{Level: Linearizable}
+		now := nodeapi.Consistency{Level: nodeapi.Linearizable}
 		if req.GetStale() {
-			now.Level = Stale
+			now.Level = nodeapi.Stale
 		}
 		if w.next, err = node.Await(ctx, now); err != nil {
 			return err
@@ -101,7 +101,7 @@ func runWatch(ctx context.Context, node *guardedNode, all *watchers, req *exonod
 	if len(w.rights) > 0 && node.Visibility(ctx).Shrunk(w.rights, w.search.Filter) != nil {
 		// This node may lag behind the one that reported the rights.
 		soon, cancel := context.WithTimeout(ctx, guarded.HistoryWait)
-		_, _ = node.Await(soon, Consistency{Level: Linearizable})
+		_, _ = node.Await(soon, nodeapi.Consistency{Level: nodeapi.Linearizable})
 		cancel()
 	}
 	if w.news, err = all.add(ctx, w.search.Filter); err != nil {
@@ -177,7 +177,7 @@ func (w *watch) endStale(ctx context.Context, cause error) error {
 // size returns the chain's size. A node that lags behind the caller's position may yet meet a recovery before
 // it, so size checks the position each time.
 func (w *watch) size(ctx context.Context) (uint64, error) {
-	size, err := w.node.Await(ctx, Consistency{Level: Stale})
+	size, err := w.node.Await(ctx, nodeapi.Consistency{Level: nodeapi.Stale})
 	if err != nil || w.resumed.Size == 0 {
 		return size, err
 	}

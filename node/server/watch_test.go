@@ -14,6 +14,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -259,15 +260,15 @@ func TestLaterPagesAreOfTheSameChain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked := make(chan server.Consistency, 1)
-	r.node.SetHooks(servertest.Hooks{Await: func(_ context.Context, c server.Consistency) error {
+	asked := make(chan nodeapi.Consistency, 1)
+	r.node.SetHooks(servertest.Hooks{Await: func(_ context.Context, c nodeapi.Consistency) error {
 		asked <- c
 		return nil
 	}})
 	if _, err := r.ledger().List(t.Context(), &exonodev1.ListRequest{PageSize: 2, PageToken: res.GetNextPageToken()}); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := <-asked, (server.Consistency{Level: server.Session, Sequence: 5}); got != want {
+	if got, want := <-asked, (nodeapi.Consistency{Level: nodeapi.Session, Sequence: 5}); got != want {
 		t.Errorf("the second page asks for %+v, want %+v", got, want)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // watchers reads each new entry once for all watches, and wakes those whose filter matches. The cost of an entry
@@ -80,7 +81,7 @@ func newWatchers(node Node, running *tracker) *watchers {
 // add returns a watcher for all matching entries from now on. The caller must read existing entries itself, and call
 // remove at the end.
 func (s *watchers) add(ctx context.Context, f chain.Filter) (*watcher, error) {
-	size, err := s.node.Await(ctx, Consistency{Level: Stale})
+	size, err := s.node.Await(ctx, nodeapi.Consistency{Level: nodeapi.Stale})
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +149,7 @@ func (w *watcher) taken() uint64 {
 // follow reads entries from next on, until ctx ends.
 func (s *watchers) follow(ctx context.Context, next uint64) {
 	for ctx.Err() == nil {
-		size, err := s.node.Await(ctx, Consistency{Level: Stale})
+		size, err := s.node.Await(ctx, nodeapi.Consistency{Level: nodeapi.Stale})
 		if err == nil && next < size {
 			for record, herr := range s.node.Scan(ctx, chain.Filter{}, next, size, false) {
 				var h chain.Header

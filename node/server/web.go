@@ -9,6 +9,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain/entryjson"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/query"
 	"github.com/exonode/exonode/node/server/internal/search"
 )
@@ -172,7 +173,7 @@ func (s *service) getStatus(r *http.Request) (any, error) {
 	}
 	status, err := s.status(r.Context(), false)
 	if status.Members == nil {
-		status.Members = []Member{} // not null
+		status.Members = []nodeapi.Member{} // not null
 	}
 	return status, err
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/servertest"
 )
 
@@ -268,25 +268,25 @@ func TestRedactedEntryIsRead(t *testing.T) {
 // TestReplacementReady checks that the successor of a voter is ready only once the cluster would
 // survive the replacement of the next one.
 func TestReplacementReady(t *testing.T) {
-	old := server.Member{NodeID: "n0", Suffrage: "voter", Gossip: "unknown"}
-	waits := server.Member{NodeID: "n1", Suffrage: "nonvoter", Gossip: "alive"}
-	votes := server.Member{NodeID: "n1", Suffrage: "voter", Gossip: "alive"}
+	old := nodeapi.Member{NodeID: "n0", Suffrage: "voter", Gossip: "unknown"}
+	waits := nodeapi.Member{NodeID: "n1", Suffrage: "nonvoter", Gossip: "alive"}
+	votes := nodeapi.Member{NodeID: "n1", Suffrage: "voter", Gossip: "alive"}
 	for _, step := range []struct {
 		name    string
 		joined  bool
 		age     time.Duration
-		members []server.Member
+		members []nodeapi.Member
 		want    int
 	}{
-		{"not in the configuration yet", true, 0, []server.Member{old}, 503},
-		{"a non-voter", true, 0, []server.Member{old, waits}, 503},
-		{"a voter beside the dead one", true, 0, []server.Member{old, votes}, 503},
-		{"in place of the dead one", true, 0, []server.Member{votes}, 200},
-		{"a dead voter isn't replaced", true, time.Hour, []server.Member{old, votes}, 200},
-		{"an old member restarts while another is down", false, 0, []server.Member{old, votes}, 200},
+		{"not in the configuration yet", true, 0, []nodeapi.Member{old}, 503},
+		{"a non-voter", true, 0, []nodeapi.Member{old, waits}, 503},
+		{"a voter beside the dead one", true, 0, []nodeapi.Member{old, votes}, 503},
+		{"in place of the dead one", true, 0, []nodeapi.Member{votes}, 200},
+		{"a dead voter isn't replaced", true, time.Hour, []nodeapi.Member{old, votes}, 200},
+		{"an old member restarts while another is down", false, 0, []nodeapi.Member{old, votes}, 200},
 	} {
 		r := start(t, nil)
-		r.node.SetStatus(server.Status{NodeID: "n1", Joined: step.joined, Started: time.Now().Add(-step.age), Members: step.members})
+		r.node.SetStatus(nodeapi.Status{NodeID: "n1", Joined: step.joined, Started: time.Now().Add(-step.age), Members: step.members})
 		if res, body := r.do(t, "GET", "/readyz", nil, nil); res.StatusCode != step.want {
 			t.Errorf("%s: %s %q, want %d", step.name, res.Status, body, step.want)
 		}
@@ -395,7 +395,7 @@ func TestCrossOriginWrite(t *testing.T) {
 
 func TestPanicsAreAnswered(t *testing.T) {
 	r := start(t, nil)
-	r.node.SetHooks(servertest.Hooks{Submit: func(server.Caller, []chain.Event) error { panic("a bug") }})
+	r.node.SetHooks(servertest.Hooks{Submit: func(nodeapi.Caller, []chain.Event) error { panic("a bug") }})
 	for name, options := range protocols {
 		t.Run(name, func(t *testing.T) {
 			_, err := r.ledger(options...).Append(t.Context(), &exonodev1.AppendRequest{Event: event(1)})

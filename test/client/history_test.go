@@ -38,26 +38,26 @@ func (n *historyNode) refusal() error {
 	return nil
 }
 
-func (n *historyNode) Submit(ctx context.Context, caller server.Caller, events []chain.Event) (server.Pending, error) {
+func (n *historyNode) Submit(ctx context.Context, caller nodeapi.Caller, events []chain.Event) (nodeapi.Pending, error) {
 	if err := n.refusal(); err != nil {
 		return nil, err
 	}
 	return n.Node.Submit(ctx, caller, events)
 }
 
-func (n *historyNode) Authorize(context.Context, server.Caller, server.Authorization) (server.Ack, int64, error) {
-	return server.Ack{Sequence: 5}, 0, n.refusal()
+func (n *historyNode) Authorize(context.Context, nodeapi.Caller, nodeapi.Authorization) (nodeapi.Ack, int64, error) {
+	return nodeapi.Ack{Sequence: 5}, 0, n.refusal()
 }
 
-func (n *historyNode) Ask(context.Context, server.Caller, nodeapi.Call) (api.CallPermit, error) {
+func (n *historyNode) Ask(context.Context, nodeapi.Caller, nodeapi.Call) (api.CallPermit, error) {
 	return api.CallPermit{Permit: 5}, n.refusal()
 }
 
-func (n *historyNode) Tell(context.Context, server.Caller, uint64, api.CallReport) (server.Ack, error) {
-	return server.Ack{Sequence: 6}, n.refusal()
+func (n *historyNode) Tell(context.Context, nodeapi.Caller, uint64, api.CallReport) (nodeapi.Ack, error) {
+	return nodeapi.Ack{Sequence: 6}, n.refusal()
 }
 
-func (n *historyNode) Head(ctx context.Context) (server.Head, error) {
+func (n *historyNode) Head(ctx context.Context) (nodeapi.Head, error) {
 	head, err := n.Node.Head(ctx)
 	head.Chain, head.Epoch = n.history.Chain, n.history.Epoch
 	return head, err

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -43,8 +44,8 @@ func cutOff(t *testing.T, addresses ...string) (c *client.Client, commit func(),
 	for i, address := range addresses {
 		node = servertest.New()
 		if i == 0 {
-			node.SetHooks(servertest.Hooks{Await: func(ctx context.Context, c server.Consistency) error {
-				if c.Level != server.Linearizable || healed.Load() {
+			node.SetHooks(servertest.Hooks{Await: func(ctx context.Context, c nodeapi.Consistency) error {
+				if c.Level != nodeapi.Linearizable || healed.Load() {
 					return nil
 				}
 				<-ctx.Done()
@@ -71,7 +72,7 @@ func cutOff(t *testing.T, addresses ...string) (c *client.Client, commit func(),
 	}
 	t.Cleanup(func() { _ = c.Close() })
 	return c, func() {
-		if _, err := node.Submit(t.Context(), server.Caller{Principal: "p"}, []chain.Event{{Workspace: "w", Source: "s", ID: "1", Kind: "a.b"}}); err != nil {
+		if _, err := node.Submit(t.Context(), nodeapi.Caller{Principal: "p"}, []chain.Event{{Workspace: "w", Source: "s", ID: "1", Kind: "a.b"}}); err != nil {
 			t.Error(err)
 		}
 	}, func() { healed.Store(true) }

@@ -22,6 +22,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/tlogtiles"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 )
@@ -188,7 +189,7 @@ func TestServerLoses(t *testing.T) {
 	}
 	for _, n := range nodes {
 		n.SetHooks(servertest.Hooks{
-			Submit: func(server.Caller, []chain.Event) error {
+			Submit: func(nodeapi.Caller, []chain.Event) error {
 				return errors.Join(every(1, 7, api.NoLeader), every(3, 7, api.QueueFull))
 			},
 			Lost: func([]chain.Event) error { return every(4, 7, api.UnknownOutcome) },

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
 	"github.com/exonode/exonode/test/kit/strictproxy"
@@ -77,7 +78,7 @@ func add(t *testing.T, node *servertest.Node, n, size int) {
 		e.Source = "urn:test"
 		e.ID = rand.Text()
 		e.Payload = []byte(`"` + strings.Repeat("x", size) + `"`)
-		if _, err := node.Submit(t.Context(), server.Caller{Principal: "local"}, []chain.Event{e}); err != nil {
+		if _, err := node.Submit(t.Context(), nodeapi.Caller{Principal: "local"}, []chain.Event{e}); err != nil {
 			t.Error(err)
 		}
 	}
@@ -104,7 +105,7 @@ func TestSlowCallPassesAProxy(t *testing.T) {
 func TestSlowReadAtEveryAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node := servertest.New()
-		node.SetHooks(servertest.Hooks{Await: func(ctx context.Context, _ server.Consistency) error { return wait(ctx, 9*time.Second) }})
+		node.SetHooks(servertest.Hooks{Await: func(ctx context.Context, _ nodeapi.Consistency) error { return wait(ctx, 9*time.Second) }})
 		c, proxy := behindStrictProxy(t, node, client.Config{Addresses: []string{"a:80", "b:80"}, RetryFor: time.Minute})
 		if _, err := c.At(client.Stale).Head(t.Context()); err != nil || proxy.Requests() != 3 {
 			t.Errorf("after %d requests: %v", proxy.Requests(), err)

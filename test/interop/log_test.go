@@ -25,6 +25,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/checkpoints/signing"
 	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -237,7 +238,7 @@ func vkey(s *checkpoint.Signer) string {
 	return k.String()
 }
 
-// TreeSize implements server.Tiles, as do the following.
+// TreeSize implements nodeapi.Tiles, as do the following.
 func (l *testLog) TreeSize(context.Context) (uint64, error) { return l.store.Meta().Head.Size, nil }
 
 func (l *testLog) ReadTile(_ context.Context, level int, index uint64, width int) ([]byte, error) {
@@ -259,6 +260,6 @@ func (l *testLog) Checkpoint(context.Context) ([]byte, error) { return l.note.By
 // Ready and Await tell the server that the log is not stale.
 func (l *testLog) Ready() error { return nil }
 
-func (l *testLog) Await(ctx context.Context, _ server.Consistency) (uint64, error) {
+func (l *testLog) Await(ctx context.Context, _ nodeapi.Consistency) (uint64, error) {
 	return l.TreeSize(ctx)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -116,7 +117,7 @@ func found(g *fsm.Genesis, policy *gates.Policy) {
 func (c *court) follower() *life { return c.without(c.lead().m)[0].running() }
 
 // submit submits events to a node as sven, and returns their acknowledgements.
-func (c *court) submit(at *life, events ...chain.Event) []server.Ack {
+func (c *court) submit(at *life, events ...chain.Event) []nodeapi.Ack {
 	c.t.Helper()
 	pending, err := at.node.Submit(c.ctx, as("sven"), events)
 	if err != nil {
@@ -165,7 +166,7 @@ func (c *court) decide(at *life, who string, seq uint64, approve bool) (decision
 		message = r.ApproveMessage
 	}
 	branch := r.Branch(who)
-	return at.node.Decide(c.ctx, as(who), server.Decision{
+	return at.node.Decide(c.ctx, as(who), nodeapi.Decision{
 		Request: seq, Approve: approve, Branch: branch, KeyID: gates.KeyID(publicOf(who)), Signature: ed25519.Sign(keyOf(who), []byte(message)),
 	})
 }
@@ -173,7 +174,7 @@ func (c *court) decide(at *life, who string, seq uint64, approve bool) (decision
 // entry waits until a node has an entry, and returns its header.
 func (c *court) entry(at *life, seq uint64) chain.Header {
 	c.t.Helper()
-	if _, err := at.node.Await(c.ctx, server.Consistency{Level: server.Session, Sequence: seq}); err != nil {
+	if _, err := at.node.Await(c.ctx, nodeapi.Consistency{Level: nodeapi.Session, Sequence: seq}); err != nil {
 		c.t.Fatalf("entry %d: %v", seq, err)
 	}
 	rec, err := at.node.Record(c.ctx, seq)

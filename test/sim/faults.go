@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // fault is one injected fault. Everything but the leader's identity is drawn before the cluster
@@ -551,7 +551,7 @@ func (c *cluster) transfer(f fault) {
 		return
 	}
 	c.tell(f, []*machine{m}, "leadership handed over by %s", m.name)
-	_ = l.node.Transfer(context.Background(), server.Caller{}, id) // may fail because of other faults
+	_ = l.node.Transfer(context.Background(), nodeapi.Caller{}, id) // may fail because of other faults
 }
 
 // behind disconnects or crashes a node while the others append so much that raft's log drops

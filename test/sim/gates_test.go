@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // gateRow is what a gate does.
@@ -146,7 +146,7 @@ func (r *gateRow) event(ending string) chain.Event {
 }
 
 // comesToGate checks the answer to an event, and has anna decide what waits for her.
-func (c *court) comesToGate(at *life, row *gateRow, ending string, ack server.Ack) {
+func (c *court) comesToGate(at *life, row *gateRow, ending string, ack nodeapi.Ack) {
 	c.t.Helper()
 	if ending == "permitted" {
 		if ack.Err != nil {
@@ -182,7 +182,7 @@ func (c *court) leavesGate(at *life, row *gateRow, ending string, asked error) {
 	if !errors.As(asked, &e) {
 		return // which comesToGate told
 	}
-	var found server.Lookup
+	var found nodeapi.Lookup
 	ended := c.within(5*time.Minute, func() bool {
 		var err error
 		found, err = at.node.Lookup(c.ctx, chain.Key{Workspace: "app", Source: row.gate, ID: ending})

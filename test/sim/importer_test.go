@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/internal/timing/backoff"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // importer is a client that sends batches to a workspace of its own.
@@ -83,7 +83,7 @@ func (im *importer) send(l *life, events []chain.Event) (unknown []chain.Event) 
 	op := im.begin(history.Append, "")
 	op.Node = l.m.name
 	op.Stream = true
-	var acks []server.Ack
+	var acks []nodeapi.Ack
 	lost := l.call(attemptLimit, func(ctx context.Context) error {
 		sender := caller
 		sender.Line.Workspace = im.workspace
@@ -95,7 +95,7 @@ func (im *importer) send(l *life, events []chain.Event) (unknown []chain.Event) 
 		return err
 	})
 	for i, e := range events {
-		ack := server.Ack{Err: lost}
+		ack := nodeapi.Ack{Err: lost}
 		if lost == nil {
 			ack = acks[i]
 		}

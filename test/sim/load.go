@@ -13,7 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/internal/timing/backoff"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 const (
@@ -301,7 +301,7 @@ func (cl *client) seal(e chain.Event) bool {
 	var err error
 	for {
 		err = errNobody
-		var ack server.Ack
+		var ack nodeapi.Ack
 		if l := cl.pick(); l != nil {
 			op.Node = l.m.name
 			ack, err = l.append(e)
@@ -372,11 +372,11 @@ func (cl *client) decide(request uint64) bool {
 }
 
 // caller is who does everything in an open chain.
-var caller = server.Caller{Principal: "local"}
+var caller = nodeapi.Caller{Principal: "local"}
 
-func (l *life) append(e chain.Event) (server.Ack, error) { return l.appendWithin(attemptLimit, e) }
+func (l *life) append(e chain.Event) (nodeapi.Ack, error) { return l.appendWithin(attemptLimit, e) }
 
-func (l *life) appendWithin(limit time.Duration, e chain.Event) (ack server.Ack, err error) {
+func (l *life) appendWithin(limit time.Duration, e chain.Event) (ack nodeapi.Ack, err error) {
 	err = l.call(limit, func(ctx context.Context) error {
 		sender := l.m.c.caller(theSubmitter)
 		sender.Line.Workspace = e.Source // so that the clients take turns
@@ -394,17 +394,17 @@ func (l *life) appendWithin(limit time.Duration, e chain.Event) (ack server.Ack,
 	return ack, err
 }
 
-func (cl *client) level(c history.Consistency) server.Consistency {
+func (cl *client) level(c history.Consistency) nodeapi.Consistency {
 	switch {
 	case cl.c.cfg.Bug == StaleReads && c == history.Linearizable, cl.c.cfg.Bug == LostSession && c == history.Session:
 	case c == history.Linearizable:
-		return server.Consistency{Level: server.Linearizable}
+		return nodeapi.Consistency{Level: nodeapi.Linearizable}
 	case c == history.Session:
 		if cl.seen > 0 {
-			return server.Consistency{Level: server.Session, Sequence: cl.seen - 1}
+			return nodeapi.Consistency{Level: nodeapi.Session, Sequence: cl.seen - 1}
 		}
 	}
-	return server.Consistency{Level: server.Stale}
+	return nodeapi.Consistency{Level: nodeapi.Stale}
 }
 
 // read does a read at any node, and records it.
@@ -550,6 +550,6 @@ func (c *cluster) burst(f fault) {
 func (c *cluster) serves(ctx context.Context, l *life) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	_, err := l.node.Await(ctx, server.Consistency{Level: server.Linearizable})
+	_, err := l.node.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable})
 	return err == nil
 }

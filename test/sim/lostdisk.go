@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // wipe gives a machine that is down a new disk. Its next node has the same name and address, but
@@ -73,21 +73,21 @@ func (c *cluster) unmatched() string {
 
 // keyed returns the leader's status once a checkpoint is final. Until then, the only copy of the
 // log's key may be on a single disk, which must be neither lost nor removed.
-func (c *cluster) keyed() (server.Status, bool) {
+func (c *cluster) keyed() (nodeapi.Status, bool) {
 	m := c.leading()
 	if m == nil {
-		return server.Status{}, false
+		return nodeapi.Status{}, false
 	}
 	l := m.running()
 	if l == nil {
-		return server.Status{}, false
+		return nodeapi.Status{}, false
 	}
 	s, err := l.node.Status(context.Background())
 	return s, err == nil && s.Checkpoint.Size > 0
 }
 
 // configured returns the members in raft's configuration, without those that only gossip knows.
-func configured(all []server.Member) (members []server.Member) {
+func configured(all []nodeapi.Member) (members []nodeapi.Member) {
 	for _, m := range all {
 		if m.Suffrage != "none" {
 			members = append(members, m)

@@ -12,7 +12,6 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/ledger/seek"
 	"github.com/exonode/exonode/node/nodeapi"
-	"github.com/exonode/exonode/node/server"
 )
 
 // This file contains what Config.Names adds to the workload.
@@ -62,7 +61,7 @@ func (cl *client) eraseActor() {
 
 // entriesOf searches all committed entries for an actor.
 func (l *life) entriesOf(ctx context.Context, actor string) (found nodeapi.Targets, err error) {
-	found.Size, err = l.node.Await(ctx, server.Consistency{Level: server.Linearizable})
+	found.Size, err = l.node.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable})
 	if err != nil {
 		return found, err
 	}
@@ -83,7 +82,7 @@ func (cl *client) switchNames() {
 // amend changes the policy in force.
 func (cl *client) amend(edit func(*gates.Policy)) error {
 	return cl.change(history.Op{Kind: history.Amend}, func(ctx context.Context, l *life, op *history.Op) error {
-		_, err := l.node.Await(ctx, server.Consistency{Level: server.Linearizable})
+		_, err := l.node.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable})
 		if err != nil {
 			return err
 		}
@@ -91,7 +90,7 @@ func (cl *client) amend(edit func(*gates.Policy)) error {
 		p := *state.Policy()
 		edit(&p)
 		id := fmt.Sprintf("%d/%d", cl.id, cl.rng.Uint64())
-		op.Sequence, err = l.node.Amend(ctx, as(theLegislator), server.Amendment{ID: id, Document: p.Encode(), From: state.PolicyRevision(), Reason: "wanted"})
+		op.Sequence, err = l.node.Amend(ctx, as(theLegislator), nodeapi.Amendment{ID: id, Document: p.Encode(), From: state.PolicyRevision(), Reason: "wanted"})
 		return err
 	})
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // The principals who act in a workload with Config.People. A policy with conditions needs a chain with principals.
@@ -30,15 +30,15 @@ func keyOf(name string) ed25519.PrivateKey {
 func publicOf(name string) [32]byte { return [32]byte(keyOf(name).Public().(ed25519.PublicKey)) }
 
 // as returns a caller with the principal's token, which the leader checks again.
-func as(name string) server.Caller {
+func as(name string) nodeapi.Caller {
 	id, secret := tokenOf(name)
-	return server.Caller{Principal: name, Credential: "token:" + id, Token: server.Secret("exo_" + id + "_" + secret)}
+	return nodeapi.Caller{Principal: name, Credential: "token:" + id, Token: nodeapi.Secret("exo_" + id + "_" + secret)}
 }
 
 func (cfg *Config) hasPeople() bool { return cfg.People || cfg.Names }
 
 // caller returns the caller for a principal's task. In an open chain, one caller does everything.
-func (c *cluster) caller(name string) server.Caller {
+func (c *cluster) caller(name string) nodeapi.Caller {
 	if !c.cfg.hasPeople() {
 		return caller
 	}
@@ -47,7 +47,7 @@ func (c *cluster) caller(name string) server.Caller {
 
 // decide approves or rejects a request. In a chain with principals, the approver signs the decision.
 func (l *life) decide(ctx context.Context, request uint64, approve bool) error {
-	d := server.Decision{Request: request, Approve: approve, Reason: "no"}
+	d := nodeapi.Decision{Request: request, Approve: approve, Reason: "no"}
 	if l.m.c.cfg.hasPeople() {
 		if err := l.sign(ctx, &d); err != nil {
 			return err
@@ -57,8 +57,8 @@ func (l *life) decide(ctx context.Context, request uint64, approve bool) error {
 	return err
 }
 
-func (l *life) sign(ctx context.Context, d *server.Decision) error {
-	if _, err := l.node.Await(ctx, server.Consistency{Level: server.Linearizable}); err != nil {
+func (l *life) sign(ctx context.Context, d *nodeapi.Decision) error {
+	if _, err := l.node.Await(ctx, nodeapi.Consistency{Level: nodeapi.Linearizable}); err != nil {
 		return err
 	}
 	view := l.node.View()

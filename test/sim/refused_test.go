@@ -14,14 +14,14 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // signs approves a request as who, with a key and a message of the test's choice.
 func (c *court) signs(at *life, who string, request uint64, key, message string) error {
 	r, _ := c.request(at, request)
 	branch := r.Branch(who)
-	_, _, err := at.node.Decide(c.ctx, as(who), server.Decision{
+	_, _, err := at.node.Decide(c.ctx, as(who), nodeapi.Decision{
 		Request: request, Approve: true, Branch: branch, KeyID: gates.KeyID(publicOf(key)), Signature: ed25519.Sign(keyOf(key), []byte(message)),
 		Message: message,
 	})
@@ -30,7 +30,7 @@ func (c *court) signs(at *life, who string, request uint64, key, message string)
 
 // changes submits an event that changes roles, tokens, keys or the like, as who.
 func (c *court) changes(at *life, who string, payload any) error {
-	_, err := at.node.Seal(c.ctx, as(who), server.Act{Payload: payload})
+	_, err := at.node.Seal(c.ctx, as(who), nodeapi.Act{Payload: payload})
 	return err
 }
 
@@ -69,13 +69,13 @@ func TestRefusedOnRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 		emergency := func(kind string) error {
-			_, _, err := at.node.DeclareEmergency(c.ctx, as("olga"), server.Emergency{
+			_, _, err := at.node.DeclareEmergency(c.ctx, as("olga"), nodeapi.Emergency{
 				Event: chain.Event{Workspace: "app", Source: "test", ID: kind, Kind: kind}, Reason: "r", Review: time.Hour,
 			})
 			return err
 		}
 		approves := func(who string, request uint64) error {
-			_, _, err := at.node.Decide(c.ctx, as(who), server.Decision{Request: request, Approve: true})
+			_, _, err := at.node.Decide(c.ctx, as(who), nodeapi.Decision{Request: request, Approve: true})
 			return err
 		}
 		for _, test := range []struct {
@@ -85,7 +85,7 @@ func TestRefusedOnRecord(t *testing.T) {
 		}{
 			{"forged", "anna", func() error {
 				branch := r.Branch("anna")
-				_, _, err := at.node.Decide(c.ctx, as("anna"), server.Decision{
+				_, _, err := at.node.Decide(c.ctx, as("anna"), nodeapi.Decision{
 					Request: one, Approve: true, Branch: branch, KeyID: gates.KeyID(publicOf("anna")), Signature: make([]byte, ed25519.SignatureSize), Message: message,
 				})
 				return err
@@ -111,7 +111,7 @@ func TestRefusedOnRecord(t *testing.T) {
 			{"after an amendment", "abel", func() error {
 				next := policy
 				next.Norm--
-				if _, err := at.node.Amend(c.ctx, as("lena"), server.Amendment{ID: "a", Document: next.Encode(), From: 1, Reason: "r"}); err != nil {
+				if _, err := at.node.Amend(c.ctx, as("lena"), nodeapi.Amendment{ID: "a", Document: next.Encode(), From: 1, Reason: "r"}); err != nil {
 					return err
 				}
 				return c.signs(at, "abel", two, "abel", other.ApproveMessage)

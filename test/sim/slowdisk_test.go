@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/faults"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 func slowDown(by time.Duration, machines ...*machine) {
@@ -21,7 +21,7 @@ func slowDown(by time.Duration, machines ...*machine) {
 // transfers counts the entries that record a transfer of leadership.
 func (c *cluster) transfers() (n int) {
 	node, ctx := c.leading().running().node, context.Background()
-	size, err := node.Await(ctx, server.Consistency{})
+	size, err := node.Await(ctx, nodeapi.Consistency{})
 	must(err)
 	for _, err := range node.Scan(ctx, chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindClusterTransfer}, 0, size, false) {
 		must(err)

@@ -14,8 +14,8 @@ import (
 	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/raftstore"
-	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -200,7 +200,7 @@ func secondTransfer(c *cluster) {
 	follower.m.crash(follower)
 	time.Sleep(500 * time.Millisecond) // until the follower lacks some entries
 	for range 2 {
-		if err := l.node.Transfer(context.Background(), server.Caller{}, follower.node.NodeID()); err == nil {
+		if err := l.node.Transfer(context.Background(), nodeapi.Caller{}, follower.node.NodeID()); err == nil {
 			c.problem("leadership was handed to a node that is down")
 		}
 	}
@@ -213,7 +213,7 @@ func secondTransfer(c *cluster) {
 		if m := c.leading(); m == l.m {
 			break
 		} else if m != nil {
-			_ = m.running().node.Transfer(context.Background(), server.Caller{}, l.node.NodeID()) // the loop tries again
+			_ = m.running().node.Transfer(context.Background(), nodeapi.Caller{}, l.node.NodeID()) // the loop tries again
 		}
 	}
 	time.Sleep(15 * time.Second)
@@ -564,7 +564,7 @@ func transferUnderLoad(c *cluster) {
 	for i := range 15 {
 		l := c.lead()
 		c.note("transfer", "leadership is handed over")
-		_ = l.node.Transfer(context.Background(), server.Caller{}, c.without(l.m)[i%4].running().node.NodeID()) // may fail under load
+		_ = l.node.Transfer(context.Background(), nodeapi.Caller{}, c.without(l.m)[i%4].running().node.NodeID()) // may fail under load
 		time.Sleep(time.Second)
 	}
 }

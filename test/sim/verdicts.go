@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/node/ledger"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // end waits until all nodes have all committed entries and the watches have delivered them. It then
@@ -110,9 +110,9 @@ func (c *cluster) agreed() (uint64, bool) {
 			if l == nil {
 				continue
 			}
-			level := server.Consistency{Level: server.Linearizable}
+			level := nodeapi.Consistency{Level: nodeapi.Linearizable}
 			if pass == 1 {
-				level = server.Consistency{Level: server.Session, Sequence: size - 1}
+				level = nodeapi.Consistency{Level: nodeapi.Session, Sequence: size - 1}
 			}
 			have, err := l.node.Await(ctx, level)
 			if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // votersPolicy requires approval for the kinds that the production policy names, and for some
@@ -92,7 +92,7 @@ func TestRemovalNeedsApproval(t *testing.T) {
 			t.Errorf("a submitter removes a node: %v", err)
 		}
 		event := chain.Event{Workspace: catalog.SystemWorkspace, Source: "exonode:api", ID: "x", Kind: catalog.KindClusterPeerRemove}
-		emergency := server.Emergency{Event: event, Reason: "now", Review: time.Hour}
+		emergency := nodeapi.Emergency{Event: event, Reason: "now", Review: time.Hour}
 		if _, _, err := at.node.DeclareEmergency(c.ctx, as("anna"), emergency); err == nil || !strings.Contains(err.Error(), "governs the chain") {
 			t.Errorf("an emergency removes a node: %v", err)
 		}
@@ -195,7 +195,7 @@ func TestLeaderAsksWhoRemoves(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := leader.node.Seal(c.ctx, as("olga"), server.Act{Payload: catalog.AuthTokenRevoke{TokenID: token}}); err != nil {
+		if _, err := leader.node.Seal(c.ctx, as("olga"), nodeapi.Act{Payload: catalog.AuthTokenRevoke{TokenID: token}}); err != nil {
 			t.Fatal(err)
 		}
 		for name, call := range map[string]func() error{

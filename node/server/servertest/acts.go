@@ -8,48 +8,48 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
-// View implements server.Reader. The ledger in memory folds nothing.
+// View implements nodeapi.Reader. The ledger in memory folds nothing.
 func (n *Node) View() *fsm.View { return new(fsm.View) }
 
-// Now implements server.Reader.
+// Now implements nodeapi.Reader.
 func (n *Node) Now() time.Time { return time.Now() }
 
-// PolicyAt implements server.Reader. The ledger in memory has another policy after
+// PolicyAt implements nodeapi.Reader. The ledger in memory has another policy after
 // every tenth entry, which says so.
-func (n *Node) PolicyAt(_ context.Context, size uint64) (server.Policy, error) {
+func (n *Node) PolicyAt(_ context.Context, size uint64) (nodeapi.Policy, error) {
 	seq := (size - 1) / 10 * 10
 	document := fmt.Appendf(nil, `{"sequence":%d}`, seq)
-	return server.Policy{Document: document, Hash: chain.PolicyHash(document), Revision: seq/10 + 1, Sequence: seq}, nil
+	return nodeapi.Policy{Document: document, Hash: chain.PolicyHash(document), Revision: seq/10 + 1, Sequence: seq}, nil
 }
 
-// Amend implements server.Acts. Every amendment waits for approval, with its reason as the message.
-func (n *Node) Amend(_ context.Context, _ server.Caller, a server.Amendment) (uint64, error) {
+// Amend implements nodeapi.Acts. Every amendment waits for approval, with its reason as the message.
+func (n *Node) Amend(_ context.Context, _ nodeapi.Caller, a nodeapi.Amendment) (uint64, error) {
 	return 0, &api.Error{Code: api.Escalated, Message: a.Reason, Sequence: a.From, HasSequence: true}
 }
 
-// Redact implements server.Acts; each entry is redacted by the one of the same
+// Redact implements nodeapi.Acts; each entry is redacted by the one of the same
 // number above 1000, which the ledger does not have.
-func (n *Node) Redact(_ context.Context, _ server.Caller, seqs []uint64, _ string) ([]server.Redaction, error) {
-	var done []server.Redaction
+func (n *Node) Redact(_ context.Context, _ nodeapi.Caller, seqs []uint64, _ string) ([]nodeapi.Redaction, error) {
+	var done []nodeapi.Redaction
 	for _, seq := range seqs {
 		n.ledger.Redact(seq)
-		done = append(done, server.Redaction{Target: seq, Sequence: 1000 + seq})
+		done = append(done, nodeapi.Redaction{Target: seq, Sequence: 1000 + seq})
 	}
 	return done, nil
 }
 
-// Purged implements server.Operator: of three members one is done, one is at it and
+// Purged implements nodeapi.Operator: of three members one is done, one is at it and
 // one away.
-func (n *Node) Purged(context.Context, uint64) ([]server.MemberPurge, error) {
-	return []server.MemberPurge{
+func (n *Node) Purged(context.Context, uint64) ([]nodeapi.MemberPurge, error) {
+	return []nodeapi.MemberPurge{
 		{NodeID: "n1", Name: "one", Answers: true, Gone: time.Unix(1_700_000_000, 0)},
 		{NodeID: "n2", Name: "two", Answers: true, Problem: "it is at it"},
 		{NodeID: "n3", Name: "three"},
 	}, nil
 }
 
-// TokenUse implements server.Tokens: no token was used.
-func (n *Node) TokenUse(context.Context) (map[string]server.TokenUse, error) { return nil, nil }
+// TokenUse implements nodeapi.Tokens: no token was used.
+func (n *Node) TokenUse(context.Context) (map[string]nodeapi.TokenUse, error) { return nil, nil }

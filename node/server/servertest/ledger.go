@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/calls"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Ledger is one chain. Several Nodes can serve it, like those of a cluster.
@@ -27,7 +27,7 @@ type Ledger struct {
 	records []chain.Record
 	leaves  []chain.Hash
 	head    chain.Head
-	keys    map[chain.Key]server.Lookup
+	keys    map[chain.Key]nodeapi.Lookup
 	events  map[chain.Key]event
 	grown   map[uint64]chan struct{} // by size, closed once the chain is larger
 	decide  func(chain.Event) *chain.Verdict
@@ -45,7 +45,7 @@ type event struct {
 func NewLedger() *Ledger {
 	l := &Ledger{
 		id:     chain.ID{0xe0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15},
-		keys:   make(map[chain.Key]server.Lookup),
+		keys:   make(map[chain.Key]nodeapi.Lookup),
 		events: make(map[chain.Key]event),
 		grown:  make(map[uint64]chan struct{}),
 	}
@@ -74,7 +74,7 @@ func (l *Ledger) End(key chain.Key, kind string, payload any) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	sealed := l.sealAct(calls.Source, kind, payload, nil)
-	l.keys[key] = server.Lookup{State: "closed", Sequence: sealed.Sequence}
+	l.keys[key] = nodeapi.Lookup{State: "closed", Sequence: sealed.Sequence}
 	return sealed.Sequence
 }
 
@@ -86,19 +86,19 @@ func (l *Ledger) Redact(seq uint64) {
 }
 
 // commit evaluates events and seals the permitted ones, in order.
-func (l *Ledger) commit(principal string, events []chain.Event) []server.Ack {
+func (l *Ledger) commit(principal string, events []chain.Event) []nodeapi.Ack {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	acks := make([]server.Ack, len(events))
+	acks := make([]nodeapi.Ack, len(events))
 	for i := range events {
 		acks[i] = l.commitOne(principal, &events[i])
 	}
 	return acks
 }
 
-func (l *Ledger) commitOne(principal string, e *chain.Event) server.Ack {
+func (l *Ledger) commitOne(principal string, e *chain.Event) nodeapi.Ack {
 	if err := check(e); err != nil {
-		return server.Ack{Err: err}
+		return nodeapi.Ack{Err: err}
 	}
 	key := e.Key()
 	if found, ok := l.keys[key]; ok {
@@ -131,9 +131,9 @@ func (l *Ledger) commitOne(principal string, e *chain.Event) server.Ack {
 		err.Sequence = sealed.Sequence
 		err.HasSequence = true
 	}
-	l.keys[key] = server.Lookup{State: state, Sequence: sealed.Sequence}
+	l.keys[key] = nodeapi.Lookup{State: state, Sequence: sealed.Sequence}
 	l.events[key] = event{Event: *e, verdict: verdict, hash: sealed.Head.Hash, time: sealed.Head.Time}
-	ack := server.Ack{Sequence: sealed.Sequence, Hash: sealed.Head.Hash, Time: sealed.Head.Time, Verdict: verdict}
+	ack := nodeapi.Ack{Sequence: sealed.Sequence, Hash: sealed.Head.Hash, Time: sealed.Head.Time, Verdict: verdict}
 	if err != nil {
 		ack.Err = err
 	}
@@ -141,16 +141,16 @@ func (l *Ledger) commitOne(principal string, e *chain.Event) server.Ack {
 }
 
 // again answers an event whose key is already in use.
-func (l *Ledger) again(found server.Lookup, before event, e *chain.Event) server.Ack {
+func (l *Ledger) again(found nodeapi.Lookup, before event, e *chain.Event) nodeapi.Ack {
 	switch {
 	case found.State != "sealed":
-		return server.Ack{Err: &api.Error{Code: api.NotComparable, Message: "the id was used by an event that is " + found.State, Sequence: found.Sequence, HasSequence: true}}
+		return nodeapi.Ack{Err: &api.Error{Code: api.NotComparable, Message: "the id was used by an event that is " + found.State, Sequence: found.Sequence, HasSequence: true}}
 	case !same(&before.Event, e):
-		return server.Ack{Err: &api.Error{Code: api.Conflict, Message: "another event has this id", Hint: "use a new id", Sequence: found.Sequence, HasSequence: true}}
+		return nodeapi.Ack{Err: &api.Error{Code: api.Conflict, Message: "another event has this id", Hint: "use a new id", Sequence: found.Sequence, HasSequence: true}}
 	case l.records[found.Sequence].Envelope == nil:
-		return server.Ack{Err: &api.Error{Code: api.NotComparable, Reason: api.EventErased, Message: "the event with this id is redacted", Sequence: found.Sequence, HasSequence: true}}
+		return nodeapi.Ack{Err: &api.Error{Code: api.NotComparable, Reason: api.EventErased, Message: "the event with this id is redacted", Sequence: found.Sequence, HasSequence: true}}
 	default:
-		return server.Ack{Sequence: found.Sequence, Hash: before.hash, Time: before.time, Verdict: before.verdict, Duplicate: true}
+		return nodeapi.Ack{Sequence: found.Sequence, Hash: before.hash, Time: before.time, Verdict: before.verdict, Duplicate: true}
 	}
 }
 

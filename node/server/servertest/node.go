@@ -9,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -16,14 +17,14 @@ import (
 // serves.
 type Node struct {
 	// Acts can be set by tests. The node itself has only Amend and Redact.
-	server.Acts
+	nodeapi.Acts
 
 	ledger *Ledger
 	id     string
 
 	mu     sync.Mutex // guards the fields below
 	hooks  Hooks
-	status server.Status
+	status nodeapi.Status
 	calls  []string
 	// checkpoint is the published checkpoint.
 	checkpoint []byte
@@ -33,14 +34,14 @@ type Node struct {
 type Hooks struct {
 	// Submit is called before the events are processed. If it returns an error, Node.Submit returns
 	// it too, and no event enters the chain.
-	Submit func(server.Caller, []chain.Event) error
+	Submit func(nodeapi.Caller, []chain.Event) error
 	// Lost is called once the events are in the chain. Wait returns its error.
 	Lost func([]chain.Event) error
 	// Hold, if not nil, delays answers until it is closed.
 	Hold <-chan struct{}
 	// Await is called before a read waits for its consistency. The read fails with its error, if
 	// any.
-	Await func(context.Context, server.Consistency) error
+	Await func(context.Context, nodeapi.Consistency) error
 	// Ready replaces the result of Node.Ready.
 	Ready func() error
 	// Operate is called by Remove (with "remove"), Leave and Transfer.
@@ -51,9 +52,9 @@ var _ server.Node = (*Node)(nil)
 
 // Node returns a node of the ledger.
 func (l *Ledger) Node(id string) *Node {
-	return &Node{ledger: l, id: id, status: server.Status{
+	return &Node{ledger: l, id: id, status: nodeapi.Status{
 		NodeID: id, Version: "test", Phase: "READY", Leader: "n1", State: "Leader",
-		Members: []server.Member{{NodeID: id, Suffrage: "voter"}},
+		Members: []nodeapi.Member{{NodeID: id, Suffrage: "voter"}},
 	}}
 }
 
@@ -71,7 +72,7 @@ func (n *Node) SetHooks(h Hooks) {
 }
 
 // SetStatus replaces the parts of Status that the ledger doesn't know.
-func (n *Node) SetStatus(s server.Status) {
+func (n *Node) SetStatus(s nodeapi.Status) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.status = s
@@ -90,8 +91,8 @@ func (n *Node) hook() Hooks {
 	return n.hooks
 }
 
-// Submit implements server.Writer. The events are in the chain when it returns.
-func (n *Node) Submit(ctx context.Context, caller server.Caller, events []chain.Event) (server.Pending, error) {
+// Submit implements nodeapi.Writer. The events are in the chain when it returns.
+func (n *Node) Submit(ctx context.Context, caller nodeapi.Caller, events []chain.Event) (nodeapi.Pending, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -109,14 +110,14 @@ func (n *Node) Submit(ctx context.Context, caller server.Caller, events []chain.
 }
 
 type pending struct {
-	acks   []server.Ack
+	acks   []nodeapi.Ack
 	err    error
 	hold   <-chan struct{}
 	waited atomic.Bool
 }
 
-// Wait implements server.Pending. A second call is a bug in the caller.
-func (p *pending) Wait(ctx context.Context) ([]server.Ack, error) {
+// Wait implements nodeapi.Pending. A second call is a bug in the caller.
+func (p *pending) Wait(ctx context.Context) ([]nodeapi.Ack, error) {
 	if p.waited.Swap(true) {
 		panic("servertest: Wait called twice")
 	}
@@ -130,14 +131,14 @@ func (p *pending) Wait(ctx context.Context) ([]server.Ack, error) {
 	return p.acks, p.err
 }
 
-// Await implements server.Reader. A session read waits for the chain to grow.
-func (n *Node) Await(ctx context.Context, c server.Consistency) (uint64, error) {
+// Await implements nodeapi.Reader. A session read waits for the chain to grow.
+func (n *Node) Await(ctx context.Context, c nodeapi.Consistency) (uint64, error) {
 	if h := n.hook(); h.Await != nil {
 		if err := h.Await(ctx, c); err != nil {
 			return 0, err
 		}
 	}
-	if c.Level == server.Session {
+	if c.Level == nodeapi.Session {
 		select {
 		case <-n.Grown(c.Sequence):
 		case <-ctx.Done():
@@ -147,15 +148,15 @@ func (n *Node) Await(ctx context.Context, c server.Consistency) (uint64, error) 
 	return n.TreeSize(ctx)
 }
 
-// Head implements server.Reader.
-func (n *Node) Head(context.Context) (server.Head, error) {
+// Head implements nodeapi.Reader.
+func (n *Node) Head(context.Context) (nodeapi.Head, error) {
 	l := n.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return server.Head{Head: l.head, Root: root(l.leaves), Chain: l.id}, nil
+	return nodeapi.Head{Head: l.head, Root: root(l.leaves), Chain: l.id}, nil
 }
 
-// Record implements server.Reader.
+// Record implements nodeapi.Reader.
 func (n *Node) Record(_ context.Context, seq uint64) (chain.Record, error) {
 	l := n.ledger
 	l.mu.Lock()
@@ -166,19 +167,19 @@ func (n *Node) Record(_ context.Context, seq uint64) (chain.Record, error) {
 	return l.records[seq], nil
 }
 
-// Lookup implements server.Reader.
-func (n *Node) Lookup(_ context.Context, key chain.Key) (server.Lookup, error) {
+// Lookup implements nodeapi.Reader.
+func (n *Node) Lookup(_ context.Context, key chain.Key) (nodeapi.Lookup, error) {
 	l := n.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	found, ok := l.keys[key]
 	if !ok {
-		return server.Lookup{}, &api.Error{Code: api.NotFound, Message: "no such event"}
+		return nodeapi.Lookup{}, &api.Error{Code: api.NotFound, Message: "no such event"}
 	}
 	return found, nil
 }
 
-// Scan implements server.Reader.
+// Scan implements nodeapi.Reader.
 func (n *Node) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
 		records := n.ledger.Records()
@@ -200,7 +201,7 @@ func (n *Node) Scan(ctx context.Context, f chain.Filter, from, to uint64, revers
 	}
 }
 
-// Grown implements server.Reader.
+// Grown implements nodeapi.Reader.
 func (n *Node) Grown(size uint64) <-chan struct{} {
 	l := n.ledger
 	l.mu.Lock()
@@ -217,32 +218,32 @@ func (n *Node) Grown(size uint64) <-chan struct{} {
 	return ch
 }
 
-// InclusionProof implements server.Prover.
+// InclusionProof implements nodeapi.Prover.
 func (n *Node) InclusionProof(seq, size uint64) ([]chain.Hash, error) {
 	return chain.InclusionProof(seq, size, n.ledger)
 }
 
-// ConsistencyProof implements server.Prover.
+// ConsistencyProof implements nodeapi.Prover.
 func (n *Node) ConsistencyProof(from, to uint64) ([]chain.Hash, error) {
 	return chain.ConsistencyProof(from, to, n.ledger)
 }
 
-// RootAt implements server.Prover.
+// RootAt implements nodeapi.Prover.
 func (n *Node) RootAt(size uint64) (chain.Hash, error) { return chain.RootAt(size, n.ledger) }
 
-// TreeSize implements server.Tiles.
+// TreeSize implements nodeapi.Tiles.
 func (n *Node) TreeSize(context.Context) (uint64, error) {
 	n.ledger.mu.Lock()
 	defer n.ledger.mu.Unlock()
 	return n.ledger.head.Size, nil
 }
 
-// ReadTile implements server.Tiles.
+// ReadTile implements nodeapi.Tiles.
 func (n *Node) ReadTile(_ context.Context, level int, index uint64, width int) ([]byte, error) {
 	return n.ledger.ReadTile(level, index, width)
 }
 
-// Headers implements server.Tiles.
+// Headers implements nodeapi.Tiles.
 func (n *Node) Headers(_ context.Context, from, to uint64) iter.Seq2[[]byte, error] {
 	records := n.ledger.Records()[from:to]
 	return func(yield func([]byte, error) bool) {
@@ -254,7 +255,7 @@ func (n *Node) Headers(_ context.Context, from, to uint64) iter.Seq2[[]byte, err
 	}
 }
 
-// Checkpoint implements server.Checkpoints. It returns the checkpoint that Publish set.
+// Checkpoint implements nodeapi.Checkpoints. It returns the checkpoint that Publish set.
 func (n *Node) Checkpoint(context.Context) ([]byte, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -268,8 +269,8 @@ func (n *Node) Publish(note []byte) {
 	n.checkpoint = note
 }
 
-// Status implements server.Operator.
-func (n *Node) Status(ctx context.Context) (server.Status, error) {
+// Status implements nodeapi.Operator.
+func (n *Node) Status(ctx context.Context) (nodeapi.Status, error) {
 	head, err := n.Head(ctx)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -279,18 +280,18 @@ func (n *Node) Status(ctx context.Context) (server.Status, error) {
 	return s, err
 }
 
-// Remove implements server.Operator.
-func (n *Node) Remove(ctx context.Context, _ server.Caller, nodeID string) error {
+// Remove implements nodeapi.Operator.
+func (n *Node) Remove(ctx context.Context, _ nodeapi.Caller, nodeID string) error {
 	return n.operate(ctx, "remove", nodeID)
 }
 
-// Leave implements server.Operator.
-func (n *Node) Leave(ctx context.Context, _ server.Caller) error {
+// Leave implements nodeapi.Operator.
+func (n *Node) Leave(ctx context.Context, _ nodeapi.Caller) error {
 	return n.operate(ctx, "leave", n.id)
 }
 
-// Transfer implements server.Operator.
-func (n *Node) Transfer(ctx context.Context, _ server.Caller, nodeID string) error {
+// Transfer implements nodeapi.Operator.
+func (n *Node) Transfer(ctx context.Context, _ nodeapi.Caller, nodeID string) error {
 	return n.operate(ctx, "transfer", nodeID)
 }
 
@@ -305,7 +306,7 @@ func (n *Node) operate(ctx context.Context, operation, nodeID string) error {
 	return f(ctx, operation, nodeID)
 }
 
-// Ready implements server.Operator.
+// Ready implements nodeapi.Operator.
 func (n *Node) Ready() error {
 	if h := n.hook(); h.Ready != nil {
 		return h.Ready()
@@ -313,33 +314,33 @@ func (n *Node) Ready() error {
 	return nil
 }
 
-// FinalCheckpoint implements server.Checkpoints. It returns the checkpoint that Publish set, as if
+// FinalCheckpoint implements nodeapi.Checkpoints. It returns the checkpoint that Publish set, as if
 // its tree had no entries and no quorum had signed it.
-func (n *Node) FinalCheckpoint(ctx context.Context, size uint64, _ bool) (server.Checkpoint, error) {
+func (n *Node) FinalCheckpoint(ctx context.Context, size uint64, _ bool) (nodeapi.Checkpoint, error) {
 	note, _ := n.Checkpoint(ctx)
 	if note == nil || size > 0 {
-		return server.Checkpoint{}, &api.Error{Code: api.NotFinal, Message: "nobody cosigns here"}
+		return nodeapi.Checkpoint{}, &api.Error{Code: api.NotFinal, Message: "nobody cosigns here"}
 	}
-	return server.Checkpoint{Note: note}, nil
+	return nodeapi.Checkpoint{Note: note}, nil
 }
 
-// AddCheckpoint implements server.Witness. The node isn't a witness.
-func (n *Node) AddCheckpoint([]byte) (server.WitnessAnswer, bool) {
-	return server.WitnessAnswer{}, false
+// AddCheckpoint implements nodeapi.Witness. The node isn't a witness.
+func (n *Node) AddCheckpoint([]byte) (nodeapi.WitnessAnswer, bool) {
+	return nodeapi.WitnessAnswer{}, false
 }
 
-// AskMembers implements server.Operator. Each member reports that it is a follower.
-func (n *Node) AskMembers(_ context.Context, s *server.Status) {
+// AskMembers implements nodeapi.Operator. Each member reports that it is a follower.
+func (n *Node) AskMembers(_ context.Context, s *nodeapi.Status) {
 	for i := range s.Members {
 		s.Members[i].State = "Follower"
 		s.Members[i].Entries = 7
 	}
 }
 
-// RotateLogKey implements server.Operator.
-func (n *Node) RotateLogKey(context.Context, server.Caller) ([]byte, error) {
+// RotateLogKey implements nodeapi.Operator.
+func (n *Node) RotateLogKey(context.Context, nodeapi.Caller) ([]byte, error) {
 	return make([]byte, 32), nil
 }
 
-// TrustPolicy implements server.Checkpoints.
+// TrustPolicy implements nodeapi.Checkpoints.
 func (n *Node) TrustPolicy(context.Context) (string, error) { return "quorum none\n", nil }

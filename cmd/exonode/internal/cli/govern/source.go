@@ -21,6 +21,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
 	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/enrol"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -195,7 +196,7 @@ func (s *source) hashesIDs(files *localFiles) bool {
 	if s.Via != viaHook {
 		return hook.Mapping.IDReadsDigest()
 	}
-	signature, err := server.NewSignature(s.signature, server.Secret(s.secret))
+	signature, err := server.NewSignature(s.signature, nodeapi.Secret(s.secret))
 	usesSignedID := err == nil && signature.IDHeader() != "" && !s.settings.SetsID(hook, files.dir)
 	return hook.Mapping.HashesIDs() && !usesSignedID
 }

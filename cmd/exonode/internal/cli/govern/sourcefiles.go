@@ -22,6 +22,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/enrol"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/files/smallfile"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -204,7 +205,7 @@ func (s *source) prepareHook(f *localFiles, open bool) (err error) {
 	}
 	s.secret = strings.TrimSpace(string(text))
 	if err == nil {
-		_, err = server.NewSignature(s.signature, server.Secret(s.secret))
+		_, err = server.NewSignature(s.signature, nodeapi.Secret(s.secret))
 	}
 	if err != nil {
 		return cli.Misuse(cli.CodeFile, "", fmt.Errorf("%s: %w", s.SecretFile, err))

@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/internal/files/reread"
 	"github.com/exonode/exonode/internal/files/smallfile"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -170,7 +171,7 @@ func (f *File) hook(name string, s Settings, used map[secretKey]secret) (server.
 		return h, err
 	}
 	signature, err := loadSecret(f, used, secretKey{name, Locate(dir, s.SecretFile), header}, "secret-file", oldSecretFor,
-		func(text server.Secret) (*server.Signature, error) { return server.NewSignature(header, text) })
+		func(text nodeapi.Secret) (*server.Signature, error) { return server.NewSignature(header, text) })
 	if err != nil {
 		return h, err
 	}
@@ -183,7 +184,7 @@ func (f *File) hook(name string, s Settings, used map[secretKey]secret) (server.
 	if err != nil || s.TokenFile == "" {
 		return h, err
 	}
-	token, err := loadSecret(f, used, secretKey{name, Locate(dir, s.TokenFile), ""}, "token-file", 0, func(text server.Secret) (server.Secret, error) {
+	token, err := loadSecret(f, used, secretKey{name, Locate(dir, s.TokenFile), ""}, "token-file", 0, func(text nodeapi.Secret) (nodeapi.Secret, error) {
 		if _, _, ok := node.SplitToken(string(text)); !ok {
 			return "", errors.New("token-file has no token that begins with exo_")
 		}
@@ -198,7 +199,7 @@ func (f *File) hook(name string, s Settings, used map[secretKey]secret) (server.
 }
 
 // loadSecret returns the file of a hook's setting. Errors omit its name, in case the secret itself stands there.
-func loadSecret[T any](f *File, used map[secretKey]secret, key secretKey, setting string, trialFor time.Duration, parse func(server.Secret) (T, error)) (_ *reread.File[T], err error) {
+func loadSecret[T any](f *File, used map[secretKey]secret, key secretKey, setting string, trialFor time.Duration, parse func(nodeapi.Secret) (T, error)) (_ *reread.File[T], err error) {
 	file, known := f.secrets[key].(*reread.File[T])
 	if !known {
 		file, err = reread.Load(f.branch, reread.Source[T]{
@@ -210,7 +211,7 @@ func loadSecret[T any](f *File, used map[secretKey]secret, key secretKey, settin
 				}
 				return bytes.TrimSpace(b), nil
 			},
-			Parse: func(b [][]byte) (T, error) { return parse(server.Secret(b[0])) },
+			Parse: func(b [][]byte) (T, error) { return parse(nodeapi.Secret(b[0])) },
 		})
 		if err != nil {
 			return nil, err

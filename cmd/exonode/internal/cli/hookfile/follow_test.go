@@ -15,7 +15,7 @@ import (
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
 	"github.com/exonode/exonode/internal/files/reread"
-	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // followed is a hooks file that starts empty.
@@ -117,7 +117,7 @@ func TestReloadKeepsWorkingToken(t *testing.T) {
 	f.write("hooks.yaml", hook+"a: {kind: a.b}")
 	f.want("a b", "")
 	var tried []string
-	_ = f.Hooks()["b"].Tokens.Try(func(token server.Secret) error {
+	_ = f.Hooks()["b"].Tokens.Try(func(token nodeapi.Secret) error {
 		tried = append(tried, strings.TrimPrefix(string(token), start))
 		return errors.New("refused")
 	})
