@@ -15,6 +15,8 @@ import (
 const (
 	// FirstRules is in force unless the chain names a later version. It never changes.
 	FirstRules = 4
+	// LiveRules is the floor: the oldest version under which a node serves clients. A leader raises an older chain to it.
+	LiveRules = 7
 	// NewestRules is the newest version that this build supports.
 	NewestRules = 7
 	// RepairRules adds the act cluster.repair, and checksums for all files of a data directory.

@@ -39,7 +39,7 @@ type Config struct {
 	Name string
 	// Version and Build identify the program in boot.init and in the status.
 	Version, Build string
-	// HoldRules keeps the leader from raising the rules version while this node is a member.
+	// HoldRules keeps the leader from raising the rules version beyond gates.LiveRules while this node is a member.
 	HoldRules bool
 	// Standby makes a new node join as a standby, which has every entry, but doesn't vote. The data directory keeps the role.
 	Standby bool

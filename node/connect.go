@@ -127,6 +127,7 @@ func openEventParts(p networkParts, largeCommands func() bool, committed func(ti
 		Logger:        p.log,
 		LargeCommands: largeCommands,
 		Committed:     committed,
+		RulesFloor:    p.cfg.rulesFloor(),
 	})
 	servePipeline(p.net.trans, pipeline)
 	reader := reads.New(reads.Config{

@@ -19,7 +19,7 @@ func TestLargeCommands(t *testing.T) {
 	}{
 		"ample memory":  {func(c *node.Config) { c.LargeCommands = true }, true},
 		"one low limit": {func(c *node.Config) { c.LargeCommands = c.Name == "n1" }, false},
-		"older rules":   {func(c *node.Config) { c.LargeCommands, c.HoldRules = true, true }, false},
+		"older rules":   {func(c *node.Config) { c.LargeCommands, c.HoldRules, c.Platform.Without.Floor = true, true, true }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

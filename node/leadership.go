@@ -212,10 +212,7 @@ func (l *leadership) endTransfer() {
 // beginChain proposes entry 0. If an earlier leader has already started the chain, the state
 // machine does nothing.
 func (l *leadership) beginChain(ctx context.Context, r *rafthost.Instance) error {
-	rules, err := l.firstRules(ctx)
-	if err != nil {
-		return err
-	}
+	rules := l.firstRules(ctx)
 	key, err := l.checkpoints.BeginLog()
 	if err != nil {
 		return err

@@ -12,17 +12,12 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-// runRules raises the rules version once all members accept a later one. It runs on the leader, and
-// returns when this build's newest version is in force.
+// runRules raises the rules version whenever it may. It runs on the leader, and returns when this build's newest
+// version is in force.
 func (l *leadership) runRules(ctx context.Context) {
 	for l.store.view().Rules() < gates.NewestRules {
-		if version := l.agreedRules(ctx); version > l.store.view().Rules() {
-			act := nodeapi.Act{ID: l.journal.ID(fmt.Sprintf("rules/%d", version)), Payload: catalog.ClusterRules{Version: int64(version)}}
-			if err := l.journal.Commit(ctx, l.pipeline, l.store.view().Gates(), act); err == nil {
-				l.log.Info("raised the rules version; older builds can no longer run in this cluster", "rules", version)
-			} else if ctx.Err() == nil {
-				l.log.Warn("failed to raise the rules version; will retry", "rules", version, "error", err)
-			}
+		if version := l.nextRules(ctx); version > l.store.view().Rules() {
+			l.raiseRules(ctx, version)
 		}
 		if !wait.For(ctx, planEvery) {
 			return
@@ -30,53 +25,57 @@ func (l *leadership) runRules(ctx context.Context) {
 	}
 }
 
-// firstRules returns the rules version of a new chain, like agreedRules. It waits until all members accept the version
-// that the first policy needs: the state machine would refuse the genesis until then.
-func (l *leadership) firstRules(ctx context.Context) (uint64, error) {
-	policy, err := gates.DecodePolicy(l.cfg.Cluster.Genesis.Policy)
-	if err != nil {
-		return 0, fmt.Errorf("read the first policy: %w", err)
+// raiseRules commits a later rules version. The leader's barrier has applied the earlier commands under their own rules.
+func (l *leadership) raiseRules(ctx context.Context, version uint64) {
+	act := nodeapi.Act{ID: l.journal.ID(fmt.Sprintf("rules/%d", version)), Payload: catalog.ClusterRules{Version: int64(version)}}
+	err := l.journal.Commit(ctx, l.pipeline, l.store.view().Gates(), act)
+	if err == nil {
+		l.log.Info("raised the rules version; older builds can no longer run in this cluster", "rules", version)
+	} else if ctx.Err() == nil {
+		l.log.Warn("failed to raise the rules version; will retry", "rules", version, "error", err)
 	}
-	needed := policy.NeedsRules()
-	agreed := l.agreedRules(ctx)
-	if max(agreed, gates.FirstRules) >= needed {
-		return agreed, nil
-	}
-	const advice = "start them all with this build, and without --hold-rules"
-	l.log.Warn("the chain can't begin until all members accept the rules version of its first policy; "+advice, "rules", needed)
-	defer l.waiting.Store(forLeader)
-	for agreed < needed {
-		l.waiting.Store(fmt.Sprintf("for all members to accept rules version %d, which the first policy needs: %s", needed, advice))
-		if !wait.For(ctx, observeEvery) {
-			return 0, context.Cause(ctx)
-		}
-		agreed = l.agreedRules(ctx)
-	}
-	return agreed, nil
 }
 
-// agreedRules returns the newest rules version that all members accept now, or 0 if they accept no later
-// one than is in force. Non-voters count, since they apply the same log. A member that doesn't respond
-// accepts nothing: it may return with any build.
-func (l *leadership) agreedRules(ctx context.Context) uint64 {
+// nextRules returns the rules version that should be in force. The floor needs no member's consent, since the
+// transport refuses builds that lack it.
+func (l *leadership) nextRules(ctx context.Context) uint64 {
+	inForce := l.store.view().Rules()
+	if floor := l.cfg.rulesFloor(); inForce < floor {
+		return floor
+	}
+	return l.agreedRules(ctx, inForce)
+}
+
+// firstRules returns the rules version of a new chain.
+func (l *leadership) firstRules(ctx context.Context) uint64 {
+	return l.agreedRules(ctx, l.cfg.rulesFloor())
+}
+
+// agreedRules returns the newest rules version that all members accept now, but at least oldest. Non-voters count, since
+// they apply the same log. A member that doesn't respond accepts nothing later: it may return with any build.
+func (l *leadership) agreedRules(ctx context.Context, oldest uint64) uint64 {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
 	agreed := uint64(gates.NewestRules)
-	inForce := l.store.view().Rules()
 	for _, member := range l.members.Configuration().Servers {
-		if agreed <= inForce {
+		if agreed <= oldest {
 			break
 		}
 		s, err := l.planner.net.stats(ctx, fsm.NodeID(string(member.ID)), struct{}{})
 		if err != nil || s.HoldsRules {
-			return 0
+			return oldest
 		}
 		agreed = min(agreed, s.Rules)
 	}
-	if agreed <= inForce {
-		return 0
+	return max(agreed, oldest)
+}
+
+// rulesFloor returns the oldest rules version under which the node serves clients.
+func (c *Config) rulesFloor() uint64 {
+	if c.Platform.Without.Floor {
+		return gates.FirstRules
 	}
-	return agreed
+	return gates.LiveRules
 }
 
 // rules implements transport.Config.Rules.

@@ -112,6 +112,7 @@ func (n *network) listen(share conns.Shares, gate *copies.CommitGate) (err error
 		Dial:         n.cfg.Platform.Dial,
 		Logger:       n.log,
 		Rules:        n.store.rules,
+		RulesFloor:   n.cfg.rulesFloor(),
 		Outdated:     n.outdated,
 		Awaited:      n.store.growth.Awaited,
 		Limits:       transport.Limits{Pending: share.Peers},

@@ -127,7 +127,7 @@ func (o *operator) Ready() error {
 	if p := o.phase.Load(); p == Ready {
 		since := o.pipeline.Leaderless()
 		if since == 0 {
-			return nil
+			return o.pipeline.CheckFloor()
 		}
 		return &api.Error{
 			Code:             api.NoLeader,

@@ -68,6 +68,8 @@ type Without struct {
 	Clocks bool
 	// Runs lets any process with a member's key count as that member, however old its disk is.
 	Runs bool
+	// Floor lets a chain begin and serve below gates.LiveRules, as a node of the previous release does.
+	Floor bool
 }
 
 // replacesFiles reports whether small files are kept outside the data directory. It has no inventory then.

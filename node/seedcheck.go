@@ -93,6 +93,7 @@ func callingTransport(
 		Genesis:     genesis,
 		Logger:      slog.New(slog.DiscardHandler),
 		Rules:       func() transport.Rules { return rules },
+		RulesFloor:  gates.LiveRules,
 	})
 }
 

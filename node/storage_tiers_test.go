@@ -34,11 +34,14 @@ func TestNewNodesNeedLittleRoom(t *testing.T) {
 	sim.Test(t, func(t *sim.T) {
 		ctx := t.Context()
 		cfg := config(t, newCluster(t, gates.Development), t.TempDir(), "old")
-		cfg.HoldRules, cfg.Checkpoints.Off, cfg.Storage.Tiers.Archive = true, true, t.TempDir()
+		cfg.HoldRules = true
+		cfg.Platform.Without.Floor = true
+		cfg.Checkpoints.Off = true
+		cfg.Storage.Tiers.Archive = t.TempDir()
 		old := start(t, cfg)
 		old.fill(t, ctx, segments.Length)
 		old.stop()
-		cfg.HoldRules = false
+		cfg.Platform.Without.Floor = false
 		old = start(t, cfg)
 		for view := old.ready(t, ctx); view.Rules() < gates.ArchiveRules; view = old.View() {
 			if err := old.AwaitSize(ctx, view.Head().Size+1); err != nil {

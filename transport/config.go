@@ -97,6 +97,8 @@ type Config struct {
 	Refused func(nodeID string, class Class, reason error)
 	// Rules, if not nil, returns this node's rules versions for each new connection. It must not block.
 	Rules func() Rules
+	// RulesFloor is a rules version that each peer's build must support, even before it is in force.
+	RulesFloor uint64
 	// Outdated, if not nil, is called if a member has rules in force that this build doesn't support.
 	Outdated func(inForce uint64)
 	// Runs, if not nil, decides which of the processes with a member's identity is that member.

@@ -62,7 +62,9 @@ var (
 type PeerBuildError struct {
 	// InForce is the rules version in force, and Newest the newest one that the peer supports.
 	InForce, Newest uint64
-	// Protocol is the peer's Version. It is only set if InForce is 0.
+	// Floor is Config.RulesFloor. It is set instead of InForce if the peer supports the version in force.
+	Floor uint64
+	// Protocol is the peer's Version. It is only set if the other fields are 0.
 	Protocol byte
 }
 
@@ -76,6 +78,9 @@ func (e *PeerBuildError) Unwrap() error { return ErrVersion }
 
 // Describe returns a phrase about the peer, such as "has protocol version 3, this node 4". self names this node.
 func (e *PeerBuildError) Describe(self string) string {
+	if e.Floor != 0 {
+		return fmt.Sprintf("supports rules up to version %d, but %s needs version %d", e.Newest, self, e.Floor)
+	}
 	if e.InForce == 0 {
 		return fmt.Sprintf("has protocol version %d, %s %d", e.Protocol, self, Version)
 	}

@@ -133,7 +133,9 @@ func (t *Transport) sendHello(c *conn, s *session, target raft.ServerID) error {
 	case err != nil:
 		return err
 	}
-	t.noteRules(w.rules)
+	if err := t.checkRules(s.class, w.rules); err != nil { // the acceptor doesn't know this node's floor
+		return err
+	}
 	return t.meet(c, h.rules, w.rules)
 }
 

@@ -27,7 +27,8 @@ func (t *Transport) rules() Rules {
 }
 
 // checkRules returns an error that wraps ErrVersion if either end's build is too old for the rules in
-// force at the other end. The peer must have proven that it is a member, or that it knows the secret.
+// force at the other end, or the peer's is below the floor. The peer must have proven that it is a member, or that it
+// knows the secret.
 func (t *Transport) checkRules(class Class, peer Rules) error {
 	switch own := t.rules(); {
 	case own == Rules{} || peer == Rules{}:
@@ -38,6 +39,8 @@ func (t *Transport) checkRules(class Class, peer Rules) error {
 		return fmt.Errorf("%w: this build is too old: it supports rules up to version %d, but version %d is in force", ErrVersion, own.Newest, peer.InForce)
 	case own.InForce > peer.Newest:
 		return &PeerBuildError{InForce: own.InForce, Newest: peer.Newest}
+	case t.cfg.RulesFloor > peer.Newest:
+		return &PeerBuildError{Floor: t.cfg.RulesFloor, Newest: peer.Newest}
 	}
 	t.noteRules(peer)
 	return nil

@@ -2,6 +2,7 @@ package transport_test
 
 import (
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -48,6 +49,33 @@ func TestRules(t *testing.T) {
 					t.Errorf("the dialer has learnt of version %d, want %d", got, tc.acceptor.InForce)
 				}
 			})
+		})
+	}
+}
+
+// TestRulesFloor checks that a node refuses a build below its floor in both directions, although that build accepts it.
+func TestRulesFloor(t *testing.T) {
+	for newest, want := range map[uint64]error{6: transport.ErrVersion, 7: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			current := w.start(t, "current", func(c *transport.Config) {
+				c.Rules = func() transport.Rules { return transport.Rules{InForce: 4, Newest: 7} }
+				c.RulesFloor = 7
+			})
+			old := w.start(t, "old", func(c *transport.Config) {
+				c.Rules = func() transport.Rules { return transport.Rules{InForce: 4, Newest: newest} }
+			})
+			for _, n := range []*node{current, old} {
+				n.members.add(current, old)
+				n.echo(transport.ClassCall)
+			}
+			if _, err := old.call(current, transport.ClassCall, "echo", ""); !errors.Is(err, want) {
+				t.Errorf("a dialer with rules version %d gets %v, want %v", newest, err, want)
+			}
+			_, err := current.call(old, transport.ClassCall, "echo", "")
+			if !errors.Is(err, want) || err != nil && !strings.Contains(err.Error(), "up to version 6, but this node needs version 7") {
+				t.Errorf("an acceptor with rules version %d gives %v, want %v", newest, err, want)
+			}
 		})
 	}
 }

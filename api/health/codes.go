@@ -33,6 +33,7 @@ const (
 	CodeStandbyBehind      Code = "standby_behind"
 	CodeCatchingUp         Code = "catching_up"
 	CodeIncompatibleBuild  Code = "incompatible_build"
+	CodeRulesTooOld        Code = "rules_too_old"
 	CodeClockSkew          Code = "clock_skew"
 	CodeFewVoters          Code = "few_voters"
 	CodeVoterPending       Code = "voter_pending"
@@ -140,8 +141,8 @@ func Codes() []Code {
 		CodeChainSplit, CodeCloneRefused, CodeDiskReverted, CodeDisksReverted, CodeRevertRepaired,
 		CodeForked, CodeCopyRunning, CodeCopyStopped, CodeTwoClusters, CodeRecoveredTwice,
 		CodeNotFormed, CodeNoLeader, CodeVotersDisconnected, CodeQuorumLost, CodeNodeDown, CodeNodeReplaced,
-		CodeNodeCutOff, CodeNodeCrashing, CodeNodeBehind, CodeStandbyBehind, CodeCatchingUp, CodeIncompatibleBuild, CodeClockSkew,
-		CodeFewVoters, CodeVoterPending, CodeNotAMember, CodeNodeWarning,
+		CodeNodeCutOff, CodeNodeCrashing, CodeNodeBehind, CodeStandbyBehind, CodeCatchingUp, CodeIncompatibleBuild, CodeRulesTooOld,
+		CodeClockSkew, CodeFewVoters, CodeVoterPending, CodeNotAMember, CodeNodeWarning,
 		CodeJoining, CodeJoinUnreachable, CodeJoinRefused, CodeJoinApproval, CodeJoinNotAdmitted, CodeFetchFailing, CodeJoinImpossible,
 		CodeFinalityDelayed, CodeFinalityStalled,
 		CodeDamagedEntries, CodeFilesRepaired, CodeRejoining, CodeDiskLow, CodeSnapshotFailing, CodeCompressionFailing,

@@ -21,6 +21,8 @@ var rules = []func(*cluster) []Problem{
 	leaderless,
 	joinImpossible,
 	builds,
+	oldBuilds,
+	oldRules,
 	missing,
 	cutOff,
 	standbys,

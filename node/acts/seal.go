@@ -87,15 +87,27 @@ type Acts struct {
 func New(cfg Config) *Acts {
 	a := &Acts{cfg: cfg, chain: cfg.Chain}
 	a.verifier.KubernetesAccount = cfg.KubernetesAccount
-	a.forward = AtLeader(a, "seal", a.commit)
-	a.call = AtLeader(a, "call", a.answerCall)
-	a.linked = AtLeader(a, "linked-permit", a.sealLinked)
+	a.forward = fromFloor(a, AtLeader(a, "seal", a.commit))
+	a.call = fromFloor(a, AtLeader(a, "call", a.answerCall))
+	a.linked = fromFloor(a, AtLeader(a, "linked-permit", a.sealLinked))
 	a.opening = make(chan struct{}, 1)
 	for i := range a.naming {
 		a.naming[i] = make(chan struct{}, 1)
 	}
-	a.signIn = atLeader(a, "sign-in", func(nodeapi.Caller, nodeapi.Secret) error { return nil }, a.startSession) // it has no caller yet
+	noCallerYet := func(nodeapi.Caller, nodeapi.Secret) error { return nil }
+	a.signIn = fromFloor(a, atLeader(a, "sign-in", noCallerYet, a.startSession))
 	return a
+}
+
+// fromFloor makes an operation fail while this node is below the floor of the rules version. A leader of the previous
+// release would perform it under older rules than this node expects.
+func fromFloor[Q, A any](a *Acts, do Operation[Q, A]) Operation[Q, A] {
+	return func(ctx context.Context, caller nodeapi.Caller, q Q) (none A, _ error) {
+		if err := a.cfg.Pipeline.CheckFloor(); err != nil {
+			return none, err
+		}
+		return do(ctx, caller, q)
+	}
 }
 
 // batch contains acts of one caller and source, as they are sent to the leader.

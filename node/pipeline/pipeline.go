@@ -65,7 +65,7 @@ type Role struct {
 	Unfit string
 }
 
-// Config configures a Pipeline. All fields but Limits, Steady, Identify and LargeCommands are required.
+// Config configures a Pipeline. All fields but Limits, Steady, Identify, LargeCommands and RulesFloor are required.
 type Config struct {
 	NodeID string
 	Log    Log
@@ -98,8 +98,10 @@ type Config struct {
 	// LargeCommands reports whether every member has the memory for commands beyond Limits.CommandBytes.
 	// If it is nil, they don't.
 	LargeCommands func() bool
-	Limits        Limits
-	Logger        *slog.Logger
+	// RulesFloor is the oldest rules version under which the pipeline accepts callers' events.
+	RulesFloor uint64
+	Limits     Limits
+	Logger     *slog.Logger
 }
 
 // Limits bound memory and latency. The comments give the defaults for zero fields.
@@ -368,6 +370,7 @@ func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pen
 	leading := p.role.Load().Leading
 	accepted := make([]*item, 0, len(items))
 	view := p.cfg.View()
+	belowFloor := p.floorError(view)
 	for i := range items {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -379,6 +382,10 @@ func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pen
 		it.forwarded = from.forwarded
 		it.internal = from.internal(&it.proposal)
 		it.bound = from.bound != nil && from.bound(&it.proposal)
+		if belowFloor != nil && !it.isNodesOwn() {
+			it.fail(belowFloor)
+			continue
+		}
 		if from.vouch != nil {
 			if err := from.vouch(i, it); err != nil {
 				it.fail(err) // not reported, since the event's principal is not authenticated

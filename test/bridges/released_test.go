@@ -14,9 +14,9 @@ import (
 	"github.com/exonode/exonode/test/kit/processes"
 )
 
-// TestRelayGoesBack runs the relays of 0.4.0 and of this build in turns, with one directory and a node of 0.4.0.
+// TestRelayGoesBack runs the relays of the previous release and of this build in turns, with one directory.
 func TestRelayGoesBack(t *testing.T) {
-	released := processes.Released(t, "e94d53ec")
+	released := processes.Released(t)
 	node := processes.Start(t, lab.Config{Nodes: 1, Binary: released})
 	dir := t.TempDir()
 	socket := "unix:" + filepath.Join(dir, "s")
@@ -35,7 +35,7 @@ func TestRelayGoesBack(t *testing.T) {
 			t.Fatalf("%s: %v", binary, err)
 		}
 	}
-	if files, _ := filepath.Glob(filepath.Join(dir, "queue", "kept", "*")); len(files) != 2 {
+	if files, _ := filepath.Glob(filepath.Join(dir, "queue", "kept", "*")); len(files) != len(turns) {
 		t.Errorf("kept files: %v", files)
 	}
 	recorded := 0

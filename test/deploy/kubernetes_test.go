@@ -19,6 +19,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/test/kit/releases"
 )
 
 var (
@@ -30,11 +31,11 @@ var (
 // proxyLag is how long a Service keeps sending connections to an endpoint that it has lost.
 const proxyLag = 2 * time.Second
 
-// releasedManifest is the manifest of 0.3.0, as git names it.
-const releasedManifest = "64c7dd96:deploy/kubernetes.yaml"
+// releasedManifest is the manifest of the previous release, as git names it.
+var releasedManifest = releases.Previous() + ":deploy/kubernetes.yaml"
 
-// TestKubernetes applies the manifest over that of 0.3.0, and then rolls out and drains its pods. Meanwhile, a client
-// that never retries submits events through the Service.
+// TestKubernetes applies the manifest over that of the previous release, and then rolls out and drains its pods. Meanwhile,
+// a client that never retries submits events through the Service.
 func TestKubernetes(t *testing.T) {
 	needKubernetes(t)
 	k, ctx := newKubelet(newControlPlane(t)), t.Context()

@@ -12,39 +12,6 @@ import (
 	"github.com/exonode/exonode/test/kit/processes"
 )
 
-// TestUpgradeFromReleaseWithBackups follows a cluster in which only n3 is upgraded. Version 0.3.0 must ignore the
-// reports and their file, and refuse the series.
-func TestUpgradeFromReleaseWithBackups(t *testing.T) {
-	long(t)
-	released := processes.Released(t, "64c7dd96")
-	programs := map[string]string{"n1": released, "n2": released, "n3": exonode}
-	c := startCluster(t, lab.Config{NodeBinary: func(n lab.Node) string { return programs[n.Name] }})
-	store := filepath.Join(t.TempDir(), "store")
-	for _, name := range []string{"n1", "n3"} {
-		c.cli(0, name, "submit", "--kind", "app.note", "--data", "{}")
-		c.followOnce(exonode, name, store)
-	}
-	c.cli(0, "n3", "backup", "verify", store)
-	c.contains(c.cli(0, "n3", "status"), store)
-
-	c.stop("n3")
-	programs["n3"] = released
-	c.start("n3")
-	c.cli(0, "n3", "ready", "--wait")
-	if status := c.cli(0, "n3", "status"); strings.Contains(status, "repair") {
-		t.Errorf("0.3.0 takes the new file for damage:\n%s", status)
-	}
-
-	must(t, filepath.WalkDir(store, func(path string, _ os.DirEntry, err error) error {
-		restore := exec.CommandContext(c.ctx, released, "restore", path, "--data-dir", t.TempDir())
-		out, _ := restore.CombinedOutput()
-		if restore.ProcessState.ExitCode() != 1 {
-			t.Errorf("0.3.0 doesn't refuse %s: %s", path, out)
-		}
-		return err
-	}))
-}
-
 // followOnce runs a following backup until it is up to date.
 func (c *cluster) followOnce(program, name, store string) {
 	writer := exec.CommandContext(c.ctx, program, "backup", "follow", store, "--addr", c.addr(name))
@@ -60,10 +27,10 @@ func (c *cluster) followOnce(program, name, store string) {
 	must(c.t, writer.Wait())
 }
 
-// TestUpgradeFromReleaseWithFollowingBackups lets the writers and nodes of 0.4.0 and of this build take turns.
+// TestUpgradeFromReleaseWithFollowingBackups lets the writers and nodes of the release and of this build take turns.
 func TestUpgradeFromReleaseWithFollowingBackups(t *testing.T) {
 	long(t)
-	released := processes.Released(t, "e94d53ec")
+	released := processes.Released(t)
 	programs := map[string]string{"n1": released, "n2": released, "n3": exonode}
 	c := startCluster(t, lab.Config{NodeBinary: func(n lab.Node) string { return programs[n.Name] }})
 	store := filepath.Join(t.TempDir(), "store")
@@ -86,6 +53,6 @@ func TestUpgradeFromReleaseWithFollowingBackups(t *testing.T) {
 	c.cli(0, "n3", "ready", "--wait")
 	c.contains(c.cli(0, "n3", "status"), store)
 	if out, err := exec.CommandContext(c.ctx, released, "restore", store, "--data-dir", t.TempDir()).CombinedOutput(); err != nil {
-		t.Errorf("0.4.0 can't restore the series: %v: %s", err, out)
+		t.Errorf("the release can't restore the series: %v: %s", err, out)
 	}
 }

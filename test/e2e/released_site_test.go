@@ -6,76 +6,109 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/test/kit/processes"
 	"github.com/exonode/exonode/test/kit/releases"
 )
 
-// releasedSite is a release's cluster with everything that runs around it.
+// releasedSite is a cluster of the previous release with everything that runs around it. Its nodes can run this build instead.
 type releasedSite struct {
-	*besideRelease
-	commit string
+	*cluster
+	released string
+	upgraded map[string]bool
+	load     *load
 	// files is the directory in which the release's programs run.
 	files string
 }
 
-// TestUpgradeFromReleaseWithEverything upgrades a cluster under load, with an archive, and with a standby and a following
-// backup if the release has those. After the new features have been used, the release's programs must still work.
+// TestUpgradeFromReleaseWithEverything upgrades a cluster under load, with an archive, a standby and a following backup.
+// After this build has written its entries, the release's programs must still work, and all nodes can go back.
 func TestUpgradeFromReleaseWithEverything(t *testing.T) {
 	long(t)
-	for _, commit := range releases.Since("64c7dd96") {
-		t.Run(commit, func(t *testing.T) { upgradeEverything(t, commit) })
-	}
-}
+	s := &releasedSite{released: processes.Released(t), upgraded: make(map[string]bool), files: t.TempDir()}
+	s.cluster = startCluster(t, lab.Config{Binary: s.released, Principals: true, Archive: true, Args: shortLogs, NodeBinary: s.program})
+	s.load = s.startLoad("everything", 2)
+	s.load.light.Store(true)
+	s.addStandby()
+	stopBackup := s.followBackup()
+	s.policyAt("n1", 3)
+	s.old("trust export --out first.txt")
+	monitor := "monitor http://" + s.addr("n1") + " --trust first.txt --state monitor --once"
+	s.awaitOutput("the first checkpoint", func() *exec.Cmd { return s.prepare(s.released, strings.Fields(monitor)...) }, func(string) bool { return true })
 
-func upgradeEverything(t *testing.T, commit string) {
-	b := &besideRelease{released: processes.Released(t, commit), upgraded: make(map[string]bool)}
-	b.cluster = startCluster(t, lab.Config{Binary: b.released, Principals: true, Archive: true, Args: shortLogs, NodeBinary: b.program})
-	s := releasedSite{besideRelease: b, commit: commit, files: t.TempDir()}
-	b.load = b.startLoad("everything", 2)
-	b.load.light.Store(true)
-	hasAll := slices.Contains(releases.Since("e94d53ec"), commit)
-	stopBackup := func() {}
-	if hasAll {
-		s.addStandby()
-		stopBackup = s.followBackup()
-	}
-	b.policyAt("n1", 3)
-	s.old("trust export --file first.txt")
-	monitor := "monitor http://" + b.addr("n1") + " --trust first.txt --state monitor --once"
-	b.awaitOutput("the first checkpoint", func() *exec.Cmd { return s.prepare(b.released, strings.Fields(monitor)...) }, func(string) bool { return true })
-
-	b.restart(true, b.running()...)
+	all := s.running()
+	s.restart(true, all...)
 	s.useNewFeatures()
 	s.old(monitor)
 	s.checkVerifiers()
-	if hasAll {
-		s.checkClients()
-	}
+	s.checkClients()
 	stopBackup()
 
-	b.restart(false, "n2")
-	b.lead("n2")
-	b.load.progress(20)
+	s.kill("n1") // the release must also read what a crash of this build leaves
+	s.restart(false, all...)
 	s.old("verify")
-	b.restart(true, "n2")
-	b.load.stop()
-	b.load.check()
-	b.checkIdentical()
-	if copies, repairs := b.count(catalog.KindClusterCopy), b.count(catalog.KindClusterRepair); copies+repairs > 0 {
-		t.Errorf("the chain records %d copies and %d repairs", copies, repairs)
+	s.scrub(s.released)
+
+	s.restart(true, all...)
+	s.load.stop()
+	s.load.check()
+	s.checkIdentical()
+	s.checkNoAlarm()
+	s.scrub(exonode)
+	s.checkDisks()
+}
+
+func (s *releasedSite) program(n lab.Node) string {
+	if s.upgraded[n.Name] {
+		return exonode
 	}
-	b.scrub(exonode)
-	b.checkDisks()
+	return s.released
+}
+
+// restart starts nodes with the current build or the release, one at a time.
+func (s *releasedSite) restart(upgrade bool, names ...string) {
+	s.t.Helper()
+	for _, name := range names {
+		if s.Running(name) {
+			s.stop(name)
+		}
+		s.upgraded[name] = upgrade
+		s.start(name)
+		s.statusSays(name, 0)
+		s.load.progress(20)
+	}
+}
+
+// command prepares a program's command for one node.
+func (s *releasedSite) command(program, name string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(s.ctx, program, append(args, "--addr", s.addr(name))...)
+	cmd.Env = lab.Environment()
+	return cmd
+}
+
+// run runs such a command, which must succeed, and returns its output.
+func (s *releasedSite) run(program, name string, args ...string) string {
+	s.t.Helper()
+	out, err := s.command(program, name, args...).CombinedOutput()
+	if err != nil {
+		s.t.Fatalf("%s %s on %s: %v\n%s", program, strings.Join(args, " "), name, err, out)
+	}
+	return string(out)
+}
+
+// scrub has all nodes check their files.
+func (s *releasedSite) scrub(program string) {
+	report := s.run(program, "n1", "cluster", "scrub")
+	if strings.Count(report, "intact") != len(s.Nodes()) {
+		s.t.Errorf("not every node is intact:\n%s", report)
+	}
 }
 
 // prepare returns a command that runs among the files, and reaches all voters.
-func (s releasedSite) prepare(program string, args ...string) *exec.Cmd {
+func (s *releasedSite) prepare(program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(s.ctx, program, args...)
 	cmd.Dir = s.files
 	cmd.Env = append(lab.Environment(), "EXONODE_ADDR="+strings.Join(s.Addrs()[:3], ","), "PYTHONPATH=python")
@@ -83,7 +116,7 @@ func (s releasedSite) prepare(program string, args ...string) *exec.Cmd {
 }
 
 // do runs a program, which must succeed, and returns its output.
-func (s releasedSite) do(program string, args ...string) string {
+func (s *releasedSite) do(program string, args ...string) string {
 	s.t.Helper()
 	out, err := s.prepare(program, args...).CombinedOutput()
 	if err != nil {
@@ -93,17 +126,17 @@ func (s releasedSite) do(program string, args ...string) string {
 }
 
 // old runs a command line of the release, and current one of this build.
-func (s releasedSite) old(line string) string {
+func (s *releasedSite) old(line string) string {
 	s.t.Helper()
 	return s.do(s.released, strings.Fields(line)...)
 }
 
-func (s releasedSite) current(line string) string {
+func (s *releasedSite) current(line string) string {
 	s.t.Helper()
 	return s.do(exonode, strings.Fields(line)...)
 }
 
-func (s releasedSite) addStandby() {
+func (s *releasedSite) addStandby() {
 	n, err := s.AddStandby()
 	must(s.t, err)
 	s.client = s.newClient(0)
@@ -113,7 +146,7 @@ func (s releasedSite) addStandby() {
 }
 
 // followBackup starts the release's writer. stop waits until the backup has all earlier entries, and restores it with both builds.
-func (s releasedSite) followBackup() (stop func()) {
+func (s *releasedSite) followBackup() (stop func()) {
 	writer := s.prepare(s.released, "backup", "follow", "backups", "--every", "1s")
 	log, err := os.Create(filepath.Join(s.files, "writer.log"))
 	must(s.t, err)
@@ -137,8 +170,9 @@ func (s releasedSite) followBackup() (stop func()) {
 	}
 }
 
-// useNewFeatures makes the cluster write each kind of entry and field that the release doesn't know.
-func (s releasedSite) useNewFeatures() {
+// useNewFeatures makes this build write the entries that the release must read. Add each new kind of entry and field here.
+// The first trust file must outlast the changes of keys.
+func (s *releasedSite) useNewFeatures() {
 	must(s.t, os.WriteFile(filepath.Join(s.files, "policy.yaml"), []byte("environment: development\nprotect: [{what: cluster.peer.keys}]\n"), 0o600))
 	s.current("policy amend policy.yaml --reason rotations --yes")
 	asked, _ := s.command(exonode, "n1", "cluster", "rotate-node-key", "n3").CombinedOutput() // it fails, and names the request
@@ -154,10 +188,10 @@ func (s releasedSite) useNewFeatures() {
 }
 
 // checkVerifiers has the release's command and its verify.py check what this build writes.
-func (s releasedSite) checkVerifiers() {
+func (s *releasedSite) checkVerifiers() {
 	root, err := filepath.Abs("../..")
 	must(s.t, err)
-	s.do("git", "-C", root, "archive", "--output", filepath.Join(s.files, "source.tar"), s.commit)
+	s.do("git", "-C", root, "archive", "--output", filepath.Join(s.files, "source.tar"), releases.Previous())
 	s.do("tar", "xf", "source.tar")
 
 	s.current("trust export --file trust.txt")
@@ -173,7 +207,7 @@ func (s releasedSite) checkVerifiers() {
 }
 
 // checkClients runs the release's clients for Python and JavaScript. Its commands have used the one for Go.
-func (s releasedSite) checkClients() {
+func (s *releasedSite) checkClients() {
 	programs, err := filepath.Abs("testdata/clients")
 	must(s.t, err)
 	s.do("cp", "-r", "scripts", "python/exonode/_verifier") // a build of the package takes its verifier from there

@@ -24,9 +24,8 @@ import (
 
 const oldRules, nextRules = gates.NewestRules, gates.NewestRules + 1
 
-// setup is how a node runs. A nonVoter has no cosigning keys, so it is never promoted. With closing, it
-// closes a segment every second, if it may.
-type setup struct{ next, hold, nonVoter, closing bool }
+// setup is how a node runs. A nonVoter has no cosigning keys, so it is never promoted.
+type setup struct{ next, hold, nonVoter bool }
 
 // mixed is a cluster whose nodes run an old build or the next one.
 type mixed struct {
@@ -53,11 +52,7 @@ func startBuilds(t *testing.T, old, next string, setups map[string]setup) *mixed
 		},
 		NodeArgs: func(n lab.Node) []string {
 			s := m.setups[n.Name]
-			args := []string{fmt.Sprint("--hold-rules=", s.hold), fmt.Sprint("--no-checkpoints=", s.nonVoter)}
-			if s.closing {
-				args = append(args, "--segment-age", "1s")
-			}
-			return args
+			return []string{fmt.Sprint("--hold-rules=", s.hold), fmt.Sprint("--no-checkpoints=", s.nonVoter)}
 		},
 	})
 	return m
@@ -167,7 +162,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 
 	m.stop(joiner.Name)
-	if out, err := exec.CommandContext(m.ctx, m.next, "verify", "--data", m.DataDir(joiner.Name)).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(m.ctx, m.next, "verify", "--data-dir", m.DataDir(joiner.Name)).CombinedOutput(); err != nil {
 		t.Errorf("verify with the next build: %v\n%s", err, out)
 	}
 }

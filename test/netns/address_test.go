@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/test/kit/processes"
 	"github.com/exonode/exonode/test/netns"
 )
 
@@ -24,26 +23,19 @@ func TestAddresses(t *testing.T) {
 	for name, tc := range map[string]struct {
 		nat   bool   // or else two interfaces
 		flags string // # stands for the node's number
-		old   bool   // node 3 runs a88cfd9c
 	}{
 		"two interfaces, mdns":      {flags: "--mdns"},
 		"two interfaces, addresses": {flags: byAddress},
 		"two interfaces, names":     {flags: byName},
-		"two interfaces, mixed":     {flags: "--mdns", old: true},
 		"gossip on its own address": {flags: byAddress + " --gossip-listen 10.78.0.#:7481"},
 		"nat":                       {nat: true, flags: byAddress},
 		"nat, advertised address":   {nat: true, flags: byAddress + " --advertise 10.77.0.#"},
 		"nat, advertised name":      {nat: true, flags: byName + " --advertise n#.example"},
-		"nat, mixed":                {nat: true, flags: byName + " --advertise n#.example", old: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			released := program
-			if tc.old {
-				released = processes.Released(t, "a88cfd9c")
-			}
 			ctx := bounded(t, 150*time.Second)
-			c := newClusterOf(ctx, t, newNet(ctx, t), released)
+			c := newCluster(ctx, t, newNet(ctx, t))
 			server, names := c.host(ctx, 53), make(map[string][]*netns.Host)
 			var hosts []*netns.Host
 			for i := 1; i <= 4; i++ {
@@ -65,8 +57,7 @@ func TestAddresses(t *testing.T) {
 			serveDNS(ctx, t, server, names)
 			var nodes []*nodeAt
 			want := make(map[*nodeAt]string)
-			start := func(i int, program string) {
-				c.program = program
+			start := func(i int) {
 				flags := strings.ReplaceAll(tc.flags, "#", fmt.Sprint(i)) + " --bootstrap-expect 3 --api-listen :7482 --api-insecure --api-open"
 				n := c.node(hosts[i-1], strings.Fields(flags)...)
 				nodes, want[n] = append(nodes, n), fmt.Sprint("10.77.0.", i)
@@ -74,9 +65,9 @@ func TestAddresses(t *testing.T) {
 					want[n] = fmt.Sprintf("n%d.example", i)
 				}
 			}
-			start(3, released)
-			start(1, program)
-			start(2, program)
+			start(3)
+			start(1)
+			start(2)
 			reachable(ctx, t, want)
 
 			// Node 2 restarts, first with multicast and then without. Then a node joins that is in no list of seeds.
@@ -89,11 +80,9 @@ func TestAddresses(t *testing.T) {
 				nodes[2].restart()
 				reachable(ctx, t, want)
 			}
-			start(4, program)
+			start(4)
 			reachable(ctx, t, want)
-			if !tc.old { // that build gives up all nodes when it corrects its own address
-				neverDead(ctx, t, nodes[1])
-			}
+			neverDead(ctx, t, nodes[1])
 		})
 	}
 }

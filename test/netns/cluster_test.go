@@ -54,20 +54,12 @@ type cluster struct {
 	net  *netns.Net
 	dir  string
 	file string
-	// program is the build that nodes run from their next start.
-	program string
 }
 
 // newCluster makes a cluster file as a user would.
 func newCluster(ctx context.Context, t *testing.T, n *netns.Net) *cluster {
 	t.Helper()
-	return newClusterOf(ctx, t, n, program)
-}
-
-// newClusterOf is newCluster for another build.
-func newClusterOf(ctx context.Context, t *testing.T, n *netns.Net, program string) *cluster {
-	t.Helper()
-	c := &cluster{t: t, net: n, dir: t.TempDir(), program: program}
+	c := &cluster{t: t, net: n, dir: t.TempDir()}
 	c.file = filepath.Join(c.dir, "cluster.json")
 	out, err := exec.CommandContext(ctx, program, "init", "--out", c.file, "--environment", "development").CombinedOutput()
 	if err != nil {
@@ -89,7 +81,7 @@ func (c *cluster) read() *node.ClusterFile {
 // withFile is the same cluster for nodes that have another file.
 func (c *cluster) withFile(f *node.ClusterFile) *cluster {
 	c.t.Helper()
-	other := &cluster{t: c.t, net: c.net, dir: c.t.TempDir(), program: c.program}
+	other := &cluster{t: c.t, net: c.net, dir: c.t.TempDir()}
 	other.file = filepath.Join(other.dir, "cluster.json")
 	if err := node.CreateClusterFile(other.file, f); err != nil {
 		c.t.Fatal(err)
@@ -162,7 +154,7 @@ func (n *nodeAt) restart() {
 	n.c.t.Helper()
 	name := filepath.Base(n.data)
 	n.process = n.c.start(n.host.Name(), name, append([]string{
-		n.c.program, "serve", "--cluster", n.c.file, "--data", n.data, "--name", name,
+		program, "serve", "--cluster", n.c.file, "--data", n.data, "--name", name,
 		"--log-level", "debug", "--exit-with-stdin",
 	}, n.args...)...)
 }

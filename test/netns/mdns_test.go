@@ -19,7 +19,6 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/test/kit/processes"
 	"github.com/exonode/exonode/test/netns"
 )
 
@@ -169,36 +168,6 @@ func TestPortNotShared(t *testing.T) {
 	second := c.node(h, "--mdns")
 	second.says(ctx, t, 0, "level=WARN", "mdns is unavailable", "5353")
 	awaitReady(ctx, t, second)
-}
-
-// TestReleased lets a node of one build join a cluster of the other. Only the joining node queries, so each
-// case shows one direction.
-func TestReleased(t *testing.T) {
-	released := processes.Released(t, "79cdd75")
-	for name, builds := range map[string]struct {
-		first, second string
-		avahi         bool
-	}{
-		"new finds old":              {released, program, false},
-		"new finds old beside Avahi": {released, program, true},
-		"old finds new":              {program, released, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			ctx := bounded(t, time.Minute)
-			c := newClusterOf(ctx, t, newNet(ctx, t), released)
-			c.program = builds.first
-			first := c.node(c.walled(ctx, 1), "--mdns", "--bootstrap-expect", "1", "--hold-rules")
-			awaitReady(ctx, t, first)
-			h := c.walled(ctx, 2)
-			if builds.avahi {
-				c.avahi(ctx, h, "")
-			}
-			c.program = builds.second
-			second := c.node(h, "--mdns")
-			awaitReady(ctx, t, second)
-			sameChain(ctx, t, second.submit(ctx, "joined").Sequence+1, first, second)
-		})
-	}
 }
 
 // noise returns packets that no node would send: random, huge, incomplete, and with the IDs of absent nodes.

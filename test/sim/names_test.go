@@ -9,9 +9,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
-	"github.com/exonode/exonode/node"
 )
 
 // namesPolicy decides by the subject, and lets the events with a gate expire. Whether sim.warned reads a rate depends on
@@ -105,46 +103,4 @@ func reachedWithNames(o *Outcome) map[string]bool {
 		}
 	}
 	return reached
-}
-
-// TestFirstPolicyWaitsForRules checks that a cluster whose first policy has erasable names says why it can't begin while a
-// member holds the rules back. It must write nothing meanwhile, and begin with the policy's rules version afterwards.
-func TestFirstPolicyWaitsForRules(t *testing.T) {
-	t.Parallel()
-	cfg := Config{Seed: 4, Nodes: 3, Dir: t.TempDir(), Genesis: withNamesPolicy(true)}
-	cfg.adapt = func(l *life, c *node.Config) { c.HoldRules = l.m.name == "n3" && l.m.lives == 1 }
-	_, left := inBubble(t, func(t *testing.T) {
-		c, err := newCluster(cfg.withDefaults())
-		must(err)
-		defer c.down()
-		for _, m := range c.all() {
-			must(m.boot())
-		}
-		if c.settled(15 * time.Second) {
-			t.Fatal("the cluster has formed, although n3 holds the rules back")
-		}
-		said := ""
-		for _, m := range c.all() {
-			n := m.running().node
-			said += n.Ready().Error() + "\n"
-			if s, err := n.Status(t.Context()); err != nil || s.LastLogIndex > 6 {
-				t.Errorf("the log of %s has grown to %d entries: %v", m.name, s.LastLogIndex, err)
-			}
-		}
-		if !strings.Contains(said, "rules version 7") || !strings.Contains(said, "--hold-rules") {
-			t.Errorf("no node names the cause:\n%s", said)
-		}
-		holder := c.all()[2]
-		holder.stop()
-		holder.start()
-		if !c.settled(time.Minute) {
-			t.Fatal("the cluster does not form")
-		}
-		if state := holder.running().node.View().Gates(); state.Rules() < gates.NamesRules || !state.Policy().ErasableNames {
-			t.Errorf("the chain has rules version %d, and the policy %s", state.Rules(), state.Policy().Encode())
-		}
-	})
-	if left != "" {
-		t.Error(left)
-	}
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/exonode/exonode/test/kit/releases"
 )
 
 var named = flag.String("binary", "", "exonode `program` to test, with exoguard beside it (default: that of make build)")
@@ -43,10 +45,10 @@ func Next(t testing.TB) string {
 	return path
 }
 
-// Released returns the program of an earlier release. It needs the repository's history.
-func Released(t testing.TB, commit string) string {
+// Released returns the program of the previous release. It needs the repository's history.
+func Released(t testing.TB) string {
 	t.Helper()
-	file := "bin/released/" + commit
+	file := "bin/released/" + releases.Previous()
 	path, err := build(file, file)
 	must(t, err)
 	return path

@@ -1,16 +1,16 @@
-// Package releases lists the released commits, with which every later build stays compatible.
+// Package releases lists the released commits. This build opens the data of all of them, and works with the programs of
+// the previous one.
 package releases
 
 import (
 	_ "embed"
-	"slices"
 	"strings"
 )
 
 //go:embed list.txt
 var list string
 
-// All returns the released commits, oldest first.
+// All returns the released commits, oldest first. Use it for tests of stored data.
 func All() (commits []string) {
 	for line := range strings.Lines(list) {
 		words := strings.Fields(line)
@@ -21,8 +21,15 @@ func All() (commits []string) {
 	return commits
 }
 
-// Since returns a released commit and all later ones. It panics if the commit wasn't released.
-func Since(commit string) []string {
+// Previous returns the commit of the newest release. Use it for tests that run a released program.
+func Previous() string {
 	all := All()
-	return all[slices.Index(all, commit):]
+	return all[len(all)-1]
+}
+
+// PreviousName returns the version of the newest release, such as 0.5.0.
+func PreviousName() string {
+	_, rest, _ := strings.Cut(list, Previous()+" ")
+	name, _, _ := strings.Cut(rest, "\n")
+	return name
 }
