@@ -1,6 +1,6 @@
 package api
 
-// A caller behind a proxy can add these media types to the header Accept. Nodes of earlier releases ignore them.
+// A caller behind a proxy can add these media types to the header Accept.
 // docs/API.md describes them under "Behind a proxy".
 const (
 	// DelayedType asks for signs of life while the caller waits. A response that has them has this content type.

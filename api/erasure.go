@@ -44,7 +44,7 @@ const (
 // Erasure describes the entries of an erasure or a selection, with the requests and calls that have copies of their payloads.
 // While an erasure runs, Kinds, Stays and Left are empty.
 type Erasure struct {
-	// Verdict is nil for a refused request, for a preview that has entries to erase or none at all, and from older nodes.
+	// Verdict is nil for a refused request, and for a preview that has entries to erase or none at all.
 	Verdict *ErasureVerdict `json:"verdict,omitempty"`
 	// Remainders says what is left, or will be, in words that name no person, hold or machine.
 	Remainders []ErasureRemainder `json:"remainders,omitempty"`

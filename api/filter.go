@@ -78,14 +78,10 @@ func (d FilterField) protoField(message protoreflect.Message) protoreflect.Field
 	return message.Descriptor().Fields().ByName(protoreflect.Name(d.Name))
 }
 
-// SearchVersion is the first search_version in nodes' pages and heartbeats. Nodes that send none ignore the filter person, know
-// fewer spellings of a text, and don't count undecided entries.
-const SearchVersion = 1
-
-// SearchVersionOthers is the search_version of nodes that also apply the filter others.
+// SearchVersionOthers is the search_version of a watch. It tells clients that the node applies the filters person and others.
 const SearchVersionOthers = 2
 
-// SearchVersionSpellings is the search_version of listings that also name the similar spellings of a person in their hints.
+// SearchVersionSpellings is the search_version of a listing. It also tells clients that the hints name similar spellings of a person.
 const SearchVersionSpellings = 3
 
 // The trailers of an extract. UndecidedTrailer has the number of entries that the filters couldn't decide. Each HintTrailer
@@ -95,7 +91,7 @@ const (
 	HintTrailer      = "Exonode-Hint"
 )
 
-// Searches reports whether a filter has a field that nodes of version 0.1 ignore.
+// Searches reports whether a filter has any field beyond the workspace, kind, source, principal and time of the commit.
 func Searches(f *chain.Filter) bool {
 	return *f != chain.Filter{Workspace: f.Workspace, Kind: f.Kind, Source: f.Source, Principal: f.Principal, TimeFrom: f.TimeFrom, TimeTo: f.TimeTo}
 }

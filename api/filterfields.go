@@ -9,7 +9,7 @@ import (
 )
 
 // FilterField describes a field of [chain.Filter]. The flags of the commands, the parameters of the routes, the conversions to and
-// from protobuf, and the check for old nodes all follow from these descriptions.
+// from protobuf, and IgnoredFilter all follow from these descriptions.
 type FilterField struct {
 	// Name is that of the query parameter, and of the field in the protobuf message Filter.
 	Name string
@@ -20,45 +20,45 @@ type FilterField struct {
 
 	// value implements Value.
 	value func(*chain.Filter) any
-	// early is set for the fields that all nodes after version 0.1 know. Leave it unset for a new field.
-	early bool
+	// unchecked is set for the fields that IgnoredFilter skips, since every node knows them. Leave it unset for a new field.
+	unchecked bool
 	// maxSize is the size of the longest value in bytes, or 0 for maxFilterValue.
 	maxSize int
 }
 
 var filterFields = []FilterField{
 	{
-		Name: "workspace", Flag: "workspace", early: true,
+		Name: "workspace", Flag: "workspace", unchecked: true,
 		Help:  "entries of this `workspace`; the cluster's own entries are in the workspace system",
 		value: func(f *chain.Filter) any { return &f.Workspace },
 	},
 	{
-		Name: "kind", Flag: "kind", early: true,
+		Name: "kind", Flag: "kind", unchecked: true,
 		Help:  "entries of this `kind`; a pattern such as \"agent.*\" selects all kinds with that prefix",
 		value: func(f *chain.Filter) any { return &f.Kind },
 	},
 	{
-		Name: "source", Flag: "source", early: true,
+		Name: "source", Flag: "source", unchecked: true,
 		Help:  "entries from this `source`",
 		value: func(f *chain.Filter) any { return &f.Source },
 	},
 	{
-		Name: "principal", Flag: "principal", early: true,
+		Name: "principal", Flag: "principal", unchecked: true,
 		Help:  "entries submitted by this `principal`",
 		value: func(f *chain.Filter) any { return &f.Principal },
 	},
 	{
-		Name: "time_from", Flag: "from-time", early: true,
+		Name: "time_from", Flag: "from-time", unchecked: true,
 		Help:  "entries committed at this `time` or later: RFC 3339, or an age (90s, 2h, 7d)",
 		value: func(f *chain.Filter) any { return &f.TimeFrom },
 	},
 	{
-		Name: "time_to", Flag: "to-time", early: true,
+		Name: "time_to", Flag: "to-time", unchecked: true,
 		Help:  "entries committed before this `time`",
 		value: func(f *chain.Filter) any { return &f.TimeTo },
 	},
 	{
-		Name: "subject", Flag: "subject", early: true,
+		Name: "subject", Flag: "subject", unchecked: true,
 		Help:  "entries about this `subject`",
 		value: func(f *chain.Filter) any { return &f.Subject },
 	},
@@ -68,37 +68,37 @@ var filterFields = []FilterField{
 		value: func(f *chain.Filter) any { return &f.Actor },
 	},
 	{
-		Name: "id_prefix", Flag: "id-prefix", early: true,
+		Name: "id_prefix", Flag: "id-prefix", unchecked: true,
 		Help:  "entries whose ID starts with this `text`",
 		value: func(f *chain.Filter) any { return &f.IDPrefix },
 	},
 	{
-		Name: "event_time_from", Flag: "from-event-time", early: true,
+		Name: "event_time_from", Flag: "from-event-time", unchecked: true,
 		Help:  "events that occurred at this `time` or later: RFC 3339, or an age (90s, 2h, 7d)",
 		value: func(f *chain.Filter) any { return &f.EventTimeFrom },
 	},
 	{
-		Name: "event_time_to", Flag: "to-event-time", early: true,
+		Name: "event_time_to", Flag: "to-event-time", unchecked: true,
 		Help:  "events that occurred before this `time`",
 		value: func(f *chain.Filter) any { return &f.EventTimeTo },
 	},
 	{
-		Name: "cause", Flag: "cause", early: true,
+		Name: "cause", Flag: "cause", unchecked: true,
 		Help:  "entries that name this `sequence` among their causes",
 		value: func(f *chain.Filter) any { return FilterSequence{Sequence: &f.Cause, IsSet: &f.HasCause} },
 	},
 	{
-		Name: "verdict", Flag: "verdict", early: true,
+		Name: "verdict", Flag: "verdict", unchecked: true,
 		Help:  "entries with this `decision`: permit, warn, escalate (or waits), deny or emergency",
 		value: func(f *chain.Filter) any { return &f.Verdict },
 	},
 	{
-		Name: "text", Flag: "text", early: true, maxSize: 1024,
+		Name: "text", Flag: "text", unchecked: true, maxSize: 1024,
 		Help:  "entries whose payload contains this `text`, in upper or lower case",
 		value: func(f *chain.Filter) any { return &f.Text },
 	},
 	{
-		Name: "where", Flag: "where", early: true, maxSize: 1024,
+		Name: "where", Flag: "where", unchecked: true, maxSize: 1024,
 		Help:  "entries whose payload satisfies this `condition`, such as 'data.order == 4711'",
 		value: func(f *chain.Filter) any { return &f.Where },
 	},
@@ -169,11 +169,11 @@ func (d FilterField) only(f *chain.Filter) *chain.Filter {
 // IgnoredFilter returns the name of a field that a node must have ignored, if it returned an entry for a filter. Otherwise it
 // returns "". Routes refuse a parameter that they don't know, but the RPCs List and Watch skip such a field in silence.
 //
-// For the fields that only version 0.1 lacks, use [Searches] instead. For those that depend on payloads, see [SearchVersion].
+// It sees only the entry's header, so it can't check a field that depends on payloads.
 func IgnoredFilter(f *chain.Filter, returned *chain.Header) (name string) {
 	for i := range filterFields {
 		field := &filterFields[i]
-		if field.early || field.text(f) == "" {
+		if field.unchecked || field.text(f) == "" {
 			continue
 		}
 		if !field.only(f).Match(returned) {

@@ -74,7 +74,7 @@ func TestOldNodesAreNoticed(t *testing.T) {
 		if got, want := api.Searches(&f), !slices.Contains(first, field.Name); got != want {
 			t.Errorf("%s: Searches = %v, want %v", field.Name, got, want)
 		}
-		if field.Name == "person" || field.Name == "others" { // no header shows that they were ignored: see TestOldNodeAnd* in client
+		if field.Name == "person" || field.Name == "others" { // no header shows that they were ignored
 			continue
 		}
 		want := field.Name

@@ -8,8 +8,8 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// HistoryHeader names the node's History, as CHAIN/EPOCH, in responses to events, permits and outcomes. Nodes of
-// earlier releases don't send it, and neither does a relay, or a node that is still joining its cluster.
+// HistoryHeader names the node's History, as CHAIN/EPOCH, in responses to events, permits and outcomes. A relay
+// doesn't send it, nor does a node that is still joining its cluster.
 const HistoryHeader = "Exonode-History"
 
 // History is one epoch of one chain. All members of a cluster have the same one, until a restore or a recovery begins

@@ -62,7 +62,7 @@ type StorageStatus struct {
 	// DiskFullSeconds is the time until the disk is full at the current rate, or 0 if that isn't known, or is over
 	// ten years.
 	DiskFullSeconds int64 `json:"disk_full_seconds,omitempty"`
-	// Usage says what takes the space. It is nil from older builds.
+	// Usage says what takes the space.
 	Usage *DiskUsage `json:"usage,omitempty"`
 	// Unindexed is the number of entries that the search index has yet to reach, as after an upgrade or a rebuild.
 	// Searches over them are slower, and may need the archive.

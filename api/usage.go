@@ -46,8 +46,7 @@ type ArchiveStatus struct {
 	Bytes   uint64 `json:"bytes"`
 	// Problems has at most one problem of each kind.
 	Problems []ArchiveProblem `json:"problems,omitempty"`
-	// Faults has the entries behind a problem of kind ArchiveObject, in order. It is cut off after 1,000 ranges, and
-	// is empty from older builds.
+	// Faults has the entries behind a problem of kind ArchiveObject, in order. It is cut off after 1,000 ranges.
 	Faults []ArchiveFault `json:"faults,omitempty"`
 }
 

@@ -99,7 +99,7 @@ func (l *load) redact(cl *connection, target uint64) {
 	for try := 0; op.Outcome == history.Unknown && try < redactTries; try++ {
 		op = l.change(cl, history.Op{Kind: history.Redact, Target: target}, func(ctx context.Context, op *history.Op) error {
 			done, err := cl.Redact(ctx, reason, target)
-			for range 3 { // before rules version 6, each copy of the payload takes its own request
+			for range 3 { // an approval can fail during a fault
 				request, waits := waitsFor(err)
 				if !waits || !l.decide(ctx, cl, request, true, nil) {
 					break

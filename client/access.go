@@ -56,7 +56,7 @@ type Token struct {
 	// CertificateExpires is the end of the certificate that was last seen with this key, or zero. Only
 	// [Reader.PrincipalsWithUse] sets it.
 	CertificateExpires time.Time `json:"certificate_expires,omitzero"`
-	// Expired is set if the token or that certificate has expired by the cluster's clock. Nodes up to 0.4.0 never set it.
+	// Expired is set if the token or that certificate has expired by the cluster's clock.
 	Expired bool `json:"expired,omitempty"`
 }
 

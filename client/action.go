@@ -37,13 +37,12 @@ type Action struct {
 	ArgsHash string
 	// Arguments is a JSON object that says what the operation would do, or nil. Conditions read it in place of
 	// Payload, so the event's payload must repeat its members. It gets an entry of its own, which can be
-	// redacted, and the permit keeps nothing of Command and Payload. Clusters before rules version 5 ignore it.
+	// redacted, and the permit keeps nothing of Command and Payload.
 	Arguments []byte
 	// Effect declares a higher effect than the one that the gate assumes for all its events. It may
 	// be nil.
 	Effect *chain.Effect
-	// TTL is how long the permit lasts, counted from its approval. Before rules version 5, it counts from
-	// the request. The default is an hour, the maximum a week.
+	// TTL is how long the permit lasts, counted from its approval. The default is an hour, the maximum a week.
 	TTL time.Duration
 	// Waits is called if others must approve the request, and again whenever the request changes.
 	// It may be nil.

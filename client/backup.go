@@ -13,7 +13,7 @@ func (c *Client) ReportBackup(ctx context.Context) error {
 	return err
 }
 
-// DescribeBackup is ReportBackup with details for the cluster's status. Nodes up to release 0.3.0 ignore those.
+// DescribeBackup is ReportBackup with details for the cluster's status.
 func (c *Client) DescribeBackup(ctx context.Context, report api.BackupReport) error {
 	_, err := post[struct{}](ctx, c, "/v1/backup", report)
 	return err

@@ -17,8 +17,7 @@ import (
 // exactly one caller gets the approval. A call that is denied or rejected returns the code api.GateDenied.
 // A call with an ID that has run, or may have, returns api.Taken.
 //
-// An empty Workspace or Source is taken from Config. Leave Attempt and WaitSeconds empty. The cluster must
-// follow rules version 5.
+// An empty Workspace or Source is taken from Config. Leave Attempt and WaitSeconds empty.
 func (c *Client) Ask(ctx context.Context, call api.Call, wait time.Duration) (api.CallPermit, error) {
 	call.Workspace = cmp.Or(call.Workspace, c.cfg.Workspace)
 	call.Source = cmp.Or(call.Source, c.cfg.Source)

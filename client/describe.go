@@ -25,8 +25,7 @@ type Description struct {
 	Conditions []string
 	// Rejection says how long a rejected call is refused, and how to end that earlier.
 	Rejection string
-	// Why is like Held, but if an override is the only reason, it says that the policy requires approval. Older nodes
-	// leave it empty.
+	// Why is like Held, but if an override is the only reason, it says that the policy requires approval.
 	Why string
 	// Target describes what the event names only by a number or an ID, such as the entry that a redaction deletes.
 	Target []Detail

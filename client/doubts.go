@@ -25,34 +25,12 @@ func (r Reader) noteDoubts(undecided uint64, hints []string) {
 	}
 }
 
-// checkSearchVersion returns an error if a node has ignored person or others. If it may only have found less, that is a doubt.
-func (r Reader) checkSearchVersion(f *chain.Filter, version uint32, address string) error {
-	if f.Others != "" && version < api.SearchVersionOthers {
-		return errTooOld(address, "others")
-	}
-	if version > 0 || !f.ReadsPayloads() {
-		return nil
-	}
-	if f.Person != "" {
-		return errTooOld(address, "person")
-	}
-	r.noteDoubts(0, []string{"the node at " + address + " runs an older release, which finds fewer spellings and doesn't count undecided entries"})
-	return nil
-}
-
-// noteUncheckedSpellings says if a node's listing lacks the hint about similar spellings only because of its age.
-func (r Reader) noteUncheckedSpellings(f *chain.Filter, version uint32, address string) {
-	if f.Person != "" && version < api.SearchVersionSpellings {
-		r.noteDoubts(0, []string{"the node at " + address + ` runs an older release, which doesn't look for similar spellings, such as "Lee, Ann"`})
-	}
-}
-
 // noteTrailers reports the doubts at the end of an extract.
 func (r Reader) noteTrailers(f *chain.Filter, trailers http.Header) {
 	undecided, err := strconv.ParseUint(trailers.Get(api.UndecidedTrailer), 10, 64)
 	var hints []string
 	if err != nil && f.ReadsPayloads() {
-		hints = append(hints, "the number of undecided entries is unknown, because of a proxy or an older node: list the same selection to check")
+		hints = append(hints, "the number of undecided entries is unknown, because of a proxy: list the same selection to check")
 	}
 	for _, escaped := range trailers.Values(api.HintTrailer) {
 		if hint, err := url.PathUnescape(escaped); err == nil {

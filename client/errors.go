@@ -246,7 +246,7 @@ func classify(e *api.Error) class {
 }
 
 // classifyWrite is classifyCall for a write that may be repeated. A failure of the node is no verdict
-// on the event, though older nodes report it as api.Internal.
+// on the event, even if it has the code api.Internal.
 func classifyWrite(err error) class {
 	if api.CodeOf(err) == api.Internal {
 		return elsewhere

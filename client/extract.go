@@ -27,8 +27,7 @@ type ExtractQuery struct {
 	// Complete asks for a proof that no event is missing. Filter must have a Workspace, and may have only TimeFrom and TimeTo
 	// beside it. The extract reaches to the tallies around that period. Its first line may take a minute, and follow empty lines.
 	Complete bool
-	// Steps asks for the changes of the cluster's keys, and for the log's restores and recoveries. The verifiers of release
-	// 0.4.0 refuse such an extract.
+	// Steps asks for the changes of the cluster's keys, and for the log's restores and recoveries.
 	Steps bool
 	// Witnessed waits until a quorum of outside witnesses has cosigned the extract's checkpoint.
 	Witnessed bool
@@ -77,13 +76,6 @@ func (r Reader) extractParameters(q ExtractQuery) url.Values {
 	return query
 }
 
-// laterParameters says what the parameters do that some nodes with extracts don't know.
-var laterParameters = map[string]string{
-	"complete":  "prove that an extract is complete",
-	"steps":     "add steps to an extract",
-	"witnessed": "make an extract wait for outside witnesses",
-}
-
 // openExtract asks one node for an extract. body may be nil. attempt limits only the wait for the response's headers,
 // and ctx the whole download.
 func (r Reader) openExtract(ctx, attempt context.Context, ep *endpoint, f *chain.Filter, path string, body []byte) (_ io.ReadCloser, err error) {
@@ -123,22 +115,7 @@ func (r Reader) openExtract(ctx, attempt context.Context, ep *endpoint, f *chain
 		return nil, &api.Error{Code: api.BadField, Message: "the filter is too large for the proxy at " + ep.address, Hint: "shorten it, or raise the proxy's limit on URLs"}
 	}
 	text, _ := io.ReadAll(io.LimitReader(res.Body, 1<<20)) // refusal copes with a part
-	err = refusal(res, text)
-	if e := api.AsError(err); e.Code == api.BadField && laterParameters[e.Field] != "" { // the node doesn't know the parameter
-		return nil, &api.Error{
-			Code:    api.Unimplemented,
-			Message: "the node at " + ep.address + " is too old to " + laterParameters[e.Field],
-			Hint:    "upgrade all nodes, or ask for an ordinary extract",
-		}
-	}
-	if api.CodeOf(err) != api.Unimplemented {
-		return nil, err
-	}
-	return nil, &api.Error{
-		Code:    api.Unimplemented,
-		Message: "the node at " + ep.address + " is too old to write extracts",
-		Hint:    "upgrade the node, or give only the address of another one",
-	}
+	return nil, refusal(res, text)
 }
 
 // download is the body of a response. Closing it also ends the context of its request.

@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/client"
 )
 
-// TestInternalIsNoVerdict checks that the failure of an older node neither refuses nor drops an event.
+// TestInternalIsNoVerdict checks that the failure of a node neither refuses nor drops an event.
 func TestInternalIsNoVerdict(t *testing.T) {
 	for name, failure := range map[string]fault{
 		"event":  {code: api.Internal},

@@ -43,8 +43,6 @@ type node struct {
 	change func(*exonodev1.Entry)
 	// onWatch, where set, changes the messages of a watch.
 	onWatch func(*exonodev1.WatchResponse)
-	// total is the field of a page that nodes of version 0.1 leave at 0.
-	total uint64
 	// afterGreeting, if set, runs after a watch's first heartbeat. Its error ends the watch.
 	afterGreeting func(context.Context) error
 	// badRoot tells a root that is not the tree's.
@@ -278,7 +276,7 @@ func (n *node) List(ctx context.Context, r *exonodev1.ListRequest) (*exonodev1.L
 			from = at
 		}
 	}
-	res := &exonodev1.ListResponse{ChainSize: uint64(len(n.c.records)), Total: n.total}
+	res := &exonodev1.ListResponse{ChainSize: uint64(len(n.c.records))}
 	for len(res.Entries) < 2 && from < to {
 		if r.Reverse {
 			to--

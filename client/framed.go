@@ -40,7 +40,7 @@ type appendStream interface {
 var errNoUpgrade = errors.New("the upgrade was declined")
 
 // openStream opens a stream that ends with ctx. If the client reaches a node directly, it uses the framed protocol, which
-// costs less. Proxies and older nodes get batches, which are ordinary calls. A caller's Transport can't carry the framed
+// costs less. Proxies get batches, which are ordinary calls. A caller's Transport can't carry the framed
 // protocol, and gets the streaming RPC if that passes.
 func (c *Client) openStream(ctx context.Context, ep *endpoint) (appendStream, error) {
 	stream, err := c.upgrade(ctx, ep)
@@ -138,7 +138,7 @@ func newHandshake(conn net.Conn, u *url.URL, cfg *tls.Config) handshake {
 	return handshake{conn, bufio.NewReader(io.LimitReader(&http1Conn{Conn: conn}, maxProbeBytes))}
 }
 
-// askMark reports whether the response to an ordinary request has the mark, or needs none.
+// askMark reports whether the response to an ordinary request has the mark.
 func (h handshake) askMark(ctx context.Context, base string) bool {
 	req, err := livezRequest(ctx, base)
 	if err != nil {
@@ -149,7 +149,7 @@ func (h handshake) askMark(ctx context.Context, base string) bool {
 	if err != nil {
 		return false
 	}
-	if !framed.Marked(res.Header) && !framed.AssumedDirect(req.URL.Host) {
+	if !framed.Marked(res.Header) {
 		return false
 	}
 	return res.Body.Close() == nil // this reads the rest of the body

@@ -137,7 +137,7 @@ func (h *histories) add(a Acknowledged, now time.Time) (_ HistoryChange, report 
 }
 
 // streamHistory passes the acknowledgements of one stream to Client.acknowledged. If the node doesn't name its
-// history, as an older or a new node doesn't, it asks for the node's head. The stream's receiver owns it.
+// history, which happens while it joins its cluster, it asks for the node's head. The stream's receiver owns it.
 type streamHistory struct {
 	c  *Client
 	ep *endpoint

@@ -56,13 +56,6 @@ func (r Reader) List(ctx context.Context, q ListQuery) iter.Seq2[Entry, error] {
 				req.PageToken = res.GetNextPageToken() // an error of the check ends the listing
 				scanned = res.GetScanned()
 				total = res.GetTotal()
-				if total == 0 && len(res.GetEntries()) > 0 && api.Searches(&q.Filter) {
-					return nil, errNoSearch(address)
-				}
-				if err := r.checkSearchVersion(&q.Filter, res.GetSearchVersion(), address); err != nil {
-					return nil, err
-				}
-				r.noteUncheckedSpellings(&q.Filter, res.GetSearchVersion(), address)
 				entries, err := order.check(res.GetEntries(), address)
 				if err != nil {
 					return nil, err
@@ -104,28 +97,16 @@ func checkFilter(f *chain.Filter) error {
 	return api.CheckFilterSize(f)
 }
 
-// errNoSearch is the error for a node that ignored a part of the filter.
-func errNoSearch(address string) error {
-	return &api.Error{
-		Code: api.Unimplemented, Message: "the node at " + address + " runs version 0.1, which filters only by workspace, kind, source, principal and time",
-		Hint: "upgrade the node, or use another one",
-	}
-}
-
 // checkFiltered returns an error if an entry shows that its node ignored a field of the filter.
 func checkFiltered(f *chain.Filter, e *Entry, address string) error {
 	ignored := api.IgnoredFilter(f, &e.Header)
 	if ignored == "" {
 		return nil
 	}
-	return errTooOld(address, ignored)
-}
-
-// errTooOld is the error for a node that doesn't know a field of the filter.
-func errTooOld(address, field string) error {
 	return &api.Error{
-		Code: api.Unimplemented, Message: "the node at " + address + " is too old to filter by " + field,
-		Hint: "upgrade the node, or give only the address of another one",
+		Code:    api.Unimplemented,
+		Message: "the node at " + address + " is too old to filter by " + ignored,
+		Hint:    "upgrade the node, or give only the address of another one",
 	}
 }
 
@@ -392,14 +373,6 @@ func silenced(ctx context.Context, err error) error {
 
 // deliver verifies a message and yields its entries.
 func (w *watch) deliver(m *exonodev1.WatchResponse, ep *endpoint, yield func(Entry, error) bool) error {
-	if m.GetHead() != nil && !m.GetSearches() && api.Searches(&w.q.Filter) {
-		return errNoSearch(ep.address)
-	}
-	if m.GetHead() != nil {
-		if err := w.r.checkSearchVersion(&w.q.Filter, m.GetSearchVersion(), ep.address); err != nil {
-			return err
-		}
-	}
 	if h, err := fromHead(m.GetHead()); err == nil && h.Size > 0 {
 		if err := w.checkChain(h, ep.address); err != nil {
 			return err
@@ -407,7 +380,7 @@ func (w *watch) deliver(m *exonodev1.WatchResponse, ep *endpoint, yield func(Ent
 		w.Chain = h.Chain
 		w.Epoch = max(w.Epoch, h.Epoch)
 	}
-	if len(m.GetRights()) > 0 { // earlier releases report none
+	if len(m.GetRights()) > 0 { // only heartbeats have them
 		w.Rights = m.GetRights()
 	}
 	w.r.note(m)

@@ -7,7 +7,7 @@ import (
 )
 
 // SplitsCounts reports whether an amendment would make rules start to count each workspace's events apart. document is
-// the new policy in its canonical form. Nodes that don't know rules version 7 refuse the request.
+// the new policy in its canonical form.
 func (c *Client) SplitsCounts(ctx context.Context, document string) (bool, error) {
 	type difference struct{ Path string }
 	type checked struct{ Differences []difference }

@@ -126,7 +126,7 @@ func (s *proxyDetector) noteFailure(err error) {
 }
 
 // relayed reports signs of a proxy. A node doesn't name itself, and speaks HTTP/2 if the client offers it. A missing
-// mark is no such sign, since older nodes don't repeat it.
+// mark is no such sign.
 func relayed(res *http.Response) bool {
 	choseHTTP1 := res.Request != nil && framed.Marked(res.Request.Header)
 	lacksHTTP2 := res.ProtoMajor < 2 && !choseHTTP1

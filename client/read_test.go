@@ -434,39 +434,10 @@ func TestWatchCatchesGapsAndRewinds(t *testing.T) {
 	}
 }
 
-// TestSearchAtOlderNode checks that a node which ignores a part of the filter can't pass for one that applies it.
-func TestSearchAtOlderNode(t *testing.T) {
-	bubble(t, 4, func(t *testing.T, cl *cluster, c *client.Client) {
-		cl.nodes[address(0)].onWatch = func(m *exonodev1.WatchResponse) { m.Head = new(exonodev1.ChainHead) } // as in a first message
-		wantRefusal(t, c, chain.Filter{Subject: "order/4711"}, "runs version 0.1")
-
-		// This node searches, but knows no actors.
-		synctest.Wait() // for the handler of the first watch
-		cl.nodes[address(0)].onWatch = func(m *exonodev1.WatchResponse) { m.Searches = true }
-		cl.nodes[address(0)].total = 4
+// TestIgnoredFilterIsNoticed checks that a node which ignores a part of the filter can't pass for one that applies it.
+func TestIgnoredFilterIsNoticed(t *testing.T) {
+	bubble(t, 4, func(t *testing.T, _ *cluster, c *client.Client) {
 		wantRefusal(t, c, chain.Filter{Actor: "u7"}, "too old to filter by actor")
-	})
-}
-
-func TestOldNodeAndPayloadFilters(t *testing.T) {
-	bubble(t, 4, func(t *testing.T, cl *cluster, c *client.Client) {
-		cl.nodes[address(0)].total = 4
-		cl.nodes[address(0)].onWatch = func(m *exonodev1.WatchResponse) {
-			m.Head = new(exonodev1.ChainHead)
-			m.Searches = true
-		}
-		wantRefusal(t, c, chain.Filter{Person: "patient/1"}, "too old to filter by person")
-
-		var hint string
-		r := c.OnDoubts(func(_ uint64, hints []string) { hint = hints[0] })
-		for _, err := range r.List(t.Context(), client.ListQuery{Filter: chain.Filter{Text: "x"}}) {
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
-		if !strings.Contains(hint, "older release") {
-			t.Errorf("the hint is %q", hint)
-		}
 	})
 }
 

@@ -61,8 +61,8 @@ func (r Reader) Purged(ctx context.Context, sequence uint64) ([]Purge, error) {
 // Copies says which copies of redacted payloads are gone, and which remain.
 type Copies struct {
 	Members []Purge `json:"members"`
-	// Searched is false if the node runs an older build, or the caller may not read workspace system. The other
-	// fields are then empty, although such copies may exist.
+	// Searched is false if the caller may not read workspace system. The other fields are then empty, although such
+	// copies may exist.
 	Searched bool           `json:"searched"`
 	Archives []ArchivePurge `json:"archives"`
 	// OutOfReach describes the copies that the cluster has made or sent, and can't delete. It is for people.
@@ -127,9 +127,6 @@ type HoldCoverage struct {
 }
 
 func coverageOf(p *exonodev1.HoldCoverage) HoldCoverage {
-	if p == nil {
-		return HoldCoverage{Limit: "the node runs an older build, which doesn't count entries; upgrade it"}
-	}
 	return HoldCoverage{Entries: p.GetEntries(), Exact: p.GetExact(), Limit: p.GetLimit(), Warning: p.GetWarning()}
 }
 
@@ -184,7 +181,7 @@ func (r Reader) Holds(ctx context.Context) ([]Hold, error) {
 // CountedHolds is like Holds, but also counts what each hold covers, which can take seconds.
 func (r Reader) CountedHolds(ctx context.Context) ([]CountedHold, error) {
 	res, err := invoke(ctx, r, repeatable, (*services).ListHolds, &exonodev1.ListHoldsRequest{})
-	holds, err := listOf(res.GetHolds(), err, func(p *exonodev1.Hold) CountedHold { return CountedHold{holdOf(p), coverageOf(nil)} })
+	holds, err := listOf(res.GetHolds(), err, func(p *exonodev1.Hold) CountedHold { return CountedHold{Hold: holdOf(p)} })
 	for i := range min(len(holds), len(res.GetCoverage())) {
 		holds[i].Covers = coverageOf(res.GetCoverage()[i])
 	}

@@ -9,7 +9,6 @@ import (
 
 // PreviewDeletion says what an amendment, the release of a hold, a recorded loss or resuming expiry would delete. It changes
 // nothing. The caller must have the role for that change, be able to decide its request, or be able to read all entries.
-// An older node answers with api.Unimplemented.
 //
 // The node passes over its whole index, as it does for Retention. Give the context a deadline that allows for that.
 func (c *Client) PreviewDeletion(ctx context.Context, r api.DeletionRequest) (api.Deletion, error) {

@@ -30,7 +30,7 @@ type Status struct {
 	// behind, and nil if the node has not compared the clocks yet.
 	ClockAhead *time.Duration
 	Warning    string // a problem that needs an operator; "" if there is none
-	Rules      uint64 // the rules version in force; 0 from nodes of version 0.1
+	Rules      uint64 // the rules version in force
 	// Destinations receive entries while the node leads.
 	Destinations []Destination
 	// Storage is the state of the node's files and disk. It is nil if the node's build doesn't report it.
@@ -40,7 +40,7 @@ type Status struct {
 	Limited bool
 	// Rehearsal is set if the node only rehearses a restore, and refuses applications' events.
 	Rehearsal bool
-	// Time is the node's clock when it answered. It is zero for nodes up to version 0.4.0.
+	// Time is the node's clock when it answered.
 	Time time.Time
 }
 

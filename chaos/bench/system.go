@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/api/framed"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 )
@@ -158,8 +157,6 @@ func (e *entrant) startExonode(ctx context.Context, s System, dir string) error 
 	if err != nil {
 		return errors.Join(err, e.lab.Close())
 	}
-	// Nodes before 0.3.0 would otherwise get batches, and look slower than they are with their own client.
-	forget := framed.AssumeDirect(e.lab.Addrs()...)
 	e.servers = e.nodes()
 	e.open = func(ctx context.Context, c Cell) (*driver, error) {
 		if err := e.leaderFirst(ctx, admin); err != nil {
@@ -174,10 +171,7 @@ func (e *entrant) startExonode(ctx context.Context, s System, dir string) error 
 		e.Check, err = e.check(ctx, admin)
 		return err
 	}
-	e.stop = func() error {
-		forget()
-		return errors.Join(admin.Close(), e.lab.Close())
-	}
+	e.stop = func() error { return errors.Join(admin.Close(), e.lab.Close()) }
 	return nil
 }
 

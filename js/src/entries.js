@@ -23,7 +23,7 @@ export function entryOf(raw) {
 		source,
 		id,
 		kind,
-		actor: raw.actor ?? (extra.extensions?.authid?.toString() || undefined), // older nodes have no member actor
+		actor: raw.actor,
 		subject: subject ?? extra.extensions?.subject?.toString(), // a node moves an invalid one there
 		principal,
 		data: dataOf(payload),

@@ -22,6 +22,7 @@ const serveFlags = [
 	"--bootstrap-expect=1",
 	"--timing=loopback",
 	"--checkpoint-interval=100ms",
+	"--eager-tallies",
 	"--log-format=json",
 	"--advertise=127.0.0.1",
 	"--api-listen=127.0.0.1:0",
@@ -106,7 +107,7 @@ class TestLedger {
 	#serve(args) {
 		const script = fileURLToPath(new URL("keeper.js", import.meta.url));
 		const keeper = spawn(process.execPath, [script, this.#directory, this.#binary, ...args], {
-			env: { ...this.#isolated(), EXONODE_EAGER_TALLIES: "true" }, // an older program would refuse this as a flag
+			env: this.#isolated(),
 			stdio: ["pipe", "ignore", "pipe"],
 		});
 		const ended = new Promise((resolve) => keeper.on("exit", resolve).on("error", resolve));

@@ -68,7 +68,7 @@ export interface ExtractOptions<Kind = string> extends Filters<Kind>, CallOption
 	 * The call may wait up to a minute for that proof. With `consistency: "stale"` it rarely waits, but may lack the last minute.
 	 */
 	complete?: boolean | undefined;
-	/** Also adds the changes of keys, and the log's breaks. Release 0.4.0 can't verify that. It is implied if `previous` has them. */
+	/** Also adds the changes of keys, and the log's breaks. It is implied if `previous` has them. */
 	steps?: boolean | undefined;
 	/** An earlier extract's content, or its `size`. The new one then proves that the log has only grown since. Repeat its filters. */
 	previous?: Uint8Array | string | number | undefined;

@@ -301,7 +301,7 @@ class Client:
         previous: an earlier extract. The new one then proves that the log has only grown since. Repeat its filters.
         complete: also prove that no event of the workspace is missing. The only other filters are the commit times. The extract
         reaches to the tallies around them, and may wait a minute for one.
-        steps: also add the changes of keys, and the log's breaks. Release 0.4.0 can't verify that. It is implied if previous has them.
+        steps: also add the changes of keys, and the log's breaks. It is implied if previous has them.
 
         If the client has a workspace of its own, that is the default of the filter workspace.
         """

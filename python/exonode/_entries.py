@@ -6,7 +6,6 @@ import base64
 import contextlib
 import dataclasses
 import http.client
-import json
 import socket
 import threading
 from collections.abc import Generator, Iterator, Mapping, Sequence
@@ -16,7 +15,7 @@ from urllib.parse import urlencode
 from uuid import UUID
 
 from . import _json
-from ._errors import Refused, Unauthorized, Unavailable, from_json, refuses_credential
+from ._errors import Unauthorized, Unavailable, from_json, refuses_credential
 from ._settings import log
 from ._transport import FAILURES, Node, Transport, failure, read
 
@@ -51,8 +50,7 @@ class Entry:
     @property
     def actor(self) -> str | None:
         """Who the sender says did it. The cluster has checked only the sender, which is `principal`."""
-        actor = self.raw.get("extra", {}).get("extensions", {}).get("authid", "")  # older nodes have no member actor
-        return (actor if isinstance(actor, str) else json.dumps(actor)) or None
+        return self.raw.get("actor")
 
     @property
     def occurred(self) -> datetime:
@@ -171,7 +169,6 @@ class Watch(Iterator[Entry]):
         self._polled: set[Node] = set()
         self._transport, self._parse_float, self.position = transport, parse_float, after
         self._path = "/v1/watch?" + _query(parameters)
-        self._older_path = "/v1/watch?" + _query({**parameters, "consistency": None})
         self._closed = threading.Event()
         self._socket: socket.socket | None = None
         self.partial = True  # until a node says otherwise
@@ -181,22 +178,14 @@ class Watch(Iterator[Entry]):
         if node not in self._polled:
             limit = min(limit, self._transport.timeout / 2)  # leaves time for a poll
         try:
-            return self._begin(node, limit)
+            stream = self._follow(node, limit)
+            next(stream, None)  # the first heartbeat has the position, from which a reconnection continues
         except socket.timeout:
             self._polled.add(node)
             raise
-
-    def _begin(self, node: Node, limit: float) -> Generator[Entry | None, None, None]:
-        try:
-            # The first heartbeat has the position, from which a reconnection continues.
-            next(stream := self._follow(node, self._path, limit), None)
-        except Refused as error:
-            if error.field != "consistency" or not self._any_node:
-                raise
-            next(stream := self._follow(node, self._older_path, limit), None)  # an earlier release, whose watches always stay
         return stream
 
-    def _follow(self, node: Node, path: str, limit: float) -> Generator[Entry | None, None, None]:
+    def _follow(self, node: Node, limit: float) -> Generator[Entry | None, None, None]:
         """Yields None once the stream has started, and then its entries. Only a poll, or closing, ends it without an error."""
         with contextlib.ExitStack() as stack:
             connection = stack.enter_context(node.stream(limit))
@@ -207,7 +196,7 @@ class Watch(Iterator[Entry]):
             headers = {"Last-Event-ID": self.position} if self.position else {}
             if node in self._polled:
                 headers["Accept"] = _POLL
-            response = stack.enter_context(node.send(connection, path, limit, headers=headers))
+            response = stack.enter_context(node.send(connection, self._path, limit, headers=headers))
             if response.status != 200 or response.headers.get_content_type() != "text/event-stream":
                 raise failure(response, read(response))
             partial = response.getheader("Exonode-Partial") == "true"
@@ -231,14 +220,8 @@ class Watch(Iterator[Entry]):
                     yield None
                 if said is not None:
                     yield entry(said)
-                elif count > 0 and not self._any_node and self._cut_off(node, limit):
-                    raise Unavailable("it isn't ready")
         if not started or node not in self._polled:
             raise http.client.HTTPException("the stream has ended")
-
-    def _cut_off(self, node: Node, limit: float) -> bool:
-        """Nodes of earlier releases send heartbeats even without a leader."""
-        return len(self._transport.nodes) > 1 and node.request("/readyz", limit)[0].status == 503
 
     def _tell(self, outage: Unavailable | None) -> None:
         """Reports the start of an outage, or its end."""

@@ -47,7 +47,7 @@ class History(Case):
             with self.subTest(name):
                 changes: list[exonode.HistoryChange] = []
                 ledger = exonode.Client(self.address, on_history_change=changes.append)
-                # An older node names none. The last change was just reported.
+                # A joining node names none. The last change was just reported.
                 for self.history in (PRODUCTION, "", PRODUCTION, RESTORED, RESTORED, PRODUCTION, OTHER_CHAIN, RESTORED):
                     write(ledger)
                 self.assertEqual([(c.previous.epoch, c.previous.events, c.current.chain, c.current.epoch) for c in changes],

@@ -225,11 +225,11 @@ class Reading(Case):
             guarded()
         self.assertEqual(["no up-to-date node" in line for line in logged.output], [True])
 
-    def test_stale_watch_on_an_earlier_release(self) -> None:
-        address, seen = self.serve(in_turn(error(400, "bad_field", field="consistency"), (200, b":\n\n" + message(4), STREAM)))
+    def test_stale_watch(self) -> None:
+        address, seen = self.serve(in_turn((200, b":\n\n" + message(4), STREAM)))
         with exonode.Client(address).watch(kind="a.b", consistency="stale") as watch:
             self.assertEqual(next(watch).sequence, 4)
-        self.assertEqual([r.path for r in seen], ["/v1/watch?kind=a.b&consistency=stale", "/v1/watch?kind=a.b"])
+        self.assertEqual([r.path for r in seen], ["/v1/watch?kind=a.b&consistency=stale"])
 
     def test_watch_warns_of_an_unreadable_entry(self) -> None:
         down = (200, b':\n\nevent: error\ndata: {"code": "not_ready", "message": "the archive is down"}\n\n', STREAM)

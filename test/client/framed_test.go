@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/api/framed"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
@@ -44,7 +43,6 @@ func TestFramedOrRPC(t *testing.T) {
 	defer h2c.CloseIdleConnections()
 	for name, test := range map[string]struct {
 		tls, onlyHTTP2 bool
-		assumedDirect  bool
 		transport      http.RoundTripper
 		// intercept sees the requests for the path at, and returns true if it has answered.
 		at        string
@@ -59,9 +57,8 @@ func TestFramedOrRPC(t *testing.T) {
 		"its proxy refuses like an ALB": {transport: h2c, at: rpc, intercept: refuseWith(464), want: []string{batch, rpc, batch}},
 		"a proxy for HTTP/2":            {onlyHTTP2: true, want: []string{batch}},
 		"a TLS proxy for HTTP/2":        {tls: true, onlyHTTP2: true, want: []string{batch}},
-		"an older node":                 {at: livez, intercept: drop("Connection"), want: []string{livez, batch}},
-		"an older node with TLS":        {tls: true, at: livez, intercept: drop("Connection"), want: []string{livez, batch}},
-		"an older node in a benchmark":  {assumedDirect: true, at: livez, intercept: drop("Connection"), want: []string{livez, upgrade}},
+		"a relay that drops the mark":   {at: livez, intercept: drop("Connection"), want: []string{livez, batch}},
+		"a TLS relay that drops it":     {tls: true, at: livez, intercept: drop("Connection"), want: []string{livez, batch}},
 		"a relay that refuses upgrades": {at: upgrade, intercept: refuseWith(http.StatusBadGateway), want: []string{livez, upgrade, batch}},
 		"a relay that drops Upgrade":    {at: upgrade, intercept: drop("Upgrade"), want: []string{livez, upgrade, batch}},
 	} {
@@ -96,9 +93,6 @@ func TestFramedOrRPC(t *testing.T) {
 				cfg.TLS.RootCAs.AddCert(h.Certificate())
 			} else {
 				h.Start()
-			}
-			if test.assumedDirect {
-				t.Cleanup(framed.AssumeDirect(h.Listener.Addr().String()))
 			}
 			cfg.Addresses = []string{h.URL}
 			c, err := client.New(cfg)

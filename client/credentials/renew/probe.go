@@ -89,7 +89,7 @@ func whoIs(ctx context.Context, cfg client.Config, credential *client.Credential
 	defer cancel()
 	who, err := c.WhoAmI(ctx)
 	switch code := api.CodeOf(err); {
-	case err == nil, code == api.Unimplemented: // an agent, which needs no credential
+	case err == nil, code == api.Unimplemented: // a relay, which needs no credential
 		return who, nil
 	case code == api.Unauthorized, code == api.QueueFull: // the latter follows too many refusals
 		return who, fmt.Errorf("the cluster refuses it: %s", api.AsError(err).Message)

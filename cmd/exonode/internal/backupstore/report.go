@@ -129,7 +129,7 @@ func shorten(all []api.BackupSeries) []api.BackupSeries {
 	return slices.Insert(all[len(omitted):], 0, oldest)
 }
 
-// sentences returns the findings other than damage, for the log and for nodes up to 0.4.0.
+// sentences returns the findings other than damage, for the log and for api.BackupReport.Problem.
 func sentences(found *api.BackupFindings) (all []string) {
 	for _, text := range []string{found.OtherLedger, found.Risk} {
 		if text != "" {
@@ -186,7 +186,7 @@ func (f *Follower) reportTrouble(ctx context.Context, src *Source, damage, failu
 	}
 }
 
-// newReport always has the true age, since a node of 0.4.0 takes any report for a backup.
+// newReport returns a report with the true age of the backup, even if the backup is failing.
 func (f *Follower) newReport(src *Source, damage string) api.BackupReport {
 	age := time.Since(f.upToDate)
 	if f.upToDate.IsZero() {

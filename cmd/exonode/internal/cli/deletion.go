@@ -24,8 +24,6 @@ type DeletionPreview struct {
 func (a *App) PreviewDeletion(ctx context.Context, r api.DeletionRequest) (DeletionPreview, error) {
 	d, err := a.askDeletion(ctx, r)
 	switch {
-	case api.CodeOf(err) == api.Unimplemented:
-		return DeletionPreview{Unknown: "the node is too old to count them"}, err
 	case err != nil:
 		return DeletionPreview{Unknown: err.Error()}, err
 	case d.Unaffected:

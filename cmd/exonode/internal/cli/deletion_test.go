@@ -6,7 +6,7 @@ import (
 )
 
 func TestUnknownDeletionIsNotHarmless(t *testing.T) {
-	v := DeletionPreview{Unknown: "the node is too old to count them"}
+	v := DeletionPreview{Unknown: "the node did not answer"}
 	if !v.Deletes() || v.AddTo(map[string]any{})["deletion_unknown"] != v.Unknown {
 		t.Error("an unknown deletion counts as none")
 	}

@@ -113,11 +113,8 @@ func timeLimit(flag, text string, now time.Time) (int64, error) {
 // Refused turns the cluster's refusal of a filter into a usage error.
 func (f *FilterFlags) Refused(err error) error {
 	e := api.AsError(err)
-	switch {
-	case e == nil || e.Code != api.BadField:
+	if e == nil || e.Code != api.BadField {
 		return err
-	case lackedFilter(e) != "":
-		return &api.Error{Code: api.Unimplemented, Message: "the node is too old to filter by " + lackedFilter(e), Hint: "upgrade the node, or give only the address of another one"}
 	}
 	return Misuse(CodeUsage, e.Hint, errors.New(e.Message))
 }

@@ -43,10 +43,3 @@ func TestDoubtsPrintEachHintOnce(t *testing.T) {
 		t.Errorf("got %q, want %q", &notes, want)
 	}
 }
-
-func TestOldNodeRefusesPerson(t *testing.T) {
-	refusal := &api.Error{Code: api.BadField, Message: "query parameter person is unknown"}
-	if err := new(FilterFlags).Refused(refusal); api.CodeOf(err) != api.Unimplemented {
-		t.Errorf("got %v, want unimplemented", err)
-	}
-}

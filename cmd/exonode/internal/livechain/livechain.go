@@ -51,9 +51,6 @@ func headOf(h client.Head) chain.Head { return chain.Head{Size: h.Size, Hash: h.
 // verified, and must not look damaged.
 func ReadsAll(ctx context.Context, c *client.Client) error {
 	me, err := c.WhoAmI(ctx)
-	if api.CodeOf(err) == api.Unimplemented {
-		return nil // an older node, which has no access control
-	}
 	if err != nil {
 		return err
 	}

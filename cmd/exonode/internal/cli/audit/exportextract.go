@@ -36,7 +36,7 @@ func (f *extractFlags) register(cmd *cobra.Command) {
 	f.filter.Register(cmd, true)
 	cmd.Flags().BoolVar(&f.always, "extract", false, "write an extract even without a filter")
 	cmd.Flags().BoolVar(&f.complete, "complete", false, "prove that the extract has every event of its --workspace; may wait a minute")
-	cmd.Flags().BoolVar(&f.steps, "steps", false, "add the changes of keys, and the log's restores, to an extract; 0.4.0 can't verify it (default: as in --previous)")
+	cmd.Flags().BoolVar(&f.steps, "steps", false, "add the changes of keys, and the log's restores, to an extract (default: as in --previous)")
 	cmd.Flags().StringVar(&f.wait, "wait", cli.WaitFinal, "wait until an extract's checkpoint has this `state`: final, or witnessed (also cosigned by a quorum of outside witnesses)")
 	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions([]string{cli.WaitFinal, cli.WaitWitnessed}, cobra.ShellCompDirectiveNoFileComp))
 	cmd.Flags().StringVar(&f.previous, "previous", "", "the previous extract `file`; the new one proves that the log has only grown")

@@ -208,7 +208,7 @@ func explainNoSteps(s *client.TrustSteps) error {
 		return cli.Failf(cli.CodeStale, "keep your trust file, and try again later",
 			"the node has %d entries, but the trust file knows of %d", s.Claimed.Size, s.Policy.Size)
 	}
-	return cli.Failf(cli.CodeNotVerified, "if the cluster has nodes of 0.4.0, try again after their upgrade; otherwise, "+getNewFile, "%w", client.ErrNoSteps)
+	return cli.Failf(cli.CodeNotVerified, getNewFile, "%w", client.ErrNoSteps)
 }
 
 func followExtract(a *cli.App, file *cli.ExtractError, policy *checkpoint.Policy) (*checkpoints.Followed, error) {

@@ -143,11 +143,7 @@ func (n *followedNodes) report(ctx context.Context, address string, r api.Backup
 	defer c.Close()
 	r.Location = n.location
 	r.Ephemeral = n.ephemeral()
-	err = c.DescribeBackup(ctx, r)
-	if api.CodeOf(err) == api.Unimplemented {
-		return nil
-	}
-	return err
+	return c.DescribeBackup(ctx, r)
 }
 
 func (b *backingUp) useNode(ctx context.Context, c *client.Client, s client.Status) error {

@@ -14,7 +14,6 @@ func reportBackup(ctx context.Context, a *cli.App, node string, report api.Backu
 	}
 }
 
-// sendReport also succeeds if the node is too old for reports.
 func sendReport(ctx context.Context, a *cli.App, node string, report api.BackupReport) error {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
@@ -23,9 +22,5 @@ func sendReport(ctx context.Context, a *cli.App, node string, report api.BackupR
 		return err
 	}
 	defer c.Close()
-	err = c.DescribeBackup(ctx, report)
-	if api.CodeOf(err) == api.Unimplemented {
-		return nil
-	}
-	return err
+	return c.DescribeBackup(ctx, report)
 }

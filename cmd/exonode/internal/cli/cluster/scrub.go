@@ -242,9 +242,6 @@ func (s *nodeScrub) update(report *api.StorageStatus, now time.Time) (restarted 
 		archive := report.Usage.Archive
 		s.Archived = report.ScrubArchived
 		s.Skipped = report.ScrubSkipped
-		if s.Archived+s.Skipped == 0 {
-			s.Skipped = archive.Entries // an older build
-		}
 		if p := archive.Disagreement(); p != nil {
 			s.Archive = p.Text
 		}

@@ -12,7 +12,7 @@ func TestDescribeGrowth(t *testing.T) {
 		return &api.DiskUsage{Growth: &api.Growth{BytesPerDay: perDay, Days: 7}}
 	}
 	for want, s := range map[string]api.StorageStatus{
-		", enough for 3 days":                                             {DiskFullSeconds: 3 * day}, // an older build
+		", enough for 3 days":                                             {DiskFullSeconds: 3 * day},
 		"; growth not known yet":                                          {Usage: new(api.DiskUsage)},
 		", enough for 5 hours; growth not known yet":                      {DiskFullSeconds: 5 * 3600, Usage: new(api.DiskUsage)},
 		", enough for 400 days; grew by 42 MiB per day over 7 days":       {DiskFullSeconds: 400 * day, Usage: growing(42 * mib)},

@@ -217,16 +217,13 @@ drop a gate, a legislator must approve that, unless the policy has "separation: 
 // register registers one kind or pattern, and says what that does to other kinds.
 func register(ctx context.Context, a *cli.App, c *client.Client, kind, gate, schema string) (uint64, error) {
 	seq, err := c.RegisterKind(ctx, kind, gate, schema)
-	refusal, _ := errors.AsType[*api.Error](err)
-	switch taken := (catalog.Set{}).TakesOver(kind); {
-	case taken == nil:
-	case err == nil || api.CodeOf(err) == api.Escalated:
+	taken := (catalog.Set{}).TakesOver(kind)
+	accepted := err == nil || api.CodeOf(err) == api.Escalated
+	if accepted && taken != nil {
 		a.Note("note: your %s replaces the built-in %s; the cluster's own entries, in workspace system, stay as they are", kind, strings.Join(taken, ", "))
 		if gate == "" && slices.Contains(taken, catalog.KindShellExec) {
 			a.Note("warning: `exonode exec` then needs --kind, unless %s keeps its gate: pass --gate %s", catalog.KindShellExec, catalog.GateToolExecute)
 		}
-	case refusal != nil && refusal.Field == "data.kind": // only older nodes refuse such a name
-		refusal.Hint = "upgrade all nodes to take over built-in kinds, or choose another name"
 	}
 	if err != nil {
 		return 0, err

@@ -72,7 +72,7 @@ func outOfReach(copies client.Copies) []string {
 	places := copies.OutOfReach
 	if !copies.Searched {
 		places = append(places, "the disks of nodes that were removed from the cluster, state that nodes have set aside, and destinations of "+
-			"forwarded entries: the node can't name them, since it runs an older build, or you may not read the workspace system")
+			"forwarded entries: the node can't name them, since you may not read the workspace system")
 	}
 	for _, m := range copies.Members {
 		places = append(places, copiesOfDisk(m))

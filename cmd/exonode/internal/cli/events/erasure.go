@@ -31,14 +31,7 @@ func (x erasing) call(ctx context.Context, do func(context.Context) (api.Erasure
 	ctx, cancel := context.WithTimeout(ctx, x.Timeout+x.wait)
 	defer cancel()
 	e, err := do(ctx)
-	switch {
-	case api.CodeOf(err) == api.Unimplemented:
-		err = &api.Error{
-			Code:    api.Unimplemented,
-			Message: "this node is too old for erasures",
-			Hint:    "upgrade all nodes; until then, you can only name up to 1000 entries to redact",
-		}
-	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = fmt.Errorf("no answer within --timeout and --wait; a large selection may need a longer --wait: %w", err)
 	}
 	return e, err
@@ -160,7 +153,7 @@ func (x erasing) follow(ctx, waiting context.Context, e api.Erasure) (_ api.Eras
 	return e, nil
 }
 
-// judgeAgain replaces a verdict from before the wait for the nodes. If that fails, as with an old node, there is none.
+// judgeAgain replaces a verdict from before the wait for the nodes. If that fails, there is no verdict.
 func (x erasing) judgeAgain(ctx context.Context, e *api.Erasure, asked api.ErasureRequest) {
 	now, err := x.call(ctx, func(ctx context.Context) (api.Erasure, error) {
 		if e.Sequence == 0 {

@@ -14,7 +14,6 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/gates/holds"
 	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/internal/text/wording"
 	"github.com/exonode/exonode/node/erasure/erasurereport"
@@ -86,12 +85,7 @@ func (h *holding) run(cmd *cobra.Command, _ []string) error {
 		if err := checkHeld(ctx, c, filter.Kind); err != nil {
 			return err
 		}
-		var placed client.PlacedHold
-		if holds.Standing(h.request.Selection) && !h.dryRun {
-			placed, err = h.addStanding(ctx, c, &filter)
-		} else {
-			placed, err = h.place(cmd.Context(), c)
-		}
+		placed, err := h.place(cmd.Context(), c)
 		if err != nil {
 			return err
 		}
@@ -136,19 +130,6 @@ func holdBound(cmd *cobra.Command, name string, committed *int64, now time.Time)
 	return 0, nil
 }
 
-// addStanding places a hold that records its filter, with the call that older nodes know too.
-func (h *holding) addStanding(ctx context.Context, c *client.Client, f *chain.Filter) (client.PlacedHold, error) {
-	hold := client.Hold{ID: h.request.ID, Reason: h.request.Reason, Workspace: f.Workspace, Source: f.Source, Kind: f.Kind}
-	if f.TimeFrom != 0 {
-		hold.From = time.Unix(0, f.TimeFrom)
-	}
-	if f.TimeTo != 0 {
-		hold.To = time.Unix(0, f.TimeTo)
-	}
-	added, seq, err := c.AddCountedHold(ctx, hold)
-	return client.PlacedHold{ID: added.ID, Sequence: seq, Covers: added.Covers}, err
-}
-
 // place places or previews a hold on any selection. --timeout must not limit ctx.
 func (h *holding) place(ctx context.Context, c *client.Client) (client.PlacedHold, error) {
 	ctx, cancel := context.WithTimeout(ctx, h.Timeout+holdSearchTime)
@@ -158,13 +139,6 @@ func (h *holding) place(ctx context.Context, c *client.Client) (client.PlacedHol
 		call = c.PreviewHold
 	}
 	placed, err := call(ctx, h.request)
-	if api.CodeOf(err) == api.Unimplemented {
-		return placed, &api.Error{
-			Code:    api.Unimplemented,
-			Message: "no hold was placed: this node is too old to preview a hold, or to list its entries",
-			Hint:    "upgrade all nodes; until then, hold a workspace, source, kind or period",
-		}
-	}
 	return placed, h.filters.Refused(err)
 }
 

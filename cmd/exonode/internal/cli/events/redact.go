@@ -20,7 +20,7 @@ import (
 
 // redactView is the output of redact.
 type redactView struct {
-	// Verdict and Remainders are empty if the node is too old to give them.
+	// Verdict and Remainders are empty if the node has failed to give them.
 	Verdict    *api.ErasureVerdict    `json:"verdict,omitempty"`
 	Remainders []api.ErasureRemainder `json:"remainders,omitempty"`
 	Redactions []client.Redaction     `json:"redactions"`
@@ -187,7 +187,7 @@ func (r *redacting) confirmNamed(a *cli.App, cmd *cobra.Command, req api.Erasure
 			}
 			return err
 		})
-		if err != nil { // an old node has no previews, but can redact
+		if err != nil { // a failed preview must not prevent the redaction
 			a.Note("there is no preview: %s", cli.Visible(err.Error()))
 		}
 	}

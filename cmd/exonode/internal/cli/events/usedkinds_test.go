@@ -18,7 +18,7 @@ func TestOnlyUnusedKindsAreLeftOut(t *testing.T) {
 	}{
 		"none used":      {map[string]string{"": ""}, "b.own"},
 		"one used":       {map[string]string{"": "c.x"}, "b.own c.x"},
-		"an older node":  {nil, all},
+		"no answer":      {nil, all},
 		"many used":      {map[string]string{"": "b.own+", "a.": "", "c.": "c.x"}, "b.own c.x"},
 		"a large family": {map[string]string{"": "b.own+", "a.": "", "c.": "c.a+"}, all},
 		"a late failure": {map[string]string{"": "b.own+", "a.": ""}, all},

@@ -176,7 +176,7 @@ func runExec(ctx context.Context, a *cli.App, f *execFlags, args []string) error
 		done.ExitCode = exitNotAllowed
 		done.Problem, _ = a.Describe(err)
 		fmt.Fprintln(a.Stderr, a.Explain(err))
-		// If the permit can't be given back, as in an older cluster, the event says that nothing ran.
+		// If the permit can't be given back, the event says that nothing ran.
 		if back, err := c.Tell(context.WithoutCancel(ctx), permit.Sequence, api.CallReport{Outcome: api.NotRun}); err == nil {
 			printReported(a, permit, client.Ack{Sequence: back.Sequence}, &done)
 			return cli.WithStatus(exitNotAllowed, cli.ErrSilent)

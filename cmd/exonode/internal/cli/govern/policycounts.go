@@ -3,7 +3,6 @@ package govern
 import (
 	"context"
 
-	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
@@ -17,11 +16,10 @@ func splitCounts(ctx context.Context, c *client.Client, next *gates.Policy) []po
 		return nil
 	}
 	splits, err := c.SplitsCounts(ctx, string(next.Encode()))
-	olderNode := api.CodeOf(err) == api.BadField || api.CodeOf(err) == api.NotFound
 	switch {
 	case splits:
 		return change
-	case err == nil, olderNode:
+	case err == nil:
 		return nil
 	}
 	change[0].From = "unknown (" + err.Error() + ")"

@@ -66,7 +66,7 @@ earlier events.` + operationsHelp(),
 			if err != nil {
 				return err
 			}
-			return answer(gates.Sketch(p, catalog.Set{}, explain.Placeholder()), func() string { return offlineDoubt })
+			return answer(gates.Sketch(p, catalog.Set{}, explain.Placeholder()), func() string { return "" })
 		}
 		return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
 			s, err := sketch(ctx, c, e.Kind)

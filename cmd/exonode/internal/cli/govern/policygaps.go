@@ -9,17 +9,14 @@ import (
 	"github.com/exonode/exonode/gates/operations"
 )
 
-// offlineDoubt stands in for enforcementDoubt if the command asks no cluster.
-const offlineDoubt = "not enforced while any node runs release 0.4.0 or older"
-
 // enforcementDoubt says why rotations and promotions may not wait for approval. It is "" if every member enforces that.
 func enforcementDoubt(ctx context.Context, c *client.Client) string {
 	status, answer, err := c.ClusterAnswer(ctx)
 	switch {
 	case err != nil:
 		return "not known to be enforced, since the status is unavailable: " + err.Error()
-	case answer.GetUpkeep().GetEnforcement() == nil: // callers with limited roles don't see it either
-		return "not known to be enforced: the node at " + status.Address + " doesn't say so, and may run release 0.4.0 or older"
+	case answer.GetUpkeep().GetEnforcement() == nil: // as for a caller with limited roles
+		return "not known to be enforced: the node at " + status.Address + " doesn't say so"
 	}
 	return answer.GetUpkeep().GetEnforcement().GetDoubt()
 }

@@ -90,7 +90,7 @@ func refers(ctx context.Context, c *client.Client, request uint64, kind string, 
 		}),
 		referring(kind, payload, func(catalog.ChainHold) (*refersView, error) {
 			d, err := c.DescribeRequest(ctx, request)
-			if err != nil || len(d.Target) == 0 { // older nodes don't count
+			if err != nil || len(d.Target) == 0 {
 				return nil, nil //nolint:nilerr // the request itself says what the hold selects
 			}
 			return &refersView{Covers: d.Target[0].Value}, nil

@@ -109,23 +109,20 @@ changes    to policy 3, which is in force
 		{"an amendment of an older policy", requestView{Event: &eventView{}, Amends: &amendsView{Revision: 3, From: 2}}, `
   The amendment was written for policy 2, so it cannot take effect.
 `},
-		{"why, of a kind without an effect", requestView{Held: describe.Held("", "", &chain.Verdict{Reasons: []string{"approval"}})}, `
+		{"why, of a kind without an effect", requestView{why: describe.Why("", "", &chain.Verdict{Reasons: []string{"approval"}}, nil)}, `
 why        the policy requires approval of this kind
 `},
-		{"why, of an override", requestView{Held: describe.Held("", "", &chain.Verdict{Reasons: []string{"override"}})}, `
+		{"why, of an override", requestView{Held: "reworded", why: describe.Why("", "", &chain.Verdict{Reasons: []string{"override"}}, nil)}, `
 why        the policy requires approval of this kind
 `},
-		{"why, of an override, by its reasons", requestView{Held: "reworded", why: describe.Why("", "", &chain.Verdict{Reasons: []string{"override"}}, nil)}, `
-why        the policy requires approval of this kind
-`},
-		{"why, of an override that may only warn", requestView{Held: describe.Held("", "", &chain.Verdict{Reasons: []string{"override", "protected"}})}, `
+		{"why, of an override that may only warn", requestView{why: describe.Why("", "", &chain.Verdict{Reasons: []string{"override", "protected"}}, nil)}, `
 why        the policy has a special rule, an override, for this kind; the policy protects this event
 `},
 		{"why, of two rules", requestView{Findings: []string{"a needs 1 approval", "a needs 2 approvals"}}, `
 why        a needs 2 approvals
            Each of these rules must be met, but one approval can count for several.
 `},
-		{"why", requestView{Held: describe.Held("", "", &chain.Verdict{Reasons: []string{"approval", "ops.night", "risk>elevate"}, Effective: chain.Effect{6000}})}, `
+		{"why", requestView{why: describe.Why("", "", &chain.Verdict{Reasons: []string{"approval", "ops.night", "risk>elevate"}, Effective: chain.Effect{6000}}, nil)}, `
 why        the policy requires approval of this kind; rule ops.night; risk is above what passes without approval (risk=0.6)
 `},
 	} {

@@ -1,7 +1,6 @@
 package govern
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -88,7 +87,7 @@ func (v *requestView) print(p *cli.Page) {
 }
 
 func (v *requestView) printWhy(p *cli.Page) {
-	p.Field("why", cmp.Or(v.why, oldWhy(v.Held)))
+	p.Field("why", v.why)
 	for _, finding := range v.Findings {
 		p.Field("why", finding)
 	}

@@ -175,9 +175,6 @@ func (s *source) nodeStates(ctx context.Context, c *client.Client, f *localFiles
 	for _, address := range s.app.Addrs {
 		list, err := s.loadedAt(ctx, address)
 		switch {
-		case api.CodeOf(err) == api.Unimplemented:
-			lines = append(lines, fmt.Sprintf("The node at %s runs an older version, which reads --hooks only when it starts.", address))
-			copies = copies || remote(address)
 		case err != nil:
 			lines = append(lines, fmt.Sprintf("The node at %s did not list its hooks: %s", address, cli.PlainText(err)))
 			copies = true

@@ -221,7 +221,7 @@ func (r *linesRun) duplicateInOtherForm(ctx context.Context, h *inputRecord, con
 	ev := &h.Event
 	repeats := h.Identity.ByContent
 	ack := client.Ack{Key: ev.Key(), Sequence: api.AsError(conflict).Sequence, Duplicate: true}
-	sealed := api.ReasonOf(conflict) == api.EventSealed // older nodes don't say
+	sealed := api.ReasonOf(conflict) == api.EventSealed
 	trusted := sealed && repeats && r.otherForms >= maxCompared
 	if !trusted && r.mayRead(ctx) {
 		ctx, cancel := context.WithTimeout(ctx, r.a.Timeout)
@@ -294,7 +294,7 @@ func (r *linesRun) withConflictHint(h *inputRecord, refusal error) error {
 	case reason == api.EventSealed:
 		e.Hint = "an earlier import has recorded this record with other settings, and an entry can't be changed: `exonode get` shows it"
 	default:
-		e.Hint = "an earlier import has submitted this record, but it may still await approval, or older nodes can't tell: see `exonode request list`"
+		e.Hint = "an earlier import has submitted this record, but it may still await approval: see `exonode request list`"
 	}
 	return &e
 }
