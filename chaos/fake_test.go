@@ -18,7 +18,7 @@ const idle = `#!/bin/sh
 if [ "$1" = init ]; then : > "$3"; exit; fi
 while [ $# -gt 0 ]; do
 	if [ "$1" = --chaos-plan ]; then cat "$2"; echo; echo "that is all"; fi
-	if [ "$1" = --data ] && [ -e "$2/of-n2" ] && [ "${2##*/}" != n2 ]; then echo "exonode: it is a copy (copied_node)"; exit 3; fi
+	if [ "$1" = --data-dir ] && [ -e "$2/of-n2" ] && [ "${2##*/}" != n2 ]; then echo "exonode: it is a copy (copied_node)"; exit 3; fi
 	shift
 done
 exec cat

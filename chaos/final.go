@@ -232,7 +232,7 @@ func (r *run) inspect(ctx context.Context, f *history.Final) {
 		if err := within(ctx, watchLimit, func(ctx context.Context) error { return r.lab.Stop(ctx, p.Node) }); err != nil {
 			p.Damage = append(p.Damage, err.Error())
 		}
-		_, problems := r.runVerify(ctx, "--data", r.lab.DataDir(p.Node))
+		_, problems := r.runVerify(ctx, "--data-dir", r.lab.DataDir(p.Node))
 		p.Inspected = true
 		p.Damage = append(p.Damage, problems...)
 	}

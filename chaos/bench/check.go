@@ -173,7 +173,7 @@ func (b *bench) verify(ctx context.Context) (string, error) {
 // verifyNode runs `exonode verify` on a stopped node's directory.
 func verifyNode(ctx context.Context, binary, name, dir string) (string, error) {
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, binary, "verify", "--data", dir, "--output", "json")
+	cmd := exec.CommandContext(ctx, binary, "verify", "--data-dir", dir, "--output", "json")
 	cmd.Env = lab.Environment()
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -405,7 +405,7 @@ func (l *Lab) Start(name string) error {
 		data = "./" + data // or the node would refuse a name such as nas:/lab
 	}
 	args := []string{
-		"serve", "--cluster", l.ClusterFile(), "--data", data, "--name", name,
+		"serve", "--cluster", l.ClusterFile(), "--data-dir", data, "--name", name,
 		"--peer-listen", n.Peer, "--gossip-listen", n.Gossip, "--api-listen", n.API,
 		"--seeds", strings.Join(seeds, ","), "--bootstrap-expect", strconv.Itoa(expect),
 		"--timing", "loopback", "--exit-with-stdin",

@@ -64,7 +64,7 @@ func TestTilesWitnessed(t *testing.T) {
 	if err := os.WriteFile(policy, []byte("log "+lk.String()+"\nwitness w "+wk.String()+"\nquorum w\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, stderr := command("export", "--tiles", out, "--policy", policy); code != cli.ExitOK {
+	if code, _, stderr := command("export", "--tiles", out, "--trust", policy); code != cli.ExitOK {
 		t.Fatalf("exit status %d: %s", code, stderr)
 	}
 	if b, err := os.ReadFile(filepath.Join(out, "checkpoint")); err != nil || !bytes.Equal(b, n.witnessed.Bytes()) {

@@ -110,7 +110,7 @@ func TestWrongSortOfFile(t *testing.T) {
 		args, want string
 		status     int
 	}{
-		{"verify --file export --policy policy", "policy is a policy (rules for approvals and access), but --trust needs a trust file", 2},
+		{"verify --file export --trust policy", "policy is a policy (rules for approvals and access), but --trust needs a trust file", 2},
 		{"init --out new.json --policy trust", "but --policy needs a policy", 2},
 		{"verify --file backup", "backup is a backup (from `exonode backup`), but --file needs an export", 1},
 		{"receipt verify export --trust trust", "but `exonode receipt verify` needs a receipt", 1},

@@ -245,12 +245,12 @@ func (f *forger) test(t *testing.T, forgeries []forgedEntry) {
 func verifyingCommands(dir string) [][]string {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	return [][]string{
-		{"verify", "--file", in("chain.bin"), "--checkpoint", in("checkpoint.txt"), "--policy", in("policy.txt"), "--full-coverage"},
-		{"backup", "verify", in("chain.backup"), "--policy", in("policy.txt")},
+		{"verify", "--file", in("chain.bin"), "--checkpoint", in("checkpoint.txt"), "--trust", in("policy.txt"), "--full-coverage"},
+		{"backup", "verify", in("chain.backup"), "--trust", in("policy.txt")},
 		{"backup", "verify", "-", "<", in("chain.backup")},
-		{"restore", "--join", in("chain.backup"), "--policy", in("policy.txt"), "--data", in("data")}, // a founder depends on the clock
+		{"restore", "--join", in("chain.backup"), "--trust", in("policy.txt"), "--data-dir", in("data")}, // a founder depends on the clock
 		{"audit", "report", "--file", in("chain.bin"), "--checkpoint", in("checkpoint.txt"), "--from", "2020-01-01", "--to", "2100-01-01", "--out", in("report")},
-		{"audit", "verify", in("report"), "--policy", in("policy.txt")},
+		{"audit", "verify", in("report"), "--trust", in("policy.txt")},
 	}
 }
 

@@ -29,9 +29,9 @@ func TestEndlessFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, args := range [][]string{
-		{"receipt", "verify", endless, "--policy", policy},
-		{"receipt", "verify", policy, "--policy", endless},
-		{"evidence", "verify", endless, "--policy", policy},
+		{"receipt", "verify", endless, "--trust", policy},
+		{"receipt", "verify", policy, "--trust", endless},
+		{"evidence", "verify", endless, "--trust", policy},
 		{"policy", "check", endless},
 		{"policy", "diff", endless},
 	} {

@@ -73,7 +73,7 @@ func TestMonitorCatches(t *testing.T) {
 	do := func(status int, wants string, args ...string) string {
 		t.Helper()
 		var out, complaints bytes.Buffer
-		got := run(t.Context(), append(args, "--policy", policy), nil, &out, &complaints)
+		got := run(t.Context(), append(args, "--trust", policy), nil, &out, &complaints)
 		text := out.String() + complaints.String()
 		if got != status || !strings.Contains(text, wants) {
 			t.Fatalf("%v: status %d, want %d and %q:\n%s", args, got, status, wants, text)
@@ -147,7 +147,7 @@ func TestMonitorFollows(t *testing.T) {
 	complaints, told := io.Pipe()
 	status := make(chan int, 1)
 	go func() {
-		status <- run(ctx, []string{"monitor", log, "--policy", policy, "--state", filepath.Join(dir, "state"), "--interval", "1ms"}, nil, in, told)
+		status <- run(ctx, []string{"monitor", log, "--trust", policy, "--state", filepath.Join(dir, "state"), "--interval", "1ms"}, nil, in, told)
 	}()
 	expect := func(r io.Reader, want string) {
 		t.Helper()
@@ -217,22 +217,22 @@ func TestMonitorCatchesRotated(t *testing.T) {
 	}
 	first := publish(t, log, "a", "b", "c")
 	write(first)
-	do(0, "verified 3 entries", "monitor", log, "--policy", policy, "--state", state, "--once")
+	do(0, "verified 3 entries", "monitor", log, "--trust", policy, "--state", state, "--once")
 	kept, err := filepath.Glob(filepath.Join(state, "policy-*.txt"))
 	if err != nil || len(kept) != 1 {
 		t.Fatal(kept, err)
 	}
 	next := publishBy(t, 2, log, "a", "B", "c", "d")
 	write(next)
-	monitor := []string{"monitor", log, "--policy", policy, "--state", state}
+	monitor := []string{"monitor", log, "--trust", policy, "--state", state}
 	do(1, ".policy`", monitor...)
 	do(1, ".policy`", append(monitor, "--once")...)
 	files, err := filepath.Glob(filepath.Join(state, "evidence-fork-*"))
 	if err != nil || len(files) != 2 {
 		t.Fatal(files, err)
 	}
-	do(0, "is genuine", "evidence", "verify", files[1], "--policy", files[0])
-	do(1, "add the old key's `log` line", "evidence", "verify", files[1], "--policy", policy)
+	do(0, "is genuine", "evidence", "verify", files[1], "--trust", files[0])
+	do(1, "add the old key's `log` line", "evidence", "verify", files[1], "--trust", policy)
 
 	// Simulate a directory from a version that didn't store keys.
 	if err := errors.Join(os.Remove(kept[0]), os.Remove(files[0]), os.Remove(files[1])); err != nil {
@@ -241,5 +241,5 @@ func TestMonitorCatchesRotated(t *testing.T) {
 	do(1, "add the old key's `log` line", monitor...)
 	line, _, _ := strings.Cut(first, "\n")
 	write(line + "\n" + next)
-	do(0, "is genuine", "evidence", "verify", files[1], "--policy", policy)
+	do(0, "is genuine", "evidence", "verify", files[1], "--trust", policy)
 }

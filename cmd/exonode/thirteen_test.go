@@ -53,13 +53,13 @@ func TestThirteenMonths(t *testing.T) {
 	}
 	t.Parallel()
 	y := newYears(t)
-	y.run("trust", "export", "--file", y.in("trust.txt"))
+	y.run("trust", "export", "--out", y.in("trust.txt"))
 	y.run("hold", "add", "--id", "lasting", "--workspace", "legal", "--reason", "case 1")
 	y.run("hold", "add", "--id", "released", "--workspace", "debug", "--source", "suspect", "--reason", "case 2")
 
 	y.submit("default", "shop", "app.will", 0)
 	first := y.submit("default", "shop", "app.order", 365)
-	y.run("receipt", fmt.Sprint(first.seq), "--envelope", "--file", y.in("receipt"))
+	y.run("receipt", fmt.Sprint(first.seq), "--envelope", "--out", y.in("receipt"))
 	y.run("request", "approve", fmt.Sprint(y.submit("default", "bank", "app.wire", 365).seq), "--yes")
 	y.run("request", "withdraw", fmt.Sprint(y.submit("debug", "bank", "app.wire", 31).seq), "--reason", "a mistake")
 	y.call("debug", 31)

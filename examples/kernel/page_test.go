@@ -99,7 +99,7 @@ func (c *town) sheet(r results, peer absence) *sheet {
 	dir := c.t.TempDir()
 	trust := filepath.Join(dir, "policy.txt")
 	must(c.t, os.WriteFile(trust, []byte(c.do("auditor", "trust", "export")), 0o600))
-	c.do("auditor", "verify", "--policy", trust, "--full-coverage")
+	c.do("auditor", "verify", "--trust", trust, "--full-coverage")
 
 	s := &sheet{total: map[string]int{}, passed: map[string]int{}, rows: map[string]string{}}
 	for _, item := range items {
@@ -115,8 +115,8 @@ func (c *town) sheet(r results, peer absence) *sheet {
 			continue
 		}
 		receipt := filepath.Join(dir, item.name)
-		c.do("auditor", "receipt", fmt.Sprint(found.kinds[kinds[0]]), "--file", receipt)
-		c.do("auditor", "receipt", "verify", receipt, "--policy", trust)
+		c.do("auditor", "receipt", fmt.Sprint(found.kinds[kinds[0]]), "--out", receipt)
+		c.do("auditor", "receipt", "verify", receipt, "--trust", trust)
 		s.row("ITEMS", item.name, item.about, code(kinds...))
 	}
 	for _, gate := range catalog.Gates() {

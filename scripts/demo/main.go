@@ -421,11 +421,11 @@ func (d *demo) checkPython(ctx context.Context, binary string) (err error) {
 	node := d.lab.Nodes()[0].API
 	middle := len(d.commits) / 2
 	for _, args := range [][]string{
-		{"receipt", fmt.Sprint(middle), "--envelope", "--file", file("entry.tlog-proof")},
+		{"receipt", fmt.Sprint(middle), "--envelope", "--out", file("entry.tlog-proof")},
 		{"checkpoint"},
 		{"export", "--format", "jsonl", "--out", file("chain.jsonl"), "--node", node},
 		{"export", "--format", "binary", "--out", file("chain.bin"), "--node", node},
-		{"trust", "export", "--file", file("policy.txt")}, // last, so that it has the keys of all cosigners
+		{"trust", "export", "--out", file("policy.txt")}, // last, so that it has the keys of all cosigners
 	} {
 		out, err := exonode(args...)
 		if err != nil {

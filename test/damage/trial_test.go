@@ -299,7 +299,7 @@ func (s *scene) checkWhole() string {
 	}
 	for _, b := range s.Blows {
 		must(s.t, s.Stop(s.t.Context(), b.Node))
-		verify := exec.Command(s.Binary(), "verify", "--data", s.DataDir(b.Node))
+		verify := exec.Command(s.Binary(), "verify", "--data-dir", s.DataDir(b.Node))
 		verify.Env = lab.Environment()
 		if out, err := verify.CombinedOutput(); err != nil {
 			s.t.Errorf("verify the directory of %s: %v\n%s", b.Node, err, out)

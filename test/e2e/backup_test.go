@@ -23,7 +23,7 @@ func TestBackup(t *testing.T) {
 	watch := func(names ...string) string {
 		t.Helper()
 		must(t, os.WriteFile(policy, []byte(c.policy(names...).String()), 0o600))
-		return c.says(0, "monitor", "http://"+c.addr("n1"), "--policy", policy, "--state", filepath.Join(dir, "monitor"), "--once")
+		return c.says(0, "monitor", "http://"+c.addr("n1"), "--trust", policy, "--state", filepath.Join(dir, "monitor"), "--once")
 	}
 	all := c.running()
 	load := c.startLoad("load", 2)
@@ -33,7 +33,7 @@ func TestBackup(t *testing.T) {
 	kept := c.appendOne("kept")
 	c.says(0, "backup", "--addr", c.addr(c.follower()), "--series", series)
 	load.stop()
-	c.says(0, "receipt", "--addr", c.addr("n1"), fmt.Sprint(kept.Sequence), "--file", receipt)
+	c.says(0, "receipt", "--addr", c.addr("n1"), fmt.Sprint(kept.Sequence), "--out", receipt)
 	c.pump("lost", 20, 10)
 	c.final("n1", c.appendOne("lost too").Sequence+1)
 	watch(all...)
@@ -48,7 +48,7 @@ func TestBackup(t *testing.T) {
 		}
 		args := []string{"restore", series}
 		for _, name := range names {
-			args = append(args, "--data", c.DataDir(name))
+			args = append(args, "--data-dir", c.DataDir(name))
 		}
 		c.says(0, args...)
 		for _, name := range names {
@@ -81,7 +81,7 @@ func TestBackup(t *testing.T) {
 		if said := watch(names...); !strings.Contains(said, "behind that had been signed") {
 			t.Errorf("the monitor does not tell what is lost:\n%s", said)
 		}
-		c.says(0, "receipt", "verify", receipt, "--policy", oldPolicy)
-		c.says(0, "verify", "--addr", c.addr("n1"), "--policy", policy, "--full-coverage")
+		c.says(0, "receipt", "verify", receipt, "--trust", oldPolicy)
+		c.says(0, "verify", "--addr", c.addr("n1"), "--trust", policy, "--full-coverage")
 	}
 }

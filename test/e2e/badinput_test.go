@@ -237,7 +237,7 @@ func TestAnotherBackend(t *testing.T) {
 	c.stop("n1")
 	ctx, cancel := context.WithTimeout(c.ctx, patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, exonode, "serve", "--cluster", c.ClusterFile(), "--data", c.DataDir("n1"), "--raft-log", "boltdb",
+	cmd := exec.CommandContext(ctx, exonode, "serve", "--cluster", c.ClusterFile(), "--data-dir", c.DataDir("n1"), "--raft-log", "boltdb",
 		"--peer-listen", "127.0.0.1:0", "--gossip-listen", "127.0.0.1:0", "--api-listen", "127.0.0.1:0")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr

@@ -230,7 +230,7 @@ func TestDevIsALab(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "it's $(false) "+strings.Repeat("x", 100))
 	env := append(os.Environ(), "TMPDIR="+t.TempDir(), "EXONODE_TOKEN=other", "EXONODE_TIMEOUT=1m", "PATH="+filepath.Dir(exonode)+":"+os.Getenv("PATH"))
 	dev := func() (shown string, stop func()) {
-		cmd := exec.CommandContext(ctx, exonode, "dev", "--data", dir, "--nodes", "3", "--environment", "development", "--tls", "--principals")
+		cmd := exec.CommandContext(ctx, exonode, "dev", "--data-dir", dir, "--nodes", "3", "--environment", "development", "--tls", "--principals")
 		pipe, err := cmd.StdoutPipe()
 		must(t, err)
 		cmd.Env, cmd.Stderr = env, cmd.Stdout

@@ -20,7 +20,7 @@ import (
 	"github.com/exonode/exonode/node/ledger/segments"
 )
 
-// TestDamage flips bytes on the disk of a stopped node: `exonode verify --data`
+// TestDamage flips bytes on the disk of a stopped node: `exonode verify --data-dir`
 // finds each flip in a header, an envelope or a tile, and names the entry.
 func TestDamage(t *testing.T) {
 	t.Parallel()
@@ -110,10 +110,10 @@ func (f *found) Error() string {
 	return fmt.Sprintf("entry %d: %s: %s", *f.Sequence, f.Part, f.Problem)
 }
 
-// verify runs `exonode verify --data`; its error is a *found where the command
+// verify runs `exonode verify --data-dir`; its error is a *found where the command
 // calls the chain bad.
 func (d *disk) verify() error {
-	cmd := exec.Command(exonode, "verify", "--data", d.dir, "-o", "json")
+	cmd := exec.Command(exonode, "verify", "--data-dir", d.dir, "-o", "json")
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()

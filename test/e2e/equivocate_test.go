@@ -26,7 +26,7 @@ func TestEquivocation(t *testing.T) {
 	must(t, os.WriteFile(policy, []byte(c.policy("n1").String()), 0o600))
 	watch := func(status int) string {
 		t.Helper()
-		return c.says(status, "monitor", "http://"+c.Nodes()[0].API, "--policy", policy, "--state", state, "--once")
+		return c.says(status, "monitor", "http://"+c.Nodes()[0].API, "--trust", policy, "--state", state, "--once")
 	}
 	watch(0)
 	tiles := filepath.Join(dir, "tiles")
@@ -39,12 +39,12 @@ func TestEquivocation(t *testing.T) {
 		t.Errorf("the monitor says\n%s", said)
 	}
 	c.contains(c.cli(1, "n1", "export", "--tiles", tiles), "(fork)")
-	c.contains(c.says(0, "evidence", "verify", tiles+".fork", "--policy", policy), "is genuine")
+	c.contains(c.says(0, "evidence", "verify", tiles+".fork", "--trust", policy), "is genuine")
 	files, err := filepath.Glob(filepath.Join(state, "evidence-fork-*.txt"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("evidence: %v, %v", files, err)
 	}
-	if said := c.says(0, "evidence", "verify", files[0], "--policy", policy); !strings.Contains(said, "is genuine") {
+	if said := c.says(0, "evidence", "verify", files[0], "--trust", policy); !strings.Contains(said, "is genuine") {
 		t.Errorf("of the evidence is said\n%s", said)
 	}
 	// It is the two roots that convict, and not the file's word.
@@ -52,7 +52,7 @@ func TestEquivocation(t *testing.T) {
 	must(t, err)
 	forged := filepath.Join(dir, "forged.txt")
 	must(t, os.WriteFile(forged, bytes.Replace(b, []byte("\nsecond "), []byte("\nfirst "), 1), 0o600))
-	c.says(1, "evidence", "verify", forged, "--policy", policy)
+	c.says(1, "evidence", "verify", forged, "--trust", policy)
 }
 
 // says runs the program, wants an exit status, and returns what it prints.

@@ -119,10 +119,10 @@ func TestDamagedLedger(t *testing.T) {
 	must(t, err)
 	last := uint64(len(records) - 1)
 	must(t, ledgertest.Tamper(vfs.Default, d.ledger(), last, func(e *segments.Entry) { e[segments.Header][len(e[segments.Header])/2] ^= 1 }))
-	c.contains(c.says(1, "verify", "--data", d.dir), "first bad", fmt.Sprint("entry ", last))
+	c.contains(c.says(1, "verify", "--data-dir", d.dir), "first bad", fmt.Sprint("entry ", last))
 	args = []string{"--no-repair"}
 	c.refuses("n3", "(corrupt)", "start the node without --no-repair")
-	c.says(0, "export", "--data", d.dir, "--to", fmt.Sprint(last), "--out", filepath.Join(c.Dir(), "rest.jsonl"))
+	c.says(0, "export", "--data-dir", d.dir, "--to", fmt.Sprint(last), "--out", filepath.Join(c.Dir(), "rest.jsonl"))
 
 	// Raft's log still has the entry, so the node keeps its ID.
 	args = nil

@@ -228,7 +228,7 @@ func TestForkedFollower(t *testing.T) {
 	// The remedy: keep the directory, and join with an empty one.
 	evidence := c.DataDir("n3") + ".forked"
 	must(t, os.Rename(c.DataDir("n3"), evidence))
-	c.says(0, "export", "--data", evidence, "--to", fmt.Sprint(at+1), "--out", evidence+".jsonl")
+	c.says(0, "export", "--data-dir", evidence, "--to", fmt.Sprint(at+1), "--out", evidence+".jsonl")
 	c.contains(string(contents(t, evidence+".jsonl")), `"forged":true`)
 	c.start("n3")
 	c.replaced("n3")

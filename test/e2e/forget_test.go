@@ -157,7 +157,7 @@ func forget(t *testing.T, size int) {
 	}
 	must(t, os.RemoveAll(c.Archive()))
 	must(t, os.Mkdir(c.Archive(), 0o700))
-	c.says(0, "restore", file("series"), "--data", c.DataDir("n1")) // its first part still has the names
+	c.says(0, "restore", file("series"), "--data-dir", c.DataDir("n1")) // its first part still has the names
 	c.client = c.newClient(0)
 	c.start("n1")
 	check()

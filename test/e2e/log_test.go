@@ -33,7 +33,7 @@ func TestDamagedLog(t *testing.T) {
 	})
 	c.kill(victim)
 	verify := func() (string, error) {
-		out, err := exec.Command(exonode, "verify", "--data", c.DataDir(victim)).CombinedOutput()
+		out, err := exec.Command(exonode, "verify", "--data-dir", c.DataDir(victim)).CombinedOutput()
 		return string(out), err
 	}
 	if out, err := verify(); err != nil {

@@ -127,7 +127,7 @@ func (c *cluster) join(name string, args ...string) *outsider {
 		seeds = append(seeds, n.Peer)
 	}
 	o.args = append([]string{
-		"serve", "--cluster", c.ClusterFile(), "--data", o.data, "--name", name, "--seeds", strings.Join(seeds, ","),
+		"serve", "--cluster", c.ClusterFile(), "--data-dir", o.data, "--name", name, "--seeds", strings.Join(seeds, ","),
 		"--peer-listen", freeAddr(c.t), "--gossip-listen", freeAddr(c.t), "--api-listen", o.api,
 		"--timing", "loopback", "--exit-with-stdin",
 	}, slices.Concat(shortLogs, args)...)

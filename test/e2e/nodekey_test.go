@@ -66,7 +66,7 @@ func TestNodeKeyRotation(t *testing.T) {
 		}
 	}
 	l.progress(30)
-	if text := c.cli(1, "n1", "check", "--cluster", c.ClusterFile(), "--data", c.DataDir("copy"), "--seeds", c.Nodes()[0].Peer,
+	if text := c.cli(1, "n1", "check", "--cluster", c.ClusterFile(), "--data-dir", c.DataDir("copy"), "--seeds", c.Nodes()[0].Peer,
 		"--peer-listen", freeAddr(t), "--gossip-listen", freeAddr(t), "--api-listen", freeAddr(t)); !strings.Contains(text, "from before a rotation") {
 		t.Errorf("check misses that the copy can't start:\n%s", text)
 	}
@@ -97,8 +97,8 @@ func TestNodeKeyRotation(t *testing.T) {
 	late, err := c.client.Receipt(c.ctx, c.appendOne("late").Sequence, true)
 	must(t, err)
 	c.cli(0, "n1", "export", "--out", file("chain.bin"))
-	c.cli(0, "n1", "trust", "follow", "--policy", file("before.txt"), "--file", file("chain.bin"), "--out", file("after.txt"))
-	c.cli(0, "n1", "verify", "--policy", file("before.txt"), "--file", file("chain.bin"))
+	c.cli(0, "n1", "trust", "follow", "--trust", file("before.txt"), "--file", file("chain.bin"), "--out", file("after.txt"))
+	c.cli(0, "n1", "verify", "--trust", file("before.txt"), "--file", file("chain.bin"))
 	after, err := checkpoint.ParsePolicy(contents(t, file("after.txt")))
 	must(t, err)
 	_, err = early.Verify(before)

@@ -26,13 +26,13 @@ func TestRecover(t *testing.T) {
 	// Each commit now needs n3. So it has all acknowledged events, even if a stall has cost it the leadership.
 	l.progress(30)
 	c.kill("n2")
-	c.recovers(1, "--data", c.DataDir("n3"))
+	c.recovers(1, "--data-dir", c.DataDir("n3"))
 	c.kill("n3")
-	plan := c.recovers(0, "--data", c.DataDir("n3"))
+	plan := c.recovers(0, "--data-dir", c.DataDir("n3"))
 	if !strings.Contains(plan, c.ids["n1"]) || !strings.Contains(plan, c.ids["n2"]) {
 		t.Errorf("who is given up is not told:\n%s", plan)
 	}
-	t.Log(c.recovers(0, "--data", c.DataDir("n3"), "--reason", "two discs died", "--yes"))
+	t.Log(c.recovers(0, "--data-dir", c.DataDir("n3"), "--reason", "two discs died", "--yes"))
 	c.start("n3")
 	l.progress(30)
 	if head, err := c.on("n3").Head(c.ctx); err != nil || head.Epoch%fsm.EpochsPerLedger != 1 {
@@ -103,7 +103,7 @@ func TestTwoSurvivors(t *testing.T) {
 		c.stop(name)
 	}
 	for _, name := range []string{"n1", "n2"} {
-		c.recovers(0, "--data", c.DataDir(name), "--yes")
+		c.recovers(0, "--data-dir", c.DataDir(name), "--yes")
 	}
 	c.start("n1", "n2")
 	warned := func(text string) {
@@ -118,7 +118,7 @@ func TestTwoSurvivors(t *testing.T) {
 	warned("two chains of epoch ")
 	// One of them loses its quorum again.
 	c.stop("n1")
-	c.recovers(0, "--data", c.DataDir("n1"), "--yes")
+	c.recovers(0, "--data-dir", c.DataDir("n1"), "--yes")
 	c.start("n1")
 	warned("two chains of epochs")
 }

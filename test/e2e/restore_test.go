@@ -39,7 +39,7 @@ func TestRestore(t *testing.T) {
 	watch := func(names ...string) string {
 		t.Helper()
 		must(t, os.WriteFile(policy, []byte(c.policy(names...).String()), 0o600))
-		return c.says(0, "monitor", "http://"+c.Nodes()[0].API, "--policy", policy, "--state", filepath.Join(dir, "monitor"), "--once")
+		return c.says(0, "monitor", "http://"+c.Nodes()[0].API, "--trust", policy, "--state", filepath.Join(dir, "monitor"), "--once")
 	}
 	c.pump("lost", 20, 10)
 	final := c.final("n1", c.appendOne("lost too").Sequence+1)
@@ -51,7 +51,7 @@ func TestRestore(t *testing.T) {
 	for epoch := range uint64(2) {
 		copied(backup, data)
 		must(t, os.WriteFile(newest, final.Bytes(), 0o600))
-		if said := c.recovers(0, "--data", data, "--checkpoint", newest, "--reason", "restored", "--yes"); strings.Contains(said, "log key") {
+		if said := c.recovers(0, "--data-dir", data, "--checkpoint", newest, "--reason", "restored", "--yes"); strings.Contains(said, "log key") {
 			t.Errorf("the log has another key:\n%s", said)
 		}
 		c.start("n1")

@@ -123,7 +123,7 @@ test("an outbox drains through a relay, which can't tell the history", async (t)
 	const down = await serve(t, (response) => response.destroy());
 	const directory = temporary(t);
 	const addr = `unix:${directory}/socket`;
-	const agent = spawn(binary, ["agent", "--addr", down, "--data-dir", `${directory}/queue`, "--listen", addr, "--wait=10ms"], {
+	const agent = spawn(binary, ["relay", "--addr", down, "--data-dir", `${directory}/queue`, "--listen", addr, "--wait=10ms"], {
 		stdio: "ignore",
 	});
 	t.after(() => agent.kill("SIGKILL"));

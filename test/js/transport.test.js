@@ -69,7 +69,7 @@ test("a relay without a cluster queues events", async (t) => {
 	const down = await serve(t, (response) => response.destroy());
 	const agent = spawn(
 		String(process.env.EXONODE_BINARY),
-		["agent", "--addr", down, "--data-dir", `${directory}/queue`, "--listen", addr, "--wait=10ms"],
+		["relay", "--addr", down, "--data-dir", `${directory}/queue`, "--listen", addr, "--wait=10ms"],
 		{ stdio: "ignore" },
 	);
 	const log = node.client({ addr });

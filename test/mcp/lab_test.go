@@ -65,7 +65,7 @@ func newLab(t *testing.T, client []string) *lab {
 	l.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + l.home, "EXONODE_ADDR=" + addr.String()}
 	l.check(os.WriteFile(l.home+"/policy.yaml", []byte(policy), 0o600))
 
-	node := l.command(*bin+"/exonode", "dev", "--nodes=1", fmt.Sprint("--port=", addr.Port), "--policy", l.home+"/policy.yaml", "--data", l.home+"/cluster")
+	node := l.command(*bin+"/exonode", "dev", "--nodes=1", fmt.Sprint("--port=", addr.Port), "--policy", l.home+"/policy.yaml", "--data-dir", l.home+"/cluster")
 	node.Stderr = t.Output()
 	l.check(node.Start())
 	l.stopNode = sync.OnceFunc(func() {

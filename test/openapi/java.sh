@@ -12,7 +12,7 @@ cd "$dir"
 
 port() { python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])'; }
 url=http://127.0.0.1:$(port)
-"$exonode" dev --nodes 1 --port "${url##*:}" --data dev >log 2>&1 &
+"$exonode" dev --nodes 1 --port "${url##*:}" --data-dir dev >log 2>&1 &
 curl -fs --retry 60 --retry-delay 1 --retry-all-errors -o ready "$url/readyz"
 
 # blocks prints the guide's blocks in a language.

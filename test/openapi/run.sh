@@ -36,7 +36,7 @@ compare() {
 # An empty Authorization header is the same as none.
 export EXONODE_ADDR AUDITOR='' OPERATOR='' SUBMITTER=''
 EXONODE_ADDR=$(address)
-"$exonode" dev --nodes 1 --port "${EXONODE_ADDR#*:}" --data dev >log 2>&1 &
+"$exonode" dev --nodes 1 --port "${EXONODE_ADDR#*:}" --data-dir dev >log 2>&1 &
 await readyz
 await checkpoint
 "$exonode" trust export >dev.policy
@@ -60,7 +60,7 @@ AUDITOR="Bearer $(<credentials/auditor.token)"
 OPERATOR="Bearer $(<credentials/operator.token)"
 SUBMITTER="Bearer $(<credentials/submitter.token)"
 EXONODE_ADDR=$(address)
-"$exonode" serve --cluster cluster.json --data node --bootstrap-expect 1 --timing loopback --hooks hooks.yaml --witness-logs dev.policy \
+"$exonode" serve --cluster cluster.json --data-dir node --bootstrap-expect 1 --timing loopback --hooks hooks.yaml --witness-logs dev.policy \
 	--advertise 127.0.0.1 --api-listen "$EXONODE_ADDR" --peer-listen "$(address)" --gossip-listen "$(address)" >log 2>&1 &
 await readyz
 event '"type": "payment.send", "id": "small", "data": {"amount": 5}' 201

@@ -654,9 +654,9 @@ func TestCommand(t *testing.T) {
 	run(t, 2)
 	run(t, 2, "--nonsense")
 	run(t, 2, filepath.Join(t.TempDir(), "missing"))
-	run(t, 2, "--checkpoint", "a", "--policy", "b")
+	run(t, 2, "--checkpoint", "a", "--trust", "b")
 	run(t, 2, "--receipt", "a")
-	run(t, 2, "a", "--policy", "b")
+	run(t, 2, "a", "--trust", "b")
 	run(t, 0, "--help")
 }
 

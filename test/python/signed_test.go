@@ -195,8 +195,8 @@ func TestCheckpoint(t *testing.T) {
 	}
 	export, policy := file(t, data), file(t, []byte(s.policy))
 	sound, forked := s.note(t, 5, root(5), quorum...), s.note(t, 5, root(4), quorum...)
-	run(t, 0, export, "--checkpoint", file(t, sound.Bytes()), "--policy", policy)
-	run(t, 1, export, "--checkpoint", file(t, forked.Bytes()), "--policy", policy)
+	run(t, 0, export, "--checkpoint", file(t, sound.Bytes()), "--trust", policy)
+	run(t, 1, export, "--checkpoint", file(t, forked.Bytes()), "--trust", policy)
 }
 
 // TestPolicies checks that verify.py reads policies as package checkpoint does.
@@ -336,12 +336,12 @@ func TestReceipts(t *testing.T) {
 		}
 	}
 	policy := file(t, []byte(s.policy))
-	if out := run(t, 0, "--receipt", file(t, []byte(text)), "--policy", policy); !strings.Contains(out, "receipt: entry 1, test.event in workspace default") {
+	if out := run(t, 0, "--receipt", file(t, []byte(text)), "--trust", policy); !strings.Contains(out, "receipt: entry 1, test.event in workspace default") {
 		t.Error(out)
 	}
 	saved := "\ufeff\ufeff\ufeff" + strings.ReplaceAll(text, "\n", "\r")
-	run(t, 0, "--receipt", file(t, []byte(saved)), "--policy", file(t, []byte(strings.ReplaceAll(s.policy, "\n", "\r\r\n"))))
-	if out := run(t, 1, "--receipt", file(t, []byte(strings.Replace(text, line, line[:len(line)-3]+"AA=", 1))), "--policy", policy); !strings.Contains(out, "verify.py: entry 1: ") && !strings.Contains(out, "not base64") {
+	run(t, 0, "--receipt", file(t, []byte(saved)), "--trust", file(t, []byte(strings.ReplaceAll(s.policy, "\n", "\r\r\n"))))
+	if out := run(t, 1, "--receipt", file(t, []byte(strings.Replace(text, line, line[:len(line)-3]+"AA=", 1))), "--trust", policy); !strings.Contains(out, "verify.py: entry 1: ") && !strings.Contains(out, "not base64") {
 		t.Error(out)
 	}
 }

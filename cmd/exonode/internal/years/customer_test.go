@@ -49,7 +49,7 @@ func (c *customer) begin() {
 	c.run(founder, "grant", "add", customerName, "reader", "--scope", "workspace="+customerName)
 	c.run(founder, "token", "issue", customerName, "--out", file)
 	c.handOver(&c.account, readToken(file))
-	c.run(&c.account, "trust", "export", "--file", c.firstTrust())
+	c.run(&c.account, "trust", "export", "--out", c.firstTrust())
 }
 
 func (c *customer) week() {

@@ -17,7 +17,7 @@ type events struct {
 
 func (e *events) begin() {
 	e.made = make(map[string]int)
-	e.run(e.staff.observer, "trust", "export", "--file", e.in("trust.txt"))
+	e.run(e.staff.observer, "trust", "export", "--out", e.in("trust.txt"))
 }
 
 // next returns a new event, which must be in the chain at the end.

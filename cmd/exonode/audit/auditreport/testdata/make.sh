@@ -5,7 +5,7 @@ set -euo pipefail
 out=$(realpath "${1:-$(dirname "$0")/city}")
 work=$(mktemp -d)
 cd "$work"
-exonode dev --environment production --data city > dev.log & dev=$!
+exonode dev --environment production --data-dir city > dev.log & dev=$!
 trap 'kill -INT $dev; wait $dev || true; rm -r "$work"' EXIT
 until grep -q '^Ctrl-C' dev.log; do sleep 0.2; done
 export EXONODE_ADDR=$(grep -o 'http://[^ ]*' dev.log | head -1)

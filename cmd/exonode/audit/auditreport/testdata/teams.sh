@@ -17,7 +17,7 @@ refused() { ! "$@" || exit 1; }
 # approved runs a command that asks for approval, as one person, and has others approve it.
 approved() { local others=$1 n; shift; as "$@" || true; n=$(request); for who in $others; do as "$who" request approve "$n" --yes; done; sleep 1; }
 serve() {
-  exonode serve --cluster c.json --data d --bootstrap-expect 1 --timing loopback --advertise 127.0.0.1 \
+  exonode serve --cluster c.json --data-dir d --bootstrap-expect 1 --timing loopback --advertise 127.0.0.1 \
     --api-listen "$EXONODE_ADDR" --peer-listen "127.0.0.1:$(port)" --gossip-listen "127.0.0.1:$(port)" 2>> log & node=$!
   until curl -sf "http://$EXONODE_ADDR/readyz"; do sleep 0.2; done
 }
@@ -71,7 +71,7 @@ as judge review close "$(as judge review list -o json | grep -o 'emergency-[0-9a
 refused pay submitter --data '{"amount":5000}' --effect risk=0.99
 
 # An agent's event waits, and someone who signed in approves it.
-EXONODE_TOKEN_FILE=credentials/host.token exonode agent --data queue --listen unix:agent.sock --wait 20s 2> agent.log &
+EXONODE_TOKEN_FILE=credentials/host.token exonode relay --data-dir queue --listen unix:agent.sock --wait 20s 2> agent.log &
 until [ -S agent.sock ]; do sleep 0.1; done
 curl -s --unix-socket agent.sock http://agent/v1/events -H 'Content-Type: application/cloudevents+json' \
   -d '{"specversion":"1.0","type":"bonus.pay","source":"hr","id":"b-17","data":{"amount":2500}}'

@@ -39,7 +39,7 @@ live() { for _ in $(seq "$1"); do send app log.line; send app shop.order; sleep 
 policy 1m > policy.yaml
 exonode init --name shop --out c.json --policy policy.yaml --principal={app,rogue}=submitter --principal=responder=emergency,submitter \
   --principal={auditor=auditor,operator=operator\,reader,approver=approver,approver2=approver} --principal={judge,judge2}=judge --principal={legislator,legislator2}=legislator
-exonode serve --cluster c.json --data d --bootstrap-expect 1 --timing loopback --advertise 127.0.0.1 \
+exonode serve --cluster c.json --data-dir d --bootstrap-expect 1 --timing loopback --advertise 127.0.0.1 \
   --api-listen "$EXONODE_ADDR" --peer-listen "127.0.0.1:$(port)" --gossip-listen "127.0.0.1:$(port)" 2> log &
 until curl -sf "http://$EXONODE_ADDR/readyz"; do sleep 0.2; done
 as auditor trust export > "$out/trust.txt"
