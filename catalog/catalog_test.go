@@ -1,3 +1,5 @@
+//race:nightly
+
 package catalog_test
 
 import (

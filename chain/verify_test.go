@@ -1,3 +1,5 @@
+//race:nightly
+
 package chain_test
 
 import (

@@ -1,3 +1,5 @@
+//race:nightly
+
 package chaos
 
 import (

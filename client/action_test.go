@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // docket has at most one request, and grants one permit.
@@ -102,6 +103,7 @@ func approvalTime() time.Duration {
 // TestDo checks that an operation never runs without a permit, and that it is always reported,
 // however it ends and even if the caller has given up.
 func TestDo(t *testing.T) {
+	level.RaceNightly(t)
 	open := &exonodev1.Request{Sequence: theRequest, State: "open", Missing: 1}
 	failed := errors.New("it failed")
 	for _, test := range []struct {
@@ -318,6 +320,7 @@ func TestDoAsApproved(t *testing.T) {
 
 // TestAppendDecided checks that AppendDecided waits for an event that others must approve.
 func TestAppendDecided(t *testing.T) {
+	level.RaceNightly(t)
 	for _, approved := range []bool{true, false} {
 		t.Run(fmt.Sprint("approved ", approved), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 var (
@@ -227,6 +228,7 @@ func TestVerifyLooksUpKeys(t *testing.T) {
 // TestCrashAtEveryStepOfAnInstall checks that a node may crash between any two steps of an install
 // and lose unsynced data. After a restart, it still arrives at the same chain.
 func TestCrashAtEveryStepOfAnInstall(t *testing.T) {
+	level.RaceNightly(t)
 	s := newInstallTest(t)
 	var clones []*vfs.MemFS
 	fs := vfs.NewCrashableMem()

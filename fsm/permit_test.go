@@ -13,12 +13,14 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/property"
 )
 
 // TestReportsReplay checks that voters and verifiers reach the leader's decision on an event that
 // names a permit, whatever its payload says, and also after a redaction.
 func TestReportsReplay(t *testing.T) {
+	level.RaceNightly(t)
 	for _, args := range []string{"", "aa"} {
 		for payload, has := range map[string]string{
 			`{"args_hash":"aa"}`:                  "aa",

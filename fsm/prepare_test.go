@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // largeCommands returns commands that are prepared ahead, with a small one and repeated events among them.
@@ -85,6 +86,7 @@ func TestNoCommandStaysInMemory(t *testing.T) {
 // TestVerdictsAfterAModel changes, inserts and removes every byte of a verdict. After a similar verdict,
 // each variant decodes as it does alone, or fails as it does alone.
 func TestVerdictsAfterAModel(t *testing.T) {
+	level.RaceNightly(t)
 	model, err := (&chain.Verdict{
 		Gate: "a.b", Decision: chain.Warn, Revision: 3, Rules: []chain.RuleOutcome{{ID: "r", Severity: "warning"}},
 		Counts:  []chain.Count{{Name: "first_time"}, {Name: "rate(1)", Value: 200}, {Name: "rate(5)", Value: 70_000}},

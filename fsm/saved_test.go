@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // writes counts how often a replica's store gets a new state, and the total size of these states.
@@ -118,6 +119,7 @@ func TestChangeCostsItsEntry(t *testing.T) {
 // TestLargeStateInSnapshot checks that a snapshot is small and can be installed, even with the
 // maximum number of pending requests and the maximum size of registered schemas.
 func TestLargeStateInSnapshot(t *testing.T) {
+	level.RaceNightly(t)
 	schemas, requests, least := catalog.MaxSchemas/catalog.MaxSchema, gates.MaxOpen, 9<<20
 	if testing.Short() {
 		schemas, requests, least = 1, 512, 512<<10

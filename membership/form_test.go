@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // inSim runs a test in a synctest bubble with its own simulated network.
@@ -88,6 +90,7 @@ func TestExtraNodesJoin(t *testing.T) {
 // TestProposerResumes checks that a proposer that crashes after the first promise resumes
 // the same attempt.
 func TestProposerResumes(t *testing.T) {
+	level.RaceNightly(t)
 	inSim(t, 1, 3, 3, func(t *testing.T, s *sim) {
 		a, b, c := s.nodes[0], s.nodes[1], s.nodes[2]
 		a.start()

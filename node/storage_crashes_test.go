@@ -10,10 +10,12 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/sim"
 )
 
 func TestCrashesAreCounted(t *testing.T) {
+	level.RaceNightly(t)
 	t.Parallel()
 	sim.Test(t, func(t *sim.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints a directory with Helm and the control plane of Kubernetes, for make kubernetes-test. Debian has neither, so
+# Prints a directory with Helm and the control plane of Kubernetes, for .ci/nightly kubernetes. Debian has neither, so
 # micromamba installs them from conda-forge, once.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -20,12 +20,12 @@ case ${1-} in
 		exit 1
 	fi
 	scripts/require.sh shellcheck
-	git ls-files -z '*.sh' .ci/install .ci/nightly .ci/run ':!*/testdata/*' | xargs -0 shellcheck --severity=warning
+	git ls-files -z '*.sh' .ci/functions .ci/install .ci/nightly .ci/run ':!*/testdata/*' | xargs -0 shellcheck --severity=warning
 	lint . ./...
 	GOOS=js GOARCH=wasm lint . ./client/web/...
 	;;
 --modules)
-	# The Collector's dependencies take minutes to compile, so only make integrations builds it.
+	# The Collector's dependencies take minutes to compile, so only .ci/nightly integrations builds it.
 	for file in $(git ls-files '*/go.mod' ':!*/testdata/*' ':!test/integrations/otelcol/*'); do
 		module=$(dirname "$file")
 		# A module without code only pins the versions of other programs.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints a directory with MinIO, its client mc, SeaweedFS and DuckDB, for make s3-test. Debian lacks the servers, so micromamba
+# Prints a directory with MinIO, its client mc, SeaweedFS and DuckDB, for .ci/nightly s3. Debian lacks the servers, so micromamba
 # installs all from conda-forge, once. DuckDB only loads extensions that its makers have signed, so httpfs comes from PyPI.
 set -euo pipefail
 cd "$(dirname "$0")/.."

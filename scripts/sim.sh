@@ -26,5 +26,9 @@ trap 'rm -rf "$dir"' EXIT
 "$go" run ./test/kit/simoverlay "${overlays[@]}" "$dir"
 "$go" test -vet=off -ldflags='-s -w' -overlay "$dir/overlay.json" -c -o "$dir/sim.test" ./test/sim
 
+if [ -z "$("$dir/sim.test" -test.list "^$test\$")" ]; then
+	echo "test/sim has no $test" >&2
+	exit 2
+fi
 mkdir -p bin/sim
 TMPDIR=$dir "$dir/sim.test" -test.run "^$test\$" -timelines "$PWD/bin/sim" "$@"

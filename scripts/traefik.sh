@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints a directory with Traefik, for make proxy-test. Debian has none, so micromamba installs it from conda-forge, once.
+# Prints a directory with Traefik, for .ci/nightly proxy. Debian has none, so micromamba installs it from conda-forge, once.
 # Passive health checks need version 3.6.
 set -euo pipefail
 cd "$(dirname "$0")/.."

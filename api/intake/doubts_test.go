@@ -1,3 +1,5 @@
+//level:full
+
 package intake_test
 
 import (

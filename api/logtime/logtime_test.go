@@ -1,3 +1,5 @@
+//level:full
+
 package logtime_test
 
 import (

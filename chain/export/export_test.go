@@ -1,3 +1,5 @@
+//race:nightly
+
 package export_test
 
 import (

@@ -1,3 +1,5 @@
+//race:nightly
+
 package bench_test
 
 import (

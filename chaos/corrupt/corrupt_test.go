@@ -1,3 +1,5 @@
+//level:full
+
 package corrupt_test
 
 import (

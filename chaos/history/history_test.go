@@ -1,3 +1,5 @@
+//level:full
+
 package history_test
 
 import (

@@ -1,3 +1,5 @@
+//level:full
+
 package anchor_test
 
 import (

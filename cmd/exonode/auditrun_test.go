@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/cmd/exonode/audit/reconcile"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // auditedModule copies testdata/auditrun to a module that uses this repository. It returns the findings that
@@ -88,9 +89,7 @@ func auditRun(t *testing.T, dir, gaps, tests string, status int, flags ...string
 
 // TestAuditRun audits a module whose tests pass. Without its gaps, nothing must be found.
 func TestAuditRun(t *testing.T) {
-	if os.Getenv("EXONODE_LONG") == "" {
-		t.Skip("compiles a module with a node several times: make audit runs it")
-	}
+	level.Nightly(t, "audit")
 	dir, want := auditedModule(t)
 	slices.Sort(want)
 	if got := auditRun(t, dir, "", "", 0); len(got) > 0 {

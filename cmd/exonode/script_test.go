@@ -1,3 +1,5 @@
+//race:never
+
 package main
 
 import (
@@ -39,6 +41,7 @@ import (
 	"github.com/exonode/exonode/node/ledger/ledgertest"
 	"github.com/exonode/exonode/node/ledger/segments"
 	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 func TestMain(m *testing.M) {
@@ -61,11 +64,16 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, scriptParams(t, "testdata/script"))
 }
 
-// TestScriptsE2E runs the scripts that start many processes. make test-full leaves them to make e2e.
+// TestScriptsSmoke runs two of the scripts that start many processes.
+func TestScriptsSmoke(t *testing.T) {
+	level.Smoke(t)
+	t.Parallel()
+	testscript.Run(t, scriptParams(t, "testdata/smoke"))
+}
+
+// TestScriptsE2E runs the other scripts that start many processes.
 func TestScriptsE2E(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make e2e runs it; TestScripts covers the commands")
-	}
+	level.Nightly(t, "e2e")
 	t.Parallel()
 	testscript.Run(t, scriptParams(t, "testdata/e2e"))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/spf13/cobra"
 
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/strictproxy"
 )
 
@@ -78,9 +79,7 @@ func TestEveryCommandHasAProxyTest(t *testing.T) {
 
 // TestEveryCommandPassesAStrictProxy runs the scripts. It also fails if a command recovers from the proxy's refusal.
 func TestEveryCommandPassesAStrictProxy(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make e2e runs it; test/client covers the proxy")
-	}
+	level.Nightly(t, "e2e")
 	t.Parallel()
 	params := scriptParams(t, proxyScripts)
 	params.ContinueOnError = true

@@ -26,6 +26,7 @@ import (
 	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 const (
@@ -46,11 +47,9 @@ retain:
 
 // TestThirteenMonths runs three nodes and an archive for 396 days of an injected clock, with expiry, holds and a
 // redaction. The right payloads must then be in no file, and all others must still be there. It takes a minute,
-// so make test-full leaves it to make e2e.
+// so make test-full leaves it to .ci/nightly e2e.
 func TestThirteenMonths(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make e2e runs it; the tests of fsm and ledger cover expiry and the archive")
-	}
+	level.Nightly(t, "e2e")
 	t.Parallel()
 	y := newYears(t)
 	y.run("trust", "export", "--out", y.in("trust.txt"))

@@ -1,3 +1,5 @@
+//level:full
+
 package explain_test
 
 import (

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // newSet returns the Set of a node n1, and counts its deaths. The lab's nodes listen at their own names.
@@ -105,6 +106,7 @@ func TestFollow(t *testing.T) {
 }
 
 func TestCrash(t *testing.T) {
+	level.RaceNightly(t)
 	s, deaths := newSet(t)
 	apply(t, s, faults.Plan{Crash: faults.Crash{Point: faults.AfterAppend, After: 2}})
 	for i, want := range []int{0, 0, 1, 1} {

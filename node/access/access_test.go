@@ -1,3 +1,6 @@
+//level:full
+//race:gate
+
 package access
 
 import (

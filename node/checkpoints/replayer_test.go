@@ -16,6 +16,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // prefix is the beginning of a chain as a replayer sees it, which notes what is read.
@@ -372,6 +373,7 @@ func TestDamagedRead(t *testing.T) {
 
 // TestCrashNeedsNoArchive crashes a quiet node, whose ledger loses its end, while the first entries can't be read.
 func TestCrashNeedsNoArchive(t *testing.T) {
+	level.RaceNightly(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		c.grow(20)

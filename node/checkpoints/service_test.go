@@ -20,6 +20,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node/checkpoints/signing"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // await returns a member's final checkpoint of at least size entries.
@@ -393,6 +394,7 @@ func TestFullDisk(t *testing.T) {
 // TestCrashAtCosign checks that a voter which crashes while cosigning has recorded its signature
 // on disk before anyone can receive it. After a restart, the voter cosigns again.
 func TestCrashAtCosign(t *testing.T) {
+	level.RaceNightly(t)
 	for _, at := range []struct {
 		point faults.Point
 		kept  bool

@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/chaos/corrupt"
 	"github.com/exonode/exonode/internal/files/atomicfile"
 	"github.com/exonode/exonode/internal/files/damage"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 var rules = []sumRule{{Pattern: "*.key", Remedy: damage.Rejoin}, {Pattern: "*.json", Remedy: damage.Reset}}
@@ -78,6 +79,7 @@ func TestDamage(t *testing.T) {
 
 // TestCrash checks that neither half of a change looks like damage, even twice in a row.
 func TestCrash(t *testing.T) {
+	level.RaceNightly(t)
 	v, dir := filled(t)
 	replaced := filepath.Join(dir, "replaced.json")
 	for _, lost := range []string{`{"next":4000}`, `{"next":50000}`} {

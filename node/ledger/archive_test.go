@@ -24,6 +24,7 @@ import (
 	"github.com/exonode/exonode/node/ledger/archive"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
 	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // member is a store with an archive.
@@ -327,6 +328,7 @@ func TestArchiveOfAnotherEpoch(t *testing.T) {
 
 // TestArchiveCrash crashes at every write to the disk or the bucket, while segments are uploaded, erased and evicted.
 func TestArchiveCrash(t *testing.T) {
+	level.RaceNightly(t)
 	crashes := &crasher{rng: rand.New(rand.NewPCG(2, 2))}
 	m := newMember(t, nil, crashes.inject)
 	crashes.bucket = m.bucket

@@ -23,6 +23,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // closeSegment closes the newest segment, and compress does all the work that is due.
@@ -115,6 +116,7 @@ func (p *victim) expire(what string, size uint64) {
 }
 
 func TestCompress(t *testing.T) {
+	level.RaceNightly(t)
 	p := newVictim(t, 600, nil)
 	n := segments.Length // completes a tile of level 1
 	if testing.Short() {

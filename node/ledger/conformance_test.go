@@ -10,6 +10,7 @@ import (
 
 	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // crashable keeps each store's file system, to crash it.
@@ -46,7 +47,10 @@ func (c *crashable) keep(t *testing.T, s *ledger.Store, disk *vfs.MemFS) *ledger
 	return s
 }
 
-func TestStoreConforms(t *testing.T) { ledgertest.Run(t, newCrashable()) }
+func TestStoreConforms(t *testing.T) {
+	level.RaceNightly(t)
+	ledgertest.Run(t, newCrashable())
+}
 
 // crash returns the disk as a crash leaves it: all that was synced, and of the
 // rest nothing, all, or each block by chance.

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
 	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // stopped returns the disk of a stopped store of 1,500 entries, of which some
@@ -52,6 +53,7 @@ func ok(t *testing.T, errs ...error) {
 // TestOpenFindsDisagreement takes rows away, or changes them, behind the store's
 // back.
 func TestOpenFindsDisagreement(t *testing.T) {
+	level.RaceNightly(t)
 	const size = 1500
 	intact, _ := stopped(t, false)
 	del := func(key []byte) func(*Store, *pebble.Batch) {
@@ -373,6 +375,7 @@ func readAll(t *testing.T, disk vfs.FS, name string) string {
 // TestFlipAnywhere flips bytes in any file: nothing may panic. A store that opens
 // and verifies must have the original chain.
 func TestFlipAnywhere(t *testing.T) {
+	level.RaceNightly(t)
 	flips := 2
 	if testing.Short() {
 		flips = 1

@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // TestCreateCrash crashes at every write, sync and rename of Create. The directory must
@@ -59,6 +60,7 @@ func TestCreateCrash(t *testing.T) {
 // promoted entries included. Each time the store comes back as a prefix of what
 // was done, with at least what was flushed, and goes on.
 func TestCrashAtWrites(t *testing.T) {
+	level.RaceNightly(t)
 	every := 25 // writes
 	if testing.Short() {
 		every = 150

@@ -12,6 +12,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // secret is a payload that compression leaves unchanged, so that tests can search files for it.
@@ -112,6 +113,7 @@ func (c *crashes) watch(disk *vfs.MemFS, skip func(path string) bool) vfs.FS {
 // The ledger must verify both before and after it is opened. An envelope must be erased if the ledger
 // has its redaction, and kept otherwise.
 func TestCrashAtEveryWrite(t *testing.T) {
+	level.RaceNightly(t)
 	disk := vfs.NewCrashableMem()
 	s, err := Create("ledger", small(disk))
 	ok(t, err, s.Close())

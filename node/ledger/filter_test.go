@@ -11,12 +11,14 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // TestFilterKnowsAllKeys has the filter of absent keys grow several times under
 // commits, staging and promotion, beside readers: no key that was written is ever
 // denied, also after a crash.
 func TestFilterKnowsAllKeys(t *testing.T) {
+	level.RaceNightly(t)
 	disk := vfs.NewCrashableMem()
 	s, err := ledger.Create("ledger", options(disk))
 	must(t, err)

@@ -25,6 +25,7 @@ import (
 	"github.com/exonode/exonode/internal/files/damage"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
 	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 const (
@@ -198,6 +199,7 @@ func (p *victim) flipPart(part []byte) {
 }
 
 func TestHealsAnyDamage(t *testing.T) {
+	level.RaceNightly(t)
 	cases := 0
 	for _, files := range [][]string{{firstData}, {firstIndex}, {firstData, firstIndex}} {
 		for _, kind := range rot.Kinds {
@@ -336,6 +338,7 @@ func TestRedactionDuringRepair(t *testing.T) {
 
 // TestCrashDuringRepair keeps a random part of the unsynced writes, before each write of a repair.
 func TestCrashDuringRepair(t *testing.T) {
+	level.RaceNightly(t)
 	synctest.Test(t, func(t *testing.T) {
 		var p *victim
 		var armed atomic.Bool
@@ -416,6 +419,7 @@ func TestFailingDisk(t *testing.T) {
 }
 
 func TestScrubFindsDamagedDatabase(t *testing.T) {
+	level.RaceNightly(t)
 	start := func(t *testing.T) *victim {
 		p := newVictim(t, 300, nil)
 		ok(t, p.locked("write slots", p.writeSlots), p.db.Flush(), p.scrub())

@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/internal/files/atomicfile"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
 	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // inRows returns a ledger of format 1 that fill has written, and its entries. The script
@@ -99,6 +100,7 @@ func withStaged(t *testing.T) func(*Store, *ledgertest.Builder) {
 
 // TestMigrationCrashes crashes before every write of a migration.
 func TestMigrationCrashes(t *testing.T) {
+	level.RaceNightly(t)
 	disk, want := inRows(t, withStaged(t))
 	var c crashes
 	ok(t, migrated(t, c.watch(disk, func(string) bool { return false }), want).Close())
@@ -167,9 +169,7 @@ func TestOlderFormatStays(t *testing.T) {
 // TestMigrationResumes crashes after the first segment. The next attempt continues there, unless the
 // previous version has written in the meantime, or the copy was deleted.
 func TestMigrationResumes(t *testing.T) {
-	if os.Getenv("EXONODE_LONG") == "" {
-		t.Skip("copies a full segment several times; make crash runs it")
-	}
+	level.Nightly(t, "crash")
 	disk, want := inRows(t, func(s *Store, b *ledgertest.Builder) { ok(t, s.Commit(b.NextN(segments.Length+5, 0))) })
 	var c crashes
 	s, err := Open("ledger", small(c.watch(disk, func(path string) bool { return len(c.disks) > 0 || !strings.HasSuffix(path, "65536.data") })))

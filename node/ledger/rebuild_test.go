@@ -25,6 +25,7 @@ import (
 	"github.com/exonode/exonode/internal/files/damage"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
 	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // plainFolder folds a chain whose entries change no other slot.
@@ -194,6 +195,7 @@ func liveTables(t *testing.T, disk *vfs.MemFS) map[string]bool {
 
 // TestDamagedDatabase damages each file beside the entries in each way.
 func TestDamagedDatabase(t *testing.T) {
+	level.RaceNightly(t)
 	p := newPast(t)
 	for _, state := range slices.Sorted(maps.Keys(p.disks)) {
 		if testing.Short() && state != "killed" {
@@ -280,6 +282,7 @@ func TestLostRecords(t *testing.T) {
 
 // TestCrashWhileOpening: no crash of a start looks like damage, however often it is repeated.
 func TestCrashWhileOpening(t *testing.T) {
+	level.RaceNightly(t)
 	starts := 4
 	if testing.Short() {
 		starts = 1
@@ -319,6 +322,7 @@ func crashesOf(disk *vfs.MemFS, rng *rand.Rand, every int, run func(Options)) (c
 
 // TestCrashWhileRebuilding: an interrupted rebuild is reported, and can be repeated.
 func TestCrashWhileRebuilding(t *testing.T) {
+	level.RaceNightly(t)
 	every := 3
 	if testing.Short() {
 		every = 20

@@ -23,6 +23,7 @@ import (
 	"github.com/exonode/exonode/node/ledger/index"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
 	"github.com/exonode/exonode/node/ledger/seek"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // These describe the stored form of the search index.
@@ -286,6 +287,7 @@ func wantSections(t *testing.T, s *Store, want uint64) {
 
 // TestSearchIndex checks that searches are complete however entries arrived, and however far the index is.
 func TestSearchIndex(t *testing.T) {
+	level.RaceNightly(t)
 	disk, c := vfs.NewCrashableMem(), newSearched()
 	s, err := Create("ledger", Options{FS: disk})
 	ok(t, err)
@@ -348,6 +350,7 @@ func evicted(t *testing.T) (m *member, c *searched, requests *atomic.Int32) {
 // TestQuestionsSpareTheArchive checks that counts and searches for local entries never ask the archive, and that the
 // backfill reads evicted sections once the archive is back.
 func TestQuestionsSpareTheArchive(t *testing.T) {
+	level.RaceNightly(t)
 	synctest.Test(t, func(t *testing.T) {
 		m, c, requests := evicted(t)
 		size, local := m.Meta().Head.Size, uint64(3*sectionSize+100)
@@ -424,6 +427,7 @@ func TestQuestionsSpareTheArchive(t *testing.T) {
 
 // TestSearchIndexIsChecked changes or deletes a row of each sort, in this index and in the old one.
 func TestSearchIndexIsChecked(t *testing.T) {
+	level.RaceNightly(t)
 	disk, c := vfs.NewMem(), newSearched()
 	s, err := Create("ledger", Options{FS: disk})
 	ok(t, err)

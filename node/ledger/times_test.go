@@ -9,11 +9,13 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // TestScanTimes checks that scans find entries by their times, with and without recoveries that
 // moved the time back.
 func TestScanTimes(t *testing.T) {
+	level.RaceNightly(t)
 	s, m, b := create(t, vfs.NewCrashableMem()), ledgertest.NewMemory(), ledgertest.NewBuilder(1)
 	add := func(u *chain.Update) {
 		t.Helper()

@@ -14,11 +14,13 @@ import (
 	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/ledger/ledgertest"
 	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // TestWaitingSlotsSurviveCrashes crashes after every commit, wherever the generations stand. A writer
 // and a verifier both find every key, and a changed slot never returns to its sealed state.
 func TestWaitingSlotsSurviveCrashes(t *testing.T) {
+	level.RaceNightly(t)
 	rng, disk, b := rand.New(rand.NewPCG(3, 5)), vfs.NewCrashableMem(), ledgertest.NewBuilder(1)
 	s, err := ledger.Create("ledger", options(disk))
 	must(t, err)

@@ -1,3 +1,6 @@
+//level:full
+//race:gate
+
 package reads
 
 import (

@@ -1,8 +1,8 @@
 # The plain HTTP routes of a node, which serves this file at /openapi.yaml and /openapi.json.
-# TestOpenAPI compares it with the code, and `make openapi-test` with a running node.
+# TestOpenAPI compares it with the code, and `.ci/nightly openapi` with a running node.
 #
 # openapi-generator's Java clients fail on a choice between types, except with null. So requests and successful responses
-# express such a choice with `if` or `patternProperties`, which generators ignore. `make java-test` checks the result.
+# express such a choice with `if` or `patternProperties`, which generators ignore. `.ci/nightly java` checks the result.
 openapi: 3.1.0
 info:
   title: Exonode

@@ -2,7 +2,6 @@ package arch
 
 import (
 	"go/ast"
-	"os/exec"
 	"path"
 	"regexp"
 	"slices"
@@ -47,12 +46,8 @@ func firstColumn(text string) []string {
 // TestManualImportsOfferedPackages checks that the API check covers each package that the manual or an example imports.
 func TestManualImportsOfferedPackages(t *testing.T) {
 	offered := offeredPackages(t)
-	found, err := exec.Command("git", "-C", "../..", "grep", "--untracked", "-oE", module+"[a-z0-9/]+", "--",
-		"README.md", "docs", "examples", ":!docs/ARCHITECTURE.md", ":!docs/decisions").Output()
-	if err != nil {
-		t.Fatalf("found no imports: %v", err)
-	}
-	for _, line := range strings.Fields(string(found)) {
+	found := gitGrep(t, "-oE", module+"[a-z0-9/]+", "--", "README.md", "docs", "examples", ":!docs/ARCHITECTURE.md", ":!docs/decisions")
+	for _, line := range found {
 		file, pkg, _ := strings.Cut(line, ":"+module)
 		if !slices.Contains(offered, pkg) && !within(pkg, "examples") {
 			t.Errorf("%s imports %s: add it to the table of the Go API in CONTRIBUTING.md", file, pkg)

@@ -4,7 +4,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -51,8 +50,7 @@ func TestDecisionsIndex(t *testing.T) {
 	}
 }
 
-// TestTestsIndex checks that test/README.md has a row for each folder of test, and for no other. The targets that it
-// names must exist.
+// TestTestsIndex checks that test/README.md has a row for each folder of test, and for no other.
 func TestTestsIndex(t *testing.T) {
 	page := read(t, "../README.md")
 	_, tables, _ := strings.Cut(page, "\n## Folders\n")
@@ -69,12 +67,6 @@ func TestTestsIndex(t *testing.T) {
 	for _, folder := range listed {
 		if _, err := os.Stat("../" + folder); err != nil {
 			t.Errorf("test/README.md lists %s: %v", folder, err)
-		}
-	}
-	makefile := read(t, "../../Makefile")
-	for _, m := range regexp.MustCompile("`make ([\\w-]+)").FindAllStringSubmatch(page, -1) {
-		if !strings.Contains(makefile, "\n"+m[1]+":") {
-			t.Errorf("test/README.md names the target %s, which the Makefile lacks", m[1])
 		}
 	}
 }

@@ -1,3 +1,5 @@
+//level:nightly
+
 // Package bridges_test kills slogbridge and the agent while events flow.
 package bridges_test
 

@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/test/kit/kills"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/takeover"
 )
 
@@ -56,6 +57,7 @@ func acceptInRelay(t kills.Task, c *client.Client) error {
 }
 
 func TestTakeover(t *testing.T) {
+	level.Nightly(t, "takeovers")
 	for _, name := range []string{"durable", "relay"} {
 		t.Run(name, func(t *testing.T) {
 			takeover.Trials(t, func(*testing.T) takeover.Sender {

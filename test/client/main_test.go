@@ -1,3 +1,5 @@
+//race:gate
+
 package client_test
 
 import (

@@ -1,4 +1,4 @@
-// Package console drives the web console in Chromium, against clusters of real processes. `make console-test` runs it.
+// Package console drives the web console in Chromium, against clusters of real processes. `.ci/nightly console` runs it.
 //
 // With -shots, it saves the pictures in docs/img: console-events.png is explorer-entry-wide-light.png, and
 // console-lab.png is lab-split-wide-light.png. Install the font Inter first.

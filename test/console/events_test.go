@@ -23,6 +23,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // orders submits n refunds, of which each tenth concerns order 4711.
@@ -61,6 +62,7 @@ func cells(t *testing.T, file string) [][]string {
 const rows = `[...document.querySelectorAll(".entries tbody tr")].map((r) => Number(r.dataset.sequence))`
 
 func TestEvents(t *testing.T) {
+	level.Smoke(t)
 	t.Parallel()
 	c := start(t, lab.Config{Principals: true})
 	c.orders(1500)
@@ -148,6 +150,7 @@ func TestEvents(t *testing.T) {
 
 // TestTampering puts a lying proxy between the page and a node.
 func TestTampering(t *testing.T) {
+	level.Smoke(t)
 	t.Parallel()
 	c := start(t, lab.Config{Principals: true})
 	c.orders(1)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/processes"
 )
 
@@ -24,6 +25,7 @@ const mostOfCurl = 1.5
 // TestHookCost times the hooks of permitted calls from their start to their exit, on three nodes. In turns with
 // them, curl submits an event, which gives the baseline for this machine.
 func TestHookCost(t *testing.T) {
+	level.Nightly(t, "guard-cost")
 	if *hookCalls == 0 {
 		t.Skip("run make guard-bench")
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 const reviewedPolicy = `environment: production
@@ -95,6 +96,7 @@ func (o *office) disabled(button string) {
 }
 
 func TestInbox(t *testing.T) {
+	level.Smoke(t)
 	t.Parallel()
 	o := openOffice(t, "ann", "inbox")
 	o.p.sees("Requests appear here")

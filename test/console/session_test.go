@@ -13,10 +13,12 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/processes"
 )
 
 func TestSignIn(t *testing.T) {
+	level.Smoke(t)
 	t.Parallel()
 	c := start(t, lab.Config{Principals: true})
 	p := newPage(t)

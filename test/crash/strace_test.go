@@ -26,7 +26,7 @@ const traced = "openat,close,write,pwrite64,writev,pwritev,pwritev2,ftruncate,tr
 func needStrace(t *testing.T) {
 	t.Helper()
 	if !*must {
-		t.Skip("processes, under strace: `make crash` runs them")
+		t.Skip("processes, under strace: `.ci/nightly crash` runs them")
 	}
 	out, err := exec.Command("strace", "-f", "--seccomp-bpf", "-o", os.DevNull, "-e", "trace=close", "true").CombinedOutput()
 	if err == nil {

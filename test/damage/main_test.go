@@ -1,5 +1,7 @@
 //go:build linux
 
+//level:nightly
+
 package damage
 
 import (

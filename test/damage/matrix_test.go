@@ -18,6 +18,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/corrupt"
 	"github.com/exonode/exonode/internal/files/damage"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // The outcomes of a trial, besides the remedies.
@@ -140,6 +141,7 @@ func report(results []result) {
 
 // TestRemedies times one trial per remedy, with two healthy peers. The node must find the damage by itself.
 func TestRemedies(t *testing.T) {
+	level.Nightly(t, "remedies")
 	if *entries == 0 {
 		t.Skip("it builds a large cluster: set -entries, such as to 100000")
 	}

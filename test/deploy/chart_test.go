@@ -16,6 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 const (
@@ -26,7 +28,7 @@ const (
 
 func needKubernetes(t *testing.T) {
 	if *kubernetes == "" {
-		t.Skip("run make kubernetes-test")
+		t.Skip("run .ci/nightly kubernetes")
 	}
 }
 
@@ -77,6 +79,7 @@ func at(value any, path string) any {
 }
 
 func TestChartGivesTheManifest(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	want := output(t, offline(t, "../../scripts/manifest.sh"))
 	if diff := cmp.Diff(string(readFile(t, "../../deploy/kubernetes.yaml")), string(want)); diff != "" {
 		t.Errorf("deploy/kubernetes.yaml is stale: run make manifest\n%s", diff)
@@ -84,10 +87,12 @@ func TestChartGivesTheManifest(t *testing.T) {
 }
 
 func TestChartPassesLint(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	output(t, helmWith(t, "", "lint", "--strict"))
 }
 
 func TestChartKeepsSettingsIntact(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	const awkward = " a: \"b\" #c, 'd' \\ $(E) $$ {{ f }} <no value> é\n---\n"
 	objects := render(t, "exonode", `
 settings: {archive: "off", bootstrap-expect: 0, hold-rules: true, local-window: 90d, log-format: null, seeds: [a, "b:1"],
@@ -115,12 +120,14 @@ backup: {settings: {keep: null, every: 5m}}`)
 
 // Deleting the last line under `settings:` leaves null, for which Helm drops the defaults in values.yaml.
 func TestChartTakesEmptySettings(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	if diff := cmp.Diff(render(t, "exonode", ""), render(t, "exonode", "settings:")); diff != "" {
 		t.Errorf("an empty key changes the pods:\n%s", diff)
 	}
 }
 
 func TestChartShapesPods(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	const (
 		voter   = "StatefulSet/exonode.spec.template.spec."
 		standby = "StatefulSet/exonode-standby.spec.template.spec."
@@ -157,6 +164,7 @@ func TestChartShapesPods(t *testing.T) {
 }
 
 func TestChartLeadsVotersToTheStandby(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	for values, want := range map[string]bool{"standby: {enabled: true}": true, "standby: {enabled: false}": false} {
 		args := at(render(t, "shop", values), "StatefulSet/shop-exonode.spec.template.spec.containers.0.args").([]any)
 		if got := slices.Contains(args, any("--seeds=shop-exonode-standby")); got != want {
@@ -175,6 +183,7 @@ func recoverPod(t *testing.T, objects object, name string) (pod object) {
 
 // The pod for the takeover must run where the standby does, and leave the volume's owners and modes as they are.
 func TestChartRendersTheTakeover(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	objects := render(t, "shop", `
 imagePullSecrets: [{name: a}]
 pod: {nodeSelector: {site: east}, tolerations: [{key: b}], serviceAccountName: c}
@@ -196,6 +205,7 @@ standby: {pod: {nodeSelector: {site: west}, nodeAffinity: {d: e}}}`)
 }
 
 func TestChartLeavesIDsToThePlatformAsASubchart(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	parent := t.TempDir()
 	must(t, os.CopyFS(filepath.Join(parent, "charts", "exonode"), os.DirFS(chart)))
 	must(t, os.WriteFile(filepath.Join(parent, "Chart.yaml"), []byte("{apiVersion: v2, name: shop, version: 1.0.0}"), 0o600))
@@ -213,6 +223,7 @@ func TestChartLeavesIDsToThePlatformAsASubchart(t *testing.T) {
 }
 
 func TestChartRefusesMistakes(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	for values, want := range map[string]string{
 		"replica: 3":                         "replica",
 		"replicas: three":                    "replicas",
@@ -240,6 +251,7 @@ func TestChartRefusesMistakes(t *testing.T) {
 }
 
 func TestChartKeepsReleasesApart(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	first := render(t, "exonode", "")
 	if diff := cmp.Diff(first, render(t, "exonode", "")); diff != "" {
 		t.Errorf("two renderings differ:\n%s", diff)
@@ -252,6 +264,7 @@ func TestChartKeepsReleasesApart(t *testing.T) {
 }
 
 func TestChartScopesAlerts(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	const job = "default/shop-exonode"
 	var source object
 	must(t, yaml.Unmarshal(readFile(t, "../../deploy/monitoring/alerts.yaml"), &source))

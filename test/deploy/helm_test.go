@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"filippo.io/age"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // asAnn has the flags with which commands reach the guide's cluster.
@@ -27,6 +29,7 @@ type helmGuide struct {
 
 // TestHelm takes one release through its life, with the guide's commands and values.
 func TestHelm(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	needKubernetes(t)
 	g := &helmGuide{kubelet: newKubelet(newControlPlane(t))}
 	began := time.Now()

@@ -13,12 +13,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/netns"
 )
 
 // TestScenarioOfInstallPage runs every block of commands for containers in docs/run/INSTALL.md, on hosts in network
 // namespaces. docker-run.sh stands in for Docker, and runs the release's image.
 func TestScenarioOfInstallPage(t *testing.T) {
+	level.Nightly(t, "deploy")
 	if err := netns.Check(); err != nil {
 		t.Skip(err)
 	}

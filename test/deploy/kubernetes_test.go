@@ -19,6 +19,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/releases"
 )
 
@@ -37,6 +38,7 @@ var releasedManifest = releases.Previous() + ":deploy/kubernetes.yaml"
 // TestKubernetes applies the manifest over that of the previous release, and then rolls out and drains its pods. Meanwhile,
 // a client that never retries submits events through the Service.
 func TestKubernetes(t *testing.T) {
+	level.Nightly(t, "kubernetes")
 	needKubernetes(t)
 	k, ctx := newKubelet(newControlPlane(t)), t.Context()
 	file, err := filepath.Abs(*manifest)

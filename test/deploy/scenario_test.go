@@ -11,11 +11,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // TestScenario takes one cluster through the events of its life. After each, every node must have
 // every acknowledged event.
 func TestScenario(t *testing.T) {
+	level.Nightly(t, "deploy")
 	began := time.Now()
 	c := &cluster{hosts: newHosts(t), t: t}
 	nodes := []int{1, 2, 3}

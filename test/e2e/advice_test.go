@@ -23,7 +23,7 @@ import (
 //	a.run("exonode cluster remove")           // a command, as the remedy prints it
 //	a.resolved()
 //
-// `make advice` runs them. test/arch checks that each code has one.
+// `.ci/nightly e2e` runs them. test/arch checks that each code has one.
 
 // advice is a problem that status has reported.
 type advice struct {

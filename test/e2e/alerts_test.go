@@ -13,20 +13,20 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/processes"
 )
 
-// The tests named TestPrometheus… have a real Prometheus watch a real cluster. `make alerts-test` runs them.
+// The tests named TestPrometheus… have a real Prometheus watch a real cluster. `.ci/nightly alerts` runs them.
 
 const (
 	firingUndelivered = `count by (code, severity) (ALERTS{alertname="ExonodeEventsUndelivered", alertstate="firing"})`
 	firingRunningOut  = `count by (what, level, severity) (ALERTS{alertname="ExonodeRunningOut", alertstate="firing"})`
 )
 
-// needPrometheus skips a test unless long tests are wanted, and Prometheus is installed.
+// needPrometheus skips a test unless Prometheus is installed.
 func needPrometheus(t *testing.T) {
 	t.Helper()
-	long(t)
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Skip("needs Debian's package prometheus")
 	}
@@ -68,6 +68,7 @@ func (p *prometheus) namesNone(texts ...string) {
 
 // TestPrometheusUndelivered first sends what must not raise the alert, and then what must.
 func TestPrometheusUndelivered(t *testing.T) {
+	level.Nightly(t, "alerts")
 	needPrometheus(t)
 	t.Parallel()
 	const policy = "environment: development\nprotect:\n  - {what: app.forbidden, deny: never}\n"
@@ -115,6 +116,7 @@ func TestPrometheusUndelivered(t *testing.T) {
 
 // TestPrometheusRunningOut has a service's token and the only operator's token run out. The alert waits two real minutes.
 func TestPrometheusRunningOut(t *testing.T) {
+	level.Nightly(t, "alerts")
 	needPrometheus(t)
 	t.Parallel()
 	c := startWithTokens(t, lab.Config{})
@@ -142,6 +144,7 @@ func TestPrometheusRunningOut(t *testing.T) {
 // TestPrometheusWellRun replaces tokens of an hour in good time and under load, and lets the previous ones lapse.
 // Meanwhile, a file is imported twice, and the leader is killed. Each step in time also restarts the nodes.
 func TestPrometheusWellRun(t *testing.T) {
+	level.Nightly(t, "alerts")
 	needPrometheus(t)
 	t.Parallel()
 	c := startWithTokens(t, lab.Config{})
@@ -181,6 +184,7 @@ func TestPrometheusWellRun(t *testing.T) {
 
 // TestPrometheusBackups stops one of two following backups.
 func TestPrometheusBackups(t *testing.T) {
+	level.Nightly(t, "alerts")
 	needPrometheus(t)
 	t.Parallel()
 	const firing = `count by (alertname, location) (ALERTS{alertname=~"ExonodeBackup.*", alertstate="firing"})`
@@ -215,6 +219,7 @@ var monitorAlert = regexp.MustCompile("Alert on `([^`]+)`, with `for: (\\w+)`")
 
 // TestPromtoolMonitorAlert runs the cases of testdata/monitor_alert_test.yaml on the guide's alert for a monitor.
 func TestPromtoolMonitorAlert(t *testing.T) {
+	level.Nightly(t, "alerts")
 	t.Parallel()
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("needs promtool, from Debian's package prometheus")

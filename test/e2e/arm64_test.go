@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/chaos"
 	"github.com/exonode/exonode/chaos/check"
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 var arm64 = flag.String("arm64", "", "`program` for linux/arm64, which TestMixedArchitectures runs with qemu-aarch64")
@@ -62,8 +63,9 @@ limits:
 
 // TestMixedArchitectures runs a cluster in which each node continues with the data of the other architecture.
 func TestMixedArchitectures(t *testing.T) {
+	level.Nightly(t, "arm64")
 	if *arm64 == "" {
-		t.Skip("make arm64-test runs it")
+		t.Skip(".ci/nightly arm64 runs it")
 	}
 	program := filepath.Join(t.TempDir(), "exonode")
 	must(t, os.WriteFile(program, fmt.Appendf(nil, alternating, exonode, *arm64), 0o700))

@@ -13,10 +13,12 @@ import (
 
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // TestChaosUp checks that a lab owns its directory from the start until its processes have ended.
 func TestChaosUp(t *testing.T) {
+	level.Nightly(t, "e2e-limits")
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "lab")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -125,6 +127,7 @@ func TestChaosRunFails(t *testing.T) {
 
 // TestChaosExample runs the example scenario of docs/chaos/write-a-scenario.md, shortened.
 func TestChaosExample(t *testing.T) {
+	level.Nightly(t, "e2e-limits")
 	t.Parallel()
 	doc, err := os.ReadFile("../../docs/chaos/write-a-scenario.md")
 	must(t, err)
@@ -145,6 +148,7 @@ func TestChaosExample(t *testing.T) {
 // TestChaosRunAhead checks that events become final again after the clock of a single node was
 // briefly ahead.
 func TestChaosRunAhead(t *testing.T) {
+	level.Nightly(t, "e2e-limits")
 	t.Parallel()
 	work := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(work, "ahead.yaml"), []byte("nodes: 1\nlength: 2s\nsteps:\n- {at: 0s, do: clock n1 +30m}\n"), 0o600))
@@ -159,6 +163,7 @@ func TestChaosRunAhead(t *testing.T) {
 // TestChaosAgainst runs the lab's workload and checks against a cluster that it didn't start and
 // that already has entries. The verdict must note which nodes were not compared.
 func TestChaosAgainst(t *testing.T) {
+	level.Nightly(t, "e2e-limits")
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
 	c.pump("past", 100, 100)
@@ -170,6 +175,7 @@ func TestChaosAgainst(t *testing.T) {
 // operator who can't approve. A node that is named twice counts once. A caller who lacks a role
 // must write nothing.
 func TestChaosAgainstPrincipals(t *testing.T) {
+	level.Nightly(t, "e2e-limits")
 	t.Parallel()
 	c := newCluster(t, lab.Config{Principals: true, Environment: "production", Args: []string{"--without-token", ""}})
 	must(t, c.StartAll(c.ctx))

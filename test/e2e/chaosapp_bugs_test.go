@@ -4,10 +4,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // TestChaosTestFindsBugs runs a program with each usual bug, and without any, against the default scenario.
 func TestChaosTestFindsBugs(t *testing.T) {
+	level.Nightly(t, "e2e-limits")
 	t.Parallel()
 	program, err := filepath.Abs("testdata/pay.py")
 	must(t, err)

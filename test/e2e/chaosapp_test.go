@@ -10,11 +10,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // TestChaosTest checks the verdict of `exonode chaos test` for each way in which a program can end.
 // TestChaosTestFindsBugs has the programs that retry.
 func TestChaosTest(t *testing.T) {
+	level.Nightly(t, "e2e-limits")
 	t.Parallel()
 	const (
 		submit  = `"$0" submit --kind order.placed --data {}`

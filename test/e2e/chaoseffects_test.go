@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/chaos/check"
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/chaos/report"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/overlay"
 )
 
@@ -78,6 +79,7 @@ func sabotaged(t *testing.T) string {
 
 // TestInjectorOff checks that a run fails, for the right reason, if its faults don't work.
 func TestInjectorOff(t *testing.T) {
+	level.Smoke(t)
 	program := sabotaged(t)
 	for _, c := range []struct{ bug, scenario, duration string }{
 		{"all", "partitions", "9s"},
@@ -101,6 +103,7 @@ func TestInjectorOff(t *testing.T) {
 
 // TestChaosRunVerdicts checks the results that a scenario's faults and expectations decide.
 func TestChaosRunVerdicts(t *testing.T) {
+	level.Nightly(t, "e2e-limits")
 	t.Parallel()
 	const start = "nodes: 3\nlength: 4s\nworkload: {pause: 20ms}\nsteps:\n"
 	for name, c := range map[string]struct {
@@ -194,9 +197,7 @@ steps:
 
 // TestChaosBesideBusyLoops checks that a busy machine causes no contradiction. It may well fail a run's other checks.
 func TestChaosBesideBusyLoops(t *testing.T) {
-	if os.Getenv("EXONODE_LONG") != "1" {
-		t.Skip("set EXONODE_LONG=1")
-	}
+	level.Nightly(t, "chaos-busy")
 	for range 4 {
 		loop := exec.CommandContext(t.Context(), "sh", "-c", fmt.Sprintf("while kill -0 %d; do :; done", os.Getpid()))
 		must(t, loop.Start())

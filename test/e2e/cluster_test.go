@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,15 +18,16 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/processes"
 )
 
 // patience bounds a test; it is for machines that are busy with other things.
 const patience = 4 * time.Minute
 
-// limit is patience, and more for tests that are known to be long.
-func limit() time.Duration {
-	if os.Getenv("EXONODE_LONG") == "1" {
+// limit is patience, and more for the tests that have a nightly part of their own.
+func limit(t *testing.T) time.Duration {
+	if level.IsNightly(t) {
 		return 5 * patience
 	}
 	return patience
@@ -47,7 +47,7 @@ type cluster struct {
 // newCluster makes a cluster that ends with the test. Nothing runs yet.
 func newCluster(t *testing.T, cfg lab.Config) *cluster {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit())
+	ctx, cancel := context.WithTimeout(t.Context(), limit(t))
 	t.Cleanup(cancel)
 	c := &cluster{Lab: processes.New(t, cfg), t: t, ctx: ctx, ids: make(map[string]string)}
 	t.Cleanup(c.end)

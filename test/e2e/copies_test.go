@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // These tests need a process that really exits, pauses or replaces itself. test/stories has the other stories about copies.
@@ -64,6 +65,7 @@ func (c *cluster) barred(name string) {
 
 // TestClonedNode starts a copy of a voter's disk on a fourth host, and then follows the remedy.
 func TestClonedNode(t *testing.T) {
+	level.Smoke(t)
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
 	c.appendOne("before")

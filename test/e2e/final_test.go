@@ -20,6 +20,7 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/test/kit/forge"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // final waits until a node returns a final checkpoint of at least size entries.
@@ -54,6 +55,7 @@ func (c *cluster) policyAt(name string, voters int) (p *checkpoint.Policy) {
 // TestFinal checks that committed entries become final on all nodes, even after the leader changes.
 // Receipts must verify with the cluster's policy, and altered receipts must not.
 func TestFinal(t *testing.T) {
+	level.Smoke(t)
 	t.Parallel()
 	c := startCluster(t, lab.Config{Nodes: 3, NodeArgs: func(n lab.Node) []string {
 		if n.Name == "n2" {
@@ -192,6 +194,7 @@ func TestClockAhead(t *testing.T) {
 // TestForkedFollower replaces a node's store with a forked chain whose hashes are all valid. The node must
 // cosign nothing, stop serving, and make the status fail, also after a restart. The others continue.
 func TestForkedFollower(t *testing.T) {
+	level.Smoke(t)
 	t.Parallel()
 	c := startCluster(t, lab.Config{Nodes: 3})
 	c.pump("honest", 40, 50)

@@ -18,9 +18,10 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
-var forgetAmong = flag.Int("forget-among", 20_000, "number of events in TestForget, a multiple of 2,000; EXONODE_LONG=1 gives it more time")
+var forgetAmong = flag.Int("forget-among", 20_000, "number of events in TestForget, a multiple of 2,000")
 
 // TestForget erases a person and then a customer while the leader is killed, and lets another customer's entries expire.
 // After each, no file may have their names or the hashes of those. Proofs, new nodes and backups must still work.
@@ -30,7 +31,7 @@ func TestForget(t *testing.T) {
 }
 
 func TestForgetAmongAMillion(t *testing.T) {
-	long(t)
+	level.Nightly(t, "million")
 	forget(t, many)
 }
 

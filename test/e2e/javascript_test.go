@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/strictproxy"
 )
 
@@ -17,6 +18,7 @@ var needed = flag.Bool("must", false, "fail where a program is missing that a te
 // TestJavaScript: what is for browsers verifies a receipt of a cluster, and follows its
 // log from one node to the next. It reaches the last one through the strict proxy.
 func TestJavaScript(t *testing.T) {
+	level.Nightly(t, "web")
 	node, err := exec.LookPath("node")
 	if err != nil && *needed {
 		t.Fatalf("%v: apt-get install nodejs", err)

@@ -6,11 +6,13 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // TestKillLeader kills the leader ten times in a row under load, then all nodes
 // at once. Each comes back from its own disk.
 func TestKillLeader(t *testing.T) {
+	level.Smoke(t)
 	t.Parallel()
 	killLeader(t, 10)
 }

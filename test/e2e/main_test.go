@@ -1,3 +1,5 @@
+//level:nightly
+
 package e2e
 
 import (

@@ -14,6 +14,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/processes"
 )
 
@@ -21,6 +22,7 @@ import (
 // chain before it is added, and becomes a voter. Then it is removed, ends, and
 // can't come back; and another one leaves.
 func TestMembers(t *testing.T) {
+	level.Smoke(t)
 	t.Parallel()
 	c := startCluster(t, lab.Config{Args: shortLogs})
 	c.pump("bulk", 18*(1<<20)/bulkSize, bulkSize)

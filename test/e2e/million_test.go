@@ -13,15 +13,8 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/node/ledger"
+	"github.com/exonode/exonode/test/kit/level"
 )
-
-// long skips a test that takes minutes, unless EXONODE_LONG is 1.
-func long(t *testing.T) {
-	t.Helper()
-	if os.Getenv("EXONODE_LONG") != "1" {
-		t.Skip("takes minutes: set EXONODE_LONG=1")
-	}
-}
 
 const (
 	few  = 10_000
@@ -39,7 +32,7 @@ const (
 // entries, and restarts the nodes with the latter. The times are printed; what
 // is held is the work done, and memory.
 func TestMillionEntries(t *testing.T) {
-	long(t)
+	level.Nightly(t, "million")
 	c := startCluster(t, lab.Config{Args: []string{"--snapshot-bytes", "1048576"}})
 	c.grow(0, few)
 	small := c.snapshotCost(few)

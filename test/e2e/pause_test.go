@@ -13,6 +13,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // TestPauseLeader stops the leader where it stands, with events in flight. The
@@ -20,6 +21,7 @@ import (
 // for a moment that it still leads. Nothing is lost or doubled, and it tells
 // nobody of a chain without what was acknowledged meanwhile.
 func TestPauseLeader(t *testing.T) {
+	level.Smoke(t)
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
 	l := c.startLoad("pause", 6)

@@ -18,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 const monitoring = "../../deploy/monitoring/"
@@ -146,6 +147,7 @@ func scrapeWithTLS(t *testing.T) (metrics string) {
 
 // TestPromtool has Prometheus parse every query, and run the tests of the alert rules.
 func TestPromtool(t *testing.T) {
+	level.Nightly(t, "alerts")
 	t.Parallel()
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("needs promtool, from Debian's package prometheus")

@@ -15,12 +15,16 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/residue"
 )
 
 // TestRedactWAL and TestRedactBoltDB look for redacted payloads in every file of every
 // node, once the command says that they are gone.
-func TestRedactWAL(t *testing.T)    { redact(t, "wal") }
+func TestRedactWAL(t *testing.T) {
+	level.Smoke(t)
+	redact(t, "wal")
+}
 func TestRedactBoltDB(t *testing.T) { redact(t, "boltdb") }
 
 func redact(t *testing.T, backend string) {

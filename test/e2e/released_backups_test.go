@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/processes"
 )
 
@@ -29,7 +30,7 @@ func (c *cluster) followOnce(program, name, store string) {
 
 // TestUpgradeFromReleaseWithFollowingBackups lets the writers and nodes of the release and of this build take turns.
 func TestUpgradeFromReleaseWithFollowingBackups(t *testing.T) {
-	long(t)
+	level.Nightly(t, "upgrades")
 	released := processes.Released(t)
 	programs := map[string]string{"n1": released, "n2": released, "n3": exonode}
 	c := startCluster(t, lab.Config{NodeBinary: func(n lab.Node) string { return programs[n.Name] }})

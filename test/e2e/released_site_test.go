@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/chaos/lab"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/processes"
 	"github.com/exonode/exonode/test/kit/releases"
 )
@@ -27,7 +28,7 @@ type releasedSite struct {
 // TestUpgradeFromReleaseWithEverything upgrades a cluster under load, with an archive, a standby and a following backup.
 // After this build has written its entries, the release's programs must still work, and all nodes can go back.
 func TestUpgradeFromReleaseWithEverything(t *testing.T) {
-	long(t)
+	level.Nightly(t, "upgrades")
 	s := &releasedSite{released: processes.Released(t), upgraded: make(map[string]bool), files: t.TempDir()}
 	s.cluster = startCluster(t, lab.Config{Binary: s.released, Principals: true, Archive: true, Args: shortLogs, NodeBinary: s.program})
 	s.load = s.startLoad("everything", 2)

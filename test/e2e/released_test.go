@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/ledger/segments"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/processes"
 )
 
@@ -34,7 +35,7 @@ func (c *cluster) firstSegmentBytes(name string) (total int64) {
 // TestUpgradeFromReleaseBelowFloor upgrades a cluster that the release has begun with --hold-rules, and so with the first
 // rules version. It follows the status's advice under load. The nodes then compress their entries, and gain checksums.
 func TestUpgradeFromReleaseBelowFloor(t *testing.T) {
-	long(t)
+	level.Nightly(t, "upgrades")
 	held := setup{hold: true}
 	upgraded := setup{hold: true, next: true}
 	m := startBuilds(t, processes.Released(t), exonode, map[string]setup{"n1": held, "n2": held, "n3": held})
@@ -94,7 +95,7 @@ func (c *cluster) awaitCompression(name string, plain int64) {
 
 // TestUpgradeFromReleaseWithoutAlarm upgrades a cluster of the previous release under load, with a crash and a way back.
 func TestUpgradeFromReleaseWithoutAlarm(t *testing.T) {
-	long(t)
+	level.Nightly(t, "upgrades")
 	m := startBuilds(t, processes.Released(t), exonode, map[string]setup{})
 	l := m.startLoad("released", 4)
 	names := []string{"n1", "n2", "n3"}

@@ -13,12 +13,13 @@ import (
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // TestSlowLeaderDisk compares the throughput before, and 15 s after, the leader's disk becomes 100 ms
 // slower. It needs an otherwise idle machine.
 func TestSlowLeaderDisk(t *testing.T) {
-	long(t)
+	level.Nightly(t, "slow-disk")
 	for name, stores := range map[string][]faults.Store{"disk": nil, "log": {faults.RaftLog}, "ledger": {faults.Ledger}} {
 		for _, writers := range []int{1, 256} {
 			t.Run(fmt.Sprintf("%s-%d", name, writers), func(t *testing.T) { checkSlowLeaderDisk(t, stores, writers) })

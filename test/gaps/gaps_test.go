@@ -1,3 +1,5 @@
+//level:nightly
+
 package main
 
 import (
@@ -13,6 +15,8 @@ import (
 	"testing"
 
 	audit "github.com/exonode/exonode/cmd/exonode/audit/gocode"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 var seeds = flag.String("seeds", "", "audit the copies for these `seeds`, such as 1-20")
@@ -46,9 +50,10 @@ var commands = map[string][]string{
 
 // TestAudit runs the audit commands on the copies. They must find each gap, and nothing else.
 func TestAudit(t *testing.T) {
+	level.Nightly(t, "gaps")
 	var first, last uint64
 	if *seeds == "" {
-		t.Skip("make gaps runs it")
+		t.Skip(".ci/nightly gaps runs it")
 	} else if _, err := fmt.Sscanf(*seeds, "%d-%d", &first, &last); err != nil {
 		t.Fatalf("seeds %q: want two numbers, such as 1-20", *seeds)
 	}

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	audit "github.com/exonode/exonode/cmd/exonode/audit/gocode"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // skippedGates are mistakes in Exonode's own routes. Each replaces a text in a file, and must lead to a finding about a call.
@@ -38,11 +40,9 @@ var skippedGates = []struct{ file, old, next, call string }{
 	},
 }
 
-// TestOwnGates audits a copy of Exonode with skippedGates. `make audit` first checks that the original has no finding.
+// TestOwnGates audits a copy of Exonode with skippedGates. `.ci/nightly audit` first checks that the original has no finding.
 func TestOwnGates(t *testing.T) {
-	if os.Getenv("EXONODE_FOREIGN") == "" {
-		t.Skip("make audit runs it")
-	}
+	level.Nightly(t, "audit")
 	dir := t.TempDir()
 	copying := exec.CommandContext(t.Context(), "sh", "-c", `git ls-files -z --cached --others --exclude-standard | tar -c --null -T - | tar -xC "$0"`, dir)
 	copying.Dir = "../.."

@@ -10,7 +10,7 @@ import { startLedger } from "exonode/testing";
 import pg from "pg";
 import { range, take, temporary } from "./fake.js";
 
-assert.ok(process.env.TEST_DATABASE_URL, "run make js-test");
+assert.ok(process.env.TEST_DATABASE_URL, "run .ci/nightly js");
 const pool = new pg.Pool({ connectionString: process.env.TEST_DATABASE_URL, allowExitOnIdle: true });
 
 /** @param {import("./fake.js").Test} t @param {number} rate */

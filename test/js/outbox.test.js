@@ -8,7 +8,7 @@ import { startLedger } from "exonode/testing";
 import pg from "pg";
 import { range, take } from "./fake.js";
 
-assert.ok(process.env.TEST_DATABASE_URL, "run make js-test");
+assert.ok(process.env.TEST_DATABASE_URL, "run .ci/nightly js");
 const pool = new pg.Pool({ connectionString: process.env.TEST_DATABASE_URL, allowExitOnIdle: true });
 const node = await startLedger({ kinds: ["doc.*"] });
 after(() => node.stop());

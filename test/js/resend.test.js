@@ -12,7 +12,7 @@ import { Client, PostgresOutbox } from "exonode";
 import pg from "pg";
 import { json, relay, serve, take, temporary } from "./fake.js";
 
-assert.ok(process.env.TEST_DATABASE_URL, "run make js-test");
+assert.ok(process.env.TEST_DATABASE_URL, "run .ci/nightly js");
 const pool = new pg.Pool({ connectionString: process.env.TEST_DATABASE_URL, allowExitOnIdle: true });
 const binary = String(process.env.EXONODE_BINARY);
 

@@ -1,3 +1,6 @@
+//level:full
+//race:nightly
+
 // Package manual runs the commands of the README, the tutorial and the guides as they are written. Each page has a script
 // in testdata, which sets up what the page assumes, runs its blocks with the functions of reader.sh, and checks their
 // effects. A script has its own network, mounts and processes, so it can use a page's ports and paths.
@@ -82,7 +85,7 @@ func TestPages(t *testing.T) {
 				return
 			}
 			if *binary == "" {
-				t.Skip("run make manual-test")
+				t.Skip("run .ci/nightly manual")
 			}
 			if text := read(t, page); strings.Contains(text, "```sh") {
 				t.Parallel()
@@ -99,7 +102,7 @@ func TestPages(t *testing.T) {
 // each script names the guides.
 func TestProcedures(t *testing.T) {
 	if *binary == "" {
-		t.Skip("run make manual-test")
+		t.Skip("run .ci/nightly manual")
 	}
 	scripts, err := filepath.Glob("testdata/procedures/*.sh")
 	must(t, err)

@@ -46,7 +46,7 @@ type lab struct {
 
 func eachClient(t *testing.T, test func(*lab)) {
 	if *programs == "" {
-		t.Skip("`make mcp-test` runs it")
+		t.Skip("`.ci/nightly mcp` runs it")
 	}
 	for name, client := range map[string][]string{
 		"python":     {*programs + "/venv/bin/python", *programs + "/client.py"},

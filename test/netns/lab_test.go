@@ -15,6 +15,8 @@ import (
 	"testing"
 	"text/tabwriter"
 	"time"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // linkFault is a row of the table: commands of exonode chaos, and what they must cause.
@@ -65,6 +67,7 @@ var linkFaults = []linkFault{
 // TestLabAgainstNftables plays each link fault twice: in the chaos lab, and in network namespaces. Both must
 // have the outcome that the table states, so they also agree with each other.
 func TestLabAgainstNftables(t *testing.T) {
+	level.Nightly(t, "lab-nftables")
 	for _, tool := range []string{"nft", "tc"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Fatalf("install nftables and iproute2: %v", err)

@@ -1,5 +1,8 @@
 //go:build unix
 
+//level:full
+//race:never
+
 // Package nightly tests how .ci/nightly keeps its results. It runs the script with fake parts, in a repository of its own.
 package nightly
 
@@ -18,7 +21,7 @@ job first
 part a '' 'echo ran:a'
 part b '' 'echo ran:b; eval "${B-}"'
 job second
-part c '' 'echo ran:c'
+part c '' "echo ran:c $(repeat usual long)"
 needs c "${C-bash}"
 `
 
@@ -41,7 +44,7 @@ func newCheckout(t *testing.T) checkout {
 		t.Fatal("the script's parts were not found")
 	}
 	c := checkout{t, t.TempDir()}
-	c.run("git init -q && mkdir .ci && echo /bin/ >.gitignore && echo : >.ci/install", "", 0)
+	c.run("git init -q && mkdir .ci && echo /bin/ >.gitignore && echo : >.ci/install && echo : >.ci/functions", "", 0)
 	if err := os.WriteFile(filepath.Join(c.dir, ".ci/nightly"), []byte(before+fakeParts+"usage="+after), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -105,6 +108,14 @@ func TestJobsShareTheParts(t *testing.T) {
 	c.run(".ci/nightly --job second", "c", 0)
 	c.run(".ci/nightly --job third", "", 2, "one of these: first second")
 	c.run(".ci/nightly --job", "", 2)
+}
+
+func TestOtherSettingsDoNotCount(t *testing.T) {
+	c := newCheckout(t)
+	c.run("ARGS=-v .ci/nightly", "abc", 0, `^c +ok .*not kept`)
+	c.run(".ci/nightly", "abc", 0, `^ran:c usual`)
+	c.run(".ci/nightly --long", "abc", 0, `^ran:c long`)
+	c.run(".ci/nightly --long", "", 0, `^c +ok`)
 }
 
 func TestOtherCodeDoesNotCount(t *testing.T) {

@@ -1,3 +1,6 @@
+//level:full
+//race:never
+
 package planted
 
 import (
@@ -101,7 +104,7 @@ func TestPlanted(t *testing.T) {
 	var names []string
 	switch *bugs {
 	case "":
-		t.Skip("it takes a while: `make planted` runs it")
+		t.Skip("it takes a while: `.ci/nightly planted` runs it")
 	case "all":
 		names = slices.Sorted(maps.Keys(Bugs))
 		names = slices.DeleteFunc(names, func(name string) bool { return Bugs[name].Forks || Bugs[name].Busy })

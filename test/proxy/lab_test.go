@@ -1,6 +1,6 @@
 //go:build proxy
 
-// Package proxy runs the commands through real proxies: make proxy-test.
+// Package proxy runs the commands through real proxies: .ci/nightly proxy.
 package proxy
 
 import (

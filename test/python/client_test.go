@@ -35,7 +35,7 @@ func TestNoImportCircle(t *testing.T) {
 	}
 }
 
-// TestClient uses each part of the Python client once, from the checkout. make python-test has the other tests.
+// TestClient uses each part of the Python client once, from the checkout. .ci/nightly python-client has the other tests.
 func TestClient(t *testing.T) {
 	program := python(t)
 	t.Parallel()

@@ -16,7 +16,7 @@ var must = flag.Bool("must", false, "run all, and fail where there is no python3
 func long(t *testing.T) {
 	t.Helper()
 	if !*must {
-		t.Skip("`make verify-python` runs it")
+		t.Skip("`.ci/nightly python` runs it")
 	}
 }
 

@@ -43,7 +43,7 @@ type cluster struct {
 func startCluster(t *testing.T) cluster {
 	t.Helper()
 	if *installed == "" {
-		t.Skip("`make python-test` runs it")
+		t.Skip("`.ci/nightly python-client` runs it")
 	}
 	policy := block(t, "policy") + "kinds: {order.place: {}, refund.issue: {}}\n"
 	lab := chaostest.Start(t, chaostest.Config{Policy: []byte(policy), Principals: true, TLS: true})

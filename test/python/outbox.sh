@@ -22,8 +22,7 @@ for part in "${@:2}"; do
 	echo "--- $part"
 	case $part in
 	trials)
-		"${GO:-go}" test -C "$CHECKOUT" -vet=off -count=1 -v -timeout 30m -run '^TestTakeover$' ./test/python \
-			-args -binary="$EXONODE_BINARY" -client="$work/venv/bin/python" -trials="${TRIALS:-10}"
+		"$CHECKOUT/scripts/tests.sh" python-outbox -v -binary="$EXONODE_BINARY" -client="$work/venv/bin/python" -trials="${TRIALS:-10}"
 		;;
 	javascript)
 		cp "$CHECKOUT"/test/js/package*.json .

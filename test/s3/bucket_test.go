@@ -1,3 +1,6 @@
+//level:full
+//race:nightly
+
 package s3_test
 
 import (

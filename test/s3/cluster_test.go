@@ -53,7 +53,7 @@ type cluster struct {
 func startCluster(t *testing.T, cfg lab.Config) *cluster {
 	cfg.Binary = os.Getenv("EXONODE_BINARY")
 	if cfg.Binary == "" {
-		t.Skip("run make s3-test")
+		t.Skip("run .ci/nightly s3")
 	}
 	l := processes.Start(t, cfg)
 	c := processes.Client(t, client.Config{Addresses: l.Addrs(), RetryFor: 2 * time.Minute})

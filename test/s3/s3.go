@@ -1,5 +1,5 @@
 // Package s3 runs a real S3 server on loopback for a test. It has versions, Object Lock and policies. The tests that use
-// it are skipped unless EXONODE_S3_TOOLS names the directory with the server's program, as `make s3-test` does. The server
+// it are skipped unless EXONODE_S3_TOOLS names the directory with the server's program, as `.ci/nightly s3` does. The server
 // is MinIO, or SeaweedFS if EXONODE_S3_SERVER is seaweedfs.
 package s3
 
@@ -56,7 +56,7 @@ type Server struct {
 func Tool(t testing.TB, name string) string {
 	dir := os.Getenv("EXONODE_S3_TOOLS")
 	if dir == "" {
-		t.Skip("run make s3-test")
+		t.Skip("run .ci/nightly s3")
 	}
 	return filepath.Join(dir, name)
 }

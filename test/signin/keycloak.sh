@@ -30,7 +30,7 @@ until grep -qs 'Listening on' "$work/log"; do
 	sleep 1
 done
 
-go test -count=1 -timeout 20m -run TestKeycloak -v . -args "-keycloak=http://127.0.0.1:$port" "$@" || {
+../../scripts/tests.sh keycloak -v "-keycloak=http://127.0.0.1:$port" "$@" || {
 	tail -n 50 "$work/log" >&2
 	exit 1
 }

@@ -15,6 +15,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 var keycloakURL = flag.String("keycloak", "", "`URL` of a Keycloak on loopback whose administrator is admin/admin; see keycloak.sh")
@@ -170,8 +172,9 @@ func freePort(t *testing.T) int {
 }
 
 func TestKeycloak(t *testing.T) {
+	level.Nightly(t, "keycloak")
 	if *keycloakURL == "" {
-		t.Skip("run make keycloak")
+		t.Skip("run .ci/nightly keycloak")
 	}
 	items := "environment: staging\nprotect: [{what: app.deploy, by: sre}]\nteams: {sre: []}\nsign_in:\n"
 

@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/credentials"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/processes"
 )
 
@@ -39,8 +40,9 @@ type sender struct {
 // TestKeycloakRenewals: the relay and the three clients share the file of one login --keep-running. They outlast 20
 // renewals and an election, without an error and without losing an event.
 func TestKeycloakRenewals(t *testing.T) {
+	level.Nightly(t, "keycloak")
 	if *keycloakURL == "" {
-		t.Skip("run make keycloak")
+		t.Skip("run .ci/nightly keycloak")
 	}
 	r := newRealm(t, "services")
 	r.client("job", object{"access.token.lifespan": fmt.Sprint(sessionSeconds)}, object{"publicClient": false, "secret": "s", "serviceAccountsEnabled": true})

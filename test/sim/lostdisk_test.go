@@ -3,6 +3,8 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // TestLostDisk makes three machines of a cluster of three lose their disks, one after the other.
@@ -40,6 +42,7 @@ func TestLostDisk(t *testing.T) {
 
 // TestLostDisks loses disks along with other faults. Afterwards, the cluster must have replaced each of them.
 func TestLostDisks(t *testing.T) {
+	level.RaceNever(t)
 	lostDisks().withBug(t, *bug).test(t)
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/replay"
 	"github.com/exonode/exonode/test/planted"
 )
@@ -49,6 +50,7 @@ var searching = Config{Length: 30 * time.Second, Pace: time.Second, Think: 200 *
 
 // TestBugs plants one of the simulation's own bugs at a time, which some seed soon finds.
 func TestBugs(t *testing.T) {
+	level.RaceNever(t)
 	if testing.Short() {
 		t.Skip("make test-full runs it; TestMutationsAreCaught in chaos/check covers the checkers")
 	}

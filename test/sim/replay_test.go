@@ -16,7 +16,7 @@ import (
 // depend on when the garbage collector has run, so two runs of a seed show such a fault only rarely.
 func TestTimersReplay(t *testing.T) {
 	if !replay.Built {
-		t.Skip("make sim-replay runs it, with the overlay")
+		t.Skip(".ci/nightly sim-replay runs it, with the overlay")
 	}
 	const setting = "EXONODE_SWAP_TIMERS"
 	if swap, child := os.LookupEnv(setting); child {

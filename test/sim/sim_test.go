@@ -1,3 +1,5 @@
+//race:nightly
+
 // Half of a handshake's time is ML-KEM's, which has nothing to show here.
 
 //go:debug tlsmlkem=0

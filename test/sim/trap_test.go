@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/raftstore"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -133,12 +134,7 @@ var traps = []trap{
 
 // TestTrap checks that the cluster survives each trap, and that it doesn't without our fix.
 func TestTrap(t *testing.T) {
-	if *seeds != "" {
-		t.Skip("TestSim runs")
-	}
-	if testing.Short() {
-		t.Skip("make traps runs it; TestSeeds covers clusters with faults")
-	}
+	level.Nightly(t, "traps")
 	for _, trap := range traps {
 		t.Run(trap.name, func(t *testing.T) {
 			t.Parallel()

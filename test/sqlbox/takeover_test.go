@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/test/kit/kills"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/test/kit/takeover"
 )
 
@@ -29,6 +30,7 @@ func acceptInTable(t kills.Task, c *client.Client) error {
 }
 
 func TestTakeover(t *testing.T) {
+	level.Nightly(t, "takeovers")
 	for name, database := range databases {
 		t.Run(name, func(t *testing.T) {
 			takeover.Trials(t, func(t *testing.T) takeover.Sender {
@@ -46,6 +48,7 @@ func TestTakeover(t *testing.T) {
 
 // TestTakeoverInJavaScript is here since this module can start PostgreSQL. It needs `make test/js/node_modules`.
 func TestTakeoverInJavaScript(t *testing.T) {
+	level.Nightly(t, "takeovers")
 	takeover.Trials(t, func(t *testing.T) takeover.Sender {
 		host, _, _ := strings.Cut(strings.TrimPrefix(postgres(t).name, "host="), " ")
 		return func(task kills.Task) *exec.Cmd {

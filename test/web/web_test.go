@@ -1,3 +1,5 @@
+//level:nightly
+
 // Package web runs the browser verifier, as `make web` builds it, in Node.js and in headless
 // Chromium. The tests cover receipts and altered ones, and logs that grow, fork or go back.
 package web

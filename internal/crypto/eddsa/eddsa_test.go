@@ -1,3 +1,5 @@
+//level:full
+
 package eddsa_test
 
 import (

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/internal/files/diskqueue"
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // A history is what a process did with a queue, and what it was told.
@@ -170,6 +171,7 @@ func (h *history) afterwards(dir string, files *crashFS) error {
 // synced; goes on, after a restart of the machine or of the process alone; and
 // crashes again at every operation of that.
 func TestCrash(t *testing.T) {
+	level.RaceNightly(t)
 	dir := t.TempDir()
 	whole := newCrashFS()
 	if err := new(history).life(dir, whole); err != nil {

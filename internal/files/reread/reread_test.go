@@ -1,3 +1,5 @@
+//level:full
+
 package reread_test
 
 import (

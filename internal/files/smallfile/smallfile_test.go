@@ -1,3 +1,5 @@
+//level:full
+
 package smallfile_test
 
 import (

@@ -1,3 +1,5 @@
+//level:full
+
 package outbound_test
 
 import (

@@ -1,3 +1,5 @@
+//level:full
+
 package plural_test
 
 import (

@@ -1,3 +1,6 @@
+//level:full
+//race:nightly
+
 package textfile_test
 
 import (

@@ -1,3 +1,5 @@
+//level:full
+
 package runs
 
 import (
@@ -16,6 +18,7 @@ import (
 
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/files/atomicfile"
+	"github.com/exonode/exonode/test/kit/level"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -388,6 +391,7 @@ func TestClonedCluster(t *testing.T) {
 // TestCrashAfterStoppingACopy lets a peer crash just after it has stopped a copy that had committed more than its original.
 // The two must still not elect a leader without those entries.
 func TestCrashAfterStoppingACopy(t *testing.T) {
+	level.RaceNightly(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{t: t, at: make(map[string]*process)}
 		original := w.start(w.newDisk("a"), "a:1")

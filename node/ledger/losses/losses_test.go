@@ -1,3 +1,5 @@
+//level:full
+
 package losses_test
 
 import (

@@ -1,6 +1,6 @@
 mount -t tmpfs none /mnt
 replace /tmp/refunds /mnt/refunds
-replace 'make build' '' # make manual-test has done that
+replace 'make build' '' # .ci/nightly manual has done that
 ln -s "$ROOT/examples" .
 start dev 'exonode dev'
 await dev Ctrl-C

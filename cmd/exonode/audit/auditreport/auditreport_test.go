@@ -1,3 +1,5 @@
+//level:full
+
 package auditreport_test
 
 import (

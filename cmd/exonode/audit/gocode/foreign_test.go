@@ -10,6 +10,8 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 // labels say which changes of a published module can succeed without a checked record. They were written
@@ -30,12 +32,9 @@ type labels struct {
 }
 
 // TestForeign compares the analysis with the labels of published modules, so that the figures in
-// docs/go-audit/AUDIT-CODE.md stay true. It downloads them, so it only runs on request, as by make audit:
-// EXONODE_FOREIGN=1 go test ./cmd/exonode/audit/gocode -run Foreign -v
+// docs/go-audit/AUDIT-CODE.md stay true. It downloads them.
 func TestForeign(t *testing.T) {
-	if os.Getenv("EXONODE_FOREIGN") == "" {
-		t.Skip("downloads modules: make audit runs it")
-	}
+	level.Nightly(t, "audit")
 	var known map[string]map[string]string
 	decode(t, "testdata/foreign/differences.yaml", &known)
 	files, err := filepath.Glob("testdata/foreign/labels/*.yaml")

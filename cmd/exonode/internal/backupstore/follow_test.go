@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/exonode/exonode/test/kit/level"
 )
 
 func TestFollowsAndResumes(t *testing.T) {
@@ -29,6 +31,7 @@ func TestFollowsAndResumes(t *testing.T) {
 
 // The writer crashes before and after each change of the store, in a story with a renewal and a deletion.
 func TestCrashAtEveryStep(t *testing.T) {
+	level.RaceNightly(t)
 	for step, crashed := 1, true; crashed; step++ {
 		inWorld(t, func(w *world) {
 			steps := 0

@@ -1,3 +1,6 @@
+//level:full
+//race:never
+
 package cli
 
 import (

@@ -1,3 +1,6 @@
+//level:full
+//race:nightly
+
 package preflight
 
 import (

@@ -1,3 +1,5 @@
+//race:never
+
 package govern
 
 import (

@@ -1,3 +1,5 @@
+//race:never
+
 package hookfile_test
 
 import (
