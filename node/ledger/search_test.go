@@ -267,15 +267,6 @@ func (s *Store) forget(t *testing.T, sections ...uint64) {
 	ok(t, s.index.LoadSummaries())
 }
 
-// addOldSection adds a section to the index of earlier releases.
-func (s *Store) addOldSection(t *testing.T, section uint64) {
-	rows, err := s.indexHooks().OldRows(t.Context(), section)
-	ok(t, err)
-	for key, row := range rows {
-		ok(t, s.db.Set(key, row, pebble.NoSync))
-	}
-}
-
 func wantSections(t *testing.T, s *Store, want uint64) {
 	t.Helper()
 	s.awaitBackground()
@@ -392,17 +383,12 @@ func TestQuestionsSpareTheArchive(t *testing.T) {
 			t.Fatalf("after %d requests, the search ends with %v", requests.Load(), err)
 		}
 
-		// After an upgrade, the old index narrows searches.
-		for section := range uint64(3) {
-			m.addOldSection(t, section)
-		}
+		// Without its sections in the index, a search still rules entries out by their times.
 		m.forget(t, 0, 1, 2)
 		c.check(t, m.Store, 25)
 		synctest.Wait()
 		ok(t, m.files.Reopen())
 		requests.Store(0)
-		spares(seek.Query{Filter: chain.Filter{Subject: "absent"}, To: size})
-		spares(seek.Query{Filter: chain.Filter{Cause: size - 10, HasCause: true}, To: size})
 		spares(seek.Query{Filter: chain.Filter{TimeFrom: c.headers[local].Time}, To: size})
 		var up atomic.Bool
 		m.bucket.hook = func(string) error {
@@ -425,7 +411,7 @@ func TestQuestionsSpareTheArchive(t *testing.T) {
 	})
 }
 
-// TestSearchIndexIsChecked changes or deletes a row of each sort, in this index and in the old one.
+// TestSearchIndexIsChecked changes or deletes a row of each sort. A row of the old index does no harm, and goes.
 func TestSearchIndexIsChecked(t *testing.T) {
 	level.RaceNightly(t)
 	disk, c := vfs.NewMem(), newSearched()
@@ -433,7 +419,6 @@ func TestSearchIndexIsChecked(t *testing.T) {
 	ok(t, err)
 	ok(t, s.Commit(c.next(sectionSize)))
 	wantSections(t, s, 1)
-	s.addOldSection(t, 0)
 	rows, sorts := map[string][]byte{string(sectionKey(hashPrefix+string([]byte{columnActor, 7}), 1)): nil}, make(map[string]bool)
 	ok(t, s.each(mainSpace, tableTile, func(key, row []byte) error {
 		if sort := string(key[:3]); !strings.HasPrefix(sort, hashPrefix) || !sorts[sort] {
@@ -441,7 +426,7 @@ func TestSearchIndexIsChecked(t *testing.T) {
 		}
 		return nil
 	}))
-	if len(rows) != 2+columns+5 {
+	if len(rows) != 2+columns {
 		t.Fatalf("there are %d sorts of rows", len(rows))
 	}
 	s.readOnly = true
@@ -467,6 +452,7 @@ func TestSearchIndexIsChecked(t *testing.T) {
 		}
 		ok(t, s.db.Set([]byte(key), row, pebble.NoSync))
 	}
+	ok(t, s.db.Set(append(sectionKey(oldPrefix, 0), 0), []byte("a row"), pebble.NoSync))
 	ok(t, check())
 	s.readOnly = false
 	ok(t, s.Close())

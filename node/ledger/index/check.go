@@ -19,8 +19,6 @@ type indexCheck struct {
 	stored summaries
 	// stopped is set if no section can be added during the check.
 	stopped bool
-	// old is the number of sections in the old index.
-	old uint64
 	// hashed has the sum of each stored section's rows of hashes. These lie far apart, so one pass reads them all.
 	hashed []uint64
 	seed   maphash.Seed
@@ -45,9 +43,6 @@ func (r Reader) Verify(seen *Seen, checked func(entries uint64)) error {
 	err := x.loadSummaries() // a read-only store leaves damage to the verifier
 	c := indexCheck{reader: r, stored: x.summaries(), stopped: true}
 	if err == nil {
-		c.old, err = x.oldSections()
-	}
-	if err == nil {
 		err = c.sumHashes(func(int) error { return r.ctx.Err() })
 	}
 	if err != nil {
@@ -55,7 +50,7 @@ func (r Reader) Verify(seen *Seen, checked func(entries uint64)) error {
 		}
 		return err
 	}
-	end := max(c.old, uint64(len(c.stored)))
+	end := uint64(len(c.stored))
 	begun := make([]bool, end)
 	errs := make([]error, end)
 	turns := make(chan struct{}, min(runtime.GOMAXPROCS(0), maxSectionChecks))
@@ -65,7 +60,7 @@ func (r Reader) Verify(seen *Seen, checked func(entries uint64)) error {
 		turns <- struct{}{}
 		begun[section] = true
 		jobs.Go(func() {
-			errs[section] = c.checkBothIndexes(section, each)
+			errs[section] = c.sectionIfStored(section, each)
 			checked(SectionSize)
 			if errs[section] != nil {
 				failed.Store(true)
@@ -171,19 +166,10 @@ func (c *indexCheck) sumHashes(pause func(bytes int) error) error {
 	return nil
 }
 
-// checkBothIndexes checks a section in the old index and in the current one, as far as those have it.
-func (c *indexCheck) checkBothIndexes(section uint64, each headerSource) error {
+// sectionIfStored checks a section, unless the index lacks it.
+func (c *indexCheck) sectionIfStored(section uint64, each headerSource) error {
 	if err := c.reader.ctx.Err(); err != nil {
 		return err
-	}
-	if section < c.old {
-		old := c.reader.index.newOldSection()
-		if err := each(sectionSpan(section), old.add); err != nil {
-			return err
-		}
-		if _, err := c.compare(section, old.rows(section)); err != nil {
-			return err
-		}
 	}
 	if c.stored.of(section) == nil {
 		return nil

@@ -382,8 +382,8 @@ func (b *idsBuilder) compare(x, y placedID) int {
 	return cmp.Or(bytes.Compare(b.of(x), b.of(y)), cmp.Compare(x.place, y.place))
 }
 
-// row returns the row. That of the old index keeps less of each ID, and doesn't mark whole ones.
-func (b *idsBuilder) row(old bool) []byte {
+// row returns the section's row of IDs.
+func (b *idsBuilder) row() []byte {
 	ids := b.sorted()
 	row := make([]byte, 0, 12*len(ids))
 	shared := 0
@@ -394,15 +394,12 @@ func (b *idsBuilder) row(old bool) []byte {
 			next = commonPrefix(whole, b.of(ids[i+1]))
 		}
 		end := max(shared, next)
-		switch {
-		case old:
-			end += 2
-		case end < 2: // nothing shows where such IDs begin to differ
+		if end < 2 { // nothing shows where such IDs begin to differ
 			end = 40
-		default:
+		} else {
 			end += 5
 		}
-		if !old && end >= len(whole) && len(whole) < 255 {
+		if end >= len(whole) && len(whole) < 255 {
 			id.place |= wholeID
 		}
 		rest := whole[shared:min(len(whole), end)]

@@ -38,5 +38,5 @@
 //	t 252 section:8           search index: a section's summary
 //	t 253 column:1 hash:1 section:8   ... its subjects, actors and causes
 //	t 254 section:8 column:1  ... its other columns
-//	t 255 section:8 column:1  the search index of earlier releases (see oldindex.go)
+//	t 255 section:8 column:1  the search index of release a88cfd9c, which is only deleted
 package index

@@ -358,3 +358,17 @@ func (x *Index) backfill(ctx context.Context, sections uint64) (unread error) {
 	}
 	return x.dropOldIndex()
 }
+
+// oldPrefix begins the rows of the search index that release a88cfd9c stored. Nothing reads them.
+const oldPrefix = table + "\xff"
+
+func (x *Index) dropOldIndex() error {
+	return x.store.Write("delete the old search index", func() error {
+		from := []byte(oldPrefix)
+		to := keyAfter([]byte(oldPrefix))
+		if key, err := x.lastKey(from, to); err != nil || key == nil {
+			return err
+		}
+		return x.db.DeleteRange(from, to, pebble.NoSync)
+	})
+}

@@ -35,8 +35,7 @@ func (in *sectionSearch) needsFields() bool {
 	return in.untested != chain.Filter{} || in.hashes != nil || in.query.Counter != nil
 }
 
-// narrowWithoutColumns rules out entries by their times, and by the index of an earlier release. The search must read the
-// headers of the others.
+// narrowWithoutColumns rules out entries by their times. The search must read the headers of the others.
 func (in *sectionSearch) narrowWithoutColumns() error {
 	if in.needsFields() {
 		in.matching = places{}
@@ -53,10 +52,7 @@ func (in *sectionSearch) narrowWithoutColumns() error {
 	}
 	first := in.section.first
 	in.left.keep(func(place int) bool { return in.gapInPeriod.contains(first + uint64(place)) })
-	if in.left.empty() || in.testsEnvelope(first) { // the old index knows only headers
-		return nil
-	}
-	return in.reader.narrowByOldIndex(&in.left, first/SectionSize, &in.query.Filter)
+	return nil
 }
 
 // gapAround extends a part of a missing section over the missing sections beside it, up to some limits.

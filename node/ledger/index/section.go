@@ -242,7 +242,7 @@ func (b *sectionBuilder) row(c column) []byte {
 	case c < columnID:
 		return timesRow(b.times[c-columnTime])
 	}
-	return b.ids.row(false)
+	return b.ids.row()
 }
 
 func (b *sectionBuilder) summary() *summary {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"iter"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -28,7 +27,6 @@ func TestSearchRows(t *testing.T) {
 	builder, verdict := ledgertest.NewBuilder(1), &chain.Verdict{Gate: "g", Decision: chain.Warn, PolicyHash: chain.Hash{1}, Profile: "thresholds/1"}
 	x := new(Index)
 	b := x.newSectionBuilder(0, nil)
-	old := x.newOldSection()
 	for seq, id := range []string{"order-2-longer", "order-10", "x"} {
 		e := ledgertest.Event(0, 0)
 		e.ID, e.ClientTime = id, int64(3-seq)<<24
@@ -38,13 +36,10 @@ func TestSearchRows(t *testing.T) {
 		}
 		sealed := builder.Seal(&e)
 		ok(t, b.add(sealed.Header, &chain.Layout{}, func() ([]byte, error) { return sealed.Envelope, nil }))
-		ok(t, old.add(&sealed.Record))
 	}
 	got := fmt.Sprintf("%+v\n", *b.summary())
-	for _, rows := range []iter.Seq2[[]byte, []byte]{b.rows(), old.rows(0)} {
-		for key, row := range rows {
-			got += fmt.Sprintf("%x %q\n", key, row)
-		}
+	for key, row := range b.rows() {
+		got += fmt.Sprintf("%x %q\n", key, row)
 	}
 	if want, err := os.ReadFile("testdata/search-rows.txt"); got != string(want) {
 		t.Errorf("the rows are\n%s\nwant\n%s%v", got, want, err)

@@ -2,7 +2,6 @@ package index
 
 import (
 	"context"
-	"iter"
 	"math"
 )
 
@@ -38,13 +37,6 @@ func (h TestHooks) Backfill(ctx context.Context, sections uint64) error {
 // StoreSection reads and stores a section, even if the index has it.
 func (h TestHooks) StoreSection(ctx context.Context, section uint64) error {
 	return h.Index.ownReader(ctx).backfillSection(h.Index.newSectionBuilder(section, nil))
-}
-
-// OldRows returns a section's rows in the old index.
-func (h TestHooks) OldRows(ctx context.Context, section uint64) (iter.Seq2[[]byte, []byte], error) {
-	old := h.Index.newOldSection()
-	err := h.Index.ownReader(ctx).eachHeader(sectionSpan(section), old.add)
-	return old.rows(section), err
 }
 
 // PausePurge ends the purge's goroutine without saving anything.
