@@ -290,7 +290,7 @@ func newOperator(p backgroundParts, purger *purge.Purge) *operator {
 	o.openConfirmations()
 	o.refill = serve(trans, p.id, methodRefill, o.refillHere)
 	o.transfer = acts.AtLeader(p.acts, methodTransfer, o.transferHere)
-	o.left, o.end = context.WithCancel(context.Background())
+	o.membership, o.endMembership = context.WithCancel(context.Background())
 	return o
 }
 

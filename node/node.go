@@ -232,7 +232,7 @@ func (n *Node) Run(ctx context.Context) error {
 	group.Go(func() error { defer close(pipelineDone); return n.pipeline.Run(pipelineCtx) })
 
 	context.AfterFunc(groupCtx, cancel)
-	defer context.AfterFunc(n.operator.left, cancel)()
+	defer context.AfterFunc(n.operator.membership, cancel)()
 	err := n.bootNetwork(ctx, work)
 	if err == nil {
 		<-ctx.Done()

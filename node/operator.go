@@ -59,13 +59,13 @@ type operator struct {
 	backups       *backupreports.Tracker
 	confirmations *confirmations.Service
 
-	// left ends once the node has left the cluster, which stops it. end ends left.
-	left context.Context
-	end  context.CancelFunc
-	// leaving counts the calls of Leave that are running or have succeeded. They stop the node.
-	leaving atomic.Int32
-	// leaves is set if a request to leave waits for approval.
-	leaves atomic.Bool
+	// membership is cancelled by endMembership once the node has left the cluster. The node then stops.
+	membership    context.Context
+	endMembership context.CancelFunc
+	// leaveCalls counts the calls of Leave that are running or have succeeded. Such a call stops the node itself.
+	leaveCalls atomic.Int32
+	// leaveAwaitsApproval is set if a request to leave waits for approval.
+	leaveAwaitsApproval atomic.Bool
 }
 
 // apiError converts a membership error for the API.

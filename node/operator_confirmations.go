@@ -105,7 +105,7 @@ func (o *operator) askPurges(ctx context.Context, redaction uint64) ([]confirmat
 
 // describeMembers adds to a statement what could still have the payloads. It fails if the members have changed meanwhile.
 func (o *operator) describeMembers(ctx context.Context, s *confirmations.Statement) error {
-	answers, failures := o.askWhatTheyKeep(ctx, s.Members, 0)
+	answers, failures := o.askForCopies(ctx, s.Members, 0)
 	if err := errors.Join(failures...); err != nil {
 		return fmt.Errorf("ask what the members keep: %w", err)
 	}
@@ -113,7 +113,7 @@ func (o *operator) describeMembers(ctx context.Context, s *confirmations.Stateme
 		m := &s.Members[i]
 		m.Archive = kept.Archive
 		m.Aside = kept.Aside != ""
-		m.Uploads = kept.unfinished(m.NodeID) != ""
+		m.Uploads = kept.Unfinished != ""
 	}
 	o.backups.Sync(ctx)
 	s.Backups = o.backups.Get().Known()

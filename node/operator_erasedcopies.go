@@ -33,9 +33,10 @@ const copySearchTime = 5 * time.Second
 // keptCopies is a member's answer.
 type keptCopies struct {
 	Archive string `json:"archive,omitempty"`
-	// AbortsUploads is false in 0.3.0. Unfinished says why the archive may have unfinished uploads anyway.
-	AbortsUploads bool   `json:"aborts_uploads,omitempty"`
-	Unfinished    string `json:"unfinished,omitempty"`
+	// AbortsUploads is always true, and only members of 0.5.0 read it.
+	AbortsUploads bool `json:"aborts_uploads,omitempty"`
+	// Unfinished says why the archive may have unfinished uploads.
+	Unfinished string `json:"unfinished,omitempty"`
 	// Aside describes state that the member has set aside, if that may have the entries.
 	Aside string `json:"aside,omitempty"`
 	// Backup is when a backup was last reported, as far as the member knows.
@@ -54,16 +55,8 @@ func (o *operator) keptCopiesHere(_ context.Context, first uint64) (k keptCopies
 	return k, nil
 }
 
-// unfinished says why the archive of a member may have unfinished uploads, or returns "".
-func (k *keptCopies) unfinished(name string) string {
-	if strings.HasPrefix(k.Archive, "s3://") && !k.AbortsUploads {
-		return name + " runs an older build, which doesn't abort them"
-	}
-	return k.Unfinished
-}
-
-// askWhatTheyKeep calls methodKeeps on some members.
-func (o *operator) askWhatTheyKeep(ctx context.Context, members []confirmations.Member, first uint64) ([]keptCopies, []error) {
+// askForCopies calls methodKeeps on some members.
+func (o *operator) askForCopies(ctx context.Context, members []confirmations.Member, first uint64) ([]keptCopies, []error) {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -86,7 +79,8 @@ func (o *operator) FindCopies(ctx context.Context, first, last uint64, members [
 	return o.findCopies(ctx, first, last, &answers)
 }
 
-// findCopies is FindCopies for a statement. If the chain has that, only what has been learnt since can add to the result.
+// findCopies is FindCopies for a statement. If the chain has recorded the statement, the result adds only what
+// has been learnt since.
 func (o *operator) findCopies(ctx context.Context, first, last uint64, stated *confirmations.Statement) nodeapi.Copies {
 	s := copySearch{operator: o, first: first, last: last, stated: stated, incomplete: stated.Unread, nodes: make(map[string]bool)}
 	ctx, cancel := context.WithTimeout(ctx, copySearchTime)
@@ -102,7 +96,7 @@ func (o *operator) findCopies(ctx context.Context, first, last uint64, stated *c
 	var wg sync.WaitGroup
 	var answers []keptCopies
 	var failures []error
-	wg.Go(func() { answers, failures = o.askWhatTheyKeep(ctx, members, first) })
+	wg.Go(func() { answers, failures = o.askForCopies(ctx, members, first) })
 	s.formerNodes(ctx)
 	archives := s.configurations(ctx)
 	wg.Wait()
@@ -120,7 +114,7 @@ func (o *operator) findCopies(ctx context.Context, first, last uint64, stated *c
 	s.addFormerArchives(archives)
 	s.addBackups(ctx, lastBackup)
 	if s.incomplete {
-		s.leave(erasurereport.Unchecked, "other former nodes, destinations and archives: the chain's records of them can't all be read now, so ask again later")
+		s.addRemainder(erasurereport.Unchecked, "other former nodes, destinations and archives: the chain's records of them can't all be read now, so ask again later")
 	}
 	return s.Copies
 }
@@ -160,8 +154,8 @@ func (s *copySearch) add(format string, args ...any) {
 	}
 }
 
-// leave is like add, for a place that counts as something left.
-func (s *copySearch) leave(r erasurereport.Remainder, format string, args ...any) {
+// addRemainder is like add, for a place where the erased payloads may remain. That changes the erasure's verdict.
+func (s *copySearch) addRemainder(r erasurereport.Remainder, format string, args ...any) {
 	s.add(format, args...)
 	if !slices.Contains(s.Outside, string(r)) {
 		s.Outside = append(s.Outside, string(r))
@@ -174,14 +168,14 @@ func (s *copySearch) addMember(m confirmations.Member, kept keptCopies, failure 
 	recorded := s.stated.Entry != 0
 	then := s.stated.Member(m.NodeID)
 	if failure != nil && (!recorded || then.Aside || then.Uploads) {
-		s.leave(erasurereport.Unchecked, "any state that %s has set aside, and any archive that only it uses: it doesn't answer, or runs an older build", name)
+		s.addRemainder(erasurereport.Unchecked, "any state that %s has set aside, and any archive that only it uses: it doesn't answer", name)
 	}
 	hadUploads := func(m confirmations.Member) bool { return m.Uploads && m.Archive == kept.Archive }
-	if why := kept.unfinished(name); why != "" && (!recorded || slices.ContainsFunc(s.stated.Members, hadUploads)) {
-		s.leave(erasurereport.Uploads, "unfinished uploads in the archive at %s: %s", kept.Archive, why)
+	if kept.Unfinished != "" && (!recorded || slices.ContainsFunc(s.stated.Members, hadUploads)) {
+		s.addRemainder(erasurereport.Uploads, "unfinished uploads in the archive at %s: %s", kept.Archive, kept.Unfinished)
 	}
 	if kept.Aside != "" {
-		s.leave(erasurereport.Disks, "the previous state that %s has set aside in %s", name, kept.Aside)
+		s.addRemainder(erasurereport.Disks, "the previous state that %s has set aside in %s", name, kept.Aside)
 	}
 	s.archive(kept.Archive, m)
 }
@@ -191,7 +185,7 @@ func (s *copySearch) addFormerArchives(recorded []string) {
 	for _, location := range recorded {
 		inUse := slices.ContainsFunc(s.Archives, func(a nodeapi.ArchivePurge) bool { return a.Location == location })
 		if !inUse {
-			s.leave(erasurereport.Disks, "the archive at %s, which no node that answers uses any more", location)
+			s.addRemainder(erasurereport.Disks, "the archive at %s, which no node that answers uses any more", location)
 		}
 	}
 	if len(recorded) > 0 || len(s.Archives) > 0 {
@@ -294,22 +288,22 @@ func (s *copySearch) formerNodes(ctx context.Context) {
 		id := m.Text("node_id")
 		s.nodes[id] = true
 		if !s.stated.Clears(id, seq) {
-			s.leave(erasurereport.Disks, "the disk of %s, which was removed from the cluster", name(id, m.Text("name")))
+			s.addRemainder(erasurereport.Disks, "the disk of %s, which was removed from the cluster", name(id, m.Text("name")))
 		}
 	}
 	for seq, m := range s.acts(ctx, catalog.KindClusterPeerState, from, size) {
 		if m.Text("to") == string(membership.PeerReplaced) && !s.stated.Clears(m.Text("node_id"), seq) {
-			s.leave(erasurereport.Disks, "the previous disk of %s, which came back with an empty one", name(m.Text("node_id"), ""))
+			s.addRemainder(erasurereport.Disks, "the previous disk of %s, which came back with an empty one", name(m.Text("node_id"), ""))
 		}
 	}
 	for _, m := range s.acts(ctx, catalog.KindClusterCopy, s.first, size) {
-		s.leave(erasurereport.Disks, "a copy of the disk of %s, which was started at %s", name(m.Text("node_id"), ""), m.Text("copy_addr"))
+		s.addRemainder(erasurereport.Disks, "a copy of the disk of %s, which was started at %s", name(m.Text("node_id"), ""), m.Text("copy_addr"))
 	}
 	for seq, m := range s.acts(ctx, catalog.KindChainRecover, s.first, size) {
 		for _, id := range fields.Texts[string](m, "lost_peers") {
 			s.nodes[id] = true
 			if !s.stated.Clears(id, seq) {
-				s.leave(erasurereport.Disks, "the disk of %s, which the recovery at entry %d gave up", name(id, ""), seq)
+				s.addRemainder(erasurereport.Disks, "the disk of %s, which the recovery at entry %d gave up", name(id, ""), seq)
 			}
 		}
 		if seq > s.last {
@@ -323,7 +317,7 @@ func (s *copySearch) formerNodes(ctx context.Context) {
 	for _, m := range s.memberList("") {
 		outsider := m.Suffrage == "none" && !s.nodes[m.NodeID] && !s.store.view().Removed(m.NodeID)
 		if outsider && !s.stated.Clears(m.NodeID, size) {
-			s.leave(erasurereport.Disks, "the disk of %s, which isn't a member, but may have fetched entries in order to join", name(m.NodeID, m.Name))
+			s.addRemainder(erasurereport.Disks, "the disk of %s, which isn't a member, but may have fetched entries in order to join", name(m.NodeID, m.Name))
 		}
 	}
 }
@@ -346,9 +340,9 @@ func (s *copySearch) configurations(ctx context.Context) (archives []string) {
 		may, confirmed := s.received(ctx, name, settings)
 		switch {
 		case may && confirmed:
-			s.leave(erasurereport.Forwarded, "the destination %s at %s, to which the entries were forwarded", name, target)
+			s.addRemainder(erasurereport.Forwarded, "the destination %s at %s, to which the entries were forwarded", name, target)
 		case may:
-			s.leave(erasurereport.Forwarded, "the destination %s at %s, if it got entries that it has not confirmed", name, target)
+			s.addRemainder(erasurereport.Forwarded, "the destination %s at %s, if it got entries that it has not confirmed", name, target)
 		}
 	}
 	return archives

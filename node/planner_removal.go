@@ -47,15 +47,15 @@ func lastMoment(ctx context.Context) bool {
 
 // Leave implements nodeapi.Operator.
 func (o *operator) Leave(ctx context.Context, caller nodeapi.Caller) error {
-	o.leaving.Add(1)
+	o.leaveCalls.Add(1)
 	if err := o.Remove(ctx, caller, o.id); err != nil {
 		if api.CodeOf(err) == api.Escalated {
-			o.leaves.Store(true)
+			o.leaveAwaitsApproval.Store(true)
 		}
-		o.leaving.Add(-1)
+		o.leaveCalls.Add(-1)
 		return err
 	}
-	o.end()
+	o.endMembership()
 	return nil
 }
 
@@ -71,9 +71,9 @@ func (o *operator) runExpulsion(ctx context.Context) error {
 		if o.members.Leader() != "" {
 			leaderless = 0
 		}
-		if err := o.net.expelled(ctx, leaderless); err != nil && !o.cfg.Platform.Without.Expulsion && o.leaving.Load() == 0 {
-			if o.leaves.Load() {
-				o.end()
+		if err := o.net.expelled(ctx, leaderless); err != nil && !o.cfg.Platform.Without.Expulsion && o.leaveCalls.Load() == 0 {
+			if o.leaveAwaitsApproval.Load() {
+				o.endMembership()
 				return nil
 			}
 			return err

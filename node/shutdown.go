@@ -37,7 +37,7 @@ func (n *Node) shutdown(stopPipeline func(), pipelineDone <-chan struct{}, stopB
 	ctx, cancel := context.WithTimeout(context.Background(), farewell)
 	defer cancel()
 	reason := "stopped"
-	if n.operator.left.Err() != nil {
+	if n.operator.membership.Err() != nil {
 		reason = "left the cluster"
 	}
 	head := n.store.head()
