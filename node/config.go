@@ -65,7 +65,7 @@ type Config struct {
 	Logger *slog.Logger
 	// Fatal must end the process at once. It is called if a store has failed. The disk's
 	// contents are unknown then, so an orderly shutdown would be wrong. If the error wraps
-	// ErrRestart, the node should be started again. Required.
+	// datadir.ErrRestart, the node should be started again. Required.
 	Fatal func(error)
 	// EagerTallies lifts the limit of one tally per minute, so that an application's tests don't wait for complete extracts.
 	EagerTallies bool
@@ -203,7 +203,7 @@ type Storage struct {
 // Repair configures how the node finds and repairs damaged files.
 type Repair struct {
 	// Off makes the node change nothing about damage. It answers reads of damaged entries from a peer's
-	// copy, and ends with ErrDamaged if any other file is damaged.
+	// copy, and ends with datadir.ErrDamaged if any other file is damaged.
 	Off bool
 	// ScrubInterval is the time between the background passes that read all files; 0 means a week.
 	ScrubInterval time.Duration

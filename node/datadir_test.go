@@ -14,7 +14,7 @@ import (
 
 // TestResetFormation clears a promise, but none that raft may have kept.
 func TestResetFormation(t *testing.T) {
-	if _, err := ResetFormation(t.TempDir()); !errors.Is(err, ErrForeignData) {
+	if _, err := ResetFormation(t.TempDir()); !errors.Is(err, datadir.ErrForeignData) {
 		t.Errorf("an empty directory: %v", err)
 	}
 	dir := t.TempDir()
@@ -25,7 +25,7 @@ func TestResetFormation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ResetFormation(dir); !errors.Is(err, ErrDataInUse) {
+	if _, err := ResetFormation(dir); !errors.Is(err, datadir.ErrDataInUse) {
 		t.Errorf("a running node's: %v", err)
 	}
 	promises, err := membership.OpenPromises(d.Path(datadir.FormationDir), nil)

@@ -47,7 +47,8 @@ func (n *Node) Incarnation() any { return n.host.Current() }
 
 // RecoverOn runs a recovery on platform g, and calls reached after each step.
 func (c RecoverConfig) RecoverOn(g Platform, reached func(step string) error) RecoverConfig {
-	c.platform, c.reached = g, reached
+	c.platform = g
+	c.Reached = reached
 	return c
 }
 

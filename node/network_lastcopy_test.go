@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/test/sim"
 )
@@ -80,7 +81,7 @@ func TestNoNodeGivesUpItsCopy(t *testing.T) {
 
 		n.stop()
 		overwrite(t, n, "raft/incarnation")
-		mustRefuse(t, n.cfg, node.ErrDamaged, "the archive disagrees", "keep the data directory")
+		mustRefuse(t, n.cfg, datadir.ErrDamaged, "the archive disagrees", "keep the data directory")
 		if err := nodes[0].Remove(ctx, caller, n.NodeID()); err != nil {
 			t.Errorf("remove a dead node: %v", err)
 		}

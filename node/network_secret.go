@@ -62,7 +62,7 @@ func readSecret(d *datadir.Dir, file transport.Secret, fsys atomicfile.FS) (stat
 			return state, inForce, false, err
 		}
 	}
-	return state, inForce, false, fmt.Errorf("%w: %s is damaged: delete it, and start the node with the newest cluster file", ErrDataMissing, d.Path(datadir.SecretFile))
+	return state, inForce, false, fmt.Errorf("%w: %s is damaged: delete it, and start the node with the newest cluster file", datadir.ErrDataMissing, d.Path(datadir.SecretFile))
 }
 
 func openSecret(n *network) (k *secretKeeper, err error) {

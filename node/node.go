@@ -67,7 +67,7 @@ type reader = reads.Reader
 // and the listeners of NETWORK. The caller then calls Run.
 //
 // New repairs damaged files first, for which it may wait for the other nodes. If it can't, the error
-// wraps ErrDamaged. A node that has forked, or whose disk has gone back, serves only its status.
+// wraps datadir.ErrDamaged. A node that has forked, or whose disk has gone back, serves only its status.
 func New(cfg Config) (*Node, error) {
 	var known []*damage.Error
 	for {

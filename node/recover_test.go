@@ -21,6 +21,7 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/test/sim"
@@ -163,7 +164,7 @@ func copyTree(t *sim.T, to, from string) {
 func (l *lostQuorum) on(disk *vfs.MemFS) { l.disk, l.cfg.Platform = disk, onDisk(disk) }
 
 func (l *lostQuorum) recovery(reason string, reached func(string) error) node.RecoverConfig {
-	return node.RecoverConfig{DataDir: l.cfg.DataDir, Reason: reason}.RecoverOn(l.cfg.Platform, reached)
+	return node.RecoverConfig{DataDir: l.cfg.DataDir, Recovery: datadir.Recovery{Reason: reason}}.RecoverOn(l.cfg.Platform, reached)
 }
 
 // check starts the node and sees that it goes on alone, in the given epoch, with all
@@ -380,7 +381,7 @@ func TestRecoverCrash(t *testing.T) {
 				}
 				after(left)
 				if last != "finish" {
-					if err := hostOf(t, l.cfg).TryStart(); !errors.Is(err, node.ErrRecovering) {
+					if err := hostOf(t, l.cfg).TryStart(); !errors.Is(err, datadir.ErrRecovering) {
 						t.Fatalf("a node starts: %v", err)
 					}
 					for _, change := range []func(*node.RecoverConfig){
@@ -389,7 +390,7 @@ func TestRecoverCrash(t *testing.T) {
 					} {
 						other := l.recovery("second", nil)
 						change(&other)
-						if _, err := node.Recover(other); !errors.Is(err, node.ErrEpoch) {
+						if _, err := node.Recover(other); !errors.Is(err, datadir.ErrEpoch) {
 							t.Errorf("it was to begin another epoch: %v", err)
 						}
 					}
@@ -472,14 +473,14 @@ func TestRecoverRefuses(t *testing.T) {
 			t.Fatal(err)
 		}
 		dir := nodes[0].cfg.DataDir
-		if _, err := node.PlanRecovery(node.RecoverConfig{DataDir: dir}); !errors.Is(err, node.ErrDataInUse) {
+		if _, err := node.PlanRecovery(node.RecoverConfig{DataDir: dir}); !errors.Is(err, datadir.ErrDataInUse) {
 			t.Errorf("a running node: %v", err)
 		}
 		nodes[0].stop()
 		if err := os.RemoveAll(filepath.Join(dir, "ledger")); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := node.Recover(node.RecoverConfig{DataDir: dir}); !errors.Is(err, node.ErrDataMissing) {
+		if _, err := node.Recover(node.RecoverConfig{DataDir: dir}); !errors.Is(err, datadir.ErrDataMissing) {
 			t.Errorf("without a ledger: %v", err)
 		}
 		if err := os.RemoveAll(filepath.Join(dir, "raft")); err != nil {
@@ -488,7 +489,7 @@ func TestRecoverRefuses(t *testing.T) {
 		if _, err := node.Recover(node.RecoverConfig{DataDir: dir}); !errors.Is(err, fsm.ErrNotRecoverable) {
 			t.Errorf("without raft's state: %v", err)
 		}
-		if _, err := node.Recover(node.RecoverConfig{DataDir: t.TempDir()}); !errors.Is(err, node.ErrForeignData) {
+		if _, err := node.Recover(node.RecoverConfig{DataDir: t.TempDir()}); !errors.Is(err, datadir.ErrForeignData) {
 			t.Errorf("an empty directory: %v", err)
 		}
 	})
@@ -515,7 +516,7 @@ func TestRecoverMendsFirst(t *testing.T) {
 			t.Fatal(err)
 		}
 		index, term := leaveOldLog(t, filepath.Join(n.cfg.DataDir, "raft"))
-		for _, do := range []func(node.RecoverConfig) (node.RecoveryPlan, error){node.PlanRecovery, node.PlanRecovery, node.Recover} {
+		for _, do := range []func(node.RecoverConfig) (datadir.RecoveryPlan, error){node.PlanRecovery, node.PlanRecovery, node.Recover} {
 			plan, err := do(cfg)
 			if err != nil || plan.LastIndex != index || plan.LastTerm != term || plan.Replay != 0 {
 				t.Errorf("ends at (%d, %d), want (%d, %d), replays %d; %v", plan.LastTerm, plan.LastIndex, term, index, plan.Replay, err)

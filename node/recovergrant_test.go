@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/test/sim"
 	"github.com/exonode/exonode/transport"
@@ -82,7 +83,7 @@ func TestRecoverGrantCrash(t *testing.T) {
 			cfg.DataDir = filepath.Join(t.TempDir(), "data")
 			copyTree(t, cfg.DataDir, stopped.DataDir)
 			first, token := regrant(t, "firsttoken", gates.Operator)
-			how, left := node.RecoverConfig{DataDir: cfg.DataDir, Epoch: 1, Grants: first}, steps
+			how, left := node.RecoverConfig{DataDir: cfg.DataDir, Recovery: datadir.Recovery{Epoch: 1, Grants: first}}, steps
 			plan, err := node.Recover(how.RecoverOn(node.Platform{}, func(string) error {
 				if left--; left == 0 {
 					return errPower
@@ -92,11 +93,11 @@ func TestRecoverGrantCrash(t *testing.T) {
 			if !errors.Is(err, errPower) || plan.Epoch != 1 || plan.GrantEpoch != 2 {
 				t.Fatalf("%+v, %v", plan, err)
 			}
-			if err := hostOf(t, cfg).TryStart(); !errors.Is(err, node.ErrRecovering) {
+			if err := hostOf(t, cfg).TryStart(); !errors.Is(err, datadir.ErrRecovering) {
 				t.Fatalf("a node starts: %v", err)
 			}
 			how.Grants, _ = regrant(t, "othertoken", gates.Judge)
-			if _, err := node.Recover(how); !errors.Is(err, node.ErrGrant) {
+			if _, err := node.Recover(how); !errors.Is(err, datadir.ErrGrant) {
 				t.Errorf("with another role: %v", err)
 			}
 			how.Grants, _ = regrant(t, "othertoken", gates.Operator)

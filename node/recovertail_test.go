@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/test/sim"
@@ -210,7 +211,7 @@ func TestRecoverNamesStaged(t *testing.T) {
 		n.stop()
 		staged := stageFrom(t, filepath.Join(behind, "ledger"), filepath.Join(n.cfg.DataDir, "ledger"))
 		cfg := node.RecoverConfig{DataDir: behind}
-		for _, do := range []func(node.RecoverConfig) (node.RecoveryPlan, error){node.PlanRecovery, node.Recover} {
+		for _, do := range []func(node.RecoverConfig) (datadir.RecoveryPlan, error){node.PlanRecovery, node.Recover} {
 			if plan, err := do(cfg); err != nil || plan.Staged != staged || staged < 20 {
 				t.Errorf("%d of %d staged entries are named: %v", plan.Staged, staged, err)
 			}

@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/test/sim"
 )
 
@@ -123,7 +124,7 @@ func TestRepairLimits(t *testing.T) {
 		overwrite(t, n, "FORMAT")
 		off := n.cfg
 		off.Storage.Repair.Off = true
-		mustRefuse(t, off, node.ErrDamaged, "FORMAT", "--no-repair")
+		mustRefuse(t, off, datadir.ErrDamaged, "FORMAT", "--no-repair")
 		for _, file := range []string{"FORMAT", "signed/final.txt", "signed/log.json", "raft/applied", "ledger/LEDGER"} {
 			overwrite(t, n, file)
 			if file == "raft/applied" { // a missing file is damage too
@@ -138,7 +139,7 @@ func TestRepairLimits(t *testing.T) {
 			n.stop()
 		}
 		overwrite(t, n, "FORMAT")
-		mustRefuse(t, n.cfg, node.ErrDamaged, "keeps failing")
+		mustRefuse(t, n.cfg, datadir.ErrDamaged, "keeps failing")
 	})
 }
 
@@ -159,7 +160,7 @@ func TestLastCopy(t *testing.T) {
 				n := stoppedAlone(t, ctx)
 				names, _ := fs.Glob(os.DirFS(n.cfg.DataDir), pattern)
 				overwrite(t, n, names[0])
-				mustRefuse(t, n.cfg, node.ErrDamaged, names[0], "exonode cluster recover")
+				mustRefuse(t, n.cfg, datadir.ErrDamaged, names[0], "exonode cluster recover")
 				plan, err := node.Recover(node.RecoverConfig{DataDir: n.cfg.DataDir})
 				if err != nil || len(plan.Damage) != 1 || !strings.HasPrefix(plan.Damage[0], names[0]) {
 					t.Fatalf("the recovery names the damage %q: %v", plan.Damage, err)
@@ -188,7 +189,7 @@ func TestForkedDirectory(t *testing.T) {
 		n := stoppedAlone(t, ctx)
 		overwrite(t, n, "forked.txt")
 		overwrite(t, n, "signed/final.txt")
-		mustRefuse(t, n.cfg, node.ErrForked, "evidence")
+		mustRefuse(t, n.cfg, datadir.ErrForked, "evidence")
 	})
 }
 
@@ -208,7 +209,7 @@ func TestTwoVoters(t *testing.T) {
 		}
 		nodes[0].stop()
 		overwrite(t, nodes[0], "signed/cosign.json")
-		mustRefuse(t, nodes[0].cfg, node.ErrDamaged, "too few other voters")
+		mustRefuse(t, nodes[0].cfg, datadir.ErrDamaged, "too few other voters")
 	})
 }
 

@@ -34,16 +34,6 @@ type RestoreConfig struct {
 	reached func(step string) error
 }
 
-// Restored describes a restored data directory.
-type Restored struct {
-	DataDir string `json:"data"`
-	NodeID  string `json:"node_id"`
-	// Epoch is the epoch that the founder begins. It is 0 for a node that joins.
-	Epoch uint64 `json:"epoch,omitempty"`
-	// Resumed is the number of entries that an earlier attempt had written.
-	Resumed uint64 `json:"resumed,omitempty"`
-}
-
 // CheckRestore returns an error if Restore would refuse the directory or the clock. It changes nothing.
 func CheckRestore(ctx context.Context, cfg RestoreConfig) error {
 	dir, backup, err := cfg.datadirArgs(ctx)
@@ -62,16 +52,16 @@ func CheckRestore(ctx context.Context, cfg RestoreConfig) error {
 // every epoch of the lost cluster, and of earlier restores. Nodes that join only stage the entries, as
 // if they had fetched them. Both refuse a cluster file whose secret the backup shows to be retired.
 //
-// After a crash at any point, nodes refuse the directory with ErrRestoring, and another call continues
+// After a crash at any point, nodes refuse the directory with datadir.ErrRestoring, and another call continues
 // the work. Until a node has started on the directory, the call can still be repeated: the
 // caller may not have seen the result.
-func Restore(ctx context.Context, cfg RestoreConfig) (Restored, error) {
+func Restore(ctx context.Context, cfg RestoreConfig) (datadir.Restored, error) {
 	dir, backup, err := cfg.datadirArgs(ctx)
 	if err != nil {
-		return Restored{}, err
+		return datadir.Restored{}, err
 	}
 	restored, err := datadir.Restore(ctx, dir, backup)
-	return Restored(restored), hasState(err)
+	return restored, hasState(err)
 }
 
 // datadirArgs returns the arguments for package datadir. It reads the genesis document from the backup.

@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/test/sim"
 )
@@ -44,20 +45,20 @@ func TestRestoreResumes(t *testing.T) {
 			t.Helper()
 			early := config(t, cluster, cfg.DataDir, "early")
 			err := hostOf(t, early).TryStart()
-			if _, err := early.CheckData(); !errors.Is(err, node.ErrRestoring) {
+			if _, err := early.CheckData(); !errors.Is(err, datadir.ErrRestoring) {
 				t.Errorf("after %s: check: %v", when, err)
 			}
 			_, recovery := node.PlanRecovery(node.RecoverConfig{DataDir: cfg.DataDir})
 			other := cfg
 			other.Head.Hash[0]++
-			if mixed := node.CheckRestore(ctx, other); !errors.Is(err, node.ErrRestoring) || !errors.Is(recovery, node.ErrRestoring) || !errors.Is(mixed, node.ErrRestoring) {
+			if mixed := node.CheckRestore(ctx, other); !errors.Is(err, datadir.ErrRestoring) || !errors.Is(recovery, datadir.ErrRestoring) || !errors.Is(mixed, datadir.ErrRestoring) {
 				t.Fatalf("after %s: start: %v; recovery: %v; another backup: %v", when, err, recovery, mixed)
 			}
 		}
 
 		behind := cfg
 		behind.Now = func() time.Time { return time.Now().Add(-10 * time.Minute) }
-		if _, err := node.Restore(ctx, behind); !errors.Is(err, node.ErrEpoch) {
+		if _, err := node.Restore(ctx, behind); !errors.Is(err, datadir.ErrEpoch) {
 			t.Fatalf("with a clock that is behind: %v", err)
 		}
 		importing, cancel := context.WithCancel(ctx)

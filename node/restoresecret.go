@@ -119,7 +119,7 @@ func judgeSecret(d *datadir.Dir, file transport.Secret) (*restoredSecrets, error
 	}
 	var s restoredSecrets
 	if json.Unmarshal(b, &s) != nil {
-		return nil, fmt.Errorf("%w: %s is damaged: empty the directory, and restore again", ErrDataMissing, d.Path(datadir.RetiredFile))
+		return nil, fmt.Errorf("%w: %s is damaged: empty the directory, and restore again", datadir.ErrDataMissing, d.Path(datadir.RetiredFile))
 	}
 	switch {
 	case !s.Retires(file):

@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/client/tiledir"
 	"github.com/exonode/exonode/cmd/exonode/internal/backupstore"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // sharedHints returns the hints with a flag that any command may get, from the source of the packages below commands.
@@ -102,7 +102,7 @@ func TestHintsFitEveryCommand(t *testing.T) {
 				t.Errorf("%s shortens %q to %q", cmd.CommandPath(), hint, got)
 			}
 		}
-		for _, err := range []error{syscall.EADDRINUSE, node.ErrDataAccess, tiledir.ErrBehind, backupstore.ErrKey} {
+		for _, err := range []error{syscall.EADDRINUSE, datadir.ErrDataAccess, tiledir.ErrBehind, backupstore.ErrKey} {
 			if _, hint := app.Describe(err); lacking(hint, cmd) != nil {
 				t.Errorf("%s advises: %s", cmd.CommandPath(), hint)
 			}

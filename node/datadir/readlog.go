@@ -23,10 +23,19 @@ import (
 	"github.com/exonode/exonode/node/raftstore"
 )
 
-// LogAhead is node.LogAhead.
-type LogAhead struct{ Applied, Last, Commands uint64 }
+// LogAhead describes how far a stopped node's raft log is ahead of its ledger. The ledger isn't
+// synced at every commit, and a follower may stop before it learns that an entry is committed.
+// The node applies the committed entries at its next start.
+type LogAhead struct {
+	// Applied is the last raft index that the ledger has applied. Last is the log's last index.
+	Applied uint64 `json:"applied_index"`
+	Last    uint64 `json:"last_index"`
+	// Commands is the number of log entries between them that carry events.
+	Commands uint64 `json:"commands"`
+}
 
-// ReadLogAhead implements node.ReadLogAhead. It changes nothing.
+// ReadLogAhead returns how far a stopped node's raft log is ahead of the applied index. It
+// changes nothing. If there is no log, nothing is ahead.
 func ReadLogAhead(path string, applied uint64) (ahead LogAhead, err error) {
 	ahead.Applied = applied
 	d := newDataDir(path)

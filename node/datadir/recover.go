@@ -22,18 +22,47 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-// Recovery is node.RecoverConfig, which explains the fields. Reached, if not nil, is called after each completed step.
+// Recovery configures the recovery of a cluster from one stopped node, the survivor.
 type Recovery struct {
-	Reason  string
-	Epoch   uint64
-	Seen    string
-	Grants  []gates.Regrant
+	// Reason is recorded in the chain; "" means "quorum lost".
+	Reason string
+	// Epoch is the new epoch; 0 means the next one. An epoch that clients have seen must not
+	// start again, as it would from an older copy of the data: clients would have proof of a
+	// fork.
+	Epoch uint64
+	// Seen is the origin of a checkpoint of this log that clients have seen. If Epoch is 0, the
+	// new epoch is later than the checkpoint's.
+	Seen string
+	// Grants repair a lock-out. The caller stores their secrets first, unless the plan is Resumed:
+	// then the tokens and keys of the interrupted attempt apply.
+	Grants []gates.Regrant
+
+	// Decided, if not nil, is called once the grants are certain: from then on, their secrets must be kept.
 	Decided func() error
-	Now     func() time.Time
+
+	// Now is this machine's clock; nil means time.Now. If entries are stamped far ahead of it,
+	// the new epoch starts at the clock's time.
+	Now func() time.Time
+
+	// Reached is for tests. If not nil, it is called after each completed step.
 	Reached func(step string) error
 }
 
-// Recover implements node.Recover. The commit point is the removal of recoveryFile.
+// Recover makes a stopped node the only member of its cluster:
+//
+//   - It applies the log entries that are known to be committed, and drops staged entries.
+//   - It commits the entry that starts a new epoch, followed by the events in the rest of
+//     raft's log.
+//   - It leaves the node as the only voter, under a new incarnation.
+//
+// The entry also has the grants. If raft's log still has events, the grants would make their
+// verdicts stale. A second recovery then follows at once, and has the grants instead.
+//
+// Errors wrap fsm.ErrNotRecoverable, or describe what is wrong with the directory. If another
+// process uses the directory, that is ErrDataInUse.
+//
+// After a crash at any point, nodes refuse the directory with ErrRecovering, and another call
+// of Recover continues the work. The commit point is the removal of recoveryFile.
 func Recover(dir Config, cfg Recovery) (plan RecoveryPlan, err error) {
 	s, err := openSurvivor(dir, cfg)
 	if err != nil {

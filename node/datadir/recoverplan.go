@@ -15,30 +15,72 @@ import (
 	"github.com/exonode/exonode/node/checkpoints"
 )
 
-// RecoveryPlan is node.RecoveryPlan, which explains the fields.
+// RecoveryPlan describes what a recovery will do, or has done.
 type RecoveryPlan struct {
-	NodeID                    string
-	Entries, Staged           uint64
-	Hash                      chain.Hash
-	LastTerm, LastIndex       uint64
-	Applied, Replay, Commands uint64
-	Lost                      []LostNode
-	Epoch, GrantEpoch         uint64
-	NewLogKey, Resumed        bool
-	Begins                    time.Time
-	Ahead                     time.Duration
-	Grants                    []gates.Regrant
-	Damage                    []string
-	Barred, Forked            bool
-	Newest                    time.Time
-	Archived                  uint64
-	Standby                   bool
+	NodeID string `json:"node_id"`
+	// Entries and Hash are the head of the entries that are known to be committed. These stay
+	// as they are.
+	Entries uint64     `json:"entries"`
+	Hash    chain.Hash `json:"head_hash"`
+	// Newest is the time of the last of these entries.
+	Newest time.Time `json:"newest,omitzero"`
+	// Archived is the number of entries that the node has evicted, and needs the archive for. A recovery doesn't check
+	// the archive.
+	Archived uint64 `json:"archived,omitempty"`
+	// Standby is set if the node is a standby, or a copy of one.
+	Standby bool `json:"standby,omitempty"`
+	// LastTerm and LastIndex are the position of the last entry in this node's raft log. The
+	// survivor with the greatest (term, index) has everything that any survivor has.
+	LastTerm  uint64 `json:"last_term"`
+	LastIndex uint64 `json:"last_index"`
+	// Applied is the ledger's raft index. Replay is the number of entries in raft's log after
+	// it, and Commands is the number of those with events. This node can't tell whether these
+	// events were acknowledged. They are recorded in the new epoch.
+	Applied  uint64 `json:"applied_index"`
+	Replay   uint64 `json:"replay"`
+	Commands uint64 `json:"commands"`
+	// Staged is the number of entries after Entries that the node had fetched but not yet
+	// installed when it stopped: it was catching up. Other nodes acknowledged these entries.
+	// The recovery drops them, except for those that are also in this node's raft log. Prefer a
+	// survivor that has them in its ledger.
+	Staged uint64 `json:"staged"`
+	// Lost lists the nodes that are given up, sorted by ID. It is empty if this is the
+	// cluster's only node, which can serve without a recovery.
+	Lost []LostNode `json:"lost"`
+	// Epoch is the new epoch. No client may have seen it.
+	Epoch uint64 `json:"epoch"`
+	// NewLogKey is set if the node doesn't have the log's current signing key, because it never
+	// received it. The new epoch then starts with a new key. Policies that name the old key
+	// can't verify the new epoch.
+	NewLogKey bool `json:"new_log_key,omitempty"`
+	// Begins is the time on this machine's clock at which the new epoch starts. Ahead is how
+	// far the newest entry is ahead of that. Both are absent if the chain's time simply
+	// continues.
+	Begins time.Time     `json:"begins,omitzero"`
+	Ahead  time.Duration `json:"ahead_ns,omitempty"`
+	// Grants are recorded at the start of GrantEpoch. That is the epoch after Epoch if there are
+	// Commands.
+	Grants     []gates.Regrant `json:"grants,omitempty"`
+	GrantEpoch uint64          `json:"grant_epoch,omitempty"`
+	// Damage describes the damaged files that the recovery accepts, and what is lost with them.
+	Damage []string `json:"damage,omitempty"`
+	// Barred is set if a peer has seen more of this node than its disk has.
+	Barred bool `json:"barred,omitempty"`
+	// Forked is set if the node has stopped because of a fork. The recovery continues this node's history.
+	Forked bool `json:"forked,omitempty"`
+	// Resumed is set if this recovery completes an interrupted attempt. The reason and the grants
+	// of that attempt apply.
+	Resumed bool `json:"resumed,omitempty"`
 }
 
-// LostNode is node.LostNode.
-type LostNode struct{ NodeID, Name string }
+// LostNode is a node that a recovery gives up.
+type LostNode struct {
+	NodeID string `json:"node_id"`
+	Name   string `json:"name,omitempty"`
+}
 
-// PlanRecovery implements node.PlanRecovery.
+// PlanRecovery returns what Recover would do. It only changes what a starting node would also
+// change, by applying committed entries.
 func PlanRecovery(dir Config, cfg Recovery) (plan RecoveryPlan, err error) {
 	s, err := openSurvivor(dir, cfg)
 	if err != nil {
@@ -105,6 +147,7 @@ func (s *survivor) plan() (RecoveryPlan, error) {
 		return p, fmt.Errorf("%w: node %s is not in its newest configuration", fsm.ErrNotRecoverable, self)
 	}
 	members = v.Configuration()
+	p.Lost = []LostNode{} // in JSON, an empty list
 	for _, id := range members.Others(self) {
 		n, _ := v.Node(id)
 		p.Lost = append(p.Lost, LostNode{id, n.Name})

@@ -39,10 +39,14 @@ type Backup struct {
 	Reached func(step string) error
 }
 
-// Restored is node.Restored.
+// Restored describes a restored data directory.
 type Restored struct {
-	DataDir, NodeID string
-	Epoch, Resumed  uint64
+	DataDir string `json:"data"`
+	NodeID  string `json:"node_id"`
+	// Epoch is the epoch that the founder begins. It is 0 for a node that joins.
+	Epoch uint64 `json:"epoch,omitempty"`
+	// Resumed is the number of entries that an earlier attempt had written.
+	Resumed uint64 `json:"resumed,omitempty"`
 }
 
 // restoring is a restore in progress.

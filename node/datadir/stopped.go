@@ -15,7 +15,8 @@ import (
 
 // This file reads and opens the directory of a node that doesn't run.
 
-// Genesis implements node.DataGenesis. It changes nothing.
+// Genesis returns the genesis hash of the cluster that a data directory belongs to. It checks the FORMAT file as a
+// starting node does, and changes nothing.
 func Genesis(path string) (string, error) {
 	format, err := os.ReadFile(filepath.Join(path, formatFile))
 	if errors.Is(err, fs.ErrNotExist) {

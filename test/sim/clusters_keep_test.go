@@ -11,7 +11,7 @@ import (
 
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/nodeapi"
 )
@@ -95,7 +95,7 @@ func (p keepPlan) tell(s *story, t *testing.T) *Outcome {
 	cfg := s.config(t, 3, w.play)
 	cfg.mayFork = true
 	cfg.unseated = func(m *machine, err error) {
-		if m != w.reverted || errors.Is(err, node.ErrCopy) {
+		if m != w.reverted || errors.Is(err, datadir.ErrCopy) {
 			m.c.giveUp("%s loses its seat: %v", m.name, err)
 		}
 	}

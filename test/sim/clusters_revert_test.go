@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api/health"
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // In this story, a backup takes a snapshot of one machine after another, and all machines are reverted. The rules:
@@ -84,7 +84,7 @@ func revertCluster(s *story, t *testing.T, nodes int) *Outcome {
 	cfg.mayFork = true
 	cfg.unseated = func(m *machine, err error) {
 		say("%s: %v", m.name, err)
-		if errors.Is(err, node.ErrCopy) {
+		if errors.Is(err, datadir.ErrCopy) {
 			m.c.giveUp("%s is the only process with its identity, but: %v", m.name, err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/api/health"
 	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // In this story, a voter hangs. Its disk starts on another machine, the successor, which takes events. Then the old process
@@ -76,7 +77,7 @@ func (w *succession) unseated(m *machine, err error) {
 		m.c.giveUp("%s has all acknowledged events, but: %v", m.name, err)
 	case w.nodes == 1 && w.cutOff:
 		m.c.giveUp("%s has acknowledged events that its successor lacks, but: %v", m.name, err)
-	case errors.Is(err, node.ErrCopy):
+	case errors.Is(err, datadir.ErrCopy):
 		w.told.Store(true)
 	}
 }

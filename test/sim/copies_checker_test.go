@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/corrupt"
 	"github.com/exonode/exonode/chaos/history"
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // This file checks twins: two disks with one identity, the original and its copy. It knows nothing of the nodes' marks. It
@@ -417,7 +417,7 @@ func (w *twins) unseated(m *machine, err error) {
 		m.c.problem("false alarm: %s has no twin, but: %v", m.name, err)
 		return
 	}
-	tw, told := w.twin[i], errors.Is(err, node.ErrCopy)
+	tw, told := w.twin[i], errors.Is(err, datadir.ErrCopy)
 	say("%s: %v", m.name, err)
 	if w.firstOut == 0 {
 		for _, p := range w.peers {

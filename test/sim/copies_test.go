@@ -13,6 +13,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // TestCopies clones a voter or rolls it back in each seed, beside partitions and crashes. copies_checker_test.go has the
@@ -409,7 +410,7 @@ func (w *twins) retireTold() (told int) {
 		}
 		tw.retired = true
 		before := tw.m.contents()
-		if err := tw.m.boot(); !errors.Is(err, node.ErrCopy) {
+		if err := tw.m.boot(); !errors.Is(err, datadir.ErrCopy) {
 			w.fail("%s was told that it is a copy, but starts again with: %v", tw.m.name, err)
 		}
 		if after := tw.m.contents(); after != before {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/exonode/exonode/chaos/history"
 	"github.com/exonode/exonode/internal/faults"
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
@@ -176,7 +176,7 @@ func (c *cluster) heal() {
 // again later, as a supervisor does.
 func (m *machine) start() {
 	switch err := m.boot(); {
-	case errors.Is(err, node.ErrDamaged):
+	case errors.Is(err, datadir.ErrDamaged):
 		m.expectDamage(fmt.Sprint("refuses to start: ", err))
 		m.c.seen.add("repairs without a quorum")
 		m.mu.Lock()
@@ -186,7 +186,7 @@ func (m *machine) start() {
 			time.Sleep(3 * time.Second)
 			m.start()
 		})
-	case errors.Is(err, node.ErrCopy): // boot has reported it
+	case errors.Is(err, datadir.ErrCopy): // boot has reported it
 	case err != nil:
 		m.c.problem("%v", err)
 	}

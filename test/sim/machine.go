@@ -154,7 +154,7 @@ func (m *machine) supervise(l *life) {
 	defer close(l.supervised)
 	select {
 	case <-l.dying:
-		if fatal := l.fatal.Load(); fatal != nil && errors.Is(*fatal, node.ErrCopy) {
+		if fatal := l.fatal.Load(); fatal != nil && errors.Is(*fatal, datadir.ErrCopy) {
 			time.Sleep(3 * time.Millisecond) // a process that exits still delivers its last message, which a crash would drop
 		}
 		m.crash(l)
@@ -166,7 +166,7 @@ func (m *machine) supervise(l *life) {
 		return
 	}
 	m.checkSeat(*fatal)
-	if errors.Is(*fatal, node.ErrRestart) {
+	if errors.Is(*fatal, datadir.ErrRestart) {
 		m.expectDamage(fmt.Sprint("restarts: ", *fatal))
 		m.c.seen.add("restarts for a repair")
 		m.start()
@@ -176,7 +176,7 @@ func (m *machine) supervise(l *life) {
 // checkSeat reports an error that says that the node is a copy, or has an older disk.
 func (m *machine) checkSeat(err error) {
 	switch unseated := m.c.cfg.unseated; {
-	case !errors.Is(err, node.ErrCopy) && !errors.Is(err, node.ErrOlderDisk):
+	case !errors.Is(err, datadir.ErrCopy) && !errors.Is(err, datadir.ErrOlderDisk):
 	case unseated != nil:
 		unseated(m, err)
 	default:

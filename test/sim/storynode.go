@@ -232,7 +232,7 @@ func (n *Node) Log() string { return n.t.log.with(" on=" + n.m.name + "/") }
 func (n *Node) checkEnds() {
 	for _, l := range n.lives {
 		err := l.failure()
-		if err != nil && !errors.Is(err, node.ErrRestart) && !slices.Contains(n.judged, l) {
+		if err != nil && !errors.Is(err, datadir.ErrRestart) && !slices.Contains(n.judged, l) {
 			n.t.Errorf("%s has ended: %v", n.m.name, err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/raftstore"
 	"github.com/exonode/exonode/test/kit/level"
@@ -547,7 +548,7 @@ func otherData(c *cluster) {
 	m.stop()
 	m.foreign, m.alone = nil, false
 	c.note("stranger", "it comes with its data, and the cluster's file")
-	if err := m.boot(); errors.Is(err, node.ErrOtherCluster) {
+	if err := m.boot(); errors.Is(err, datadir.ErrOtherCluster) {
 		c.seen.add("strangers refused")
 	} else {
 		c.problem("a node with another cluster's data starts: %v", err)

@@ -15,7 +15,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/internal/files/damage"
 	"github.com/exonode/exonode/membership"
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/ledger"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/test/sim"
@@ -103,7 +103,7 @@ func TestSnapshotOfFounder(t *testing.T) {
 		clone.SetDisk(snapshot)
 		before := headOnDisk(t, clone)
 		clone.Start()
-		if err := clone.Ended(); !errors.Is(err, node.ErrCopy) {
+		if err := clone.Ended(); !errors.Is(err, datadir.ErrCopy) {
 			t.Errorf("the clone has ended with %v", err)
 		}
 		statusSays(t, founder, health.Degraded, "keeps its seat")

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/test/sim"
 )
 
@@ -81,7 +82,7 @@ func (s *sender) snapshot() sim.Disk {
 // recoverFrom begins an epoch from a snapshot. The node must be down.
 func (s *sender) recoverFrom(disk sim.Disk, epoch uint64) {
 	s.node.SetDisk(disk)
-	_, err := node.Recover(node.RecoverConfig{DataDir: s.node.Config.DataDir, Epoch: epoch})
+	_, err := node.Recover(node.RecoverConfig{DataDir: s.node.Config.DataDir, Recovery: datadir.Recovery{Epoch: epoch}})
 	s.t.Must(err)
 	s.t.Start(s.node)
 	s.t.Await(s.node.Ready)

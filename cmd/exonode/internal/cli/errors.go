@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/nodeuser"
 	"github.com/exonode/exonode/internal/text/wording"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/ledger"
 )
 
@@ -200,7 +201,7 @@ var packageNames = sync.OnceValue(func() *regexp.Regexp {
 
 // HintOf says what to do about an error of another package.
 func HintOf(err error) string {
-	if errors.Is(err, node.ErrDamaged) {
+	if errors.Is(err, datadir.ErrDamaged) {
 		return "" // its text has the remedy
 	}
 	if Is[*ledger.CorruptError](err) {

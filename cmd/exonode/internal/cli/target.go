@@ -18,7 +18,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/livechain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/fsm/verifier"
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/ledger"
 )
 
@@ -74,7 +74,7 @@ type Target struct {
 	Name string
 	verifier.Chain
 	// Ahead describes the commands in Raft's log beyond the chain; nil if unknown.
-	Ahead *node.LogAhead
+	Ahead *datadir.LogAhead
 	// Store is the ledger of a stopped node, or nil.
 	Store *ledger.Store
 	Close func()
@@ -140,8 +140,8 @@ func openData(dir string) (*Target, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, Failf(CodeNoLedger, hint, "no data directory: %w", err)
 	}
-	genesis, err := node.DataGenesis(dir)
-	if errors.Is(err, node.ErrNewerData) { // the directory is the right one
+	genesis, err := datadir.Genesis(dir)
+	if errors.Is(err, datadir.ErrNewerData) { // the directory is the right one
 		return nil, err
 	}
 	if err != nil {
@@ -170,7 +170,7 @@ func openData(dir string) (*Target, error) {
 	t.ReadTile = func(_ context.Context, level int, index uint64, width int) ([]byte, error) {
 		return store.ReadTile(level, index, width)
 	}
-	ahead, err := node.ReadLogAhead(dir, m.Applied)
+	ahead, err := datadir.ReadLogAhead(dir, m.Applied)
 	if err == nil {
 		t.Ahead = &ahead
 		err = checkGenesis(store.Source(), genesis)

@@ -12,7 +12,7 @@ import (
 	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/text/plural"
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/ledger/losses"
 )
 
@@ -86,7 +86,7 @@ type Verification struct {
 	// KeysRetired is when the keys were retired, if only retired keys have signed.
 	KeysRetired string `json:"keys_retired,omitempty"`
 	// Ahead describes the commands in Raft's log beyond the ledger of a data directory.
-	Ahead *node.LogAhead `json:"raft_log,omitempty"`
+	Ahead *datadir.LogAhead `json:"raft_log,omitempty"`
 	// Bad is the first of AllBad, which lists the problems of the result. MoreBad counts those that it omits.
 	Bad     *badView  `json:"bad,omitempty"`
 	AllBad  []badView `json:"all_bad,omitempty"`

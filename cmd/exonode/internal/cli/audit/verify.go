@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/fsm/verifier"
 	"github.com/exonode/exonode/internal/text/plural"
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/ledger"
 )
 
@@ -180,7 +180,7 @@ func warnOfAhead(a *cli.App, t *cli.Target) {
 }
 
 // noGenesis is cli.ErrNoGenesis, or a better error if Raft's log has commands.
-func noGenesis(ahead *node.LogAhead) error {
+func noGenesis(ahead *datadir.LogAhead) error {
 	if ahead == nil || ahead.Commands == 0 {
 		return cli.ErrNoGenesis
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // maxReason is the maximum size of a recovery's reason in bytes. That is enough for a sentence or
@@ -124,7 +125,7 @@ func regrant(cfg *node.RecoverConfig, texts []string) ([]founders.Credentials, e
 
 // recoveryView is the output for a recovery, planned or done.
 type recoveryView struct {
-	node.RecoveryPlan
+	datadir.RecoveryPlan
 	// Credentials is the directory for the secrets of the grants. It is unknown if an earlier
 	// attempt wrote them.
 	Credentials string `json:"credentials,omitempty"`

@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // TestLostNodes checks that the report names each lost node once, even if its name is the start of
 // its ID.
 func TestLostNodes(t *testing.T) {
-	v := recoveryView{RecoveryPlan: node.RecoveryPlan{Lost: []node.LostNode{
+	v := recoveryView{RecoveryPlan: datadir.RecoveryPlan{Lost: []datadir.LostNode{
 		{NodeID: "nb74fbxgzx7g", Name: "nb74fbxgz"}, {NodeID: "npgypmbj"}, {NodeID: "nzzz", Name: "n3"},
 	}}}
 	out := cli.Render(v.print)
@@ -21,12 +21,12 @@ func TestLostNodes(t *testing.T) {
 }
 
 func TestRecoveryEndsWithTheRemainingSteps(t *testing.T) {
-	report := func(plan node.RecoveryPlan) string {
+	report := func(plan datadir.RecoveryPlan) string {
 		v := recoveryView{RecoveryPlan: plan, Done: true}
 		return cli.Render(v.print) + cli.Render(func(p *cli.Page) { v.advise(p, "data") })
 	}
-	voter := report(node.RecoveryPlan{})
-	standby := report(node.RecoveryPlan{Standby: true, Archived: 1594, Lost: []node.LostNode{{NodeID: "nzzz"}}})
+	voter := report(datadir.RecoveryPlan{})
+	standby := report(datadir.RecoveryPlan{Standby: true, Archived: 1594, Lost: []datadir.LostNode{{NodeID: "nzzz"}}})
 	for _, text := range []string{
 		"1594 entries only in the archive", "hasn't checked the archive", "refill-archive",
 		"1. Never start the nodes", "keep its seeds", "--rehearsal", "Point your applications", "lose-a-site.md has the details.\n",

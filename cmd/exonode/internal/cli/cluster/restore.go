@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/node"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/raftstore"
 )
 
@@ -132,7 +133,7 @@ func checkRestoreFlags(cfg *node.RestoreConfig, dirs []string) error {
 }
 
 // restore checks all directories, and then restores them. clusterFile is the value of --cluster.
-func restore(ctx context.Context, a *cli.App, cfg node.RestoreConfig, dirs []string, clusterFile string) (_ []node.Restored, err error) {
+func restore(ctx context.Context, a *cli.App, cfg node.RestoreConfig, dirs []string, clusterFile string) (_ []datadir.Restored, err error) {
 	configs := make([]node.RestoreConfig, len(dirs))
 	for i, dir := range dirs {
 		configs[i] = cfg
@@ -142,7 +143,7 @@ func restore(ctx context.Context, a *cli.App, cfg node.RestoreConfig, dirs []str
 			return nil, err
 		}
 	}
-	nodes := make([]node.Restored, len(dirs))
+	nodes := make([]datadir.Restored, len(dirs))
 	for i, cfg := range configs {
 		a.WritesBeside(nodeuser.NewDataDir(cfg.DataDir, clusterFile))
 		bar := a.LongProgress("restoring "+cfg.DataDir, cfg.Head.Size)
@@ -158,12 +159,12 @@ func restore(ctx context.Context, a *cli.App, cfg node.RestoreConfig, dirs []str
 
 // restoreView is the output for a restore.
 type restoreView struct {
-	Chain   chain.ID        `json:"chain"`
-	Entries uint64          `json:"entries"`
-	Hash    chain.Hash      `json:"hash"`
-	Time    string          `json:"time"`
-	Nodes   []node.Restored `json:"nodes"`
-	File    *restoredFile   `json:"cluster_file"`
+	Chain   chain.ID           `json:"chain"`
+	Entries uint64             `json:"entries"`
+	Hash    chain.Hash         `json:"hash"`
+	Time    string             `json:"time"`
+	Nodes   []datadir.Restored `json:"nodes"`
+	File    *restoredFile      `json:"cluster_file"`
 	// Newer counts the entries after the backup's end that the trusted policy knows of.
 	Newer uint64 `json:"newer_entries,omitempty"`
 	// KeysRetired is when the keys were retired, if only retired keys have signed the backup.

@@ -11,6 +11,7 @@ import (
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/cluster/rotation"
+	"github.com/exonode/exonode/node/datadir"
 )
 
 // restoredFile is the cluster file for a restored cluster.
@@ -80,7 +81,7 @@ func (f *restoredFile) create() error {
 }
 
 // advise says with which file the nodes start.
-func (f *restoredFile) advise(p *cli.Page, first node.Restored) {
+func (f *restoredFile) advise(p *cli.Page, first datadir.Restored) {
 	serve := cli.Quoted([]string{"exonode", "serve", "--cluster", f.Path, "--data-dir", first.DataDir})
 	switch {
 	case first.Epoch == 0:

@@ -28,6 +28,7 @@ import (
 	"github.com/exonode/exonode/internal/network/certfile"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/checkpoints"
+	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/node/raftstore"
 )
@@ -286,7 +287,7 @@ func fatal(a *cli.App, logger *slog.Logger, exit func(int)) func(error) {
 	var once sync.Once
 	return func(err error) {
 		once.Do(func() {
-			if errors.Is(err, node.ErrRestart) {
+			if errors.Is(err, datadir.ErrRestart) {
 				logger.Error("the node must restart", "error", cli.PlainText(err))
 				err = errors.Join(err, execSelf())
 			}
@@ -310,7 +311,7 @@ func execSelf() error {
 
 // stored adds the exit status of a failed store to an error that comes from one.
 func stored(err error) error {
-	if hasAny(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS, node.ErrDamaged, node.ErrForked, node.ErrCopy) {
+	if hasAny(err, syscall.ENOSPC, syscall.EDQUOT, syscall.EIO, syscall.EROFS, datadir.ErrDamaged, datadir.ErrForked, datadir.ErrCopy) {
 		return cli.WithStatus(cli.ExitFatal, err)
 	}
 	return err
