@@ -168,7 +168,10 @@ func (o *observer) commitEventually(ctx context.Context, role string) (sequence 
 		if err == nil {
 			return sequence, true
 		}
-		time.Sleep(tick)
+		select {
+		case <-ctx.Done():
+		case <-time.After(tick):
+		}
 	}
 	return 0, false
 }
