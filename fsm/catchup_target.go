@@ -39,24 +39,16 @@ func (k *chunk) earlier(seq uint64) (redactionTarget, error) {
 	return t, nil
 }
 
-// stagedEnvelopes is a Staging that also reads envelopes. It isn't part of Staging, which other programs may implement.
-type stagedEnvelopes interface {
-	// StagedEnvelope is like StagedHeader, for an entry's own envelope.
-	StagedEnvelope(seq uint64) ([]byte, error)
-}
-
 // envelope returns an earlier entry's own envelope, or nil if it can't be read. It may be lost for good, which must not
 // stop a node from catching up.
 func (k *chunk) envelope(seq uint64) (envelope []byte) {
 	if at := k.c.at.Size; seq >= at {
 		return k.update.Entries[seq-at].Envelope
 	}
-	if staging, ok := k.c.fsm.cfg.Staging.(stagedEnvelopes); ok {
-		_ = k.c.locked(func() (err error) {
-			envelope, err = staging.StagedEnvelope(seq)
-			return err
-		})
-	}
+	_ = k.c.locked(func() (err error) {
+		envelope, err = k.c.fsm.cfg.Staging.StagedEnvelope(seq)
+		return err
+	})
 	return envelope
 }
 

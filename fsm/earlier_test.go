@@ -40,6 +40,13 @@ func (a archived) StagedHeader(seq uint64) ([]byte, error) {
 	return a.Memory.StagedHeader(seq)
 }
 
+func (a archived) StagedEnvelope(seq uint64) ([]byte, error) {
+	if *a.down != nil {
+		return nil, *a.down
+	}
+	return a.Memory.StagedEnvelope(seq)
+}
+
 func (a archived) RedactionOf(seq uint64) (fsm.Redaction, error) {
 	record, err := a.Memory.Record(seq)
 	return fsm.Redaction{Sequence: seq, Beside: record.Beside != nil}, err

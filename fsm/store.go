@@ -64,6 +64,8 @@ type Staging interface {
 	// StagedHeader returns the encoded header of an entry below Staged().Size, from staging or from
 	// the chain.
 	StagedHeader(seq uint64) ([]byte, error)
+	// StagedEnvelope is like StagedHeader, for the entry's own envelope. It returns nil if that is erased.
+	StagedEnvelope(seq uint64) ([]byte, error)
 	// StagedRoot returns the RFC 6962 root over all headers up to Staged(). Promote makes it
 	// Meta().Root.
 	StagedRoot() (chain.Hash, error)

@@ -254,20 +254,33 @@ func (m *Memory) Staged() chain.Head {
 }
 
 // StagedHeader returns the header of an entry below Staged().Size.
-func (m *Memory) StagedHeader(seq uint64) (header []byte, err error) {
+func (m *Memory) StagedHeader(seq uint64) ([]byte, error) {
+	record, err := m.stagedRecord(seq)
+	return record.Header, err
+}
+
+// StagedEnvelope is like StagedHeader, for the entry's own envelope.
+func (m *Memory) StagedEnvelope(seq uint64) ([]byte, error) {
+	record, err := m.stagedRecord(seq)
+	return record.Envelope, err
+}
+
+// stagedRecord returns a copy of the header and the envelope of an entry below Staged().Size.
+func (m *Memory) stagedRecord(seq uint64) (record chain.Record, err error) {
 	err = m.read(OpRecord, func() error {
 		size := m.meta.Head.Size
 		switch {
 		case seq < size:
-			header = bytes.Clone(m.records[seq].Header)
+			record = m.records[seq]
 		case m.staged != nil && seq < m.staged.meta.Head.Size:
-			header = bytes.Clone(m.staged.records[seq-size].Header)
+			record = m.staged.records[seq-size]
 		default:
 			return fmt.Errorf("%w: sequence %d", chain.ErrNotFound, seq)
 		}
+		record = chain.Record{Sequence: seq, Header: bytes.Clone(record.Header), Envelope: bytes.Clone(record.Envelope)}
 		return nil
 	})
-	return header, err
+	return record, err
 }
 
 // StagedRoot returns the root over all headers up to Staged.
