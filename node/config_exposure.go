@@ -3,7 +3,6 @@ package node
 import (
 	"fmt"
 
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/server"
 )
 
@@ -14,15 +13,10 @@ func (c *Config) Exposed() bool {
 }
 
 // checkExposure refuses to serve a cluster without principals beyond loopback, unless the
-// operator accepts the risk. Clusters of version 0.1 keep running, since principals can't be added to
-// them. Their genesis policy identifies them: every policy written today sets KindsWait.
+// operator accepts the risk.
 func (c *Config) checkExposure() error {
 	if !c.Exposed() || c.API.Open || c.API.Insecure {
 		return nil
-	}
-	policy, err := gates.DecodePolicy(c.Cluster.Genesis.Policy)
-	if err != nil || !policy.KindsWait {
-		return err
 	}
 	return fmt.Errorf("%w: this cluster has no principals, and the API would listen on %s, where anyone could do everything: create a new cluster with `exonode init --principals`, listen on 127.0.0.1, or pass --api-open to accept the risk",
 		ErrConfig, c.API.Listen)

@@ -11,7 +11,7 @@ import (
 )
 
 // TestOpenClusters checks that a cluster without principals serves other machines only if the
-// operator accepted that. A cluster of version 0.1 keeps running.
+// operator accepted that. That includes a cluster of version 0.1.
 func TestOpenClusters(t *testing.T) {
 	policy, err := gates.BuiltIn(gates.Production)
 	if err != nil {
@@ -31,7 +31,7 @@ func TestOpenClusters(t *testing.T) {
 		{"all interfaces", fsm.Genesis{Policy: now}, API{Listen: ":7482"}, true, true},
 		{"accepted", fsm.Genesis{Policy: now}, API{Listen: ":7482", Open: true}, true, false},
 		{"accepted without TLS", fsm.Genesis{Policy: now}, API{Listen: ":7482", Insecure: true}, true, false},
-		{"older", fsm.Genesis{Policy: older}, API{Listen: ":7482"}, true, false},
+		{"older", fsm.Genesis{Policy: older}, API{Listen: ":7482"}, true, true},
 		{"with principals", fsm.Genesis{Policy: now, Grants: []json.RawMessage{[]byte("{}")}}, API{Listen: ":7482"}, false, false},
 	} {
 		c := Config{Cluster: &ClusterFile{Genesis: &test.genesis}, API: test.api}
