@@ -36,8 +36,6 @@ type conn struct {
 	// writing keeps a sign of life out of the middle of another frame. It holds a token during a write.
 	writing  chan struct{}
 	activity *activity
-	// signs is set if the acceptor sends signs of life.
-	signs bool
 	// patient is set while silence is no reason to replace the connection.
 	patient atomic.Bool
 	// run identifies the peer's process. It is nil during the handshake, and unless Config.Runs applies.

@@ -19,8 +19,8 @@ const minBackoff = 25 * time.Millisecond
 // dial is like connect, and also watches the connection for silence.
 func (t *Transport) dial(ctx context.Context, class Class, to PeerRef, target raft.ServerID) (*conn, error) {
 	c, err := t.connect(ctx, class, to, target)
-	if err != nil || !c.signs {
-		return c, err
+	if err != nil {
+		return nil, err
 	}
 	probe := func() error {
 		fresh, err := t.connect(ctx, class, to, target)

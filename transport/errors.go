@@ -110,7 +110,7 @@ const (
 	CodeInternal      = "internal"       // the handler failed with a plain error
 	CodeCanceled      = "canceled"       // the handler stopped because the caller had given up
 	CodeDeadline      = "deadline"       // the caller's deadline passed at the peer
-	CodeUnknownMethod = "unknown_method" // no handler is registered yet, or in the peer's version
+	CodeUnknownMethod = "unknown_method" // no handler is registered yet, or the peer's release lacks the method
 	CodeBusy          = "busy"           // too many calls from this peer are in progress; back off
 	CodeRefused       = "refused"        // not allowed, or no longer allowed
 	CodeTooLarge      = "too_large"      // the request or the answer exceeds the frame limit

@@ -45,7 +45,7 @@ func (t *Transport) tlsConfig(expect string, keys *succession.Keys) *tls.Config 
 // peerKeys returns the keys in the peer's leaf certificate. The handshake proves
 // possession of the last one.
 func peerKeys(cs tls.ConnectionState) (none succession.Keys, err error) {
-	if class, _ := parseProtocol(cs.NegotiatedProtocol); !class.valid() {
+	if !classOf(cs.NegotiatedProtocol).valid() {
 		return none, fmt.Errorf("%w: no class agreed", ErrProtocol)
 	}
 	if len(cs.PeerCertificates) == 0 {
@@ -65,10 +65,10 @@ func (t *Transport) handshakeTLS(ctx context.Context, raw net.Conn, inbound bool
 	audible := audibleConn{Conn: raw, activity: new(activity)}
 	var tc *tls.Conn
 	if inbound {
-		cfg.NextProtos = t.protocols(ClassRaft, ClassCall, ClassFetch, ClassJoin)
+		cfg.NextProtos = protocols(ClassRaft, ClassCall, ClassFetch, ClassJoin)
 		tc = tls.Server(audible, cfg)
 	} else {
-		cfg.NextProtos = t.protocols(class)
+		cfg.NextProtos = protocols(class)
 		tc = tls.Client(audible, cfg)
 	}
 	if err := tc.HandshakeContext(ctx); err != nil {
@@ -80,7 +80,7 @@ func (t *Transport) handshakeTLS(ctx context.Context, raw net.Conn, inbound bool
 	if err != nil {
 		return nil, nil, err
 	}
-	class, signs := parseProtocol(cs.NegotiatedProtocol)
+	class = classOf(cs.NegotiatedProtocol)
 	s := &session{exporter: exporter, class: class, dialer: t.NodeID(), acceptor: nodeID, genesis: t.cfg.Genesis}
 	if inbound {
 		s.dialer, s.acceptor = s.acceptor, s.dialer
@@ -91,7 +91,6 @@ func (t *Transport) handshakeTLS(ctx context.Context, raw net.Conn, inbound bool
 	}
 	peer := Peer{NodeID: nodeID, PublicKey: keys.Current(), Class: class, Addr: raw.RemoteAddr().String(), keys: keys, joinKey: t.joinKey.Load()}
 	c := newConn(wrapped, audible, peer, inbound, &t.cfg.Limits, t.counters.class(class))
-	c.signs = signs
 	// The deadline on raw still applies. The wrapper needs its own, since it may hold back data.
 	_ = c.SetDeadline(time.Now().Add(t.cfg.Limits.Handshake))
 	return c, s, nil

@@ -11,28 +11,23 @@ import (
 // at short intervals, while it works on one of raft's RPCs, or has sent nothing since bytes arrived. So a slow disk
 // and a large request on a slow link both keep their connection audible. The dialer of a slow call sends pings instead.
 //
-// The two ends agree on signs in the TLS handshake. Version 0.3.0 knows no signs, and ignores the offer.
+// The TLS handshake offers them, since a node of 0.5.0 otherwise sends and expects none.
 
 // signsSuffix turns a class into the TLS application protocol of that class with signs.
 const signsSuffix = "+signs"
 
-// protocols returns the application protocols of some classes, with the preferred ones first.
-func (t *Transport) protocols(classes ...Class) []string {
+// protocols returns the application protocols of some classes, with the preferred ones first. The plain names let a build
+// that is too old reach the hello, so that both ends can report it.
+func protocols(classes ...Class) []string {
 	var names []string
 	for _, class := range classes {
-		if !t.withoutSigns.Load() {
-			names = append(names, string(class)+signsSuffix)
-		}
-		names = append(names, string(class))
+		names = append(names, string(class)+signsSuffix, string(class))
 	}
 	return names
 }
 
-// parseProtocol returns the class of an application protocol, and whether the acceptor sends signs.
-func parseProtocol(name string) (class Class, signs bool) {
-	name, signs = strings.CutSuffix(name, signsSuffix)
-	return Class(name), signs
-}
+// classOf returns the class of an application protocol.
+func classOf(protocol string) Class { return Class(strings.TrimSuffix(protocol, signsSuffix)) }
 
 // signEvery returns the interval between two signs of life, and between two pings.
 func (l *Limits) signEvery() time.Duration { return l.Ping / 10 }
@@ -62,7 +57,7 @@ func (c *conn) awaitAnswer() (size uint32, err error) {
 			return 0, err
 		}
 		size := binary.BigEndian.Uint32(head)
-		isSign := c.signs && size == 0
+		isSign := size == 0
 		if !isSign {
 			return size, nil
 		}

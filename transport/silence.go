@@ -11,8 +11,6 @@ import (
 // Silence alone doesn't show that. The peer may be frozen, or the network slow, and then a new connection would only
 // repeat the work. So a connection counts as dead once a new one has completed its handshake in the meantime. That takes
 // several round trips, while a sign of life needs at most one. The peer's other silent connections end with the dead one.
-//
-// Without signs of life, a slow disk looks like a dead connection. So requests to version 0.3.0 keep their deadlines.
 
 var (
 	errSilent = errors.New("peer silent")
@@ -64,7 +62,7 @@ func (t *Transport) checkSilence(c *conn, s silence, probe func() error) {
 	t.cfg.Logger.Warn("replacing silent connections to a peer; a firewall may have dropped them",
 		"peer", nodeID, "class", string(c.peer.Class), "silence", time.Since(s.since).Round(time.Millisecond))
 	t.closeIdle(nodeID, probed)
-	t.closeWhere(errDead, func(other *conn) bool { return other.signs && other.silentSince(nodeID, probed) })
+	t.closeWhere(errDead, func(other *conn) bool { return other.silentSince(nodeID, probed) })
 }
 
 // closeIdle closes the idle connections on which a node has sent nothing since a silence. Call it before the silent

@@ -314,22 +314,6 @@ func TestRepeatedAppendGetsItsTime(t *testing.T) {
 	})
 }
 
-// A node without signs of life gets none, since it would take them for answers. Its own slowness isn't taken for silence.
-func TestPeerWithoutSigns(t *testing.T) {
-	for _, older := range []string{"dialer", "acceptor"} {
-		t.Run(older, func(t *testing.T) {
-			forEach(t, longRequests, func(t *testing.T, l *link, name string) {
-				map[string]*node{"dialer": l.a, "acceptor": l.b}[older].WithoutSigns()
-				l.work.Store(int64(7 * time.Second))
-				l.must(t, name)
-				if made := len(l.wall.made()); made != 1 {
-					t.Errorf("%d connections", made)
-				}
-			})
-		})
-	}
-}
-
 // A real raft loses its connections in every order. Each loss may pause it for no longer than an election does.
 func TestRaftSurvivesDroppedConnections(t *testing.T) {
 	gaps := []time.Duration{0, 700 * time.Millisecond, 2500 * time.Millisecond}

@@ -14,13 +14,11 @@ import (
 )
 
 // If all of a leader's connections to a follower die at once and new ones work, appends must not
-// try the old ones in turn. RPCs in progress keep their own deadlines, since a follower without signs
-// of life may just be slow.
+// try the old ones in turn. An append in progress is repeated on a new connection.
 func TestOldConnectionsEndTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var old oldConns
 		_, a, b, client, server := rpcPair(t, old.of("a"))
-		b.WithoutSigns()
 		asked := make(chan struct{})
 		serve(t, server, func(raft.RPC) (any, error) { <-asked; return &raft.AppendEntriesResponse{Success: true}, nil })
 		send := func(req *raft.AppendEntriesRequest) error {
@@ -59,7 +57,7 @@ func TestOldConnectionsEndTogether(t *testing.T) {
 		if d := time.Since(start); d > 2*time.Second {
 			t.Errorf("the follower was out of reach for %v", d)
 		}
-		if err := <-slow; !errors.Is(err, transport.ErrInterrupted) || time.Since(start) < 10*time.Second {
+		if err := <-slow; err != nil || time.Since(start) > 2*time.Second {
 			t.Errorf("an append that was under way: %v after %v", err, time.Since(start))
 		}
 	})

@@ -25,8 +25,6 @@ type Transport struct {
 	counters counters
 	// peerRules is the highest rules version in force that a peer has reported.
 	peerRules atomic.Uint64
-	// withoutSigns is set by tests, in which the node then agrees on the same protocols as version 0.3.0.
-	withoutSigns atomic.Bool
 
 	// ctx ends when the transport closes.
 	ctx    context.Context
@@ -139,9 +137,7 @@ func (t *Transport) serve(raw net.Conn) {
 		return
 	}
 	defer t.unregister(c)
-	if c.signs {
-		t.spawn(c.sendSigns) // if the transport is closed, so is c
-	}
+	t.spawn(c.sendSigns) // if the transport is closed, so is c
 	if c.peer.Class == ClassRaft {
 		err = t.serveRaft(c)
 	} else {
