@@ -44,7 +44,7 @@ const (
 	TakeoverRules = 6
 	// PrivacyRules hides a policy that comes into force under it from callers with limited roles.
 	PrivacyRules = 6
-	// PurgeTimesRules lets a node store when it deleted the payloads of earlier erasures. It changes no entry.
+	// PurgeTimesRules is the first version under which every node has stored when it deleted erased payloads. It changes no entry.
 	PurgeTimesRules = 7
 	// DescriptionRules lets the items of a protect list have descriptions.
 	DescriptionRules = 7
@@ -52,10 +52,6 @@ const (
 	RetractRules = 7
 	// ForkRules keeps the checkpoints of another history out of a chain that has forked.
 	ForkRules = 7
-	// BarRules lets a barred node store who has accused it, and lets nodes compare their chains. It changes no entry.
-	BarRules = 7
-	// JoinReportRules lets a joining node tell the members why it waits. It changes no entry.
-	JoinReportRules = 7
 	// TallyRules adds the acts chain.tally.begin and chain.tally.
 	TallyRules = 7
 )

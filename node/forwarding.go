@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/reads"
 	"github.com/exonode/exonode/node/sharedfile"
-	"github.com/exonode/exonode/transport"
 )
 
 // openForwarder connects the forwarder with the chain and the peers, and pauses it for transfers of leadership.
@@ -25,13 +23,7 @@ func openForwarder(p eventParts) *forward.Forwarder {
 	})
 	forwarder = forward.Open(sharedfile.Config[forward.Positions]{
 		Path: p.store.dir.Path(datadir.PositionsFile), FS: p.store.dir.Files(), Peers: p.members.Others, Voters: p.members.OtherVoters, Log: p.log,
-		Exchange: func(ctx context.Context, nodeID string, mine forward.Positions) (forward.Positions, error) {
-			theirs, err := exchange(ctx, nodeID, mine)
-			if remote := new(transport.RemoteError); errors.As(err, &remote) && remote.Code == transport.CodeUnknownMethod {
-				return nil, nil // version 0.1 keeps no positions, and must not stop forwarding during an upgrade
-			}
-			return theirs, err
-		},
+		Exchange: exchange,
 	}, forwardChain{p.reader, p.acts, p.store}, p.cfg.Forward)
 	p.host.Pause = forwarder.Pause
 	return forwarder

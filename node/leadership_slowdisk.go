@@ -15,7 +15,6 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/logging"
 	"github.com/exonode/exonode/internal/timing/backoff"
 	"github.com/exonode/exonode/internal/timing/wait"
@@ -26,8 +25,7 @@ import (
 	"github.com/exonode/exonode/transport"
 )
 
-// methodSyncs is the call by which a leader asks how long a voter's syncs take. An older build
-// doesn't know it, and so never takes over from a slow leader.
+// methodSyncs is the call by which a leader asks how long a voter's syncs take.
 const methodSyncs = "syncs"
 
 // methodSuccession is the call by which a slow leader tells a voter that it is about to take over.
@@ -240,10 +238,8 @@ func (d *slowDisk) handOver(ctx context.Context, r *rafthost.Instance, c handove
 		"log_sync", c.Own.Log, "ledger_sync", c.Own.Ledger, "their_log_sync", to.Syncs.Log, "their_ledger_sync", to.Syncs.Ledger)
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
-	s := succession{From: d.id, Term: r.CurrentTerm()}
-	if d.store.view().Rules() >= gates.LossRules {
-		s.Trial = handover.Trial{From: d.id, Before: c.Own, Count: c.LatestTrial().Count + 1}
-	}
+	trial := handover.Trial{From: d.id, Before: c.Own, Count: c.LatestTrial().Count + 1}
+	s := succession{From: d.id, Term: r.CurrentTerm(), Trial: trial}
 	if _, err := d.announce(ctx, to.ID, s); err != nil {
 		return err
 	}

@@ -10,9 +10,6 @@ import (
 	"github.com/exonode/exonode/membership"
 )
 
-// sightingRules is the first rules version under which gossip can lose and find addresses.
-const sightingRules = 5
-
 // sightings decides when the chain records an address as found or lost. Discovery alone seldom notices that a peer
 // has gone: a seed stays in the configuration, a name outlives its host, and members stop asking by multicast DNS. So
 // an address is also lost when gossip loses the peer there, and found again when gossip hears one.
@@ -46,16 +43,13 @@ func (s *sightings) discovered(e discovery.Event) bool {
 	return true
 }
 
-// gossiped notes the state of a peer under a rules version, and returns the events to record.
-func (s *sightings) gossiped(m membership.GossipMember, rules uint64) (events []discovery.Event) {
+// gossiped notes the state of a peer, and returns the events to record.
+func (s *sightings) gossiped(m membership.GossipMember) (events []discovery.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.alive = slices.DeleteFunc(s.alive, func(a membership.GossipMember) bool { return a.NodeID == m.NodeID })
 	if m.State == membership.GossipAlive {
 		s.alive = append(s.alive, m)
-	}
-	if rules < sightingRules {
-		return nil
 	}
 	for i := range s.found {
 		f := &s.found[i]

@@ -26,25 +26,22 @@ func TestSightings(t *testing.T) {
 			for _, step := range []struct {
 				about, id, ip string
 				state         membership.GossipState
-				rules         uint64
 				want          string
 			}{
-				{"the peer is heard", "a", here, alive, 5, ""},
-				{"another peer dies", "b", elsewhere, dead, 5, ""},
-				{"it dies under older rules", "a", here, dead, 4, ""},
-				{"it returns", "a", here, alive, 5, ""},
-				{"it dies", "a", here, dead, 5, "lost a"},
-				{"it is reported again", "a", here, left, 5, ""},
-				{"it returns at another address", "a", elsewhere, alive, 5, ""},
-				{"it moves back", "a", here, alive, 5, "found a"},
-				{"its successor is heard", "c", here, alive, 5, ""},
-				{"it is given up", "a", here, dead, 5, ""},
-				{"the successor leaves", "c", here, left, 5, "lost c"},
+				{"the peer is heard", "a", here, alive, ""},
+				{"another peer dies", "b", elsewhere, dead, ""},
+				{"it dies", "a", here, dead, "lost a"},
+				{"it is reported again", "a", here, left, ""},
+				{"it returns at another address", "a", elsewhere, alive, ""},
+				{"it moves back", "a", here, alive, "found a"},
+				{"its successor is heard", "c", here, alive, ""},
+				{"it is given up", "a", here, dead, ""},
+				{"the successor leaves", "c", here, left, "lost c"},
 			} {
 				m := membership.GossipMember{NodeID: step.id, Addr: step.ip + ":7481", State: step.state}
 				m.Meta.PeerAddr = step.id + ".example:7480"
 				got := ""
-				for _, e := range s.gossiped(m, step.rules) {
+				for _, e := range s.gossiped(m) {
 					got += fmt.Sprint(map[bool]string{true: "lost ", false: "found "}[e.Lost], e.NodeID)
 					if e.Addr != c.Addr || e.Method != method {
 						t.Errorf("%s: %+v, want the address and method of %+v", step.about, e, c)

@@ -289,7 +289,7 @@ func (n *network) gossiped(e membership.GossipEvent) {
 		n.members.Announced(e.NodeID, e.Meta.PeerAddr)
 		wait.Wake(n.reroute, struct{}{})
 	}
-	for _, sighted := range n.sightings.gossiped(e.GossipMember, n.store.view().Rules()) {
+	for _, sighted := range n.sightings.gossiped(e.GossipMember) {
 		n.recordSighting(sighted, e.Meta.Name)
 	}
 	if e.State == e.Before {

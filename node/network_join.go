@@ -169,9 +169,6 @@ func (j *joining) checkHistory(ctx context.Context, addr string) error {
 	}
 	theirs, err := copies.AskTree(ctx, j.net.trans, "", addr, agreed.Size)
 	err = joinError(err)
-	if remote, ok := errors.AsType[*transport.RemoteError](err); ok && remote.Code == transport.CodeUnknownMethod {
-		return nil // an older build can't tell
-	}
 	hasChain := theirs.Size > 0 // otherwise it is no member, and will say so
 	if err == nil && hasChain && theirs != agreed {
 		err = fmt.Errorf("the node at %s %w, so it may belong to a clone; "+
@@ -184,7 +181,7 @@ func (j *joining) checkHistory(ctx context.Context, addr string) error {
 // failed notes why this node still waits. Callers without a token can read that, so it shows only the number
 // of a pending admission.
 func (j *joining) failed(ctx context.Context, err error) {
-	j.request = oldAdmission(err)
+	j.request = 0
 	if j.asked != "" {
 		ctx, cancel := context.WithTimeout(ctx, askFor)
 		defer cancel()
@@ -217,7 +214,7 @@ func awaitsAdmission(request uint64) error {
 }
 
 // methodAdmission takes a server ID, and returns the pending request for its admission as a uvarint, or 0. It uses
-// connections of the join class. The answer to a join can't carry the number: older nodes reject unknown fields and codes.
+// connections of the join class.
 const methodAdmission = "admission"
 
 // pendingAdmission handles methodAdmission.

@@ -14,7 +14,6 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/health"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/transport"
@@ -70,7 +69,7 @@ func (n *network) runJoinReports(ctx context.Context) error {
 		have, _, fetching := n.catchup.Progress()
 		n.joinTracker.sample(have, fetching, time.Now())
 		own, waits := n.ownJoiner()
-		if !waits || n.trans.PeerRules() < gates.JoinReportRules {
+		if !waits {
 			continue
 		}
 		report, err := json.Marshal(own)

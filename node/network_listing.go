@@ -22,7 +22,7 @@ import (
 // addresses are those that a process announces.
 type addresses struct{ peer, api string }
 
-// card is the latest card of a member's counted process. Its api is "" from builds up to 0.3.0.
+// card is the latest card of a member's counted process.
 type card struct {
 	addresses
 	// source is the peer address on the host at the connection's other end, which differs behind NAT.
@@ -150,9 +150,5 @@ func (c claims) announced() (own addresses, fromCard bool) {
 	if c.card.peer == "" || chainIsNewer {
 		return c.recorded, false
 	}
-	own = c.card.addresses
-	if own.api == "" && own.peer == c.recorded.peer {
-		own.api = c.recorded.api
-	}
-	return own, true
+	return c.card.addresses, true
 }

@@ -17,8 +17,6 @@ func TestListing(t *testing.T) {
 	nat := addresses{"nat:7480", home.api}
 	otherPort := addresses{home.peer, "home:443"}
 	homeCard := card{addresses: home, recorded: home}
-	// Builds up to 0.3.0 send no API address.
-	oldCard := func(a addresses) card { return card{addresses: addresses{peer: a.peer}, recorded: home} }
 	for name, test := range map[string]struct {
 		claims
 		want addresses
@@ -40,13 +38,10 @@ func TestListing(t *testing.T) {
 		"joining":                         {claims{meets: true, gossip: gossip(home), dialled: home.peer}, home, true},
 		"admitted before it gossiped":     {claims{meets: true, recorded: addresses{peer: home.peer}, gossip: gossip(home)}, home, true},
 		"rules without meetings":          {claims{recorded: home, gossip: gossip(moved), dialled: moved.peer}, moved, true},
-		"0.3.0":                           {claims{true, oldCard(home), home, home.peer, gossip(home), home.peer}, home, true},
-		"0.3.0, moved without a quorum":   {claims{true, oldCard(moved), home, moved.peer, gossip(moved), moved.peer}, moved, true},
 		"a clone":                         {claims{true, homeCard, home, home.peer, gossip(clone), clone.peer}, home, false},
 		"a clone of a member that's down": {claims{meets: true, recorded: home, seat: home.peer, gossip: gossip(clone), dialled: clone.peer}, home, false},
 		"a clone of a member never met":   {claims{meets: true, recorded: home, gossip: gossip(clone), dialled: clone.peer}, home, false},
 		"a clone with its --advertise":    {claims{true, homeCard, home, home.peer, gossip(addresses{home.peer, clone.api}), home.peer}, home, false},
-		"a clone of 0.3.0":                {claims{true, oldCard(home), home, home.peer, gossip(clone), clone.peer}, home, false},
 	} {
 		got := test.listing()
 		if heard := got.gossip.NodeID != ""; got.addresses != test.want || heard != test.heard {

@@ -35,13 +35,13 @@ type serverStats struct {
 	Build      string
 	Rules      uint64
 	HoldsRules bool
-	// Version is "" from builds up to 0.3.0, which only gossip it.
+	// Version is Config.Version.
 	Version string `json:",omitempty"`
-	// Storage is nil from builds that don't report it.
+	// Storage is the state of its files and disk.
 	Storage *api.StorageStatus
-	// Webhook is nil unless the node leads and its webhook fails. Older builds ignore it.
+	// Webhook is nil unless the node leads and its webhook fails.
 	Webhook *nodeapi.WebhookFailure `json:",omitempty"`
-	// LargeCommands is false from builds that don't report it, since their memory limits are unknown.
+	// LargeCommands is set if the node has the memory for them.
 	LargeCommands bool `json:",omitempty"`
 	// Standbys has what the standbys lack, by node ID. Only a leader knows that.
 	Standbys map[string]api.StandbyLag `json:",omitempty"`
@@ -83,16 +83,6 @@ func (o *operator) localStats(context.Context, struct{}) (none serverStats, err 
 		LargeCommands: o.store.takesLargeCommands(),
 		Standbys:      o.planner.standbys.lags(),
 	}
-	// Under earlier rules, only the node's own status has these fields.
-	if o.store.view().Rules() < gates.LossRules {
-		s.Storage.Ephemeral = ""
-		s.Storage.MemoryLimit = 0
-		s.Storage.Unindexed = 0
-	}
-	if o.store.view().Rules() < gates.BarRules {
-		s.Storage.Refusals = nil
-		s.Storage.RevertedAt = time.Time{}
-	}
 	if s.Storage.Forked != "" {
 		// Raft stops, or has never started. Without a term and an index, autopilot treats the node as unhealthy.
 		s.State = raft.Shutdown.String()
@@ -101,9 +91,6 @@ func (o *operator) localStats(context.Context, struct{}) (none serverStats, err 
 	}
 	if s.Term, err = strconv.ParseUint(r.Stats()["last_log_term"], 10, 64); err != nil {
 		return none, err
-	}
-	if o.net.standsBy() {
-		s.Term = 0 // a leader of 0.3.0 then takes this node for unhealthy, and never promotes it
 	}
 	if r.State() != raft.Leader {
 		s.Contact = time.Since(r.LastContact())

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/membership"
 	"github.com/exonode/exonode/node/cluster/members"
 	"github.com/exonode/exonode/transport"
@@ -60,7 +59,7 @@ func (n *network) greet(ctx context.Context, addr string) membership.Hello {
 			addr = announced
 		}
 	}
-	if ip.IsValid() && n.store.view().Rules() >= gates.LossRules {
+	if ip.IsValid() {
 		ctx, cancel := context.WithTimeout(ctx, askFor)
 		defer cancel()
 		_, _, _ = callAt(ctx, n.trans, addr, methodReached, []byte(ip.String())) // the next round repeats it

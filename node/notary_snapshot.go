@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/checkpoints/signing"
 )
 
@@ -45,9 +44,6 @@ func (n *notary) differs(ctx context.Context, leader string, m *fsm.Manifest, vi
 	own := view.Meta()
 	if m.Head.Size <= own.Head.Size {
 		return n.store.ledger.Contradicts(m.Head.Size, m.Root, nil)
-	}
-	if view.Rules() < gates.BarRules {
-		return false // the leader may not serve proofs
 	}
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()

@@ -184,7 +184,7 @@ func (o *operator) askMembers(ctx context.Context, status *nodeapi.Status) {
 				if m.Leader {
 					status.WebhookFailure = s.Webhook
 					lags = s.Standbys
-					status.Busiest, _ = o.busiest(ctx, m.NodeID, struct{}{}) // an older leader doesn't count them
+					status.Busiest, _ = o.busiest(ctx, m.NodeID, struct{}{}) // the status does without them
 				}
 			}
 		})

@@ -26,31 +26,8 @@ const promoteFor = 15 * time.Second
 
 // Promote implements nodeapi.Promoter.
 func (o *operator) Promote(ctx context.Context, caller nodeapi.Caller, nodeID string) error {
-	if err := o.checkLeaderGuards(ctx); err != nil {
-		return err
-	}
 	_, err := o.promote(ctx, caller, nodeID)
 	return err
-}
-
-// checkLeaderGuards returns an error if the policy protects promotions, but the leader is too old to enforce that.
-func (o *operator) checkLeaderGuards(ctx context.Context) error {
-	policy := o.store.view().Gates().Policy()
-	leader := o.members.Leader()
-	if leader == "" || !operations.Guards(policy, operations.Promotion) {
-		return nil
-	}
-	answer, err := o.upkeep.askNode(ctx, leader, struct{}{})
-	if !answered(err) {
-		return &api.Error{Code: api.NoLeader, Message: "the leader doesn't say whether it enforces the policy: " + err.Error(), Hint: "retry", RetryAfterMillis: 500}
-	}
-	if !answer.GuardsOperations {
-		return &api.Error{
-			Code: api.Precondition, Message: "the policy protects promotions, but the leader is too old to ask for approval",
-			Hint: "upgrade the leader, or run `exonode cluster transfer` with a newer node",
-		}
-	}
-	return nil
 }
 
 // promote makes a standby a voter on behalf of a caller. It runs on the leader.

@@ -55,7 +55,7 @@ func archives(c *cluster) (out []Problem) {
 		for _, p := range s.GetUsage().GetArchive().GetProblems() {
 			if !slices.Contains(kinds, p.GetKind()) {
 				kinds = append(kinds, p.GetKind())
-				texts[p.GetKind()] = archiveText(p)
+				texts[p.GetKind()] = p.GetText()
 			}
 			nodes[p.GetKind()] = append(nodes[p.GetKind()], s.title)
 		}

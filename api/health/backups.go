@@ -111,9 +111,6 @@ func undeletedSeries(b *exonodev1.Backup) (out []Problem) {
 		}
 		out = append(out, Problem{CodeBackupNotDeleted, severity, "", "in " + b.GetLocation() + ", " + text, remedy})
 	}
-	if len(b.GetSeries()) == 0 && b.GetProblem() != "" { // a writer up to 0.4.0 says no more
-		add(true, b.GetProblem(), byHand)
-	}
 	var overdue []string
 	for _, s := range b.GetSeries() {
 		switch {

@@ -13,8 +13,7 @@ import (
 func (c *cluster) mismatches() map[string]string {
 	all := make(map[string]string)
 	for _, a := range c.answers {
-		why, _ := warningParts(a.Status)
-		maps.Copy(all, why)
+		maps.Copy(all, a.Status.GetIncompatibleBuilds())
 	}
 	maps.DeleteFunc(all, func(id, _ string) bool { return c.find(id).working })
 	return all

@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/text/wording"
 )
 
 func TestBuilds(t *testing.T) {
 	blames := func(ids ...string) func(*exonodev1.StatusResponse) {
 		return func(s *exonodev1.StatusResponse) {
+			s.IncompatibleBuilds = make(map[string]string)
 			for _, id := range ids {
-				s.Warning += wording.Incompatible(id, "it is old") + " "
+				s.IncompatibleBuilds[id] = "it is old"
 			}
 		}
 	}

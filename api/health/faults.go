@@ -79,7 +79,7 @@ func describeFaults(faults []fault) string {
 	return "; affected, with the nodes known to have a copy: " + strings.Join(parts, ", ")
 }
 
-// faultRemedy names the way out of each state that the faults are in. Older builds report no faults.
+// faultRemedy names the way out of each state that the faults are in.
 func faultRemedy(faults []fault) string {
 	has := func(test func(fault) bool) bool { return slices.ContainsFunc(faults, test) }
 	var steps []string

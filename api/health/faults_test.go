@@ -4,14 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 )
 
-// TestDisagreement checks what the report says, and doesn't say, in each state. Node A reports for all. B does so later,
-// but has an older build.
+// TestDisagreement checks what the report says, and doesn't say, in each state. Node A reports for all.
 func TestDisagreement(t *testing.T) {
 	node := func(evicted uint64, kind, text string, faults ...api.ArchiveFault) *api.StorageStatus {
 		a := &api.ArchiveStatus{Faults: faults}
@@ -47,7 +44,7 @@ func TestDisagreement(t *testing.T) {
 			[3]*api.StorageStatus{faulty(api.ArchiveFault{Last: 9, Erased: true}), whole, quiet},
 			[]string{risk, "erased payloads in entries 0 to 9", "exonode redact", "--restore-erased"}, []string{"refill-archive`"},
 		},
-		"an older build": {[3]*api.StorageStatus{quiet, faulty(), quiet}, []string{risk, "refill-archive --from", "record-loss"}, nil},
+		"no faults":      {[3]*api.StorageStatus{quiet, faulty(), quiet}, []string{risk, "refill-archive --from", "record-loss"}, nil},
 		"a node is down": {[3]*api.StorageStatus{faulty(first), quiet, nil}, []string{risk, "Keep its old data directory"}, nil},
 		"another history": {
 			[3]*api.StorageStatus{node(50, api.ArchiveHistory, "why"), quiet, quiet},
@@ -55,7 +52,7 @@ func TestDisagreement(t *testing.T) {
 		},
 		"an outage": {[3]*api.StorageStatus{node(50, api.ArchiveUnavailable, "why"), quiet, quiet}, []string{spare}, []string{"eviction"}},
 		"foreign objects": {
-			[3]*api.StorageStatus{node(50, api.ArchiveErasure, "x: move or delete it, and its .headers"), quiet, quiet},
+			[3]*api.StorageStatus{node(50, api.ArchiveErasure, "why"), quiet, quiet},
 			[]string{spare, "export --archive", "somewhere safe"}, []string{"delete it"},
 		},
 	} {
@@ -66,11 +63,6 @@ func TestDisagreement(t *testing.T) {
 		got := Judge([]Answer{said("A", "A", reaches, "ABC", func(s *exonodev1.StatusResponse) {
 			for i, m := range s.Members {
 				m.Storage = api.StorageToProto(test.nodes[i])
-			}
-		}), said("B", "A", reaches, "ABC", func(s *exonodev1.StatusResponse) {
-			for i, m := range s.Members[:2] {
-				m.Storage = api.StorageToProto(test.nodes[i])
-				m.Storage.At, m.Storage.Usage.Archive.Faults = &timestamppb.Timestamp{Seconds: 1}, nil
 			}
 		})})
 		text := got.Summary

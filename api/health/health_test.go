@@ -84,14 +84,16 @@ func TestJudge(t *testing.T) {
 		{"a node that joins", []Answer{said("A", "A", "ABC", "ABC"), said("x", "", "", "", func(s *exonodev1.StatusResponse) { s.NotReady = "fetching the chain" })}, Healthy, 1, "works, but see the notices", []string{"not a member of the cluster: fetching the chain"}},
 		{"not formed", []Answer{said("A", "", "", "", func(s *exonodev1.StatusResponse) { s.Members, s.NotReady = nil, "waiting for 2 more nodes" })}, Down, 0, "has not formed yet", []string{"waiting for 2 more nodes"}},
 		{"two clusters of one file", []Answer{said("A", "A", "ABC", "ABC"), said("D", "D", "D", "D")}, Down, 0, "reach 2 clusters", []string{"led by nA; one at 10.0.0.D:7482"}},
-		{"a warning", []Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) { s.Warning = "two chains" })}, Degraded, 1, "needs attention", []string{"two chains"}},
+		{"a warning", []Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) { s.OtherWarning = "two chains" })}, Degraded, 1, "needs attention", []string{"two chains"}},
 		{"an open cluster", []Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) { s.Open = true })}, Healthy, 1, "healthy", []string{"no principals"}},
 		{"nothing is final", []Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) {
 			s.Checkpoint = &exonodev1.CheckpointStatus{Problem: "no key"}
 		})}, Healthy, 1, "works, but see the notices", []string{"no newer checkpoint becomes final: no key"}},
 		{"nothing is final for long", []Answer{said("A", "A", "ABC", "ABC", func(s *exonodev1.StatusResponse) {
 			s.Checkpoint = &exonodev1.CheckpointStatus{Problem: "no key"}
-			s.Warning = "nothing has become final for over a minute: no key"
+			s.OtherWarning = "nothing has become final for over a minute: no key"
+			s.OtherWarningCode = string(CodeFinalityStalled)
+			s.Warning = s.OtherWarning
 		})}, Degraded, 1, "needs attention", []string{"nothing has become final for over a minute: no key"}},
 		{"a destination keeps up", []Answer{said("A", "A", "ABC", "ABC", siem("1", "", time.Second)), said("B", "A", "ABC", "ABC", siem("1", "", 0))}, Healthy, 1, "healthy", nil},
 		{"a destination lags", []Answer{said("A", "A", "ABC", "ABC", siem("1", "", time.Hour))}, Healthy, 1, "works, but see the notices", []string{"siem is 2 entries (1h0m0s) behind"}},

@@ -45,7 +45,7 @@ func hosts(c *cluster) (out []Problem) {
 		notice := func(code Code, problem, remedy string) {
 			out = append(out, Problem{code, Notice, n.title(), "on " + n.title() + ", " + problem, sentence(remedy)})
 		}
-		s := cmp.Or(n.own.GetStorage(), n.GetStorage()) // older builds drop these fields from the reports that they pass on
+		s := cmp.Or(n.own.GetStorage(), n.GetStorage())
 		if place := s.GetEphemeral(); place != "" {
 			notice(CodeDataEphemeral, hostinfo.EphemeralProblem(place), hostinfo.EphemeralRemedy+". To keep its entries, first stop the node, and move the directory there")
 		}

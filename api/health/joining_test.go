@@ -59,8 +59,11 @@ func TestNoNodeCanJoin(t *testing.T) {
 		CodeJoinImpossible: func(s *exonodev1.StatusResponse) {
 			s.BlockingLoss = &exonodev1.BlockingLoss{Description: "entries", ReadableFrom: 5}
 		},
-		CodeDamagedEntries:     func(s *exonodev1.StatusResponse) { s.Storage = &exonodev1.StorageStatus{Unrepaired: 1} },
-		CodeFinalityStalled:    func(s *exonodev1.StatusResponse) { s.Warning = "nothing has become final for over a minute" },
+		CodeDamagedEntries: func(s *exonodev1.StatusResponse) { s.Storage = &exonodev1.StorageStatus{Unrepaired: 1} },
+		CodeFinalityStalled: func(s *exonodev1.StatusResponse) {
+			s.OtherWarning = "nothing has become final for over a minute"
+			s.OtherWarningCode = string(CodeFinalityStalled)
+		},
 		CodeArchiveUnavailable: archive(&exonodev1.ArchiveStatus{Problems: []*exonodev1.ArchiveProblem{{Kind: api.ArchiveUnavailable}}}),
 		CodeArchiveObject: archive(&exonodev1.ArchiveStatus{
 			Problems: []*exonodev1.ArchiveProblem{{Kind: api.ArchiveObject}}, Faults: []*exonodev1.ArchiveFault{{Last: 4}},

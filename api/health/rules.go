@@ -189,9 +189,9 @@ var warningRemedies = map[Code]string{
 func warnings(c *cluster) (out []Problem) {
 	seen := make(map[string]bool)
 	for _, a := range c.answers {
-		if _, text := warningParts(a.Status); text != "" && !seen[text] {
+		if text := a.Status.GetOtherWarning(); text != "" && !seen[text] {
 			seen[text] = true
-			code := cmp.Or(Code(a.Status.GetOtherWarningCode()), oldWarningCode(text))
+			code := cmp.Or(Code(a.Status.GetOtherWarningCode()), CodeNodeWarning)
 			out = append(out, Problem{code, Warning, c.find(a.Status.GetNodeId()).title(), text, warningRemedies[code]})
 		}
 	}

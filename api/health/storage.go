@@ -39,10 +39,6 @@ func stores(answers []Answer) (out []store) {
 		switch i := slices.IndexFunc(out, func(known store) bool { return known.id == id }); {
 		case i < 0:
 			out = append(out, store{StorageStatus: s, id: id})
-		case lacksFaults(s) != lacksFaults(out[i].StorageStatus):
-			if !lacksFaults(s) { // a complete report is better than a newer one
-				out[i].StorageStatus = s
-			}
 		case s.GetAt().AsTime().After(out[i].GetAt().AsTime()):
 			out[i].StorageStatus = s
 		}

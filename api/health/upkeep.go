@@ -49,13 +49,7 @@ func undelivered(c *cluster) (out []Problem) {
 
 // policyGaps reports the items of the policy that don't do what they say. An upgrade alone must not make a cluster degraded.
 func policyGaps(c *cluster) (out []Problem) {
-	e := c.upkeep().GetEnforcement()
-	for _, a := range c.answers { // the node with the best view may be too old to report it
-		if e == nil && c.find(a.Status.GetNodeId()).working {
-			e = a.Status.GetUpkeep().GetEnforcement()
-		}
-	}
-	for _, g := range e.GetGaps() {
+	for _, g := range c.upkeep().GetEnforcement().GetGaps() {
 		out = append(out, Problem{CodePolicyGap, Notice, "", g.GetProblem(), g.GetRemedy()})
 	}
 	return out

@@ -10,19 +10,16 @@ import (
 
 // Members names the members of a cluster that may perform Guarded operations without a permit.
 type Members struct {
-	// Old members run release 0.4.0 or an earlier one. Silent ones haven't said what they run.
-	Old, Silent []string
+	// Silent members don't answer, so their builds are unknown.
+	Silent []string
 }
 
-// Doubt says why Guarded operations may not wait for approval. It is "" if every member enforces that.
+// Doubt says why Guarded operations may not wait for approval. It is "" if every member answers.
 func (m Members) Doubt() string {
-	switch {
-	case m.Old != nil:
-		return "not enforced while release 0.4.0 or older runs on " + wording.Names(m.Old)
-	case m.Silent != nil:
-		return "not known to be enforced, since there is no answer from " + wording.Names(m.Silent)
+	if m.Silent == nil {
+		return ""
 	}
-	return ""
+	return "not known to be enforced, since there is no answer from " + wording.Names(m.Silent)
 }
 
 // Enforcement says how far a cluster keeps the promises of its policy.
@@ -38,12 +35,7 @@ func Assess(s gates.State, m Members) Enforcement {
 	if s.Policy() == nil {
 		return e
 	}
-	remedy := m.remedy()
-	if s.Rules() < gates.CallRules {
-		e.Doubt = fmt.Sprintf("blocking the operation even with approval: requests need rules version %d, but an old node or --hold-rules keeps version %d",
-			gates.CallRules, s.Rules())
-		remedy = "Upgrade every node, and restart each without --hold-rules: see docs/run/upgrade.md."
-	}
+	const remedy = "Start every member, or remove those that are lost."
 	e.Gaps = Gaps(s.Policy())
 	for _, name := range guarded(s.Policy()) {
 		if e.Doubt != "" {
@@ -70,13 +62,6 @@ func RequesterGaps(s gates.State) (gaps []Gap) {
 
 func guarded(p *gates.Policy) []string {
 	return slices.DeleteFunc(Selected(p), func(name string) bool { return !Guards(p, name) })
-}
-
-func (m Members) remedy() string {
-	if m.Old != nil {
-		return "Upgrade every node: see docs/run/upgrade.md."
-	}
-	return "Start every member, or remove those that are lost."
 }
 
 func anyOperatorMayAsk(s gates.State, name string) bool {

@@ -110,18 +110,9 @@ func TestAssess(t *testing.T) {
 	}{
 		{[]gates.Grant{operator, submitter}, operations.Members{}, "[]"},
 		{[]gates.Grant{operator}, operations.Members{}, "no operator can ask to promote a standby"},
-		{[]gates.Grant{operator, submitter}, operations.Members{Old: []string{"n2"}}, "not enforced while release 0.4.0 or older runs on n2"},
 		{[]gates.Grant{operator, submitter}, operations.Members{Silent: []string{"n3"}}, "no answer from n3"},
 	} {
-		held := gates.Sketch(p, catalog.Set{}, test.grants)
-		if got := fmt.Sprint(operations.Assess(held, test.members).Gaps); !strings.Contains(got, "without --hold-rules") {
-			t.Errorf("under rules version %d, got %s", held.Rules(), got)
-		}
-		raised, err := held.Raise(gates.CallRules)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := fmt.Sprint(operations.Assess(raised, test.members).Gaps)
+		got := fmt.Sprint(operations.Assess(gates.Sketch(p, catalog.Set{}, test.grants), test.members).Gaps)
 		if !strings.Contains(got, test.want) {
 			t.Errorf("got %s, want %q", got, test.want)
 		}

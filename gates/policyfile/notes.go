@@ -36,14 +36,7 @@ func guardedNotes(p *gates.Policy) []string {
 	if names == "" {
 		return nil
 	}
-	notes := []string{
-		"no emergency can skip the approval of " + names + ", not even after a break-in",
-		"nodes of release 0.4.0 or older don't wait for that approval",
-	}
-	if decisionOn(p, catalog.KindClusterPeerAdd) < chain.Escalate {
-		notes[1] += ", and anyone with the cluster file can add such a node. To approve each new node, add to overrides: {kind: " + catalog.KindClusterPeerAdd + ", at_least: escalate}"
-	}
-	return notes
+	return []string{"no emergency can skip the approval of " + names + ", not even after a break-in"}
 }
 
 // needsOthers reports whether one person can never do an operation alone.

@@ -2,7 +2,6 @@ package acts
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
@@ -36,9 +35,6 @@ func (a *Acts) ownRejection(ctx context.Context, caller nodeapi.Caller, request 
 
 // retract takes back the caller's rejection of a call. If the caller has done so before, it returns that entry.
 func (a *Acts) retract(ctx context.Context, caller nodeapi.Caller, request, rejection uint64, reason string) (uint64, error) {
-	if a.chain.View().Gates().Rules() < gates.RetractRules {
-		return 0, refusal(fmt.Errorf("%w: taking back a rejection needs rules version %d", gates.ErrOlderRules, gates.RetractRules))
-	}
 	key := calls.RetractKey(request)
 	if slot, used, err := a.chain.Slot(key); err != nil || used {
 		return slot.Sequence, err

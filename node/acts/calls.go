@@ -41,9 +41,6 @@ var _ nodeapi.Calls = (*Acts)(nil)
 
 // Ask implements nodeapi.Calls.
 func (a *Acts) Ask(ctx context.Context, caller nodeapi.Caller, q nodeapi.Call) (api.CallPermit, error) {
-	if a.chain.View().Rules() < gates.CallRules {
-		return api.CallPermit{}, refusal(fmt.Errorf("%w: guarded calls need rules version %d", gates.ErrOlderRules, gates.CallRules))
-	}
 	// A follower doesn't wait for its own copy of the permit, which takes until the leader's next message. Tell
 	// and linearizable reads catch up by themselves.
 	return throughLeader(ctx, a, a.call, caller, q, func(api.CallPermit) uint64 { return 0 })

@@ -40,9 +40,6 @@ func (a *Acts) plan(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targe
 	if err != nil {
 		return nil, err
 	}
-	if view.Rules() < gates.ErasureRules {
-		return nil, refusal(fmt.Errorf("%w: erasing a selection, or over 1000 entries at once, needs rules version %d", gates.ErrOlderRules, gates.ErasureRules))
-	}
 	s, err := a.survey(ctx, view, of, a.policyCheck(view, caller, reason).freeFunc())
 	if err != nil {
 		return nil, err

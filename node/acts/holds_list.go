@@ -26,11 +26,6 @@ func (a *Acts) HoldEntries(ctx context.Context, caller nodeapi.Caller, h nodeapi
 	switch {
 	case err != nil:
 		return held, err
-	case view.Rules() < gates.ListedHoldRules:
-		return held, &api.Error{
-			Code: api.Precondition, Message: fmt.Sprintf("a hold with these filters needs rules version %d", gates.ListedHoldRules),
-			Hint: "upgrade all nodes; until then, hold a workspace, source, kind or period",
-		}
 	case extends && active.Listed == 0:
 		return held, holdIDUsed(h.ID, slot.Sequence)
 	case extends:

@@ -20,13 +20,6 @@ func (a *Acts) RecordLoss(ctx context.Context, caller nodeapi.Caller, ranges cha
 	if err != nil {
 		return 0, err
 	}
-	if view.Rules() < gates.LossRules {
-		return 0, &api.Error{
-			Code:    api.Precondition,
-			Message: fmt.Sprintf("recording a loss needs rules version %d, but version %d is in force", gates.LossRules, view.Rules()),
-			Hint:    "upgrade all nodes, and start them without --hold-rules; `exonode status` shows which nodes the version waits for",
-		}
-	}
 	encoded := ranges.Encode()
 	if _, err := chain.ParseLosses(fmt.Appendf(nil, `{"ranges":%s}`, encoded), view.Head().Size); err != nil {
 		return 0, &api.Error{Code: api.BadField, Field: "ranges", Message: err.Error()}

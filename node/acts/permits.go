@@ -47,9 +47,6 @@ func (a *Acts) Authorize(ctx context.Context, caller nodeapi.Caller, q nodeapi.A
 	if _, link := gates.CallOf(q.ArgsHash); link {
 		return ack, 0, &api.Error{Code: api.BadField, Field: "args_hash", Message: "args_hash names an entry, which only the cluster may do", Hint: "use a hash"}
 	}
-	if a.chain.View().Rules() < gates.CallRules {
-		q.Arguments = nil
-	}
 	permit, err := a.permitFor(caller, &q)
 	if err != nil {
 		return ack, 0, err

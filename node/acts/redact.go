@@ -13,8 +13,8 @@ import (
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
-// Redact implements nodeapi.Acts. It checks all redactions before it commits the first one. From gates.ErasureRules on,
-// several entries are one erasure, and so need at most one request.
+// Redact implements nodeapi.Acts. It checks all redactions before it commits the first one. Several entries are
+// one erasure, and so need at most one request.
 func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64, reason string) ([]nodeapi.Redaction, error) {
 	view, err := a.current(ctx)
 	if err != nil {
@@ -51,7 +51,7 @@ func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64,
 	if err != nil {
 		return nil, err
 	}
-	fitsErasure := len(todo) > 1 && view.Rules() >= gates.ErasureRules && len(reason) <= gates.MaxErasureReason
+	fitsErasure := len(todo) > 1 && len(reason) <= gates.MaxErasureReason
 	switch {
 	case fitsErasure && !a.policyCheck(view, caller, reason).oneByOne(todo):
 		erasure, err = a.begin(ctx, caller, free, nil, reason, api.ErasureSearch{})

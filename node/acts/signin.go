@@ -21,9 +21,6 @@ import (
 // then blame the cluster.
 const providerTimeout = 3 * time.Second
 
-// userInfoRules is the rules version from which nodes pass access tokens to the leader.
-const userInfoRules = 5
-
 // signIn asks the leader for a session. The secret of the new token stays on the caller's node.
 type signIn struct {
 	IDToken     string   `json:"id_token"`
@@ -43,9 +40,6 @@ func (a *Acts) SignIn(ctx context.Context, idToken nodeapi.Secret) (nodeapi.Sign
 func (a *Acts) SignInWithAccessToken(ctx context.Context, idToken, accessToken nodeapi.Secret) (nodeapi.SignedIn, error) {
 	if err := (idtoken.Tokens{ID: string(idToken), Access: string(accessToken)}).Check(); err != nil { // spares the leader
 		return nodeapi.SignedIn{}, notSignedIn(err)
-	}
-	if a.chain.View().Rules() < userInfoRules {
-		accessToken = ""
 	}
 	id := strings.ToLower(rand.Text()[:16])
 	secret := strings.ToLower(rand.Text() + rand.Text())
@@ -67,7 +61,7 @@ func (a *Acts) startSession(ctx context.Context, _ nodeapi.Caller, q signIn) (no
 	if state.Open() {
 		return nodeapi.SignedIn{}, refusal(gates.ErrOpen)
 	}
-	who, noTeam, err := a.identify(ctx, state.Policy(), state.Rules(), idtoken.Tokens{ID: q.IDToken, Access: q.AccessToken})
+	who, noTeam, err := a.identify(ctx, state.Policy(), idtoken.Tokens{ID: q.IDToken, Access: q.AccessToken})
 	if ctx.Err() != nil {
 		return nodeapi.SignedIn{}, ctx.Err()
 	}
@@ -92,7 +86,7 @@ func (a *Acts) startSession(ctx context.Context, _ nodeapi.Caller, q signIn) (no
 
 // identify verifies an ID token, and asks the provider for the claims that it lacks. It contacts only issuers that
 // the policy names. If the item maps groups to teams, and none applies, noTeam says why.
-func (a *Acts) identify(ctx context.Context, policy *gates.Policy, rules uint64, tokens idtoken.Tokens) (who gates.Identity, noTeam string, err error) {
+func (a *Acts) identify(ctx context.Context, policy *gates.Policy, tokens idtoken.Tokens) (who gates.Identity, noTeam string, err error) {
 	issuer, err := idtoken.Issuer(tokens.ID)
 	if err != nil {
 		return who, "", err
@@ -110,8 +104,6 @@ func (a *Acts) identify(ctx context.Context, policy *gates.Policy, rules uint64,
 	var unasked string // why the userinfo endpoint has added nothing
 	switch missing := policy.MissingClaims(issuer, claims); {
 	case len(missing) == 0:
-	case rules < userInfoRules:
-		unasked = "; the leader asks the provider's userinfo endpoint for missing claims once all nodes are upgraded"
 	case tokens.Access == "":
 		unasked = "; with the access token, the leader would ask the provider's userinfo endpoint for missing claims"
 	default:

@@ -42,34 +42,32 @@ func TestUserInfo(t *testing.T) {
 	for _, c := range []struct {
 		claims object
 		access string
-		rules  uint64
 		asks   bool
 		want   string
 	}{
-		{nil, "good", 5, true, "is ann [sre]"},
-		{object{"email_verified": true}, "good", 5, true, "is ann [sre]"},
-		{object{"email_verified": true, "groups": "oncall"}, "good", 5, false, "is ann [sre]"},
-		{object{"email_verified": true, "groups": []string{}}, "good", 5, false, "is ann [] this session adds you to no team"},
-		{object{"email_verified": true, "groups": "/oncall"}, "good", 5, false, `to one: "/oncall"`},
-		{object{"email_verified": false, "groups": "oncall"}, "good", 5, false, `email_verified is "false"`},
-		{object{"aud": "other"}, "good", 5, false, "its audience"},
-		{overage, "good", 5, false, "groups overage"},
-		{nil, "", 5, false, "with the access token"},
-		{nil, "good", 4, false, "once all nodes are upgraded"},
-		{object{"email_verified": true}, "good", 4, false, `is ann [] this session adds you to no team: the provider sent no groups in the claim "groups"; the leader asks`},
-		{nil, "refused", 5, true, "is  []  the ID token lacks email_verified, groups"},
-		{object{"email_verified": true}, "refused", 5, true, `is ann [] this session adds you to no team: the provider sent no groups in the claim "groups", and the leader failed`},
-		{object{"email_verified": true}, "down", 5, true, `is ann [] this session adds you to no team: the provider sent no groups in the claim "groups", and the leader failed`},
-		{nil, "down", 5, true, "is  []  the ID token lacks email_verified, groups"},
+		{nil, "good", true, "is ann [sre]"},
+		{object{"email_verified": true}, "good", true, "is ann [sre]"},
+		{object{"email_verified": true, "groups": "oncall"}, "good", false, "is ann [sre]"},
+		{object{"email_verified": true, "groups": []string{}}, "good", false, "is ann [] this session adds you to no team"},
+		{object{"email_verified": true, "groups": "/oncall"}, "good", false, `to one: "/oncall"`},
+		{object{"email_verified": false, "groups": "oncall"}, "good", false, `email_verified is "false"`},
+		{object{"aud": "other"}, "good", false, "its audience"},
+		{overage, "good", false, "groups overage"},
+		{nil, "", false, "with the access token"},
+		{object{"email_verified": true}, "", false, `is ann [] this session adds you to no team: the provider sent no groups in the claim "groups"; with the access token`},
+		{nil, "refused", true, "is  []  the ID token lacks email_verified, groups"},
+		{object{"email_verified": true}, "refused", true, `is ann [] this session adds you to no team: the provider sent no groups in the claim "groups", and the leader failed`},
+		{object{"email_verified": true}, "down", true, `is ann [] this session adds you to no team: the provider sent no groups in the claim "groups", and the leader failed`},
+		{nil, "down", true, "is  []  the ID token lacks email_verified, groups"},
 	} {
 		claims := object{"iss": s.URL, "aud": "exonode", "sub": "1", "exp": now.Unix() + 60, "email": "ann@example.com"}
 		maps.Copy(claims, c.claims)
 		payload, _ := json.Marshal(claims)
 		text := encode([]byte(`{"alg":"EdDSA"}`)) + "." + encode(payload)
 		asked.Store(false)
-		who, noTeam, err := a.identify(t.Context(), policy, c.rules, idtoken.Tokens{ID: text + "." + encode(ed25519.Sign(key, []byte(text))), Access: c.access})
+		who, noTeam, err := a.identify(t.Context(), policy, idtoken.Tokens{ID: text + "." + encode(ed25519.Sign(key, []byte(text))), Access: c.access})
 		if got := fmt.Sprintln("is", who.Principal, who.Teams, noTeam, err); !strings.Contains(got, c.want) || asked.Load() != c.asks {
-			t.Errorf("%v, token %q, rules %d: asked: %t, %s want %s", c.claims, c.access, c.rules, asked.Load(), got, c.want)
+			t.Errorf("%v, token %q: asked: %t, %s want %s", c.claims, c.access, asked.Load(), got, c.want)
 		}
 	}
 }

@@ -112,8 +112,8 @@ type member struct {
 	fsm     *fsm.FSM
 	down    atomic.Bool
 	hangs   atomic.Bool // calls of it are answered by nobody
-	// old makes the member refuse to sign steps, as release 0.4.0 does.
-	old atomic.Bool
+	// signsNoSteps lets a test write a chain without steps, as releases up to 0.4.0 did.
+	signsNoSteps atomic.Bool
 	// archived is the number of entries that searches can't read, as if the archive were down.
 	archived atomic.Uint64
 	// stop ends the service, as a node that is stopped does.
@@ -253,8 +253,8 @@ func (m *member) call(ctx context.Context, id, method string, request []byte) ([
 	if s == nil {
 		return nil, errDown
 	}
-	if method == methodStep && to.old.Load() {
-		return nil, &transport.RemoteError{Code: transport.CodeUnknownMethod}
+	if method == methodStep && to.signsNoSteps.Load() {
+		return nil, errDown
 	}
 	return s.Handlers()[method](ctx, nodeID(m.id), request)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/checkpoints/signing"
 )
@@ -15,7 +14,7 @@ import (
 // This file lets a node notice its fork on an idle ledger. There will be no further checkpoint, so it must use the
 // last one, even if it has missed that, or has too few entries to compute its root.
 
-// methodPrefix takes a prefixRequest, and returns a prefixAnswer. It is called from gates.BarRules on.
+// methodPrefix takes a prefixRequest, and returns a prefixAnswer.
 const methodPrefix = "checkpoint.prefix"
 
 // prefixRequest asks for the first Size entries of the tree with Of entries.
@@ -64,7 +63,7 @@ func (s *Service) checkPrefix(ctx context.Context) {
 		s.cfg.Log.Debug("failed to read this node's root", "error", err)
 		return
 	}
-	if view := s.cfg.View(); final.Origin != view.Origin() || view.Rules() < gates.BarRules {
+	if final.Origin != s.cfg.View().Origin() {
 		return
 	}
 	for _, id := range s.cfg.Members() {
@@ -81,8 +80,7 @@ func (s *Service) checkPrefix(ctx context.Context) {
 	}
 }
 
-// ProvenRoot asks a member for the root of a tree's first size entries, and verifies the answer. Members answer from
-// gates.BarRules on.
+// ProvenRoot asks a member for the root of a tree's first size entries, and verifies the answer.
 func (s *Service) ProvenRoot(ctx context.Context, member string, size uint64, tree signing.Head) (chain.Hash, error) {
 	request, _ := json.Marshal(prefixRequest{Size: size, Of: tree.Size}) // numbers always encode
 	answer, err := s.call(ctx, member, methodPrefix, request)

@@ -10,9 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/gates"
 )
 
 // idleCase describes a member that returns to an idle ledger, and what it must conclude.
@@ -20,8 +18,7 @@ type idleCase struct {
 	// forged changes one of its entries, and shorter withholds the last one.
 	forged, shorter bool
 	// liars are the members that give it a wrong root.
-	liars    []string
-	oldRules bool
+	liars []string
 
 	wantFork, wantFinal bool
 }
@@ -34,7 +31,6 @@ func TestIdleLedger(t *testing.T) {
 		"behind, among liars":   {shorter: true, liars: []string{nodeID("n1"), nodeID("n2")}},
 		"forged and shorter":    {forged: true, shorter: true, wantFork: true},
 		"forged, with one liar": {forged: true, shorter: true, liars: []string{nodeID("n1")}, wantFork: true},
-		"before version 7":      {forged: true, shorter: true, oldRules: true},
 	} {
 		t.Run(name, func(t *testing.T) { synctest.Test(t, tc.run) })
 	}
@@ -43,9 +39,6 @@ func TestIdleLedger(t *testing.T) {
 func (tc idleCase) run(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	n1, n3 := c.members["n1"], c.members["n3"]
-	if !tc.oldRules {
-		c.must(n1.write(catalog.KindClusterRules, "rules", "", catalog.ClusterRules{Version: gates.BarRules}))
-	}
 	time.Sleep(hearEvery)
 	n3.down.Store(true)
 	n3.stop()

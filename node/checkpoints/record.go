@@ -2,7 +2,6 @@ package checkpoints
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -77,7 +76,7 @@ func (s *Service) stepOfConfirmation(ctx context.Context, view *fsm.View, note *
 	if time.Since(s.written.stepFailedAt) > 2*stepPatience {
 		s.written.stepFailedAt = time.Now()
 	}
-	mayPass := !errors.Is(err, errOldVoter) && time.Since(s.written.stepFailedAt) < stepPatience
+	mayPass := time.Since(s.written.stepFailedAt) < stepPatience
 	if mayPass || ctx.Err() != nil {
 		s.cfg.Log.Debug("failed to make a step; will retry", "error", err)
 		return nil, false

@@ -14,7 +14,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/transport"
 )
 
 // This file makes steps, with which the previous keys vouch for the next ones. See docs/decisions/0036-steps.md.
@@ -36,9 +35,6 @@ const (
 	// maxLogKeys limits the keys of the log that sign one step.
 	maxLogKeys = 16
 )
-
-// errOldVoter means that a voter runs a release that signs no steps. Trying again won't help.
-var errOldVoter = errors.New("it runs a release that signs no steps")
 
 // keysOf returns the keys of the voters that have some.
 func keysOf(voters []Voter) (keys [][]checkpoint.Key) {
@@ -68,8 +64,6 @@ func (s *Service) newestStep(ctx context.Context) (size uint64, sure bool) {
 
 // makeStep returns the step for a view's keys, signed by the log, and by a quorum of the view's voters and of the previous ones.
 // note is the final checkpoint of that view. whole is false if the chain may have earlier log keys that weren't asked for.
-//
-// If the error wraps errOldVoter, there will be no step until that voter is upgraded.
 func (s *Service) makeStep(ctx context.Context, view *fsm.View, note *checkpoint.Note) (step *checkpoint.Step, whole bool, err error) {
 	now := Voters(view)
 	before := trusted(view)
@@ -85,16 +79,7 @@ func (s *Service) makeStep(ctx context.Context, view *fsm.View, note *checkpoint
 	if !hasLogSignature(step) || !signedByQuorum(step, now) || len(before) > 0 && !signedByQuorum(step, before) {
 		return nil, false, fmt.Errorf("too few voters signed it: %w", refusals)
 	}
-	// Older trust files may need the old voter's signature on the first step. Waiting loses nothing if all voters keep their keys.
-	if after == 0 && errors.Is(refusals, errOldVoter) && keepTheirKeys(before, now) {
-		return nil, false, refusals
-	}
 	return step, whole, nil
-}
-
-// keepTheirKeys reports whether all previous voters are among the current ones, with the same keys.
-func keepTheirKeys(before, now []Voter) bool {
-	return !slices.ContainsFunc(before, func(v Voter) bool { return !slices.Contains(cosigners(now), v.cosigner()) })
 }
 
 func hasLogSignature(step *checkpoint.Step) bool {
@@ -201,9 +186,6 @@ func (s *Service) collectStep(ctx context.Context, step *checkpoint.Step, note *
 
 // addToStep verifies the signatures in a reply, and adds one per key of that voter or of the log to a step.
 func addToStep(step *checkpoint.Step, r reply, log []checkpoint.Key) error {
-	if remote, ok := errors.AsType[*transport.RemoteError](r.err); ok && remote.Code == transport.CodeUnknownMethod {
-		return errOldVoter
-	}
 	if r.err != nil {
 		return r.err
 	}

@@ -141,26 +141,23 @@ func TestStepsLeadFromEveryTrustFile(t *testing.T) {
 	})
 }
 
-// TestStepsAfterUpgrade changes keys while two voters can't sign steps.
+// TestStepsAfterUpgrade changes keys while the chain has no steps. The first step must lead on from the first file.
 func TestStepsAfterUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
-		c.get("n2").old.Store(true)
-		c.get("n3").old.Store(true)
+		c.get("n2").signsNoSteps.Store(true)
+		c.get("n3").signsNoSteps.Store(true)
 		c.confirmed()
 		first := c.policy()
 		c.rotate()
-		if took := c.confirmed(); took >= stepPatience {
-			t.Errorf("the confirmation waited for %v", took)
-		}
+		c.confirmed()
 		c.rotateKeys("n1")
 		hasStep := func() bool { return len(c.steps("n1")) > 0 }
-		c.get("n2").old.Store(false)
-		c.rotate()
-		if c.reaches(time.Minute, hasStep) {
-			t.Fatal("the first step didn't wait for n3, without which the first file has no quorum")
+		if hasStep() {
+			t.Fatal("the chain has a step before the upgrade")
 		}
-		c.get("n3").old.Store(false)
+		c.get("n2").signsNoSteps.Store(false)
+		c.get("n3").signsNoSteps.Store(false)
 		if !c.reaches(time.Minute, hasStep) || !c.leads(first) {
 			t.Errorf("the first file doesn't follow %d steps", len(c.steps("n1")))
 		}
@@ -171,15 +168,15 @@ func TestStepsAfterUpgrade(t *testing.T) {
 func TestLeaderLacksEarlierLogKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
-		c.get("n2").old.Store(true)
-		c.get("n3").old.Store(true)
+		c.get("n2").signsNoSteps.Store(true)
+		c.get("n3").signsNoSteps.Store(true)
 		c.confirmed()
 		first := c.policy()
 		c.rotate()
 		c.confirmed()
 		c.must(c.get("n1").disk.Remove(logKeyPath("keys", first.Logs[0].Key.Public)))
-		c.get("n2").old.Store(false)
-		c.get("n3").old.Store(false)
+		c.get("n2").signsNoSteps.Store(false)
+		c.get("n3").signsNoSteps.Store(false)
 		if !c.reaches(time.Minute, func() bool { return len(c.steps("n1")) > 0 }) || !c.leads(first) {
 			t.Errorf("the first file doesn't follow %d steps", len(c.steps("n1")))
 		}

@@ -18,7 +18,7 @@ import (
 type Bar struct {
 	// Peer is the name of the first accuser, on the first line.
 	Peer string
-	// Accusations follow, in the node's own format. There are none before gates.BarRules.
+	// Accusations follow, in the node's own format. Releases before 0.3.0 stored none.
 	Accusations string
 }
 

@@ -226,7 +226,7 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 			for i := range acks {
 				acks[i].Err = full
 			}
-			return encodeAcksFor(at, acks)
+			return encodeAcks(acks)
 		}
 		return nil, pushErr
 	}
@@ -234,7 +234,7 @@ func (p *Pipeline) serveAppend(ctx context.Context, peer string, at place, encod
 	if err != nil {
 		return nil, err
 	}
-	return encodeAcksFor(at, acks)
+	return encodeAcks(acks)
 }
 
 // accept queues the events that a peer forwards. An event counts as written by a node only if it

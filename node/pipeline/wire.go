@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
@@ -17,26 +16,8 @@ import (
 // and the error as a map: 0 code, 1 message, 2 hint, 3 field, 4 retry after in
 // ms, 5 sequence (present: has one), 6 reason, 7 payload limit. Empty fields are absent.
 
-// readsReasons is a bit in the run of a forwarded group. It says that the forwarder reads the keys 6 and 7. Older nodes
-// reject unknown keys. They never count up to this bit, and as leaders they only compare runs.
+// readsReasons is a bit in the run of every forwarded group. Without it, a leader of 0.5.0 omits the keys 6 and 7.
 const readsReasons = 1 << 63
-
-// encodeAcksFor encodes the answer to the group at a place.
-func encodeAcksFor(at place, acks []nodeapi.Ack) ([]byte, error) {
-	if at.run&readsReasons != 0 {
-		return encodeAcks(acks)
-	}
-	acks = slices.Clone(acks)
-	for i := range acks {
-		if e, ok := acks[i].Err.(*api.Error); ok {
-			plain := *e
-			plain.Reason = ""
-			plain.PayloadLimit = 0
-			acks[i].Err = &plain
-		}
-	}
-	return encodeAcks(acks)
-}
 
 func encodeAcks(acks []nodeapi.Ack) ([]byte, error) {
 	b := cbor.AppendArray(make([]byte, 0, 64*len(acks)), len(acks))

@@ -82,15 +82,3 @@ func FuzzAcks(f *testing.F) {
 		}
 	})
 }
-
-// TestOlderForwarder checks that a forwarder gets no keys that it would reject.
-func TestOlderForwarder(t *testing.T) {
-	e := &api.Error{Code: api.TooLarge, Reason: "some", PayloadLimit: 100}
-	got, err := encodeAcksFor(place{run: 1}, []nodeapi.Ack{{Err: e}})
-	if want := mustEncode(t, []nodeapi.Ack{{Err: &api.Error{Code: api.TooLarge}}}); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %x, %v, want %x", got, err, want)
-	}
-	if e.Reason == "" {
-		t.Error("the error was changed, though other callers may share it")
-	}
-}

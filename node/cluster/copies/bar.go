@@ -12,7 +12,6 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/logging"
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/cluster/runs"
@@ -85,10 +84,8 @@ func (d *Detector) storeAccusation(a runs.Accusation) (datadir.Bar, error) {
 		return stored, nil
 	}
 	d.bar.accusations = all
-	if d.view().Rules() >= gates.BarRules {
-		text, _ := json.Marshal(all) // strings and numbers always encode
-		stored.Accusations = string(text)
-	}
+	text, _ := json.Marshal(all) // strings and numbers always encode
+	stored.Accusations = string(text)
 	return stored, d.cfg.Dir.WriteBar(stored)
 }
 

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/checkpoints/signing"
 	"github.com/exonode/exonode/transport"
@@ -18,7 +17,7 @@ import (
 // This file compares this node's chain with another's, by the roots of their trees.
 
 // methodTree takes a size, and returns a signing.Head: the callee's tree of that size, or its whole tree if that is
-// smaller. It uses connections of the join class, and is called from gates.BarRules on.
+// smaller. It uses connections of the join class.
 const methodTree = "tree"
 
 // answerTree handles methodTree.
@@ -101,9 +100,6 @@ type forkFinder struct {
 // RunFork runs once the chain has forked. It finds the members with another history, and the entry at which that
 // begins. Members that are down may come back, so it keeps asking.
 func (d *Detector) RunFork(ctx context.Context) error {
-	if d.view().Rules() < gates.BarRules {
-		return nil
-	}
 	var differing []string // node IDs
 	for {
 		for _, id := range d.cfg.Members.Others() {

@@ -150,9 +150,6 @@ func (s *hostSurvey) hearAccuser(ctx context.Context, addr string, host challeng
 
 // lacksOurChain reports whether a host has shown that it lacks an entry which this node had when the process began.
 func (s *hostSurvey) lacksOurChain(ctx context.Context, addr string) bool {
-	if s.view().Rules() < gates.BarRules {
-		return false
-	}
 	theirs, err := treeAt(ctx, s.trans, "", addr, s.twins.began.Size)
 	return err == nil && theirs != s.twins.began
 }

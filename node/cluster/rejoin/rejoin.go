@@ -133,8 +133,6 @@ func askMembers(ctx context.Context, trans *transport.Transport, addrs []string,
 			switch {
 			case responded && remote.Code == CodeBarred:
 				answer = nil
-			case responded && remote.Code == transport.CodeUnknownMethod:
-				answer.Objection = "the node at " + addr + " runs an older build"
 			case responded:
 				answer.Objection = "the node at " + addr + " says: " + remote.Message
 			case err != nil || json.Unmarshal(reply, answer) != nil:

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"time"
 
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/timing/wait"
 )
 
@@ -23,7 +22,7 @@ type Answer struct {
 	Self Mark `json:"self"`
 	// Covers is set if its disk has what the challenger has seen of its node, and it claims that node's seat.
 	Covers bool `json:"covers"`
-	// Holds is like Covers, but also set by a barred process. It is never set before gates.BarRules.
+	// Holds is like Covers, but also set by a barred process.
 	Holds bool `json:"holds,omitempty"`
 	// Has is an index up to which the process has Raft's log.
 	Has uint64 `json:"has"`
@@ -36,7 +35,7 @@ func (b *Book) Answer(seen Mark) Answer {
 	return Answer{
 		Self:   self,
 		Covers: covers && !b.barred.Load(),
-		Holds:  covers && b.cfg.Rules() >= gates.BarRules,
+		Holds:  covers,
 		Has:    max(self.Index, b.cfg.LogEnd),
 	}
 }

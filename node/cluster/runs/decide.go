@@ -14,7 +14,7 @@ const (
 	older selfCheck = "older"
 	// copied means that the receiver has named a rival: another process that answers for the sender's node.
 	copied selfCheck = "copy"
-	// olderCopy means both. Before gates.BarRules, such a sender says copied.
+	// olderCopy means both.
 	olderCopy selfCheck = "older copy"
 )
 

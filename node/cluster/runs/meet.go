@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/transport"
 )
 
@@ -24,7 +23,7 @@ import (
 type Card struct {
 	Self Mark `json:"self"`
 	Seen Mark `json:"seen"`
-	// API is the address at which clients reach the sender. Builds up to 0.3.0 neither send nor read it.
+	// API is the address at which clients reach the sender.
 	API string `json:"api,omitempty"`
 }
 
@@ -127,7 +126,7 @@ func (b *Book) gather(peer transport.Peer, swap func([]byte) ([]byte, error)) (*
 	m.hasRival = m.ownRival != ""
 	m.barred = b.barred.Load()
 
-	theirs, err := exchange(swap, m.selfCheck(b.cfg.Rules()))
+	theirs, err := exchange(swap, m.selfCheck())
 	if err != nil {
 		return m, err
 	}
@@ -152,9 +151,9 @@ func exchange[T any](swap func([]byte) ([]byte, error), mine T) (theirs T, err e
 }
 
 // selfCheck returns this node's own self-check.
-func (m *meetingState) selfCheck(rules uint64) selfCheck {
+func (m *meetingState) selfCheck() selfCheck {
 	switch {
-	case m.hasRival && m.isOlder && rules >= gates.BarRules:
+	case m.hasRival && m.isOlder:
 		return olderCopy
 	case m.hasRival:
 		return copied

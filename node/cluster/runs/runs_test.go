@@ -68,7 +68,7 @@ func (w *world) start(d *disk, addr string) *process {
 	p.Book, err = Open(Config{
 		API:     func() string { return "" },
 		Counted: func(transport.Peer, Card) {},
-		FS:      atomicfile.OS{}, Path: d.path, LogEnd: d.logEnd, Rules: func() uint64 { return gates.BarRules },
+		FS:      atomicfile.OS{}, Path: d.path, LogEnd: d.logEnd, Rules: func() uint64 { return gates.LiveRules },
 		Self: func() (uint64, string) { return p.index, addr }, Member: func(raft.ServerID) bool { return true },
 		Ask: func(_ context.Context, node, addr string, seen Mark) (Answer, error) {
 			w.mu.Lock()

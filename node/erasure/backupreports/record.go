@@ -36,7 +36,7 @@ type report struct {
 
 func (r report) path() string { return cmp.Or(r.Path, r.Location) }
 
-// series is empty for a writer up to 0.4.0, and for a report that such a node has received.
+// series is empty for a report without findings, as releases up to 0.4.0 have stored them.
 func (r report) series() []api.BackupSeries {
 	if r.Findings == nil {
 		return nil
@@ -61,19 +61,9 @@ func (r report) stopped(now time.Time) bool {
 	return health.BackupOverdue(r.age(now), seconds(r.EverySeconds))
 }
 
-// compare orders reports. A node of 0.4.0 passes on copies without the newer fields, which must not win.
+// compare orders reports from older to newer.
 func compare(a, b report) int {
-	return cmp.Or(
-		cmp.Compare(a.Serial, b.Serial), cmp.Compare(a.At, b.At), cmp.Compare(a.Location, b.Location),
-		cmp.Compare(a.detail(), b.detail()))
-}
-
-// detail is 0 for a report that has only the fields of 0.4.0.
-func (r report) detail() int {
-	if r.Findings == nil {
-		return len(r.Ephemeral)
-	}
-	return 1 + len(r.Ephemeral)
+	return cmp.Or(cmp.Compare(a.Serial, b.Serial), cmp.Compare(a.At, b.At), cmp.Compare(a.Location, b.Location))
 }
 
 // newer returns the newer report, with the promises and overtaken backups of both.

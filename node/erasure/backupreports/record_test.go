@@ -1,7 +1,6 @@
 package backupreports
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
@@ -119,30 +118,6 @@ func TestUnfollowSparesTheRunningNamesake(t *testing.T) {
 		c.note(api.BackupReport{Location: "/backups", Ended: true})
 		if status := c.Status(0, c.now); len(status) != 1 || status[0].Findings.Series[0].ID != "running" {
 			t.Errorf("after %v: got %+v", silence, status)
-		}
-	}
-}
-
-// A node of 0.4.0 decodes the record into its own type, and sends that back.
-func TestOldNodeLosesNothing(t *testing.T) {
-	c := newCluster(t)
-	c.note(at(1, "x", "a"))
-	c.note(at(1, "y", "b"))
-	var old map[string]struct {
-		Location string `json:"location"`
-		Serial   uint64 `json:"serial"`
-		At       int64  `json:"at"`
-	}
-	var echo Record
-	for _, step := range [][2]any{{c.Record, &old}, {&old, &echo}} {
-		text, _ := json.Marshal(step[0])
-		if err := json.Unmarshal(text, step[1]); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, got := range []Record{Merge(c.Record, echo), Merge(echo, c.Record)} {
-		if !reflect.DeepEqual(got, c.Record) {
-			t.Errorf("got %+v, want %+v", got, c.Record)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/timing/wait"
 )
 
@@ -46,9 +45,6 @@ func (s *Service) Lead(ctx context.Context) {
 
 // Record makes the statements that are missing up to a redaction. It returns a size of the chain that includes them.
 func (s *Service) Record(ctx context.Context, redaction uint64) (size uint64, _ error) {
-	if s.cfg.Chain.View().Rules() < gates.PurgeTimesRules {
-		return 0, fmt.Errorf("%w: nodes don't keep the times of deletions yet", gates.ErrOlderRules)
-	}
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()

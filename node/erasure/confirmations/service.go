@@ -129,7 +129,7 @@ func (s *Service) ask(ctx context.Context, redaction uint64) (Statement, error) 
 	return at.date(members), err
 }
 
-// awaitLeader waits for the leader's statement. A leader of 0.4.0 makes none.
+// awaitLeader waits for the leader's statement.
 func (s *Service) awaitLeader(ctx context.Context, redaction uint64) {
 	ctx, cancel := briefly(ctx)
 	defer cancel()

@@ -229,9 +229,6 @@ func (p *Purge) purgeNew(ctx context.Context) error {
 
 // save records what is done.
 func (p *Purge) save(done purged) error {
-	if p.cfg.Dir.FSM.View().Rules() < gates.PurgeTimesRules {
-		done.Times = nil
-	}
 	b, err := json.Marshal(done)
 	if err != nil {
 		return err

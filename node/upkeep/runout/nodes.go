@@ -13,7 +13,7 @@ type Node struct {
 	Certificates []Certificate `json:",omitempty"`
 	// Rotations counts the rotations of its keys.
 	Rotations int `json:",omitempty"`
-	// GuardsOperations is false from builds up to 0.4.0, which rotate and promote without a permit.
+	// GuardsOperations is always set. Without it, a node of 0.5.0 concludes that this one rotates and promotes without a permit.
 	GuardsOperations bool `json:",omitempty"`
 }
 
