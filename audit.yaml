@@ -17,7 +17,7 @@ exempt:
   reason: Raft's log and snapshots, from which entries are made
 - in: ./internal/files/diskqueue ./client.Durable ./bridge/sqlbox/...
   reason: the queues in which events wait until they are in the chain
-- in: ./client/internal/kept
+- in: ./client/internal/delivered
   effect: file
   reason: a queue's copies of delivered events, which it sends again after the loss of a site
 - in: ./node/... ./membership/... ./transport/... ./internal/files/atomicfile

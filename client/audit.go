@@ -47,7 +47,7 @@ func (d *Durable) undelivered() {
 		if err != nil {
 			return
 		}
-		if p := d.decode(d.number.item(item.ID), item.Data); p.err == nil {
+		if p := d.decode(d.numbering.item(item.ID), item.Data); p.err == nil {
 			d.c.note(auditrun.Note{Kind: p.event.Kind, Settled: 1})
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/client/internal/kept"
+	"github.com/exonode/exonode/client/internal/delivered"
 	"github.com/exonode/exonode/client/resend"
 	"github.com/exonode/exonode/internal/files/atomicfile"
 	"github.com/exonode/exonode/internal/files/diskqueue"
@@ -74,34 +74,42 @@ type DeadLetter struct {
 // the event's entry, or of an outbox.skip entry that says why there is none. A missing number is a
 // lost event.
 type Durable struct {
-	c      *Client
-	lane   *lane
-	q      *diskqueue.Queue
-	kept   *kept.Folder
-	dir    string
-	number numbering
-	opt    DurableOptions
-	cancel context.CancelFunc
-	ended  chan struct{} // closed when all goroutines have returned
+	c    *Client
+	lane *lane
+	q    *diskqueue.Queue
+	// delivered has copies of the items that have left q, to send them again after a takeover or a restore.
+	delivered *delivered.Store
+	dir       string
+	numbering numbering
+	opt       DurableOptions
+	cancel    context.CancelFunc
+	ended     chan struct{} // closed when all goroutines have returned
 
-	// newEpoch holds a token if run must catch up, and unreleased if items were settled since the last release.
-	newEpoch, unreleased chan struct{}
-	foreign              sync.Map // the histories of which the log has warned
+	// newEpoch holds a token if run must catch up.
+	newEpoch chan struct{}
+	// cleanUpDue holds a token if items were dequeued since the last clean-up.
+	cleanUpDue chan struct{}
+	// warnedOf has the foreign histories of which the log has warned.
+	warnedOf sync.Map
 
-	// run owns these. guard is the history with which the queue has caught up. It is nil while nothing is kept.
-	guard    *api.History
-	doubt    doubt
+	// Only run uses the next three fields.
+
+	// expected is the history with which the queue has caught up. Events go to no other. It is nil while delivered is empty.
+	expected *api.History
+	suspect  suspectCauses
 	restored Restored
 
-	mu   sync.Mutex // guards the fields below
-	done uint64     // the ID of the last item that left the queue
-	// confirmed is the history that answered that item.
-	confirmed api.History
-	// unchecked is set until the first check of the ledger's history has ended, and behind while it lacks kept events.
-	unchecked, behind bool
-	progress          chan struct{}
-	err               error // why run ended
-	last              error // why the last delivery failed; nil after a success
+	mu           sync.Mutex // guards the fields below
+	lastDequeued uint64     // the ID of the last item that left the queue
+	// answeredBy is the history that answered that item.
+	answeredBy api.History
+	// unchecked is set until the first check of the ledger's history has ended.
+	unchecked bool
+	// behind is set while the ledger lacks delivered events.
+	behind   bool
+	progress chan struct{}
+	err      error // why run ended
+	lastErr  error // why the last delivery failed; nil after a success
 }
 
 // Durable opens the queue in a directory, and starts to deliver its events. It creates the
@@ -120,7 +128,7 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 	}
 	d := &Durable{
 		c: c, q: q, dir: dir, opt: opt, ended: make(chan struct{}), progress: make(chan struct{}),
-		newEpoch: make(chan struct{}, 1), unreleased: make(chan struct{}, 1),
+		newEpoch: make(chan struct{}, 1), cleanUpDue: make(chan struct{}, 1),
 	}
 	if err := d.load(); err != nil {
 		return nil, errors.Join(fmt.Errorf("client: open the durable queue: %w", err), q.Close())
@@ -130,14 +138,14 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 	d.lane = r.pick()
 	d.cancel = cancel
 	if d.opt.DeadLetter == nil {
-		d.opt.DeadLetter = d.storeDead
+		d.opt.DeadLetter = d.appendDeadLetter
 	}
 	go func() {
 		defer close(d.ended)
 		defer c.roads.leave(r)
 		var helpers sync.WaitGroup
 		helpers.Go(func() { d.watchHistory(ctx) })
-		helpers.Go(func() { d.keepReleasing(ctx) })
+		helpers.Go(func() { d.cleanUpLoop(ctx) })
 		err := d.run(ctx)
 		d.update(func() { d.err = err })
 		cancel()
@@ -148,26 +156,26 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 
 // load reads the files beside the queue's own.
 func (d *Durable) load() (err error) {
-	if d.number, err = openNumbering(d.dir, d.q, newID(d.c.cfg.Rand)); err != nil {
+	if d.numbering, err = openNumbering(d.dir, d.q, newID(d.c.cfg.Rand)); err != nil {
 		return err
 	}
-	bounds := kept.Bounds{
-		Age:   cmp.Or(d.opt.Keep, resend.DefaultKeep),
-		Bytes: cmp.Or(d.opt.KeepBytes, resend.DefaultKeepBytes),
-		Spare: cmp.Or(d.opt.MaxBytes, defaultQueueBytes),
+	limits := delivered.Limits{
+		Age:           cmp.Or(d.opt.Keep, resend.DefaultKeep),
+		Bytes:         cmp.Or(d.opt.KeepBytes, resend.DefaultKeepBytes),
+		ReservedSpace: cmp.Or(d.opt.MaxBytes, defaultQueueBytes),
 	}
-	if d.kept, err = kept.Open(filepath.Join(d.dir, keptFolder), bounds, d.c.log); err != nil {
+	if d.delivered, err = delivered.Open(filepath.Join(d.dir, deliveredFolder), limits, d.c.log); err != nil {
 		return err
 	}
-	if err := d.skipKept(); err != nil {
+	if err := d.dropDelivered(); err != nil {
 		return err
 	}
-	d.done = d.lastID() - uint64(d.q.Len())
-	if len(d.kept.Histories()) > 0 {
-		d.guard = new(api.History) // no node has this one, so the queue catches up before it sends
+	d.lastDequeued = d.lastID() - uint64(d.q.Len())
+	if len(d.delivered.Histories()) > 0 {
+		d.expected = new(api.History) // no node has this one, so the queue catches up before it sends
 		d.unchecked = true
 	}
-	return d.readDoubt()
+	return d.readSuspectCauses()
 }
 
 // defaultQueueBytes is the default of outbox.Options.MaxBytes.
@@ -207,7 +215,7 @@ func (d *Durable) Enqueue(events ...chain.Event) (_ []chain.Key, err error) {
 	}
 	// This is the commit point.
 	_, err = d.q.Append(items...)
-	if errors.Is(err, diskqueue.ErrFull) && d.q.Len() > d.Len() && d.release() == nil { // delivered items took up room
+	if errors.Is(err, diskqueue.ErrFull) && d.q.Len() > d.Len() && d.dropDequeued() == nil { // delivered items took up room
 		_, err = d.q.Append(items...)
 	}
 	if err != nil {
@@ -220,14 +228,14 @@ func (d *Durable) Enqueue(events ...chain.Event) (_ []chain.Key, err error) {
 func (d *Durable) Len() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return int(d.lastID() - d.done)
+	return int(d.lastID() - d.lastDequeued)
 }
 
 // LastError returns why delivery is failing, or nil if it isn't.
 func (d *Durable) LastError() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return cmp.Or(d.err, d.last, d.lane.trouble())
+	return cmp.Or(d.err, d.lastErr, d.lane.trouble())
 }
 
 // Flush waits until all events that are in the queue now are delivered or have become dead letters.
@@ -239,10 +247,10 @@ func (d *Durable) Flush(ctx context.Context) error {
 	for {
 		d.mu.Lock()
 		behind := d.behind
-		done := d.done >= target && !behind
+		done := d.lastDequeued >= target && !behind
 		unchecked := d.unchecked
 		err := d.err
-		last := d.last
+		last := d.lastErr
 		progress := d.progress
 		d.mu.Unlock()
 		if done && (!unchecked || err != nil || ctx.Err() != nil) {
@@ -276,16 +284,16 @@ func (d *Durable) Close() error {
 	d.cancel()
 	<-d.ended
 	d.undelivered()
-	err := d.release()
-	d.kept.Close()
+	err := d.dropDequeued()
+	d.delivered.Close()
 	if errors.Is(err, diskqueue.ErrClosed) || errors.Is(err, diskqueue.ErrBroken) { // closed before, or LastError has it
 		err = nil
 	}
 	return errors.Join(err, d.q.Close())
 }
 
-// parcel is a queued item that is being delivered.
-type parcel struct {
+// delivery is one attempt to deliver a queued item.
+type delivery struct {
 	id    uint64
 	item  chain.Item
 	data  []byte
@@ -294,11 +302,12 @@ type parcel struct {
 	numbered bool
 	call     *call
 	err      *api.Error // set if the item isn't an event
-	// lostCause is set if the call is only a probe.
+	// lostCause is set if a restore has lost one of the event's causes. The call is then only a probe.
 	lostCause *api.Error
-	// history is the one that answered, and skip the sequence of the item's outbox.skip, or 0.
+	// history is the one that answered.
 	history api.History
-	skip    uint64
+	// skip is the sequence of the item's outbox.skip entry, or 0.
+	skip uint64
 }
 
 // run delivers events until ctx ends or the queue fails.
@@ -317,7 +326,7 @@ func (d *Durable) run(ctx context.Context) error {
 		if errors.Is(err, diskqueue.ErrBroken) || errors.Is(err, diskqueue.ErrClosed) {
 			return err
 		}
-		d.update(func() { d.last = err })
+		d.update(func() { d.lastErr = err })
 		d.c.log.Warn("failed to deliver queued events; will retry", "dir", d.dir, "error", err, "waiting", d.Len())
 		if sleep(ctx, max(pace.next(), retryAfter(err))) != nil {
 			return ErrClosed
@@ -355,10 +364,10 @@ func (d *Durable) update(change func()) {
 // deliver takes items from the front of the queue until an error occurs. Items are acknowledged in
 // order, so the first item without an acknowledgement is then at the front again.
 func (d *Durable) deliver(ctx context.Context, pace *pacer) error {
-	var window []parcel
-	defer func() { d.abandon(window) }()
+	var window []delivery
+	defer func() { d.dropCalls(window) }()
 	d.mu.Lock()
-	last := d.done
+	last := d.lastDequeued
 	d.mu.Unlock()
 	for {
 		for item, err := range d.q.Items(last) {
@@ -368,13 +377,13 @@ func (d *Durable) deliver(ctx context.Context, pace *pacer) error {
 			if len(window) >= d.opt.Window {
 				break
 			}
-			p := d.decode(d.number.item(item.ID), item.Data)
+			p := d.decode(d.numbering.item(item.ID), item.Data)
 			p.id = item.ID
 			var shared *uint64
-			if item.ID <= d.doubt.last {
-				shared = &d.doubt.shared
+			if item.ID <= d.suspect.last {
+				shared = &d.suspect.shared
 			}
-			d.post(&p, shared)
+			d.send(&p, shared)
 			last = item.ID
 			window = append(window, p)
 		}
@@ -383,7 +392,7 @@ func (d *Durable) deliver(ctx context.Context, pace *pacer) error {
 			ready = d.q.Ready(last)
 		}
 		if len(window) > 0 && window[0].call == nil {
-			if err := d.settle(ctx, &window[0], Ack{}, window[0].err); err != nil {
+			if err := d.finish(ctx, &window[0], Ack{}, window[0].err); err != nil {
 				return err
 			}
 			window = window[1:]
@@ -394,7 +403,7 @@ func (d *Durable) deliver(ctx context.Context, pace *pacer) error {
 			done = window[0].call.done
 		}
 		if len(done) == 0 {
-			d.kept.Flush()
+			d.delivered.Flush()
 		}
 		select {
 		case <-ctx.Done():
@@ -405,8 +414,8 @@ func (d *Durable) deliver(ctx context.Context, pace *pacer) error {
 		case <-done:
 			p := &window[0]
 			window = window[1:]
-			ack, err := d.answered(p)
-			if err := d.settle(ctx, p, ack, err); err != nil {
+			ack, err := d.takeAnswer(p)
+			if err := d.finish(ctx, p, ack, err); err != nil {
 				return err
 			}
 			pace.reset()
@@ -414,8 +423,8 @@ func (d *Durable) deliver(ctx context.Context, pace *pacer) error {
 	}
 }
 
-// abandon drops the calls of a window.
-func (d *Durable) abandon(window []parcel) {
+// dropCalls drops the calls of a window.
+func (d *Durable) dropCalls(window []delivery) {
 	for _, p := range window {
 		if p.call != nil {
 			d.lane.drop(p.call, ErrClosed)
@@ -423,9 +432,9 @@ func (d *Durable) abandon(window []parcel) {
 	}
 }
 
-// decode returns an item's parcel, without a call.
-func (d *Durable) decode(item chain.Item, data []byte) parcel {
-	p := parcel{item: item, data: data}
+// decode prepares the delivery of an item, without sending it.
+func (d *Durable) decode(item chain.Item, data []byte) delivery {
+	p := delivery{item: item, data: data}
 	m := new(exonodev1.Event)
 	if err := proto.Unmarshal(data, m); err != nil {
 		p.err = &api.Error{Code: api.Malformed, Message: fmt.Sprintf("item %d in the durable queue is not an event: %v", item.Number, err)}
@@ -438,8 +447,9 @@ func (d *Durable) decode(item chain.Item, data []byte) parcel {
 	return p
 }
 
-// post sends a parcel. If shared is set, and the event has a cause from there on, it only sends a probe.
-func (d *Durable) post(p *parcel, shared *uint64) {
+// send starts a delivery. shared, if not nil, is the first sequence that a restore has lost. If the event has a cause
+// from there on, send only sends a probe.
+func (d *Durable) send(p *delivery, shared *uint64) {
 	if p.err != nil {
 		return
 	}
@@ -450,7 +460,7 @@ func (d *Durable) post(p *parcel, shared *uint64) {
 		sent = resend.Probe(sent)
 	}
 	k := d.c.newCall(p.event.Key())
-	k.guard = d.guard
+	k.guard = d.expected
 	var err error
 	if k.frame, k.memory, err = appendFrame(k.memory, &sent); err != nil {
 		p.err = &api.Error{Code: api.Malformed, Message: fmt.Sprintf("item %d in the durable queue can't be sent: %v", p.item.Number, err)}
@@ -460,28 +470,28 @@ func (d *Durable) post(p *parcel, shared *uint64) {
 	d.lane.push(k)
 }
 
-// answerOf waits for the answer to a parcel.
-func (d *Durable) answerOf(ctx context.Context, p *parcel) (Ack, error) {
+// awaitAnswer waits for the answer to a delivery.
+func (d *Durable) awaitAnswer(ctx context.Context, p *delivery) (Ack, error) {
 	if p.call == nil {
 		return Ack{}, p.err
 	}
 	select {
 	case <-p.call.done:
-		return d.answered(p)
+		return d.takeAnswer(p)
 	case <-ctx.Done():
 		return Ack{}, ctx.Err()
 	}
 }
 
-// answered takes the answer from a parcel's call, whose done has been received.
-func (d *Durable) answered(p *parcel) (Ack, error) {
+// takeAnswer returns the answer to a delivery, and recycles its call. The caller must have received from the call's done.
+func (d *Durable) takeAnswer(p *delivery) (Ack, error) {
 	ack := p.call.ack
 	err := p.call.err
 	p.history = p.call.history
 	d.c.recycle(p.call)
 	p.call = nil
-	if d.guard == nil && d.kept.Keeps() && p.history != (api.History{}) {
-		d.guard = new(p.history)
+	if d.expected == nil && d.delivered.Enabled() && p.history != (api.History{}) {
+		d.expected = new(p.history)
 	}
 	if p.lostCause != nil && !wraps[*IncompleteError](err) && !resend.Recorded(err) {
 		return Ack{}, p.lostCause
@@ -489,9 +499,9 @@ func (d *Durable) answered(p *parcel) (Ack, error) {
 	return ack, err
 }
 
-// settle removes an item from the queue after it was delivered or became a dead letter. After an
+// finish removes an item from the queue after it was delivered or became a dead letter. After an
 // error the item stays.
-func (d *Durable) settle(ctx context.Context, p *parcel, ack Ack, err error) error {
+func (d *Durable) finish(ctx context.Context, p *delivery, ack Ack, err error) error {
 	var refused *api.Error
 	switch {
 	case err == nil:
@@ -501,44 +511,44 @@ func (d *Durable) settle(ctx context.Context, p *parcel, ack Ack, err error) err
 	case p.lostCause != nil && resend.Recorded(err): // the answer to a probe
 		ack = Ack{Key: p.event.Key(), Sequence: api.AsError(err).Sequence, Duplicate: true}
 	case errors.As(err, &refused):
-		if err := d.setAside(p, refused); err != nil {
+		if err := d.storeRefused(p, refused); err != nil {
 			return err
 		}
 	default:
 		return err
 	}
-	if err := d.accountAndKeep(ctx, p, ack, refused); err != nil {
+	if err := d.recordAndRemember(ctx, p, ack, refused); err != nil {
 		return err
 	}
 	// The event is in the chain or is a dead letter. After a crash before this line, the event is
 	// delivered again: the cluster answers that it is a duplicate, or refuses it again.
-	if err := d.settled(p.id, p.history); err != nil {
+	if err := d.dequeue(p.id, p.history); err != nil {
 		return err
 	}
 	if err == nil && d.opt.Delivered != nil {
 		d.opt.Delivered(ack)
 	}
 	if refused != nil {
-		d.tellRefused(p, refused)
+		d.notifyRefused(p, refused)
 	}
 	return nil
 }
 
-// accountAndKeep makes sure that an entry has a parcel's number, and then keeps the parcel.
-func (d *Durable) accountAndKeep(ctx context.Context, p *parcel, ack Ack, refused *api.Error) error {
-	if err := d.account(ctx, p, ack, refused); err != nil {
+// recordAndRemember makes sure that an entry has the item's number, and then stores a copy of the item.
+func (d *Durable) recordAndRemember(ctx context.Context, p *delivery, ack Ack, refused *api.Error) error {
+	if err := d.recordNumber(ctx, p, ack, refused); err != nil {
 		return err
 	}
 	sequence := ack.Sequence
 	if refused != nil {
 		sequence = refused.Sequence
 	}
-	d.keep(p, sequence, refused)
+	d.remember(p, sequence, refused)
 	return nil
 }
 
-// setAside stores a refused event as a dead letter.
-func (d *Durable) setAside(p *parcel, refused *api.Error) error {
+// storeRefused stores a refused event as a dead letter.
+func (d *Durable) storeRefused(p *delivery, refused *api.Error) error {
 	d.c.log.Warn("queued event refused; storing it as a dead letter", "source", p.event.Source, "id", p.event.ID, "code", string(refused.Code))
 	if err := d.opt.DeadLetter(DeadLetter{Event: p.event, Err: refused}); err != nil {
 		return fmt.Errorf("store a refused event as a dead letter: %w", err)
@@ -546,7 +556,7 @@ func (d *Durable) setAside(p *parcel, refused *api.Error) error {
 	return nil
 }
 
-func (d *Durable) tellRefused(p *parcel, refused *api.Error) {
+func (d *Durable) notifyRefused(p *delivery, refused *api.Error) {
 	if d.opt.Refused != nil {
 		d.opt.Refused(DeadLetter{Event: p.event, Err: refused})
 	}
@@ -555,9 +565,9 @@ func (d *Durable) tellRefused(p *parcel, refused *api.Error) {
 // deadFile is the default file for refused events.
 const deadFile = "dead.jsonl"
 
-// storeDead appends a line to the dead letter file. After a crash the file may contain an event
+// appendDeadLetter appends a line to the dead letter file. After a crash the file may contain an event
 // twice.
-func (d *Durable) storeDead(l DeadLetter) error {
+func (d *Durable) appendDeadLetter(l DeadLetter) error {
 	if api.ReasonOf(l.Err) == api.EventErased { // no erasure would reach this copy
 		l.Event.Payload = nil
 	}

@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/client/internal/kept"
+	"github.com/exonode/exonode/client/internal/delivered"
 	"github.com/exonode/exonode/client/resend"
 )
 
-// This file sends kept items again once the ledger has begun a new epoch.
+// This file sends delivered items again once the ledger has begun a new epoch.
 
 // Restored reports that a durable sender has caught up with a new epoch, after a takeover or a restore.
 type Restored struct {
@@ -43,7 +43,7 @@ func (d *Durable) watchHistory(ctx context.Context) {
 
 func (d *Durable) checkHistory(ctx context.Context) {
 	defer d.update(func() { d.unchecked = false })
-	histories := d.kept.Histories()
+	histories := d.delivered.Histories()
 	if len(histories) == 0 {
 		return
 	}
@@ -53,11 +53,11 @@ func (d *Durable) checkHistory(ctx context.Context) {
 	}
 	if len(survey.Earlier) == 0 {
 		d.warnOfForeign(survey)
-		d.kept.Trim(survey.Current)
+		d.delivered.Trim(survey.Current)
 		return
 	}
 	d.update(func() {
-		if !slices.Contains(d.kept.Histories(), survey.Earlier[0].History) { // run has caught up meanwhile
+		if !slices.Contains(d.delivered.Histories(), survey.Earlier[0].History) { // run has caught up meanwhile
 			return
 		}
 		d.behind = true
@@ -71,7 +71,7 @@ func (d *Durable) checkHistory(ctx context.Context) {
 // warnOfForeign logs each history whose events the ledger doesn't get, once.
 func (d *Durable) warnOfForeign(survey resend.Survey) {
 	for _, h := range survey.Foreign {
-		if _, warned := d.foreign.LoadOrStore(h, true); !warned {
+		if _, warned := d.warnedOf.LoadOrStore(h, true); !warned {
 			d.c.log.Warn("delivered events are not sent again, since the ledger doesn't follow the history that acknowledged them",
 				"dir", d.dir, "acknowledged_by", h.String(), "ledger", survey.Current.String())
 		}
@@ -86,10 +86,10 @@ func (d *Durable) catchUp(ctx context.Context, cause error) error {
 		named = changed.History
 		reader.only, _ = d.c.endpointAt(changed.Address) // without it, any address will do
 	}
-	survey, err := resend.Ask(ctx, reader.continues, d.kept.Histories())
+	survey, err := resend.Ask(ctx, reader.continues, d.delivered.Histories())
 	if resend.Refused(err, proxyStatus(err)) {
 		d.c.log.Warn(resend.RefusedWarning, "dir", d.dir, "error", err)
-		d.guard = &named
+		d.expected = &named
 		d.resume()
 		return nil
 	}
@@ -97,20 +97,20 @@ func (d *Durable) catchUp(ctx context.Context, cause error) error {
 		return fmt.Errorf("compare the ledger with the delivered events: %w", err)
 	}
 	d.warnOfForeign(survey)
-	d.guard = &survey.Current
+	d.expected = &survey.Current
 	for _, earlier := range survey.Earlier {
 		d.update(func() { d.behind = true })
-		if err := d.doubtWaiting(earlier.Shared); err != nil {
+		if err := d.markSuspectCauses(earlier.Shared); err != nil {
 			return err
 		}
-		for _, file := range d.kept.Files(earlier.History) {
+		for _, file := range d.delivered.Files(earlier.History) {
 			if err := d.resendFile(ctx, file, earlier.Shared); err != nil {
 				return err
 			}
 		}
 	}
 	if len(survey.Earlier) > 0 {
-		d.report(survey.Current)
+		d.reportRestored(survey.Current)
 	}
 	d.resume()
 	return nil
@@ -128,7 +128,7 @@ func proxyStatus(err error) int {
 func (d *Durable) resume() {
 	d.update(func() {
 		d.behind = false
-		d.last = nil
+		d.lastErr = nil
 		select {
 		case <-d.newEpoch: // another catching up would interrupt the deliveries
 		default:
@@ -136,7 +136,7 @@ func (d *Durable) resume() {
 	})
 }
 
-func (d *Durable) report(current api.History) {
+func (d *Durable) reportRestored(current api.History) {
 	report := d.restored
 	report.History = current
 	d.restored = Restored{}
@@ -146,9 +146,9 @@ func (d *Durable) report(current api.History) {
 	}
 }
 
-// resendFile deals with a file's records from a sequence on. After a failure or a crash, it does so once more.
-func (d *Durable) resendFile(ctx context.Context, file kept.File, shared uint64) error {
-	records, others, err := d.kept.Read(file, shared)
+// resendFile sends a file's records again, from the sequence shared on. After a failure or a crash, the whole file is repeated.
+func (d *Durable) resendFile(ctx context.Context, file delivered.File, shared uint64) error {
+	records, others, err := d.delivered.Read(file, shared)
 	if err != nil {
 		return err
 	}
@@ -157,38 +157,38 @@ func (d *Durable) resendFile(ctx context.Context, file kept.File, shared uint64)
 			return err
 		}
 	}
-	d.kept.Sync()
+	d.delivered.Sync()
 	if !others {
-		d.kept.Remove(file)
+		d.delivered.Remove(file)
 		return nil
 	}
-	return d.kept.Adopt(file, shared, *d.guard)
+	return d.delivered.Reassign(file, shared, *d.expected)
 }
 
-func (d *Durable) resendWindow(ctx context.Context, records []kept.Record, shared uint64) error {
-	window := make([]parcel, len(records))
-	defer d.abandon(window)
+func (d *Durable) resendWindow(ctx context.Context, records []delivered.Record, shared uint64) error {
+	window := make([]delivery, len(records))
+	defer d.dropCalls(window)
 	for i, r := range records {
 		window[i] = d.decode(r.Item, r.Data)
 		if r.Refused == "" {
-			d.post(&window[i], &shared)
+			d.send(&window[i], &shared)
 		}
 	}
 	for i, r := range records {
-		if err := d.settleAgain(ctx, &window[i], r); err != nil {
+		if err := d.finishResend(ctx, &window[i], r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// settleAgain waits for the answer to a resent item, and keeps the item anew.
-func (d *Durable) settleAgain(ctx context.Context, p *parcel, r kept.Record) error {
+// finishResend waits for the answer to a resent item, and stores a new copy of it.
+func (d *Durable) finishResend(ctx context.Context, p *delivery, r delivered.Record) error {
 	if r.Refused != "" {
-		p.history = *d.guard
-		return d.accountAndKeep(ctx, p, Ack{}, &api.Error{Code: r.Refused})
+		p.history = *d.expected
+		return d.recordAndRemember(ctx, p, Ack{}, &api.Error{Code: r.Refused})
 	}
-	ack, err := d.answerOf(ctx, p)
+	ack, err := d.awaitAnswer(ctx, p)
 	if len(p.event.ClientSignature) > 0 && p.lostCause == nil {
 		err = d.probeSigned(ctx, p, err)
 	}
@@ -198,27 +198,27 @@ func (d *Durable) settleAgain(ctx context.Context, p *parcel, r kept.Record) err
 		return err
 	case api.CodeOf(err) == api.Queued: // a relay keeps it from here on
 		return nil
-	case resend.Recorded(err) && r.Explained:
-		return d.account(ctx, p, Ack{Sequence: refused.Sequence, Duplicate: true}, nil)
+	case resend.Recorded(err) && r.HasSkip:
+		return d.recordNumber(ctx, p, Ack{Sequence: refused.Sequence, Duplicate: true}, nil)
 	case resend.Recorded(err):
 		return nil
 	case isRefusal:
-		if err := d.setAside(p, refused); err != nil {
+		if err := d.storeRefused(p, refused); err != nil {
 			return err
 		}
 		d.restored.SetAside++
-		defer d.tellRefused(p, refused)
+		defer d.notifyRefused(p, refused)
 	case !ack.Duplicate:
 		d.restored.Events++
-	case !r.Explained: // its entry has its number
-		d.keep(p, ack.Sequence, nil)
+	case !r.HasSkip: // its entry has its number
+		d.remember(p, ack.Sequence, nil)
 		return nil
 	}
-	return d.accountAndKeep(ctx, p, ack, refused)
+	return d.recordAndRemember(ctx, p, ack, refused)
 }
 
 // probeSigned replaces the refusal of a signed event if the ledger has its ID. A node checks the signature first.
-func (d *Durable) probeSigned(ctx context.Context, p *parcel, err error) error {
+func (d *Durable) probeSigned(ctx context.Context, p *delivery, err error) error {
 	refusal, ok := errors.AsType[*api.Error](err)
 	if !ok || wraps[*IncompleteError](err) || refusal.HasSequence || refusal.Code == api.Queued {
 		return err

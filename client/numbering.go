@@ -102,9 +102,9 @@ type skip struct {
 	Entry     *uint64  `json:"entry,omitempty"`
 }
 
-// account makes sure that an entry has the number of a delivered or refused item. If the caller may
+// recordNumber makes sure that an entry has the number of a delivered or refused item. If the caller may
 // not add an outbox.skip entry, the number is missing for good, and the log says so.
-func (d *Durable) account(ctx context.Context, p *parcel, ack Ack, refused *api.Error) error {
+func (d *Durable) recordNumber(ctx context.Context, p *delivery, ack Ack, refused *api.Error) error {
 	s := skip{Outcome: "recorded", Workspace: p.event.Workspace, Source: p.event.Source, ID: p.event.ID, Kind: p.event.Kind}
 	switch {
 	case refused == nil && ack.Duplicate, refused != nil && refused.HasSequence:
@@ -113,7 +113,7 @@ func (d *Durable) account(ctx context.Context, p *parcel, ack Ack, refused *api.
 		if refused != nil {
 			seq = refused.Sequence
 		}
-		if d.carries(ctx, seq, p.item) {
+		if d.entryHasNumber(ctx, seq, p.item) {
 			return nil
 		}
 		s.Entry = &seq
@@ -129,7 +129,7 @@ func (d *Durable) account(ctx context.Context, p *parcel, ack Ack, refused *api.
 			s.Outcome = "waiting"
 		}
 	}
-	err := d.explain(ctx, p, s)
+	err := d.appendSkip(ctx, p, s)
 	switch code := api.CodeOf(err); {
 	case wraps[*IncompleteError](err):
 		return err
@@ -142,9 +142,9 @@ func (d *Durable) account(ctx context.Context, p *parcel, ack Ack, refused *api.
 	return nil
 }
 
-// carries reports whether an entry has an item's number. If the entry can't be read, one more
+// entryHasNumber reports whether an entry has an item's number. If the entry can't be read, one more
 // outbox.skip does no harm.
-func (d *Durable) carries(ctx context.Context, seq uint64, item chain.Item) bool {
+func (d *Durable) entryHasNumber(ctx context.Context, seq uint64, item chain.Item) bool {
 	if me, err := d.c.At(Stale).WhoAmI(ctx); err == nil && !me.Open && !slices.ContainsFunc(me.Grants, Grant.reads) {
 		return false // the chain would record the attempt as refused
 	}
@@ -157,9 +157,9 @@ func (g Grant) reads() bool {
 	return g.Role != "submitter" && g.Role != "emergency" && !strings.HasPrefix(g.Role, "team:")
 }
 
-// explain adds the outbox.skip entry of an item. Its ID is the item, so that a repetition after a
+// appendSkip adds the outbox.skip entry of an item. Its ID is the item, so that a repetition after a
 // crash is a duplicate.
-func (d *Durable) explain(ctx context.Context, p *parcel, s skip) error {
+func (d *Durable) appendSkip(ctx context.Context, p *delivery, s skip) error {
 	payload, err := json.Marshal(s)
 	if err != nil {
 		return err

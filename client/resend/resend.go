@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// DefaultKeep and DefaultKeepBytes bound what a sender keeps.
+	// DefaultKeep and DefaultKeepBytes limit the age and the size of a sender's copies of delivered events.
 	DefaultKeep      = 15 * time.Minute
 	DefaultKeepBytes = 1 << 30
 	// Unconfirmed is how long events stay if the ledger that answers can't confirm them. The right one may return.
@@ -48,7 +48,7 @@ type Earlier struct {
 	Shared  uint64
 }
 
-// Ask makes a survey. A rehearsal refuses its questions.
+// Ask compares the ledger with some histories. It fails at a rehearsal, which refuses such questions.
 func Ask(ctx context.Context, continues Continues, histories []api.History) (Survey, error) {
 	ctx, cancel := context.WithTimeout(ctx, CheckTimeout)
 	defer cancel()
@@ -62,7 +62,7 @@ func Ask(ctx context.Context, continues Continues, histories []api.History) (Sur
 	s := Survey{Current: current}
 	byEpoch := func(a, b api.History) int { return cmp.Compare(a.Epoch, b.Epoch) }
 	for _, h := range slices.SortedFunc(slices.Values(histories), byEpoch) {
-		if err := s.place(ctx, continues, h); err != nil {
+		if err := s.classify(ctx, continues, h); err != nil {
 			return Survey{}, err
 		}
 	}
@@ -77,7 +77,7 @@ func Ask(ctx context.Context, continues Continues, histories []api.History) (Sur
 	return s, err
 }
 
-// Refused reports whether asking again would fail as Ask has. proxyStatus is the HTTP status if a proxy has answered, or 0.
+// Refused reports whether an error of Ask is permanent. proxyStatus is the HTTP status if a proxy has answered, or 0.
 // A node's refusal of the credential has a reason, and passes once the credential is replaced.
 func Refused(err error, proxyStatus int) bool {
 	if proxyStatus != 0 {
@@ -94,8 +94,8 @@ const RefusedWarning = "lost events can't be sent again after a takeover or rest
 
 var errTwoHistories = errors.New("the addresses reach two histories")
 
-// place adds a history to the survey.
-func (s *Survey) place(ctx context.Context, continues Continues, h api.History) error {
+// classify adds a history to Earlier or Foreign, unless it is the current one.
+func (s *Survey) classify(ctx context.Context, continues Continues, h api.History) error {
 	if h == s.Current {
 		return nil
 	}
@@ -118,8 +118,8 @@ func (s *Survey) place(ctx context.Context, continues Continues, h api.History) 
 	return nil
 }
 
-// Confirms reports whether a history that answers lets its events expire. It doesn't while events of another epoch
-// are kept, since it may be that of a site that was given up.
+// Confirms reports whether the copies of the current history's events may expire. They may not while the sender has copies
+// from another epoch, since the answering site may be one that was given up.
 func Confirms(current api.History, histories []api.History) bool {
 	otherEpoch := func(h api.History) bool { return h.Chain == current.Chain && h != current }
 	return !slices.ContainsFunc(histories, otherEpoch)

@@ -1,4 +1,4 @@
-package kept
+package delivered
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ type File struct {
 	History api.History
 
 	number uint64
-	// limit voids the records from this sequence on: they belong to an earlier history, and have been dealt with.
+	// Records from the sequence limit on are void. They belong to an earlier history, and have been sent again.
 	limit uint64
 	// until is the time after which the file gets no more records.
 	until time.Time

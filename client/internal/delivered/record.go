@@ -1,4 +1,4 @@
-package kept
+package delivered
 
 import (
 	"encoding/binary"
@@ -13,8 +13,8 @@ type Record struct {
 	Item chain.Item
 	// Sequence is that of the newest entry about the item: its own, or its outbox.skip.
 	Sequence uint64
-	// Explained is set if the item has an outbox.skip.
-	Explained bool
+	// HasSkip is set if the item has an outbox.skip.
+	HasSkip bool
 	// Refused is the code of a final refusal, or "". Data then has no payload.
 	Refused api.Code
 	// Data is the encoded event.
@@ -27,7 +27,7 @@ type Record struct {
 //	checksum  4 bytes, CRC-32 of the same
 //	sequence  8 bytes
 //	number    8 bytes
-//	explained 1 byte
+//	has skip  1 byte
 //	queue     1 byte of length, and text
 //	refused   1 byte of length, and text
 //	data      the rest
@@ -41,11 +41,11 @@ func appendRecord(b []byte, r *Record) []byte {
 	b = binary.LittleEndian.AppendUint64(b, 0) // the frame
 	b = binary.LittleEndian.AppendUint64(b, r.Sequence)
 	b = binary.LittleEndian.AppendUint64(b, r.Item.Number)
-	explained := byte(0)
-	if r.Explained {
-		explained = 1
+	hasSkip := byte(0)
+	if r.HasSkip {
+		hasSkip = 1
 	}
-	b = append(b, explained)
+	b = append(b, hasSkip)
 	b = appendText(b, r.Item.Queue)
 	b = appendText(b, string(r.Refused))
 	b = append(b, r.Data...)
@@ -75,11 +75,11 @@ func parseRecords(b []byte) (records []Record, unread int) {
 		queue, rest := cutText(body[fixedSize:])
 		refused, data := cutText(rest)
 		records = append(records, Record{
-			Item:      chain.Item{Queue: queue, Number: binary.LittleEndian.Uint64(body[8:])},
-			Sequence:  binary.LittleEndian.Uint64(body),
-			Explained: body[16] == 1,
-			Refused:   api.Code(refused),
-			Data:      data,
+			Item:     chain.Item{Queue: queue, Number: binary.LittleEndian.Uint64(body[8:])},
+			Sequence: binary.LittleEndian.Uint64(body),
+			HasSkip:  body[16] == 1,
+			Refused:  api.Code(refused),
+			Data:     data,
 		})
 		b = b[frameSize+size:]
 	}

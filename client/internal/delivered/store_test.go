@@ -1,4 +1,4 @@
-package kept_test
+package delivered_test
 
 import (
 	"log/slog"
@@ -11,7 +11,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/client/internal/kept"
+	"github.com/exonode/exonode/client/internal/delivered"
 	"github.com/exonode/exonode/client/resend"
 )
 
@@ -20,9 +20,9 @@ var (
 	second = api.History{Chain: chain.ID{1}, Epoch: 11}
 )
 
-func open(t *testing.T, dir string, bounds kept.Bounds) *kept.Folder {
+func open(t *testing.T, dir string, limits delivered.Limits) *delivered.Store {
 	t.Helper()
-	f, err := kept.Open(dir, bounds, slog.New(slog.DiscardHandler))
+	f, err := delivered.Open(dir, limits, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,13 +30,13 @@ func open(t *testing.T, dir string, bounds kept.Bounds) *kept.Folder {
 	return f
 }
 
-var roomy = kept.Bounds{Age: time.Minute, Bytes: 1 << 20}
+var roomy = delivered.Limits{Age: time.Minute, Bytes: 1 << 20}
 
-func record(sequence uint64) *kept.Record {
-	return &kept.Record{Item: chain.Item{Queue: "q", Number: sequence}, Sequence: sequence, Explained: true, Refused: api.Conflict, Data: make([]byte, 100)}
+func record(sequence uint64) *delivered.Record {
+	return &delivered.Record{Item: chain.Item{Queue: "q", Number: sequence}, Sequence: sequence, HasSkip: true, Refused: api.Conflict, Data: make([]byte, 100)}
 }
 
-func sequences(t *testing.T, f *kept.Folder, h api.History) (all []uint64) {
+func sequences(t *testing.T, f *delivered.Store, h api.History) (all []uint64) {
 	t.Helper()
 	for _, file := range f.Files(h) {
 		records, _, err := f.Read(file, 0)
@@ -73,12 +73,12 @@ func TestTornFileKeepsItsWholeRecords(t *testing.T) {
 	}
 }
 
-func TestAdoptedFileHasOnlySharedRecords(t *testing.T) {
+func TestReassignedFileHasOnlySharedRecords(t *testing.T) {
 	dir := t.TempDir()
 	f := open(t, dir, roomy)
 	f.Add(first, record(7))
 	f.Add(first, record(3))
-	if err := f.Adopt(f.Files(first)[0], 5, second); err != nil {
+	if err := f.Reassign(f.Files(first)[0], 5, second); err != nil {
 		t.Fatal(err)
 	}
 	f = open(t, dir, roomy)
@@ -89,7 +89,7 @@ func TestAdoptedFileHasOnlySharedRecords(t *testing.T) {
 
 func TestSizeBoundDropsTheOldest(t *testing.T) {
 	const bound = 10_000
-	f := open(t, t.TempDir(), kept.Bounds{Age: time.Hour, Bytes: bound})
+	f := open(t, t.TempDir(), delivered.Limits{Age: time.Hour, Bytes: bound})
 	for n := range uint64(500) {
 		f.Add(first, record(n))
 	}
