@@ -58,7 +58,7 @@ func TestWrongSortOfFile(t *testing.T) {
 			} else if err := f.Value.Set(file); err != nil {
 				t.Fatal(err)
 			}
-			text := new(cli.App).ExplainSort(cmd, cli.Usagef("bad")).Error()
+			text := new(cli.Printer).ExplainSort(cmd, cli.Usagef("bad")).Error()
 			if strings.HasPrefix(text, file+" is "+sort) && strings.Contains(text, "but --"+f.Name+" needs ") {
 				named++
 			} else if text != "bad" {
@@ -82,7 +82,7 @@ func TestWrongSortOfFile(t *testing.T) {
 			if err := cmd.Flags().Parse(args); err != nil {
 				t.Fatal(err)
 			}
-			if text := new(cli.App).ExplainSort(cmd, cli.Usagef("bad")).Error(); strings.HasPrefix(text, file+" is "+sort) {
+			if text := new(cli.Printer).ExplainSort(cmd, cli.Usagef("bad")).Error(); strings.HasPrefix(text, file+" is "+sort) {
 				named++
 			}
 		}

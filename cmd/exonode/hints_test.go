@@ -24,7 +24,7 @@ import (
 func sharedHints(t *testing.T) (hints []string) {
 	hint := regexp.MustCompile(`Hint(?::| =)\s+(?:fmt\.Sprintf\()?("(?:[^"\\]|\\.)*--(?:[^"\\]|\\.)*")`)
 	root := os.DirFS("../..")
-	for _, folder := range []string{"api", "bridge", "client", "internal", "node", "server"} {
+	for _, folder := range []string{"api", "bridge", "client", "internal", "node"} {
 		err := fs.WalkDir(root, folder, func(name string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 				return err

@@ -54,7 +54,8 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *cli.App {
 	built := provenance.Find(release, revision)
 	return &cli.App{
-		Stdin: stdin, Stdout: stdout, Stderr: stderr,
+		Printer: cli.Printer{Stdout: stdout, Stderr: stderr},
+		Stdin:   stdin,
 		Version: built.Version, Build: built.Commit,
 		Groups: []cli.Group{nodes.Local, nodes.Group, events.Group, audit.Group, cluster.Group, govern.Group},
 	}

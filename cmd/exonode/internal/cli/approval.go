@@ -31,27 +31,27 @@ func RequestState(r *client.Request) string {
 
 // WarnOfOutages returns a reader for a command that waits. It says when no node can tell what happens, and when one
 // can again.
-func (a *App) WarnOfOutages(r client.Reader) client.Reader {
+func (pr *Printer) WarnOfOutages(r client.Reader) client.Reader {
 	return r.OnOutage(func(err error) {
 		if err != nil {
-			a.warnOfOutage(err)
+			pr.warnOfOutage(err)
 		} else {
-			a.Note(connectedAgain)
+			pr.Note(connectedAgain)
 		}
 	})
 }
 
 const connectedAgain = "connected again"
 
-func (a *App) warnOfOutage(err error) {
-	a.Note("warning: no up-to-date node answers; will retry: %s", WhyNoAnswer(err))
+func (pr *Printer) warnOfOutage(err error) {
+	pr.Note("warning: no up-to-date node answers; will retry: %s", WhyNoAnswer(err))
 }
 
 // TellWaiting prints the request that a command waits for, and who can approve it.
-func (a *App) TellWaiting(r client.Request) {
-	a.Note("request %d waits until %s: it %s", r.Sequence, r.Expires.Format(time.RFC3339), RequestState(&r))
+func (pr *Printer) TellWaiting(r client.Request) {
+	pr.Note("request %d waits until %s: it %s", r.Sequence, r.Expires.Format(time.RFC3339), RequestState(&r))
 	if r.State == "open" && !r.Stuck {
-		a.Note("  %s", ApproveCommandLine(&r))
+		pr.Note("  %s", ApproveCommandLine(&r))
 	}
 }
 

@@ -36,14 +36,14 @@ func TestCodesHaveMeanings(t *testing.T) {
 
 func TestFullTemporaryDirectory(t *testing.T) {
 	err := fmt.Errorf("%w: %w", verifier.ErrTemporary, syscall.ENOSPC)
-	if v := new(App).NewErrorView(err); v.Code != string(CodeDiskFull) || !strings.Contains(v.Hint, "TMPDIR") {
+	if v := new(Printer).NewErrorView(err); v.Code != string(CodeDiskFull) || !strings.Contains(v.Hint, "TMPDIR") {
 		t.Errorf("got %+v", v)
 	}
 }
 
 // A removed node's peers refuse it, so it can't find out that it has the only copy of another history.
 func TestRemovedNodeKeepsItsData(t *testing.T) {
-	hint := new(App).NewErrorView(membership.ErrRemoved).Hint
+	hint := new(Printer).NewErrorView(membership.ErrRemoved).Hint
 	if strings.Contains(hint, "empty") || !strings.Contains(hint, "only copy") {
 		t.Errorf("got the hint %q", hint)
 	}

@@ -22,7 +22,7 @@ func TestWrongPort(t *testing.T) {
 		tried []client.Attempt
 		want  bool
 	}{{[]client.Attempt{closed}, true}, {[]client.Attempt{closed, slow}, false}, {nil, false}} {
-		_, hint := new(App).Describe(&client.UnreachableError{Tried: test.tried, Cause: context.DeadlineExceeded})
+		_, hint := new(Printer).Describe(&client.UnreachableError{Tried: test.tried, Cause: context.DeadlineExceeded})
 		if strings.Contains(hint, "7482 by default") != test.want {
 			t.Errorf("%v: %s", test.tried, hint)
 		}

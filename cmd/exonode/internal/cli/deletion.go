@@ -66,8 +66,8 @@ func (v DeletionPreview) AddTo(result map[string]any) map[string]any {
 }
 
 // NoteDeletion prints a preview to standard error, before a command makes the change.
-func (a *App) NoteDeletion(v DeletionPreview) {
-	fmt.Fprint(a.Stderr, Render(v.Print))
+func (pr *Printer) NoteDeletion(v DeletionPreview) {
+	fmt.Fprint(pr.Stderr, Render(v.Print))
 }
 
 // Print prints the preview.

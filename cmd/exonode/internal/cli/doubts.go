@@ -18,9 +18,9 @@ func DoubtLines(undecided int, hints []string) (lines []string) {
 }
 
 // NoteDoubts prints DoubtLines as notes.
-func (a *App) NoteDoubts(undecided int, hints []string) {
+func (pr *Printer) NoteDoubts(undecided int, hints []string) {
 	for _, line := range DoubtLines(undecided, hints) {
-		a.Note("%s", line)
+		pr.Note("%s", line)
 	}
 }
 
@@ -45,11 +45,11 @@ func (d *Doubts) Add(undecided uint64, hints []string) {
 
 // DoubtsAtOnce returns a function for client.Reader.OnDoubts that prints doubts as they come, for a search without an end.
 // aside makes room for them on the screen.
-func (a *App) DoubtsAtOnce(aside func(print func())) func(uint64, []string) {
+func (pr *Printer) DoubtsAtOnce(aside func(print func())) func(uint64, []string) {
 	var all Doubts
 	return func(undecided uint64, hints []string) {
 		known := len(all.Hints)
 		all.Add(undecided, hints)
-		aside(func() { a.NoteDoubts(int(undecided), all.Hints[known:]) })
+		aside(func() { pr.NoteDoubts(int(undecided), all.Hints[known:]) })
 	}
 }

@@ -64,19 +64,19 @@ func Is[E error](err error) bool {
 }
 
 // Explain formats an error for the user: what is wrong, its code, and what to do.
-func (a *App) Explain(err error) string {
+func (pr *Printer) Explain(err error) string {
 	if errors.Is(err, ErrSilent) {
 		return ""
 	}
-	if hint := a.Proxy.Hint(err); hint != "" {
-		_, own := a.Describe(err)
-		err = &Failure{Hint: strings.TrimPrefix(own+"; "+hint, "; "), Err: err}
+	if hint := pr.hintForNetwork(err); hint != "" {
+		_, own := pr.Describe(err)
+		err = &Failure{Code: Code(CodeOf(err)), Hint: strings.TrimPrefix(own+"; "+hint, "; "), Err: err}
 	}
-	if a.Output == "json" {
-		b, _ := json.Marshal(map[string]ErrorView{"error": a.NewErrorView(err)}) // strings and numbers always encode
+	if pr.Output == "json" {
+		b, _ := json.Marshal(map[string]ErrorView{"error": pr.NewErrorView(err)}) // strings and numbers always encode
 		return string(b)
 	}
-	text, hint := a.Describe(err)
+	text, hint := pr.Describe(err)
 	attached, _ := errors.AsType[Attachment](err)
 	if attached != "" {
 		text = strings.TrimSpace(strings.TrimSuffix(text, PlainText(attached)))
@@ -89,7 +89,7 @@ func (a *App) Explain(err error) string {
 		text += "\n  " + hint
 	}
 	// Errors quote what users submitted. Only the first line starts at the margin, so no other can pass for a result.
-	lines := strings.Split(a.escapeQuoted(text, err), "\n")
+	lines := strings.Split(pr.escapeQuoted(text, err), "\n")
 	for i := range lines {
 		lines[i] = Visible(lines[i])
 		if i > 0 && lines[i] != "" && lines[i][0] != ' ' {
@@ -108,7 +108,7 @@ func (a Attachment) Error() string { return string(a) }
 
 // escapeQuoted escapes the texts that a message may quote as they are: the command's arguments, and a path or a
 // node's message in err.
-func (a *App) escapeQuoted(message string, err error) string {
+func (pr *Printer) escapeQuoted(message string, err error) string {
 	var texts []string
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		texts = append(texts, api.Blank(e.Message))
@@ -116,7 +116,7 @@ func (a *App) escapeQuoted(message string, err error) string {
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		texts = append(texts, failed.Path)
 	}
-	for _, text := range append(texts, a.args...) {
+	for _, text := range append(texts, pr.args...) {
 		if _, value, ok := strings.Cut(text, "="); ok && text[0] == '-' {
 			text = value
 		}
@@ -130,16 +130,16 @@ func (a *App) escapeQuoted(message string, err error) string {
 
 // Describe splits an error into what is wrong and what the user of this command can do about it. It removes secrets
 // from both, since errors quote the command line.
-func (a *App) Describe(err error) (text, hint string) {
+func (pr *Printer) Describe(err error) (text, hint string) {
 	text, hint = split(err)
 	if denied := nodeuser.PermissionHint(err); denied != "" {
 		hint = denied
 	}
-	usable := a.flags.isOwnOrServers
+	usable := pr.flags.isOwnOrServers
 	if hint == HintOf(err) { // it is about this process
-		usable = a.flags.isOwn
+		usable = pr.flags.isOwn
 	}
-	text = a.fitQuotedHint(text, err)
+	text = pr.fitQuotedHint(text, err)
 	hint = fitHint(hint, usable)
 	return api.Blank(text), api.Blank(hint)
 }
@@ -225,9 +225,9 @@ type ErrorView struct {
 }
 
 // NewErrorView returns the JSON form of an error.
-func (a *App) NewErrorView(err error) ErrorView {
+func (pr *Printer) NewErrorView(err error) ErrorView {
 	v := ErrorView{Code: CodeOf(err)}
-	v.Message, v.Hint = a.Describe(err)
+	v.Message, v.Hint = pr.Describe(err)
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		v.Field = e.Field
 		if e.HasSequence {

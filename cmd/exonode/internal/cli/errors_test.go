@@ -12,7 +12,7 @@ import (
 
 // TestExplainLines checks that names with line breaks can't forge a line of an error.
 func TestExplainLines(t *testing.T) {
-	a := &App{args: []string{"verify", "a\nOK", "--policy=b\nOK", "--reason", "\n"}}
+	pr := &Printer{args: []string{"verify", "a\nOK", "--policy=b\nOK", "--reason", "\n"}}
 	for _, c := range []struct {
 		err  error
 		want string
@@ -23,7 +23,7 @@ func TestExplainLines(t *testing.T) {
 		{Failf(CodeFile, "", "unexpected file d\nOK"), "unexpected file d\n  OK (file_access)"},
 		{Failf(CodeFile, "keep it", "it follows:\n%w", Attachment("one\n\n— two\n")), "it follows: (file_access)\n  keep it\none\n\n— two"},
 	} {
-		if got, want := a.Explain(c.err), "exonode: "+c.want; got != want {
+		if got, want := pr.Explain(c.err), "exonode: "+c.want; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -32,19 +32,19 @@ func TestExplainLines(t *testing.T) {
 func TestArgumentsStayText(t *testing.T) {
 	const name, want = "a\nOK\x1b[2J", `a\nOK\x1b[2J: done` + "\n"
 	var out strings.Builder
-	a := &App{Stdout: &out, Stderr: &out, args: []string{"--reason", "done\n", name}}
-	a.Note("%s: done", name)
-	if err := a.Say(nil, "%s: done\n", name); err != nil || out.String() != want+want {
+	pr := &Printer{Stdout: &out, Stderr: &out, args: []string{"--reason", "done\n", name}}
+	pr.Note("%s: done", name)
+	if err := pr.Say(nil, "%s: done\n", name); err != nil || out.String() != want+want {
 		t.Errorf("got %q, %v", out.String(), err)
 	}
 }
 
 // TestExplainInterrupt checks that the text doesn't repeat the code, and that programs get the short message.
 func TestExplainInterrupt(t *testing.T) {
-	if got, want := new(App).Explain(context.Canceled), "exonode: stopped before the command had finished (interrupted)"; got != want {
+	if got, want := new(Printer).Explain(context.Canceled), "exonode: stopped before the command had finished (interrupted)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := (&App{Output: "json"}).Explain(context.Canceled); !strings.Contains(got, `"message":"interrupted"`) {
+	if got := (&Printer{Output: "json"}).Explain(context.Canceled); !strings.Contains(got, `"message":"interrupted"`) {
 		t.Errorf("JSON: %s", got)
 	}
 }

@@ -16,13 +16,13 @@ import (
 // that the running command lacks.
 
 // fitQuotedHint fits a node's hint inside a text that quotes the whole error.
-func (a *App) fitQuotedHint(text string, err error) string {
+func (pr *Printer) fitQuotedHint(text string, err error) string {
 	e, ok := errors.AsType[*api.Error](err)
 	if !ok {
 		return text
 	}
 	fitted := *e
-	fitted.Hint = fitHint(e.Hint, a.flags.isOwnOrServers)
+	fitted.Hint = fitHint(e.Hint, pr.flags.isOwnOrServers)
 	return strings.ReplaceAll(text, e.Error(), fitted.Error())
 }
 

@@ -29,8 +29,8 @@ type JobConfig struct {
 // Job keeps a command that can't do its work from looking alive. It repeats the error until the work succeeds, and
 // is silent otherwise. It is safe for concurrent use.
 type Job struct {
-	app *App
-	cfg JobConfig
+	printer *Printer
+	cfg     JobConfig
 
 	mu sync.Mutex // guards the fields below, and orders the messages
 	// worked is the time of the last success, or of the start.
@@ -48,8 +48,8 @@ type jobFailure struct {
 }
 
 // NewJob returns a job that begins now. The caller must stop it.
-func (a *App) NewJob(cfg JobConfig) *Job {
-	return &Job{app: a, cfg: cfg, worked: time.Now()}
+func (pr *Printer) NewJob(cfg JobConfig) *Job {
+	return &Job{printer: pr, cfg: cfg, worked: time.Now()}
 }
 
 // Record takes the outcome of an attempt, which is nil for a success.
@@ -81,9 +81,9 @@ func (j *Job) succeed() {
 	switch {
 	case j.failure == nil || j.cfg.Resumed == "":
 	case j.failure.reminded:
-		j.app.Note("%s, after %v", j.cfg.Resumed, j.idle())
+		j.printer.Note("%s, after %v", j.cfg.Resumed, j.idle())
 	default:
-		j.app.Note("%s", j.cfg.Resumed)
+		j.printer.Note("%s", j.cfg.Resumed)
 	}
 	j.clear()
 	j.worked = time.Now()
@@ -118,12 +118,12 @@ func (j *Job) remind(f *jobFailure) {
 	if j.failure != f {
 		return
 	}
-	text, hint := j.app.Describe(f.cause)
-	if proxy := j.app.Proxy.Hint(f.cause); proxy != "" {
+	text, hint := j.printer.Describe(f.cause)
+	if proxy := j.printer.hintForNetwork(f.cause); proxy != "" {
 		hint = strings.TrimPrefix(hint+"; "+proxy, "; ")
 	}
 	text = fmt.Sprintf("%s for %v, since %s: %s", j.cfg.Undone, j.idle(), j.worked.UTC().Format(time.RFC3339), Visible(text))
-	j.app.NoteError(Failf(Code(CodeOf(f.cause)), hint, "%s", text))
+	j.printer.NoteError(Failf(Code(CodeOf(f.cause)), hint, "%s", text))
 	f.reminded = true
 	f.reminder.Reset(nextReminder)
 }
@@ -132,11 +132,11 @@ func (j *Job) remind(f *jobFailure) {
 func (j *Job) idle() time.Duration { return time.Since(j.worked).Round(time.Second) }
 
 // NoteError prints an error after which the command continues.
-func (a *App) NoteError(err error) { a.Note("%s", a.Explain(err)) }
+func (pr *Printer) NoteError(err error) { pr.Note("%s", pr.Explain(err)) }
 
 // RemindOfOutages is WarnOfOutages for a watch without an end. It repeats the warning until the caller calls stop.
-func (a *App) RemindOfOutages(r client.Reader) (_ client.Reader, stop func()) {
-	job := a.NewJob(JobConfig{Undone: "nothing received", Resumed: connectedAgain, Announce: a.warnOfOutage})
+func (pr *Printer) RemindOfOutages(r client.Reader) (_ client.Reader, stop func()) {
+	job := pr.NewJob(JobConfig{Undone: "nothing received", Resumed: connectedAgain, Announce: pr.warnOfOutage})
 	return r.OnOutage(func(err error) {
 		if err != nil {
 			job.Record(nil) // the reader only reports changes, so it has worked until now

@@ -16,8 +16,8 @@ var errExpired = &api.Error{Code: api.Unauthorized, Message: "the token has expi
 func testJob(t *testing.T, patience time.Duration, test func(job *Job, expect func(time.Duration, string))) {
 	synctest.Test(t, func(t *testing.T) {
 		var notes strings.Builder
-		a := &App{Stderr: &notes}
-		job := a.NewJob(JobConfig{Undone: "nothing done", Resumed: "working again", Announce: a.NoteError, Patience: patience})
+		pr := &Printer{Stderr: &notes}
+		job := pr.NewJob(JobConfig{Undone: "nothing done", Resumed: "working again", Announce: pr.NoteError, Patience: patience})
 		defer job.Stop()
 		test(job, func(d time.Duration, want string) {
 			t.Helper()
@@ -67,8 +67,8 @@ func TestJobIsPatient(t *testing.T) {
 func TestJobRemindsInJSON(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var notes strings.Builder
-		a := &App{Stderr: &notes, Output: "json"}
-		job := a.NewJob(JobConfig{Undone: "nothing done"})
+		pr := &Printer{Stderr: &notes, Output: "json"}
+		job := pr.NewJob(JobConfig{Undone: "nothing done"})
 		job.Record(errExpired)
 		time.Sleep(2 * time.Minute)
 		job.Stop()

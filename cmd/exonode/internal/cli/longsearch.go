@@ -17,17 +17,17 @@ const (
 )
 
 // NoteLongSearch returns a reader that prints the first notice of a long search. aside makes room for it on the screen.
-func (a *App) NoteLongSearch(r client.Reader, aside func(print func())) client.Reader {
+func (pr *Printer) NoteLongSearch(r client.Reader, aside func(print func())) client.Reader {
 	var once sync.Once
 	return r.OnNotice(func(text string) {
-		note := func() { a.Note("%s", text) }
+		note := func() { pr.Note("%s", text) }
 		once.Do(func() { aside(note) })
 	})
 }
 
 // SampleSearch is like NoteLongSearch, for a search without pages: an extract, a watch or an erasure. Their answers
 // can't carry a notice, so it lists the first pages of the same search in the background, until stop is called.
-func (a *App) SampleSearch(ctx context.Context, r client.Reader, q client.ListQuery, bar Progress) (stop func()) {
+func (pr *Printer) SampleSearch(ctx context.Context, r client.Reader, q client.ListQuery, bar Progress) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var sampling sync.WaitGroup
 	sampling.Go(func() {
@@ -45,7 +45,7 @@ func (a *App) SampleSearch(ctx context.Context, r client.Reader, q client.ListQu
 				cancel()
 			}
 		}
-		noting := a.NoteLongSearch(r, func(print func()) {
+		noting := pr.NoteLongSearch(r, func(print func()) {
 			bar.Aside(print)
 			cancel()
 		})

@@ -15,25 +15,25 @@ import (
 )
 
 // Show prints a result: as indented JSON with -o json, and otherwise as the page that text writes.
-func (a *App) Show(v any, text func(*Page)) error {
-	if a.Output != "json" {
-		_, err := io.WriteString(a.Stdout, a.escapeQuoted(Render(text), nil))
+func (pr *Printer) Show(v any, text func(*Page)) error {
+	if pr.Output != "json" {
+		_, err := io.WriteString(pr.Stdout, pr.escapeQuoted(Render(text), nil))
 		return err
 	}
-	e := json.NewEncoder(a.Stdout)
+	e := json.NewEncoder(pr.Stdout)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
 	return e.Encode(v)
 }
 
 // Say is like Show, but takes the text as a format and its arguments.
-func (a *App) Say(v any, format string, args ...any) error {
-	return a.Show(v, func(p *Page) { p.Printf(format, args...) })
+func (pr *Printer) Say(v any, format string, args ...any) error {
+	return pr.Show(v, func(p *Page) { p.Printf(format, args...) })
 }
 
 // ShowTable is like Show, but prints the text as a table with one row per item.
-func ShowTable[T any](a *App, items []T, head []string, row func(T) []string) error {
-	return a.Show(items, func(p *Page) {
+func ShowTable[T any](pr *Printer, items []T, head []string, row func(T) []string) error {
+	return pr.Show(items, func(p *Page) {
 		rows := [][]string{head}
 		for _, item := range items {
 			rows = append(rows, row(item))
@@ -76,31 +76,31 @@ func (p *Page) Table(rows [][]string) {
 }
 
 // EmitLine prints one of several results, as a line of JSON.
-func (a *App) EmitLine(v any) error {
-	e := json.NewEncoder(a.Stdout)
+func (pr *Printer) EmitLine(v any) error {
+	e := json.NewEncoder(pr.Stdout)
 	e.SetEscapeHTML(false)
 	return e.Encode(v)
 }
 
 // Note prints a message for people to standard error.
-func (a *App) Note(format string, args ...any) {
+func (pr *Printer) Note(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	for _, arg := range args {
 		if err, ok := arg.(error); ok {
-			text = a.fitQuotedHint(text, err)
+			text = pr.fitQuotedHint(text, err)
 		}
 	}
-	fmt.Fprintln(a.Stderr, wording.Harmless(a.escapeQuoted(text, nil)))
+	fmt.Fprintln(pr.Stderr, wording.Harmless(pr.escapeQuoted(text, nil)))
 }
 
 // Narrowed returns a reader that says once if the caller's rights may have narrowed a list of things.
-func (a *App) Narrowed(r client.Reader, things string) client.Reader {
-	return r.OnPartial(sync.OnceFunc(func() { a.NoteNarrowed(things) }))
+func (pr *Printer) Narrowed(r client.Reader, things string) client.Reader {
+	return r.OnPartial(sync.OnceFunc(func() { pr.NoteNarrowed(things) }))
 }
 
 // NoteNarrowed says that the caller's rights may have narrowed a list of things.
-func (a *App) NoteNarrowed(things string) {
-	a.Note("%s that you may not see are left out; `exonode principal show` lists your roles", things)
+func (pr *Printer) NoteNarrowed(things string) {
+	pr.Note("%s that you may not see are left out; `exonode principal show` lists your roles", things)
 }
 
 // OrDash returns "-" for an empty cell of a table.

@@ -17,12 +17,12 @@ type Progress struct {
 
 // NewProgress starts a bar on standard error, if that is a terminal. A negative
 // total means that the total is unknown.
-func (a *App) NewProgress(what string, total int64, inBytes bool) Progress {
-	if !IsTerminal(a.Stderr) || os.Getenv("TERM") == "dumb" {
+func (pr *Printer) NewProgress(what string, total int64, inBytes bool) Progress {
+	if !IsTerminal(pr.Stderr) || os.Getenv("TERM") == "dumb" {
 		return Progress{}
 	}
 	options := []progressbar.Option{
-		progressbar.OptionSetWriter(Unguarded(a.Stderr)),
+		progressbar.OptionSetWriter(Unguarded(pr.Stderr)),
 		progressbar.OptionSetDescription(what),
 		progressbar.OptionShowBytes(inBytes),
 		progressbar.OptionShowCount(),
@@ -38,11 +38,11 @@ func (a *App) NewProgress(what string, total int64, inBytes bool) Progress {
 }
 
 // Percentage starts a bar from 0 to 100 on standard error, if that is a terminal.
-func (a *App) Percentage(what string) Progress {
-	if !IsTerminal(a.Stderr) || os.Getenv("TERM") == "dumb" {
+func (pr *Printer) Percentage(what string) Progress {
+	if !IsTerminal(pr.Stderr) || os.Getenv("TERM") == "dumb" {
 		return Progress{}
 	}
-	return Progress{bar: progressbar.NewOptions(100, progressbar.OptionSetWriter(Unguarded(a.Stderr)), progressbar.OptionSetDescription(what),
+	return Progress{bar: progressbar.NewOptions(100, progressbar.OptionSetWriter(Unguarded(pr.Stderr)), progressbar.OptionSetDescription(what),
 		progressbar.OptionSetWidth(30), progressbar.OptionClearOnFinish())}
 }
 

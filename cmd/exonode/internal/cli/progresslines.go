@@ -23,8 +23,8 @@ const (
 
 // progressLines is the progress of a command whose standard error is a log.
 type progressLines struct {
-	app  *App
-	what string
+	printer *Printer
+	what    string
 
 	mu          sync.Mutex
 	done, total uint64
@@ -45,21 +45,21 @@ var ballast = sync.OnceValue(func() []byte {
 
 // LongProgress is NewProgress for a command that may read entries for hours. Without a terminal, it prints a line now
 // and then. It doesn't with -o json, since programs then read errors from standard error. total is 0 if it is unknown.
-func (a *App) LongProgress(what string, total uint64) Progress {
+func (pr *Printer) LongProgress(what string, total uint64) Progress {
 	ballast()
 	if int64(total) <= 0 { // a stream has the largest size until its end
 		total = 0
 	}
-	p := a.NewProgress(what, cmp.Or(int64(total), -1), false)
+	p := pr.NewProgress(what, cmp.Or(int64(total), -1), false)
 	p.what = what
-	if p.bar == nil && a.Output != "json" {
+	if p.bar == nil && pr.Output != "json" {
 		p.lines = &progressLines{
-			app:   a,
-			what:  what,
-			total: total,
-			pass:  1,
-			pause: firstLinePause,
-			next:  time.Now().Add(firstLinePause),
+			printer: pr,
+			what:    what,
+			total:   total,
+			pass:    1,
+			pause:   firstLinePause,
+			next:    time.Now().Add(firstLinePause),
 		}
 	}
 	return p
@@ -117,5 +117,5 @@ func (l *progressLines) update(change func(*progressLines)) {
 	if l.pass > 1 {
 		text = fmt.Sprintf("pass %d, %s", l.pass, text)
 	}
-	l.app.Note("%s: %s%s", l.what, text, l.indexes)
+	l.printer.Note("%s: %s%s", l.what, text, l.indexes)
 }

@@ -19,7 +19,7 @@ func TestProgressLines(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var stderr strings.Builder
-			p := (&App{Stderr: &stderr, Output: c.output}).LongProgress("v", c.total)
+			p := (&Printer{Stderr: &stderr, Output: c.output}).LongProgress("v", c.total)
 			for n := range uint64(10) {
 				p.Set(1000 * n)
 				time.Sleep(time.Second)

@@ -19,11 +19,11 @@ import (
 	"github.com/exonode/exonode/node"
 )
 
-// App is one run of the program: its streams, and the flags that every command
-// shares.
+// App is one run of the program: the flags that every command shares, and the connection and files that follow from them.
 type App struct {
-	Stdin          io.Reader
-	Stdout, Stderr io.Writer
+	// Printer has the output streams. The flag --output sets its format.
+	Printer
+	Stdin io.Reader
 	// Version and Build name the release and the commit of the program.
 	Version, Build string
 	Groups         []Group
@@ -32,7 +32,6 @@ type App struct {
 
 	// The shared flags set these fields.
 	ConfigFile string
-	Output     string // "text" or "json"
 	Addrs      []string
 	TLSCA      string
 	TokenFile  string
@@ -47,10 +46,6 @@ type App struct {
 	// Locations is the verdict on the places to which the command writes.
 	Locations Locations
 
-	// args is the command line, without the program.
-	args []string
-	// flags is set once the command line is parsed.
-	flags flagNames
 	// interrupted is closed when the context of Run ends.
 	interrupted <-chan struct{}
 	// started is set once the command line is parsed. Errors before that are usage errors.
@@ -135,6 +130,7 @@ To try it, run "exonode dev".`,
 	flags.Var(&a.Proxy, "proxy", proxyflag.Usage)
 	flags.DurationVar(&a.Timeout, "timeout", 30*time.Second, "time limit for a request, including retries")
 	MarkSettings(flags)
+	a.networkHint = a.Proxy.Hint
 	for _, g := range a.Groups {
 		root.AddGroup(&cobra.Group{ID: g.Title, Title: g.Title + ":"})
 		for _, c := range g.Commands(a) {

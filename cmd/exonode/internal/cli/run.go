@@ -12,9 +12,7 @@ import (
 
 // Run executes one command line and returns the exit status.
 func (a *App) Run(ctx context.Context, args []string) int {
-	a.Stdout = guardTerminal(a.Stdout)
-	a.Stderr = guardTerminal(a.Stderr)
-	a.args = args
+	a.begin(args)
 	a.interrupted = ctx.Done()
 	root := a.Root()
 	root.SetArgs(keepOffsets(root, args))
@@ -65,14 +63,14 @@ func wantsJSON(args []string) bool {
 
 // queued reports an event that a relay has accepted but not yet delivered. It returns false for other
 // errors.
-func (a *App) queued(err error) bool {
+func (pr *Printer) queued(err error) bool {
 	if api.CodeOf(err) != api.Queued {
 		return false
 	}
-	if a.Output == "json" {
-		err = a.EmitLine(map[string]string{"outcome": "queued"})
+	if pr.Output == "json" {
+		err = pr.EmitLine(map[string]string{"outcome": "queued"})
 	} else {
-		_, err = fmt.Fprintln(a.Stdout, "queued by the relay: on disk, and delivered later; not in the chain yet")
+		_, err = fmt.Fprintln(pr.Stdout, "queued by the relay: on disk, and delivered later; not in the chain yet")
 	}
 	return err == nil
 }

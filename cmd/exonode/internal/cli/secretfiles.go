@@ -56,7 +56,7 @@ func OpenSecret(path, flag string) string {
 }
 
 // WarnOfGit warns if Git would stage a secret file. A single file can't keep itself out, as a directory does.
-func (a *App) WarnOfGit(path string) {
+func (pr *Printer) WarnOfGit(path string) {
 	if !inGitRepository(path) { // on macOS, starting a missing Git opens a dialogue
 		return
 	}
@@ -64,7 +64,7 @@ func (a *App) WarnOfGit(path string) {
 	//exonode:exempt it only asks Git a question
 	err := git.Run()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 1 {
-		a.Note("warning: %s holds a secret, and Git doesn't ignore it: add the file or its directory to .gitignore", path)
+		pr.Note("warning: %s holds a secret, and Git doesn't ignore it: add the file or its directory to .gitignore", path)
 	}
 }
 

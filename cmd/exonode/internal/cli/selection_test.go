@@ -34,7 +34,7 @@ func TestSelectionShowsResolvedTimes(t *testing.T) {
 
 func TestDoubtsPrintEachHintOnce(t *testing.T) {
 	var notes strings.Builder
-	a := &App{Stderr: &notes}
+	a := &App{Printer: Printer{Stderr: &notes}}
 	note := a.DoubtsAtOnce(func(print func()) { print() })
 	note(0, []string{"first"})
 	note(2, []string{"first", "second"})

@@ -92,9 +92,9 @@ func (v *Verification) erased() string {
 }
 
 // NoteLost warns if a copy of the chain lacks payloads because of losses.
-func (a *App) NoteLost(count uint64, list chain.Losses) {
+func (pr *Printer) NoteLost(count uint64, list chain.Losses) {
 	if count > 0 {
-		a.Note("warning: the content of %s is lost, among %s", plural.Of(count, "entry"), losses.Describe(list...))
+		pr.Note("warning: the content of %s is lost, among %s", plural.Of(count, "entry"), losses.Describe(list...))
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 // ExplainSort improves the error of a command that was given a file of the wrong sort. It keeps the code and the
 // exit status. It runs only after a failure, so a wrong guess can't refuse a file that works.
-func (a *App) ExplainSort(cmd *cobra.Command, err error) error {
+func (pr *Printer) ExplainSort(cmd *cobra.Command, err error) error {
 	words := strings.TrimPrefix(cmd.CommandPath(), "exonode ")
 	var problem string
 	for i, arg := range cmd.Flags().Args() {
@@ -37,7 +37,7 @@ func (a *App) ExplainSort(cmd *cobra.Command, err error) error {
 	}
 	var hint string
 	if !errors.Is(err, ErrSilent) {
-		text, advice := a.Describe(err)
+		text, advice := pr.Describe(err)
 		hint = strings.TrimSpace(advice + "\ndetails: " + text)
 	}
 	return WithStatus(ExitStatus(err), Failf(Code(CodeOf(err)), hint, "%s", problem))

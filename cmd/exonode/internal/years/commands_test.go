@@ -20,7 +20,8 @@ import (
 // newApp returns the program, on the story's clock.
 func (s *story) newApp(stdout, stderr io.Writer) *cli.App {
 	a := &cli.App{
-		Stdin: strings.NewReader(""), Stdout: stdout, Stderr: stderr, Version: "test",
+		Printer: cli.Printer{Stdout: stdout, Stderr: stderr},
+		Stdin:   strings.NewReader(""), Version: "test",
 		Groups: []cli.Group{nodes.Group, audit.Group, clustercommands.Group, govern.Group},
 	}
 	a.Files.Now = s.now

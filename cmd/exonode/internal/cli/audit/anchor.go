@@ -109,17 +109,17 @@ func newAnchoredView(a *anchor.Anchor) anchoredView {
 }
 
 // printAnchored prints the result of anchoring a checkpoint.
-func printAnchored(a *cli.App, r *anchor.Result) error {
+func printAnchored(pr *cli.Printer, r *anchor.Result) error {
 	v := newAnchoredView(&r.Anchor)
 	v.New = &r.New
-	if a.Output == "json" {
-		return a.EmitLine(v)
+	if pr.Output == "json" {
+		return pr.EmitLine(v)
 	}
 	what := "anchored"
 	if !r.New {
 		what = "already anchored"
 	}
-	_, err := fmt.Fprintf(a.Stdout, "%s %s %d entries of %s as entry %d, root %s\n", v.Time, what, v.Size, v.Origin, v.Sequence, v.Root)
+	_, err := fmt.Fprintf(pr.Stdout, "%s %s %d entries of %s as entry %d, root %s\n", v.Time, what, v.Size, v.Origin, v.Sequence, v.Root)
 	return err
 }
 
@@ -158,9 +158,9 @@ succeeds. See docs/audit/TRANSPARENCY.md.`,
 					if err != nil {
 						return err
 					}
-					return printAnchored(a, r)
+					return printAnchored(&a.Printer, r)
 				}
-				return keepAnchoring(cmd.Context(), a, c, log, schedule)
+				return keepAnchoring(cmd.Context(), &a.Printer, c, log, schedule)
 			})
 		},
 	}
@@ -191,10 +191,10 @@ func anchorSchedule(every time.Duration, spec string) (anchor.Schedule, error) {
 }
 
 // keepAnchoring anchors checkpoints until ctx ends.
-func keepAnchoring(ctx context.Context, a *cli.App, c *anchor.Config, log *outsideLog, schedule anchor.Schedule) error {
+func keepAnchoring(ctx context.Context, pr *cli.Printer, c *anchor.Config, log *outsideLog, schedule anchor.Schedule) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	job := newLogJob(a, "nothing anchored", "anchoring again")
+	job := newLogJob(pr, "nothing anchored", "anchoring again")
 	defer job.Stop()
 	err := c.Run(ctx, schedule, func(r *anchor.Result, err error) {
 		if err != nil {
@@ -202,7 +202,7 @@ func keepAnchoring(ctx context.Context, a *cli.App, c *anchor.Config, log *outsi
 			return
 		}
 		job.Record(log.outdated())
-		if err := printAnchored(a, r); err != nil {
+		if err := printAnchored(pr, r); err != nil {
 			stop(err)
 		}
 	})
@@ -235,7 +235,7 @@ To prove that a checkpoint existed at a certain time, create a receipt for its a
 				if err != nil {
 					return err
 				}
-				return showAnchorChecks(a, &note.Checkpoint, found, f.workspace)
+				return showAnchorChecks(&a.Printer, &note.Checkpoint, found, f.workspace)
 			})
 		},
 	}
@@ -245,7 +245,7 @@ To prove that a checkpoint existed at a certain time, create a receipt for its a
 
 // showAnchorChecks prints whether a log is consistent with each of its anchors, and returns an error if it
 // is not. A fork takes precedence over other errors.
-func showAnchorChecks(a *cli.App, now *checkpoint.Checkpoint, found []anchor.Verified, workspace string) error {
+func showAnchorChecks(pr *cli.Printer, now *checkpoint.Checkpoint, found []anchor.Verified, workspace string) error {
 	views := make([]anchoredView, len(found))
 	var failed []error
 	for i := range found {
@@ -259,7 +259,7 @@ func showAnchorChecks(a *cli.App, now *checkpoint.Checkpoint, found []anchor.Ver
 		}
 	}
 	out := map[string]any{"ok": len(failed) == 0, "origin": now.Origin, "size": now.Size, "anchors": views}
-	if err := a.Show(out, func(p *cli.Page) { printAnchors(p, views) }); err != nil {
+	if err := pr.Show(out, func(p *cli.Page) { printAnchors(p, views) }); err != nil {
 		return err
 	}
 	if fork, ok := errors.AsType[*anchor.ForkError](errors.Join(failed...)); ok {
@@ -273,9 +273,9 @@ func showAnchorChecks(a *cli.App, now *checkpoint.Checkpoint, found []anchor.Ver
 		}
 		return cli.Failf(cli.CodeAnchor, hint, "%d of %s failed: %w", len(failed), plural.Of(len(found), "anchor"), failed[0])
 	case len(found) == 0:
-		a.Note("no checkpoint of %s is anchored in workspace %s", now.Origin, workspace)
+		pr.Note("no checkpoint of %s is anchored in workspace %s", now.Origin, workspace)
 	default:
-		a.Note("%s, with %d entries, is consistent with all anchors", now.Origin, now.Size)
+		pr.Note("%s, with %d entries, is consistent with all anchors", now.Origin, now.Size)
 	}
 	return nil
 }

@@ -119,13 +119,13 @@ func (r *assessment) status() error {
 }
 
 // analyse analyses the module in the working directory, and warns about packages with errors.
-func analyse(ctx context.Context, a *cli.App, patterns ...string) (*gocode.Result, error) {
+func analyse(ctx context.Context, pr *cli.Printer, patterns ...string) (*gocode.Result, error) {
 	res, err := gocode.Analyse(ctx, gocode.Config{Patterns: patterns})
 	if err != nil {
 		return nil, explainSource(err)
 	}
 	for _, p := range res.Problems {
-		a.Note("warning: %s", cli.Visible(p.Message))
+		pr.Note("warning: %s", cli.Visible(p.Message))
 	}
 	return res, nil
 }

@@ -64,7 +64,7 @@ Exit status:
 				a.Output = "json"
 			}
 			debug.SetGCPercent(50) // the analysis of a large module needs memory rather than time
-			res, err := analyse(cmd.Context(), a, args...)
+			res, err := analyse(cmd.Context(), &a.Printer, args...)
 			if err != nil {
 				return err
 			}

@@ -36,7 +36,7 @@ func savePeriod(ctx context.Context, a *cli.App, r *reporting, dir string, in *a
 		if err != nil {
 			return reportFailed(err)
 		}
-		err = readPeriod(ctx, a, s, note, dir, in)
+		err = readPeriod(ctx, &a.Printer, s, note, dir, in)
 		entry, erased := errors.AsType[period.ErasedError](err)
 		node, live := s.Source.(livechain.Source)
 		retry := false
@@ -58,12 +58,12 @@ func savePeriod(ctx context.Context, a *cli.App, r *reporting, dir string, in *a
 	}
 }
 
-func readPeriod(ctx context.Context, a *cli.App, s *cli.Target, note *checkpoint.Note, dir string, in *auditreport.Input) error {
+func readPeriod(ctx context.Context, pr *cli.Printer, s *cli.Target, note *checkpoint.Note, dir string, in *auditreport.Input) error {
 	in.Checkpoint = note
 	if note.Checkpoint.Size > s.Source.Size() {
 		return fmt.Errorf("%w: it covers %d entries, the chain has %d", auditreport.ErrCheckpoint, note.Checkpoint.Size, s.Source.Size())
 	}
-	bar := a.LongProgress("reading the period from "+s.Name, 0)
+	bar := pr.LongProgress("reading the period from "+s.Name, 0)
 	defer bar.Done()
 	count := bar.Counter()
 	src, done, err := indexed(ctx, s, count)
@@ -80,7 +80,7 @@ func readPeriod(ctx context.Context, a *cli.App, s *cli.Target, note *checkpoint
 		return err
 	}
 	if left := s.Source.Size() - note.Checkpoint.Size; left > 0 && p.End == note.Checkpoint.Size {
-		a.Note("warning: the report ends with the checkpoint, so it lacks the chain's last %d entries: pass a newer --checkpoint to include them", left)
+		pr.Note("warning: the report ends with the checkpoint, so it lacks the chain's last %d entries: pass a newer --checkpoint to include them", left)
 	}
 	samples := make(map[uint64]bool)
 	none := in.Payloads == auditreport.PayloadsNone

@@ -221,9 +221,9 @@ func (r *reporting) open(ctx context.Context, a *cli.App) (s *cli.Target, note *
 		}
 	}
 	if s, err = a.OpenTarget(ctx, &r.target); err != nil {
-		return nil, nil, badTarget(a, &r.target, err)
+		return nil, nil, badTarget(&a.Printer, &r.target, err)
 	}
-	warnOfAhead(a, s)
+	warnOfAhead(&a.Printer, s)
 	if node, live := s.Source.(livechain.Source); live {
 		if r.wait == cli.WaitWitnessed {
 			node.Reader = node.Reader.Witnessed()

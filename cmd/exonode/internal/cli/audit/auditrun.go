@@ -81,7 +81,7 @@ func auditRun(ctx context.Context, a *cli.App, f *findingFlags, mode auditrun.Mo
 	if _, err := f.fresh(nil); err != nil { // before the tests run
 		return err
 	}
-	code, err := analyse(ctx, a)
+	code, err := analyse(ctx, &a.Printer)
 	if err != nil {
 		return err
 	}

@@ -130,7 +130,7 @@ func exportRange(ctx context.Context, a *cli.App, t *cli.TargetFlags, form expor
 		e.Hint += "; for an extract of the entries that you may read, add --workspace or --extract"
 	}
 	if err != nil {
-		return badTarget(a, t, err)
+		return badTarget(&a.Printer, t, err)
 	}
 	defer s.Close()
 	x := exporting{Growing: s.Source.(chain.Growing), target: s, from: want.From, to: want.To, fixed: want.To != 0, form: form}
@@ -148,7 +148,7 @@ func exportRange(ctx context.Context, a *cli.App, t *cli.TargetFlags, form expor
 		return cli.ExplainLoss(exportFailed(err))
 	}
 	if !x.fixed {
-		warnOfAhead(a, s)
+		warnOfAhead(&a.Printer, s)
 	}
 	end := x.out.Trailer()
 	result := struct {

@@ -124,7 +124,7 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 	if r.Tallied && q.Filter.TimeTo != 0 && r.Proven.To < entryjson.Time(q.Filter.TimeTo) {
 		a.Note("warning: the period hasn't ended, so the extract is complete only up to %s", r.Proven.To)
 	}
-	return showExtract(a, result.File, r, doubts, began)
+	return showExtract(&a.Printer, result.File, r, doubts, began)
 }
 
 // awaitWitnesses waits until outside witnesses have cosigned the chain's head. Unlike the request for an extract, this one tells
@@ -141,16 +141,16 @@ func awaitWitnesses(cmd *cobra.Command, a *cli.App, c *client.Client) error {
 }
 
 // showExtract prints the result of an export that wrote an extract.
-func showExtract(a *cli.App, file string, r *extract.Result, doubts cli.Doubts, began time.Time) error {
+func showExtract(pr *cli.Printer, file string, r *extract.Result, doubts cli.Doubts, began time.Time) error {
 	if r.Entries == 0 && r.Tallied {
-		a.Note("warning: the workspace has no entries in this period; if you expected some, check its name; %s", importedHint)
+		pr.Note("warning: the workspace has no entries in this period; if you expected some, check its name; %s", importedHint)
 	} else if r.Entries == 0 {
-		a.Note("warning: no entry matches, so the extract is empty; check the filters with `exonode list`")
+		pr.Note("warning: no entry matches, so the extract is empty; check the filters with `exonode list`")
 	}
 	if r.Selection.Partial {
-		a.NoteNarrowed("entries")
+		pr.NoteNarrowed("entries")
 	}
-	a.NoteDoubts(doubts.Undecided, doubts.Hints)
+	pr.NoteDoubts(doubts.Undecided, doubts.Hints)
 	v := struct {
 		File   string `json:"file"`
 		Format string `json:"format"`
@@ -160,7 +160,7 @@ func showExtract(a *cli.App, file string, r *extract.Result, doubts cli.Doubts, 
 		cli.Doubts
 		Seconds float64 `json:"seconds"`
 	}{file, "extract", r.Selection.From, r.Selection.To, r, doubts, time.Since(began).Seconds()}
-	return a.Show(v, func(p *cli.Page) {
+	return pr.Show(v, func(p *cli.Page) {
 		p.Printf("wrote %s: an extract, verified\n", file)
 		printExtract(p, r)
 	})

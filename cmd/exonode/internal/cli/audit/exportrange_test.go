@@ -114,7 +114,7 @@ func TestExportReadsItsRange(t *testing.T) {
 			head, root, _ := c.Grow(t.Context())
 			x := exporting{
 				Growing: c, target: &cli.Target{Chain: verifier.Chain{Source: c, Head: &head, Root: &root, ReadTile: c.readTile}},
-				from: test.from, to: test.to, fixed: true, form: export.Binary, file: file, bar: (&cli.App{Stderr: new(bytes.Buffer)}).NewProgress("", 0, false),
+				from: test.from, to: test.to, fixed: true, form: export.Binary, file: file, bar: (&cli.Printer{Stderr: new(bytes.Buffer)}).NewProgress("", 0, false),
 			}
 			if err = x.bounds(); err == nil {
 				err = x.write(t.Context())

@@ -35,7 +35,7 @@ func TestTilesFailures(t *testing.T) {
 		{untrusted.Wrap(fmt.Errorf("x: %w", checkpoint.ErrQuorum), ""), cli.CodeNoQuorum, true},
 		{untrusted.Wrap(fmt.Errorf("x: %w", checkpoint.ErrSignature), ""), cli.CodeNotVerified, true},
 	} {
-		if _, hint := new(cli.App).Describe(c.err); cli.CodeOf(c.err) != string(c.code) || (hint != "") != c.hint {
+		if _, hint := new(cli.Printer).Describe(c.err); cli.CodeOf(c.err) != string(c.code) || (hint != "") != c.hint {
 			t.Errorf("%v: code %s, want %s, hint %q", c.err, cli.CodeOf(c.err), c.code, hint)
 		}
 	}
@@ -56,7 +56,7 @@ func TestForkIsKept(t *testing.T) {
 	if readErr != nil || string(b) != string(fork.Evidence.Bytes()) || cli.CodeOf(err) != string(cli.CodeFork) || !errors.Is(err, error(fork)) {
 		t.Errorf("%v; kept %q, %v", err, b, readErr)
 	}
-	if _, hint := new(cli.App).Describe(err); !strings.Contains(hint, "exonode evidence verify "+dir+".fork") {
+	if _, hint := new(cli.Printer).Describe(err); !strings.Contains(hint, "exonode evidence verify "+dir+".fork") {
 		t.Errorf("hint %q", hint)
 	}
 	err = tilesFailed(filepath.Join(dir, "missing", "log"), fork)

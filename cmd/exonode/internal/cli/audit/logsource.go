@@ -43,10 +43,10 @@ func (l *outsideLog) outdated() error {
 }
 
 // newLogJob returns the job of a command that keeps reading a log. The caller must stop it.
-func newLogJob(a *cli.App, undone, resumed string) *cli.Job {
-	return a.NewJob(cli.JobConfig{Undone: undone, Resumed: resumed, Announce: func(err error) {
+func newLogJob(pr *cli.Printer, undone, resumed string) *cli.Job {
+	return pr.NewJob(cli.JobConfig{Undone: undone, Resumed: resumed, Announce: func(err error) {
 		if !errors.Is(err, errOutdated) { // the source has warned of that
-			a.NoteError(err)
+			pr.NoteError(err)
 		}
 	}})
 }

@@ -159,7 +159,7 @@ change. See docs/audit/TRANSPARENCY.md.`,
 				}
 				return watch.verified(r)
 			}
-			stopServing, err := watch.health.serve(a, listen)
+			stopServing, err := watch.health.serve(&a.Printer, listen)
 			if err != nil {
 				return err
 			}

@@ -91,7 +91,7 @@ func (h *monitorHealth) metrics() *prometheus.Registry {
 }
 
 // serve answers requests at an address until the caller calls stop. "" serves nothing.
-func (h *monitorHealth) serve(a *cli.App, address string) (stop func(), err error) {
+func (h *monitorHealth) serve(pr *cli.Printer, address string) (stop func(), err error) {
 	if address == "" {
 		return func() {}, nil
 	}
@@ -106,7 +106,7 @@ func (h *monitorHealth) serve(a *cli.App, address string) (stop func(), err erro
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-			a.Note("warning: stopped serving --metrics-listen: %v", err)
+			pr.Note("warning: stopped serving --metrics-listen: %v", err)
 		}
 	})
 	return func() {

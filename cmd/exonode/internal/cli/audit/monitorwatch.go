@@ -36,7 +36,7 @@ type watch struct {
 
 // newWatch returns the watch of a monitor with a given interval. The caller must stop its job.
 func newWatch(a *cli.App, log *outsideLog, interval time.Duration) *watch {
-	job := newLogJob(a, "nothing verified", "verifying again")
+	job := newLogJob(&a.Printer, "nothing verified", "verifying again")
 	return &watch{App: a, log: log, job: job, health: &monitorHealth{interval: interval}}
 }
 

@@ -70,7 +70,7 @@ func TestMonitorShowsLife(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var out, notes strings.Builder
 				node := new(laggingNode)
-				a := &cli.App{Stdout: &out, Stderr: &notes, TokenFile: "my.token"}
+				a := &cli.App{Printer: cli.Printer{Stdout: &out, Stderr: &notes}, TokenFile: "my.token"}
 				w := newWatch(a, &outsideLog{Source: node}, interval)
 				defer w.job.Stop()
 				rounds := func(d time.Duration, err error) {

@@ -100,7 +100,7 @@ file requires outside witnesses, use --wait witnessed.`,
 					a.Note("entry %d is redacted or has expired: the receipt has no envelope", seq)
 				}
 				if !envelope {
-					dropEnvelopes(a, r)
+					dropEnvelopes(&a.Printer, r)
 				}
 				if file == "-" {
 					_, err := a.Stdout.Write(r.Bytes())
@@ -127,10 +127,10 @@ file requires outside witnesses, use --wait witnessed.`,
 }
 
 // dropEnvelopes removes a receipt's envelopes, and says if it thereby loses the subject or the actor.
-func dropEnvelopes(a *cli.App, r *receipt.Receipt) {
+func dropEnvelopes(pr *cli.Printer, r *receipt.Receipt) {
 	record := chain.Record{Envelope: r.Envelope, Beside: r.Beside}
 	if record.HasNames() {
-		a.Note("the receipt lacks the subject and the actor of entry %d, which are erasable: --envelope adds them, with the payload", r.Index)
+		pr.Note("the receipt lacks the subject and the actor of entry %d, which are erasable: --envelope adds them, with the payload", r.Index)
 	}
 	r.Envelope = nil
 	r.Beside = nil

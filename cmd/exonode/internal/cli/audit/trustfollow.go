@@ -141,7 +141,7 @@ func followTrust(cmd *cobra.Command, a *cli.App, t *cli.TargetFlags, policy *che
 	target, err := a.OpenTarget(ctx, t)
 	if file, ok := errors.AsType[*cli.ExtractError](err); ok {
 		defer file.Close()
-		f, err = followExtract(a, file, policy)
+		f, err = followExtract(&a.Printer, file, policy)
 		return f, true, cmp.Or(ctx.Err(), err)
 	}
 	if t.Live() && api.CodeOf(err) == api.Unauthorized {
@@ -211,7 +211,7 @@ func explainNoSteps(s *client.TrustSteps) error {
 	return cli.Failf(cli.CodeNotVerified, getNewFile, "%w", client.ErrNoSteps)
 }
 
-func followExtract(a *cli.App, file *cli.ExtractError, policy *checkpoint.Policy) (*checkpoints.Followed, error) {
+func followExtract(pr *cli.Printer, file *cli.ExtractError, policy *checkpoint.Policy) (*checkpoints.Followed, error) {
 	r, err := extract.Verify(file.Text, extract.Options{Trust: policy})
 	if err != nil {
 		err = stepCodes.Wrap(err, file.Name+" does not verify: ")
@@ -224,7 +224,7 @@ func followExtract(a *cli.App, file *cli.ExtractError, policy *checkpoint.Policy
 		return nil, cli.Failf(cli.CodeFile, "ask for one from `exonode export --steps`", "%s is an extract without steps", file.Name)
 	}
 	if r.By.Retired != nil {
-		a.Note("warning: %s: %s", file.Name, r.By.Retired.Warning())
+		pr.Note("warning: %s: %s", file.Name, r.By.Retired.Warning())
 	}
 	return followedBy(policy, r.Origin, r.Taken)
 }

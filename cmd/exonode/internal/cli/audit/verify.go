@@ -129,7 +129,7 @@ link.`,
 				return misuse
 			}
 			if err != nil {
-				return badTarget(a, &t, err)
+				return badTarget(&a.Printer, &t, err)
 			}
 			v, unfinished := a.Verify(cmd.Context(), s)
 			if t.Live() {
@@ -171,9 +171,9 @@ link.`,
 }
 
 // warnOfAhead warns if a stopped node's ledger may lack acknowledged entries.
-func warnOfAhead(a *cli.App, t *cli.Target) {
+func warnOfAhead(pr *cli.Printer, t *cli.Target) {
 	if t.Ahead != nil && t.Ahead.Commands > 0 {
-		a.Note("warning: the newest entries may be missing: Raft's log has %s that the ledger lacks. Start the node, stop it with SIGTERM, and try again. "+
+		pr.Note("warning: the newest entries may be missing: Raft's log has %s that the ledger lacks. Start the node, stop it with SIGTERM, and try again. "+
 			"If the node can't serve, run `exonode cluster recover` on it without --yes instead",
 			plural.Of(t.Ahead.Commands, "command"))
 	}
@@ -189,7 +189,7 @@ func noGenesis(ahead *datadir.LogAhead) error {
 }
 
 // badTarget turns damage that is found when the target is opened into a verdict.
-func badTarget(a *cli.App, t *cli.TargetFlags, err error) error {
+func badTarget(pr *cli.Printer, t *cli.TargetFlags, err error) error {
 	var c *ledger.CorruptError
 	if !errors.As(err, &c) {
 		return err
@@ -200,7 +200,7 @@ func badTarget(a *cli.App, t *cli.TargetFlags, err error) error {
 	}
 	v := &cli.Verification{Source: t.Data}
 	v.SetResult(&verifier.Result{Problems: []verifier.Problem{problem}})
-	if err := a.Show(v, v.Print); err != nil {
+	if err := pr.Show(v, v.Print); err != nil {
 		return err
 	}
 	return cli.ErrSilent

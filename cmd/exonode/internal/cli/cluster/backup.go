@@ -85,7 +85,7 @@ status 4.`,
 			}
 			b := &backingUp{app: a, patience: a.Timeout}
 			began := time.Now()
-			ctx := patiently(cmd.Context(), a)
+			ctx := patiently(cmd.Context(), &a.Printer)
 			// The flags must stay as typed, for ExplainSort.
 			after := after
 			out := out
@@ -224,7 +224,7 @@ func (b *backingUp) mayReplace(ctx context.Context, path string) error {
 	} else if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	old, err := scanBackup(ctx, b.app, path, []backup.File{file})
+	old, err := scanBackup(ctx, &b.app.Printer, path, []backup.File{file})
 	if errors.Is(err, backup.ErrDamaged) {
 		return nil // no backup that could be restored
 	} else if err != nil {
@@ -384,7 +384,7 @@ type backupView struct {
 
 // run writes the backup, and reports it. A series gets no empty parts.
 func (b *backingUp) run(ctx context.Context, out string, series bool) (err error) {
-	report := &cli.App{Stdout: b.app.Stdout, Stderr: b.app.Stderr, Output: b.app.Output}
+	report := &cli.Printer{Stdout: b.app.Stdout, Stderr: b.app.Stderr, Output: b.app.Output}
 	file := out
 	switch {
 	case series && b.end.Size == b.start.Head.Size:

@@ -33,9 +33,9 @@ func checkLocations(locations ...string) error {
 }
 
 // patiently returns a context whose requests wait for a busy store, and tell the user so.
-func patiently(ctx context.Context, a *cli.App) context.Context {
+func patiently(ctx context.Context, pr *cli.Printer) context.Context {
 	return bucket.WithPatience(ctx, func(cause error) {
-		a.Note("%v; trying again for up to %.0f minutes", cause, bucket.Patience.Minutes())
+		pr.Note("%v; trying again for up to %.0f minutes", cause, bucket.Patience.Minutes())
 	})
 }
 

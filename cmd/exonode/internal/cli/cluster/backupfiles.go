@@ -95,12 +95,12 @@ func (in *backupInput) open(ctx context.Context, a *cli.App, args []string) (*ba
 	if err := in.find(ctx, a, args); err != nil {
 		return nil, err
 	}
-	return scanBackup(patiently(ctx, a), a, cli.FileName(args[len(args)-1]), in.files)
+	return scanBackup(patiently(ctx, &a.Printer), &a.Printer, cli.FileName(args[len(args)-1]), in.files)
 }
 
 // scanBackup is backup.Open, and shows its progress.
-func scanBackup(ctx context.Context, a *cli.App, name string, files []backup.File) (*backup.Series, error) {
-	bar := a.LongProgress("reading "+name, 0)
+func scanBackup(ctx context.Context, pr *cli.Printer, name string, files []backup.File) (*backup.Series, error) {
+	bar := pr.LongProgress("reading "+name, 0)
 	defer bar.Done()
 	return backup.Scan(ctx, files, bar.Counter())
 }
@@ -119,9 +119,9 @@ func (in *backupInput) find(ctx context.Context, a *cli.App, args []string) erro
 	if err != nil {
 		return err
 	}
-	ctx = patiently(ctx, a)
+	ctx = patiently(ctx, &a.Printer)
 	for _, arg := range args {
-		followed, err := in.findFollowed(ctx, a, arg, identities)
+		followed, err := in.findFollowed(ctx, &a.Printer, arg, identities)
 		switch {
 		case err != nil:
 			return err

@@ -147,7 +147,7 @@ func follow(ctx context.Context, a *cli.App, f *backupstore.Follower, location s
 		recordSuccess(source, job)
 		return source, nil
 	}
-	if err := f.Run(patiently(ctx, a)); err != nil {
+	if err := f.Run(patiently(ctx, &a.Printer)); err != nil {
 		return cli.Usagef("%v: pass --recipient, or follow into another location to stop encrypting", err)
 	}
 	return nil

@@ -72,7 +72,7 @@ func splitSeries(arg string) (location, id string) {
 }
 
 // findFollowed adds a series of a following backup, if the argument names one, or its location.
-func (in *backupInput) findFollowed(ctx context.Context, a *cli.App, arg string, identities []age.Identity) (found bool, _ error) {
+func (in *backupInput) findFollowed(ctx context.Context, pr *cli.Printer, arg string, identities []age.Identity) (found bool, _ error) {
 	if info, err := os.Stat(arg); !bucket.IsS3(arg) && (err != nil || !info.IsDir()) {
 		return false, nil
 	}
@@ -108,9 +108,9 @@ func (in *backupInput) findFollowed(ctx context.Context, a *cli.App, arg string,
 		}
 		return false, cli.Failf(cli.CodeSeries, hint, "%w", err)
 	}
-	a.Note("reading series %v", s)
+	pr.Note("reading series %v", s)
 	for _, warning := range warnings {
-		a.Note("warning: %s", warning)
+		pr.Note("warning: %s", warning)
 	}
 	in.files = append(in.files, s.File(ctx, store, identities))
 	return true, nil

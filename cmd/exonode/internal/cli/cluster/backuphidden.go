@@ -39,7 +39,7 @@ func mayBeHidden(err error) bool {
 
 // reportHidden adds the hidden objects at some locations to the error of reading them. After a success, it warns of those
 // objects, since they may have entries that the visible backup lacks. It never changes an error's code or exit status.
-func reportHidden(ctx context.Context, a *cli.App, locations []string, failure error) error {
+func reportHidden(ctx context.Context, pr *cli.Printer, locations []string, failure error) error {
 	if failure != nil && !mayBeHidden(failure) {
 		return failure
 	}
@@ -58,7 +58,7 @@ func reportHidden(ctx context.Context, a *cli.App, locations []string, failure e
 	text := strings.Join(found, "; ")
 	switch {
 	case len(found) > 0 && failure == nil:
-		a.Note("warning: %s; they may have entries that this backup lacks; %s", text, hiddenRemedy)
+		pr.Note("warning: %s; they may have entries that this backup lacks; %s", text, hiddenRemedy)
 	case len(found) > 0:
 		return extendFailure(failure, "; "+text, hiddenRemedy)
 	case denied && failure != nil && !errors.Is(failure, fs.ErrPermission):

@@ -60,7 +60,7 @@ so it first copies a pipe to a temporary file.`,
 // verifyBackup opens a backup, and verifies its chain. It prints the report only if the chain is bad. each is as in cli.Target.
 func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []string, policyFile string, each func(*chain.Entry) error,
 ) (_ *backup.Series, _ *cli.Verification, failure error) {
-	defer func() { failure = reportHidden(ctx, a, args, failure) }()
+	defer func() { failure = reportHidden(ctx, &a.Printer, args, failure) }()
 	if err := in.find(ctx, a, args); err != nil {
 		return nil, nil, err
 	}
@@ -70,11 +70,11 @@ func verifyBackup(ctx context.Context, a *cli.App, in *backupInput, args []strin
 	}
 	var v *cli.Verification
 	var unfinished error
-	read := &backupScan{ctx: patiently(ctx, a), files: in.files}
+	read := &backupScan{ctx: patiently(ctx, &a.Printer), files: in.files}
 	if in.piped {
 		v, unfinished = a.Verify(ctx, &cli.Target{Name: name, Chain: verifier.Chain{Source: read, Head: &read.head}, Each: each})
 	} else {
-		read.series, read.err = scanBackup(read.ctx, a, name, in.files)
+		read.series, read.err = scanBackup(read.ctx, &a.Printer, name, in.files)
 	}
 	s := read.series
 	if read.err != nil {

@@ -208,7 +208,7 @@ copy of some entries.`,
 			if err := changeMember(cmd, a, c, s.NodeID, removalObstacle, leave); err != nil {
 				return err
 			}
-			return printChange(a, "left", s.NodeID)
+			return printChange(&a.Printer, "left", s.NodeID)
 		}),
 	}
 	cli.YesFlag(cmd, &yes)
@@ -259,7 +259,7 @@ request. The node is removed once that request is approved.`,
 			if err != nil {
 				return err
 			}
-			return printChange(a, "removed", m.NodeID)
+			return printChange(&a.Printer, "removed", m.NodeID)
 		}),
 	}
 	cli.YesFlag(cmd, &yes)
@@ -293,7 +293,7 @@ func transferCommand(a *cli.App) *cobra.Command {
 			if err := changeMember(cmd, a, c, to, transferObstacle, transfer); err != nil {
 				return err
 			}
-			return printChange(a, "handed over to", to)
+			return printChange(&a.Printer, "handed over to", to)
 		}),
 	}
 	return cmd
@@ -331,6 +331,6 @@ trust files with "exonode trust follow", or get new ones.`,
 }
 
 // printChange prints a change of the cluster.
-func printChange(a *cli.App, what, nodeID string) error {
-	return a.Say(map[string]string{"done": what, "node": nodeID}, "%s %s\n", what, cmp.Or(nodeID, "the best node"))
+func printChange(pr *cli.Printer, what, nodeID string) error {
+	return pr.Say(map[string]string{"done": what, "node": nodeID}, "%s %s\n", what, cmp.Or(nodeID, "the best node"))
 }

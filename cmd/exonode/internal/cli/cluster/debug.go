@@ -86,7 +86,7 @@ func writeDebugArchive(a *cli.App, cmd *cobra.Command, out string, cpu time.Dura
 	if err := outfile.Write(cmd.Context(), out, 0o600, func(f *os.File) error { return writeArchive(f, files, time.Now()) }); err != nil {
 		return err
 	}
-	return showNodes(a, map[string]any{"file": out, "nodes": results}, results, "collected", "wrote "+out)
+	return showNodes(&a.Printer, map[string]any{"file": out, "nodes": results}, results, "collected", "wrote "+out)
 }
 
 var unsafeInName = regexp.MustCompile(`^[.-]|[^\w.-]`)

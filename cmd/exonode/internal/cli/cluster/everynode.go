@@ -94,7 +94,7 @@ func noNode(results []nodeResult) (err error) {
 
 // showNodes prints v, or a table of the results and a last line. done is the text for a node without a problem.
 // If there is one with a problem, the exit status is cli.ExitPending.
-func showNodes(a *cli.App, v any, results []nodeResult, done, last string) error {
+func showNodes(pr *cli.Printer, v any, results []nodeResult, done, last string) error {
 	var pending error
 	rows := [][]string{{"NODE", "NAME", "RESULT"}}
 	for _, r := range results {
@@ -105,7 +105,7 @@ func showNodes(a *cli.App, v any, results []nodeResult, done, last string) error
 		}
 		rows = append(rows, []string{r.Node, cli.OrDash(r.Name), text})
 	}
-	if err := a.Show(v, func(p *cli.Page) { p.Table(rows); p.Printf("\n%s\n", last) }); err != nil {
+	if err := pr.Show(v, func(p *cli.Page) { p.Table(rows); p.Printf("\n%s\n", last) }); err != nil {
 		return err
 	}
 	return pending

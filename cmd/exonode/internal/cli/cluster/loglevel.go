@@ -43,7 +43,7 @@ nodes, the exit status is 4.`,
 			if err := noNode(results); err != nil {
 				return err
 			}
-			return showNodes(a, map[string]any{"level": level, "nodes": results}, results, level, "A restart restores the level of --log-level.")
+			return showNodes(&a.Printer, map[string]any{"level": level, "nodes": results}, results, level, "A restart restores the level of --log-level.")
 		},
 	}
 }

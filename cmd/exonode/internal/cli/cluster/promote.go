@@ -39,7 +39,7 @@ request is approved.`,
 			if err := c.Promote(ctx, m.NodeID); err != nil {
 				return err
 			}
-			return printChange(a, "promoted", m.NodeID)
+			return printChange(&a.Printer, "promoted", m.NodeID)
 		}),
 	}
 	cmd.RunE = adviseTakeover(cmd.RunE)

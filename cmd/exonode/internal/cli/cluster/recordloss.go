@@ -54,7 +54,7 @@ func recordLoss(a *cli.App, cmd *cobra.Command, args []string, reason string, ye
 		if err != nil {
 			return err
 		}
-		ranges, err = lostRanges(a, status.Members, asked)
+		ranges, err = lostRanges(&a.Printer, status.Members, asked)
 		return err
 	})
 	if err != nil {
@@ -98,7 +98,7 @@ func parseRanges(args []string) (list chain.Losses, _ error) {
 }
 
 // lostRanges returns what the members report as lost, within the ranges that the user has asked for, if any.
-func lostRanges(a *cli.App, members []client.Member, asked chain.Losses) (ranges chain.Losses, _ error) {
+func lostRanges(pr *cli.Printer, members []client.Member, asked chain.Losses) (ranges chain.Losses, _ error) {
 	const hint = "run `exonode status` to see the archive's faults; `exonode cluster refill-archive` uploads what the nodes still have"
 	var leader *api.StorageStatus
 	var reports []*api.StorageStatus
@@ -108,7 +108,7 @@ func lostRanges(a *cli.App, members []client.Member, asked chain.Losses) (ranges
 		}
 		reports = append(reports, m.Storage)
 		if m.Storage == nil && m.Suffrage != "none" {
-			a.Note("warning: %s does not answer, and may still have the data", cli.Visible(cmp.Or(m.Name, m.NodeID)))
+			pr.Note("warning: %s does not answer, and may still have the data", cli.Visible(cmp.Or(m.Name, m.NodeID)))
 		}
 	}
 	all := losses.Of(leader, reports)
@@ -126,7 +126,7 @@ func lostRanges(a *cli.App, members []client.Member, asked chain.Losses) (ranges
 		return nil, cli.Failf(cli.Code(api.Precondition), hint, "nothing is lost: the archive lacks no entry that isn't on some node's disk")
 	}
 	if n := len(ranges); n > chain.MaxLossRanges {
-		a.Note("warning: one entry records at most %d ranges: run the command again for the other %d", chain.MaxLossRanges, n-chain.MaxLossRanges)
+		pr.Note("warning: one entry records at most %d ranges: run the command again for the other %d", chain.MaxLossRanges, n-chain.MaxLossRanges)
 	}
 	return ranges[:min(len(ranges), chain.MaxLossRanges)], nil
 }

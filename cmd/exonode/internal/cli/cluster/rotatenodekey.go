@@ -44,7 +44,7 @@ Repeat it once they are approved.`,
 				}
 			}
 			results := atNodes(ctx, a, all, nodes, func(c *client.Client, i int) error { return c.RotateNodeKey(ctx, nodes[i].NodeID) })
-			return showRotations(a, results)
+			return showRotations(&a.Printer, results)
 		},
 	}
 	cmd.Flags().BoolVar(&every, "all", false, "rotate the keys of all members")
@@ -53,7 +53,7 @@ Repeat it once they are approved.`,
 
 // showRotations prints the results, and says which nodes wait for approval. The command to repeat names only those,
 // since it would open new requests for the others.
-func showRotations(a *cli.App, results []nodeResult) error {
+func showRotations(pr *cli.Printer, results []nodeResult) error {
 	var waiting, steps []string
 	for i, r := range results {
 		if e := api.AsError(r.err); e != nil && e.Code == api.Escalated {
@@ -72,7 +72,7 @@ func showRotations(a *cli.App, results []nodeResult) error {
 	if waiting != nil {
 		steps = append(steps, "Once the requests are approved, run `exonode cluster rotate-node-key "+cli.Visible(strings.Join(waiting, " "))+"` within a day.")
 	}
-	return showNodes(a, map[string]any{"nodes": results}, results, "rotated", strings.Join(steps, "\n"))
+	return showNodes(pr, map[string]any{"nodes": results}, results, "rotated", strings.Join(steps, "\n"))
 }
 
 // pickMembers returns the members that some names stand for, each once.

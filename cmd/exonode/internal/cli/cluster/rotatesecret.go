@@ -35,7 +35,7 @@ file. Repeat it once the request is approved.`,
 		Example: "  exonode cluster rotate-secret --cluster cluster.json --out cluster-new.json",
 		Args:    cli.NoArgs,
 		RunE: a.Online(func(ctx context.Context, c *client.Client, _ []string) error {
-			return rotateSecret(ctx, a, c, file, out)
+			return rotateSecret(ctx, &a.Printer, c, file, out)
 		}),
 	}
 	flags := cmd.Flags()
@@ -45,7 +45,7 @@ file. Repeat it once the request is approved.`,
 	return cmd
 }
 
-func rotateSecret(ctx context.Context, a *cli.App, c *client.Client, file, out string) error {
+func rotateSecret(ctx context.Context, pr *cli.Printer, c *client.Client, file, out string) error {
 	current, err := node.LoadClusterFile(file)
 	if err != nil {
 		return cli.Misuse(cli.CodeClusterFile, "set --cluster to the current cluster file", err)
@@ -76,12 +76,12 @@ func rotateSecret(ctx context.Context, a *cli.App, c *client.Client, file, out s
 			results = append(results, r)
 		}
 	}
-	a.WarnOfGit(out)
+	pr.WarnOfGit(out)
 	last := "The old file admits no new nodes. Replace it with " + out + " on every host; no restart is needed."
 	if !created { // the caller may have meant to retire that file's secret
 		last += "\n" + out + " already existed, and its secret is the one in force. To retire it, pass that file with --cluster, and a new name with --out."
 	}
-	return showNodes(a, map[string]any{"file": out, "created": created, "nodes": results}, results, "has the new secret", last)
+	return showNodes(pr, map[string]any{"file": out, "created": created, "nodes": results}, results, "has the new secret", last)
 }
 
 // noNodeHasSecret reports whether a rotation was refused before it began.

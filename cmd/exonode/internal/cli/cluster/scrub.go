@@ -88,7 +88,7 @@ func scrub(a *cli.App, cmd *cobra.Command, args []string, waits bool) error {
 			return err
 		}
 	}
-	return showScrubs(a, scrubs)
+	return showScrubs(&a.Printer, scrubs)
 }
 
 // awaitScrubs follows the nodes until each has a result. first and known are the answers and members before the request.
@@ -283,7 +283,7 @@ func (s *nodeScrub) String() string {
 }
 
 // showScrubs prints the outcomes, and returns the error that sets the exit status.
-func showScrubs(a *cli.App, scrubs []*nodeScrub) error {
+func showScrubs(pr *cli.Printer, scrubs []*nodeScrub) error {
 	rows := [][]string{{"NODE", "NAME", "RESULT"}}
 	seen := make(map[string]bool)
 	for _, s := range scrubs {
@@ -308,5 +308,5 @@ func showScrubs(a *cli.App, scrubs []*nodeScrub) error {
 		!slices.ContainsFunc(scrubs, func(s *nodeScrub) bool { return s.Archived > 0 && s.Skipped == 0 }) {
 		last += "\nEntries in the archive were skipped. Only the leader reads them, and only if the archive answers."
 	}
-	return cmp.Or(a.Show(map[string]any{"nodes": scrubs}, func(p *cli.Page) { p.Table(rows); p.Printf("\n%s\n", last) }), status)
+	return cmp.Or(pr.Show(map[string]any{"nodes": scrubs}, func(p *cli.Page) { p.Table(rows); p.Printf("\n%s\n", last) }), status)
 }

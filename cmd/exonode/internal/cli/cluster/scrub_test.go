@@ -57,7 +57,7 @@ func TestScrubOutcomes(t *testing.T) {
 				s.observe(members, []client.Member{{NodeID: "a"}, {NodeID: "twin"}}, now)
 			}
 			status := 0
-			if err := showScrubs(&cli.App{Stdout: io.Discard}, []*nodeScrub{s}); err != nil {
+			if err := showScrubs(&cli.Printer{Stdout: io.Discard}, []*nodeScrub{s}); err != nil {
 				status = cli.ExitStatus(err)
 			}
 			if !strings.HasPrefix(s.String(), test.want) || status != test.status {

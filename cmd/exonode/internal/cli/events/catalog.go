@@ -38,20 +38,20 @@ kinds, whether or not they are in use.`,
 		Example: "  exonode catalog list\n  exonode catalog list --all agent.",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Online(func(ctx context.Context, c *client.Client, args []string) error {
-			return listKinds(ctx, a, c, strings.TrimSuffix(strings.Join(args, ""), "*"), all)
+			return listKinds(ctx, &a.Printer, c, strings.TrimSuffix(strings.Join(args, ""), "*"), all)
 		}),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "also list the built-in kinds that are not in use")
 	return cmd
 }
 
-func listKinds(ctx context.Context, a *cli.App, c *client.Client, prefix string, all bool) error {
-	kinds, err := a.Narrowed(c.Reader, "kinds").Kinds(ctx, prefix)
+func listKinds(ctx context.Context, pr *cli.Printer, c *client.Client, prefix string, all bool) error {
+	kinds, err := pr.Narrowed(c.Reader, "kinds").Kinds(ctx, prefix)
 	if err != nil {
 		return err
 	}
-	if a.Output == "json" {
-		return a.Show(kinds, nil)
+	if pr.Output == "json" {
+		return pr.Show(kinds, nil)
 	}
 	shown := kinds
 	if !all {
@@ -67,14 +67,14 @@ func listKinds(ctx context.Context, a *cli.App, c *client.Client, prefix string,
 	}
 	slices.SortFunc(rows, slices.Compare)
 	rows = slices.Insert(rows, 0, []string{"KIND", "GATE", "VERSION", "FROM"})
-	if err := a.Show(kinds, func(p *cli.Page) { p.Table(rows) }); err != nil {
+	if err := pr.Show(kinds, func(p *cli.Page) { p.Table(rows) }); err != nil {
 		return err
 	}
 	if hidden := len(kinds) - len(shown); hidden > 0 {
-		a.Note("--all lists %s", plural.Of(hidden, "more built-in kind"))
+		pr.Note("--all lists %s", plural.Of(hidden, "more built-in kind"))
 	}
 	if more {
-		a.Note("kinds without a registration of their own may be missing, since so many are in use: give a longer prefix")
+		pr.Note("kinds without a registration of their own may be missing, since so many are in use: give a longer prefix")
 	}
 	return nil
 }
@@ -204,7 +204,7 @@ drop a gate, a legislator must approve that, unless the policy has "separation: 
 				if err != nil {
 					return err
 				}
-				return catalogChanged(a, "registered", args[0], seq)
+				return catalogChanged(&a.Printer, "registered", args[0], seq)
 			})
 		},
 	}
@@ -281,7 +281,7 @@ func retireCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return catalogChanged(a, "retired", args[0], seq)
+				return catalogChanged(&a.Printer, "retired", args[0], seq)
 			})
 		},
 	}
@@ -290,6 +290,6 @@ func retireCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func catalogChanged(a *cli.App, what, kind string, seq uint64) error {
-	return a.Say(map[string]any{"done": what, "kind": kind, "sequence": seq}, "%s %s by entry %d\n", what, kind, seq)
+func catalogChanged(pr *cli.Printer, what, kind string, seq uint64) error {
+	return pr.Say(map[string]any{"done": what, "kind": kind, "sequence": seq}, "%s %s by entry %d\n", what, kind, seq)
 }

@@ -48,7 +48,7 @@ func getCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if payload {
-				return printPayload(a, &e)
+				return printPayload(&a.Printer, &e)
 			}
 			v, err := cli.EntryView(&e)
 			if err != nil {
@@ -89,7 +89,7 @@ func printConditions(ctx context.Context, p *cli.Page, c *client.Client, h *chai
 	}
 }
 
-func printPayload(a *cli.App, e *client.Entry) error {
+func printPayload(pr *cli.Printer, e *client.Entry) error {
 	if e.Envelope == nil && e.Lost != 0 {
 		return &api.Error{
 			Code: api.Precondition, Message: fmt.Sprintf("the payload of entry %d is lost, as entry %d records", e.Sequence, e.Lost),
@@ -103,7 +103,7 @@ func printPayload(a *cli.App, e *client.Entry) error {
 		}
 		return &api.Error{Code: api.Redacted, Message: fmt.Sprintf("the payload of entry %d %s", e.Sequence, how), Hint: "omit --payload to see the rest of the entry"}
 	}
-	_, err := a.Stdout.Write(e.Envelope.Payload)
+	_, err := pr.Stdout.Write(e.Envelope.Payload)
 	return err
 }
 

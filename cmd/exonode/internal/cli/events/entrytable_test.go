@@ -36,7 +36,7 @@ func TestTableFitsTerminal(t *testing.T) {
 
 func TestListProgress(t *testing.T) {
 	var screen strings.Builder
-	p := newEntryPrinter(&cli.App{Stderr: &screen}, nil)
+	p := newEntryPrinter(&cli.App{Printer: cli.Printer{Stderr: &screen}}, nil)
 	p.showProgress(1, 4)
 	if screen.Len() > 0 {
 		t.Errorf("a pipe gets %q", &screen)

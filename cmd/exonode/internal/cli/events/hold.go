@@ -107,16 +107,16 @@ func countText(h client.CountedHold) string {
 }
 
 // noteCoverage warns of holds that cover nothing, and says once why counts aren't exact.
-func noteCoverage(a *cli.App, holds ...client.CountedHold) {
+func noteCoverage(pr *cli.Printer, holds ...client.CountedHold) {
 	told := map[string]bool{"": true}
 	for _, h := range holds {
 		name := strings.TrimSpace("hold " + cli.Visible(h.ID)) // a preview may have no ID
 		if h.Covers.Warning != "" {
-			a.Note("warning: %s: %s", name, h.Covers.Warning)
+			pr.Note("warning: %s: %s", name, h.Covers.Warning)
 		}
 		if !told[h.Covers.Limit] {
 			told[h.Covers.Limit] = true
-			a.Note("the count for %s is incomplete: %s", name, h.Covers.Limit)
+			pr.Note("the count for %s is incomplete: %s", name, h.Covers.Limit)
 		}
 	}
 }
@@ -135,9 +135,9 @@ A hold that is marked "listed" covers only the entries that exonode hold entries
 			if err != nil {
 				return err
 			}
-			defer noteCoverage(a, holds...)
+			defer noteCoverage(&a.Printer, holds...)
 			head := []string{"ID", "WORKSPACE", "SOURCE", "KIND", "FROM", "TO", "REASON", "COVERS"}
-			return cli.ShowTable(a, holds, head, func(h client.CountedHold) []string {
+			return cli.ShowTable(&a.Printer, holds, head, func(h client.CountedHold) []string {
 				if h.Listed > 0 {
 					return []string{h.ID, "-", "-", "-", "-", "-", h.Reason, countText(h) + " (listed; no later ones)"}
 				}

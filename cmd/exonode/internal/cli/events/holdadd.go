@@ -161,7 +161,7 @@ func (h *holding) show(placed *client.PlacedHold) error {
 		v.Done = "extended"
 	}
 	err := h.Show(v, v.print)
-	noteCoverage(h.App, client.CountedHold{Hold: client.Hold{ID: placed.ID}, Covers: placed.Covers})
+	noteCoverage(&h.Printer, client.CountedHold{Hold: client.Hold{ID: placed.ID}, Covers: placed.Covers})
 	h.NoteDoubts(0, placed.Hints) // the notes have the undecided entries
 	return err
 }

@@ -122,7 +122,7 @@ You can pass the output of -o json to "exonode submit".`,
 			}
 			if skipped > 0 {
 				p.hideProgress()
-				noteOwn(a, filter, p.printed == 0 && !partial, skipped)
+				noteOwn(&a.Printer, filter, p.printed == 0 && !partial, skipped)
 			}
 			if browsing && own > 0 {
 				p.hideProgress()
@@ -138,7 +138,7 @@ You can pass the output of -o json to "exonode submit".`,
 				a.Note("no entry matches: --to is exclusive")
 			default:
 				p.hideProgress()
-				emptySearch{r.of(c), q, partial, time.Since(began)}.explain(ctx, a)
+				emptySearch{r.of(c), q, partial, time.Since(began)}.explain(ctx, &a.Printer)
 			}
 			p.hideProgress()
 			others.note(a)
@@ -230,11 +230,11 @@ func tail(ctx context.Context, a *cli.App, r client.Reader, q client.WatchQuery,
 	if newest {
 		partial := false
 		began := time.Now()
-		if q.From, err = lastEntries(ctx, a, search.OnPartial(func() { partial = true }), q.Filter, last, p); err != nil {
+		if q.From, err = lastEntries(ctx, &a.Printer, search.OnPartial(func() { partial = true }), q.Filter, last, p); err != nil {
 			return err
 		}
 		if p.printed == 0 && last > 0 && q.Filter != (chain.Filter{}) {
-			emptySearch{r, client.ListQuery{Filter: q.Filter}, partial, time.Since(began)}.explain(ctx, a)
+			emptySearch{r, client.ListQuery{Filter: q.Filter}, partial, time.Since(began)}.explain(ctx, &a.Printer)
 		}
 	} else {
 		defer a.SampleSearch(ctx, r, client.ListQuery{Filter: q.Filter, From: q.From}, cli.Progress{})()
@@ -253,14 +253,14 @@ func tail(ctx context.Context, a *cli.App, r client.Reader, q client.WatchQuery,
 }
 
 // lastEntries prints the newest n entries and returns the sequence after them.
-func lastEntries(ctx context.Context, a *cli.App, r client.Reader, filter chain.Filter, n uint64, p *entryPrinter) (uint64, error) {
+func lastEntries(ctx context.Context, pr *cli.Printer, r client.Reader, filter chain.Filter, n uint64, p *entryPrinter) (uint64, error) {
 	h, err := r.Head(ctx)
 	if err != nil || n == 0 || h.Size == 0 {
 		return h.Size, err
 	}
 	defer p.hideProgress()
 	var newest []client.Entry
-	r = a.NoteLongSearch(r, p.aside)
+	r = pr.NoteLongSearch(r, p.aside)
 	for e, err := range r.List(ctx, client.ListQuery{Filter: filter, To: h.Size, Reverse: true, PageSize: int(min(n, 1000)), Progress: p.showProgress}) {
 		if err != nil {
 			return 0, err

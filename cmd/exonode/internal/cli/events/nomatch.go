@@ -45,20 +45,20 @@ func (s emptySearch) noActors(ctx context.Context) string {
 
 // explain tells the user that no entry matches, with the causes that the entries show. These are a
 // courtesy, so errors are ignored, and they get little more time than the search took.
-func (s emptySearch) explain(ctx context.Context, a *cli.App) {
+func (s emptySearch) explain(ctx context.Context, pr *cli.Printer) {
 	ctx, cancel := context.WithTimeout(ctx, similarTimeout+s.took)
 	defer cancel()
 	if s.partial { // a hidden entry may have the name, so none is suggested
-		a.Note("no entry that you may read matches, but you may not read all")
+		pr.Note("no entry that you may read matches, but you may not read all")
 	} else if meant := similar(ctx, s.reader, s.query.Filter); meant != "" {
-		a.Note("no entry matches; did you mean %s?", meant)
+		pr.Note("no entry matches; did you mean %s?", meant)
 		return
 	} else {
-		a.Note("no entry matches")
+		pr.Note("no entry matches")
 	}
 	for _, cause := range []func(context.Context) string{s.jsonInText, s.textPayloads, s.otherClock, s.noEventTime, s.noActors} {
 		if text := cause(ctx); text != "" {
-			a.Note("%s", text)
+			pr.Note("%s", text)
 		}
 	}
 }

@@ -34,12 +34,12 @@ func atMostPeriod(f chain.Filter) bool {
 }
 
 // noteOwn says how to see the cluster's own entries, of which list has left out some.
-func noteOwn(a *cli.App, f chain.Filter, noEvents bool, skipped uint64) {
+func noteOwn(pr *cli.Printer, f chain.Filter, noEvents bool, skipped uint64) {
 	switch {
 	case noEvents && f == chain.Filter{}:
-		a.Note("no events yet: record one with `exonode submit`")
+		pr.Note("no events yet: record one with `exonode submit`")
 	case noEvents:
-		a.Note("no events in this period")
+		pr.Note("no events in this period")
 	}
-	a.Note("not shown: %s about the cluster itself; use --workspace system for those, or --from 0 for everything", plural.Of(skipped, "entry"))
+	pr.Note("not shown: %s about the cluster itself; use --workspace system for those, or --from 0 for everything", plural.Of(skipped, "entry"))
 }

@@ -178,7 +178,7 @@ func runExec(ctx context.Context, a *cli.App, f *execFlags, args []string) error
 		fmt.Fprintln(a.Stderr, a.Explain(err))
 		// If the permit can't be given back, the event says that nothing ran.
 		if back, err := c.Tell(context.WithoutCancel(ctx), permit.Sequence, api.CallReport{Outcome: api.NotRun}); err == nil {
-			printReported(a, permit, client.Ack{Sequence: back.Sequence}, &done)
+			printReported(&a.Printer, permit, client.Ack{Sequence: back.Sequence}, &done)
 			return cli.WithStatus(exitNotAllowed, cli.ErrSilent)
 		}
 	}
@@ -193,7 +193,7 @@ func runExec(ctx context.Context, a *cli.App, f *execFlags, args []string) error
 			return cli.WithStatus(exitUnreported, cli.ErrSilent)
 		}
 	} else {
-		printReported(a, permit, ack, &done)
+		printReported(&a.Printer, permit, ack, &done)
 	}
 	if done.ExitCode != 0 {
 		return cli.WithStatus(done.ExitCode, cli.ErrSilent)
@@ -216,12 +216,12 @@ func reportLater(of *client.Action, p client.Permit, o client.Outcome) string {
 
 // printReported prints the entries that record the command, to standard error: standard output belongs
 // to the command.
-func printReported(a *cli.App, p client.Permit, ack client.Ack, done *execution) {
-	if a.Output != "json" {
-		a.Note("exonode: allowed by entry %d, reported by entry %d", p.Sequence, ack.Sequence)
+func printReported(pr *cli.Printer, p client.Permit, ack client.Ack, done *execution) {
+	if pr.Output != "json" {
+		pr.Note("exonode: allowed by entry %d, reported by entry %d", p.Sequence, ack.Sequence)
 		return
 	}
-	e := json.NewEncoder(a.Stderr)
+	e := json.NewEncoder(pr.Stderr)
 	// Ignore the error: if nobody reads standard error, nothing is lost.
 	_ = e.Encode(map[string]any{"permit": p.Sequence, "sequence": ack.Sequence, "exit_code": done.ExitCode})
 }

@@ -34,7 +34,7 @@ func TestBackground(t *testing.T) {
 	defer hold.Close()
 	late := time.AfterFunc(time.Minute, func() { hold.Close() }) // ends the background process
 	var out bytes.Buffer
-	a := &cli.App{Stdin: stdin, Stdout: &out, Stderr: os.Stderr}
+	a := &cli.App{Printer: cli.Printer{Stdout: &out, Stderr: os.Stderr}, Stdin: stdin}
 	var done execution
 	sum := sha256.Sum256([]byte("started\n"))
 	if err := runCommand(t.Context(), a, "/bin/sh", []string{"sh", "-c", "exec 3<&0; cat <&3 & echo started; exit 3"}, &done); err != nil {
@@ -54,7 +54,7 @@ func TestStuckReader(t *testing.T) {
 	}
 	defer stdout.Close()
 	late := time.AfterFunc(time.Minute, func() { stuck.Close() })
-	a := &cli.App{Stdin: os.Stdin, Stdout: stdout, Stderr: os.Stderr}
+	a := &cli.App{Printer: cli.Printer{Stdout: stdout, Stderr: os.Stderr}, Stdin: os.Stdin}
 	var done execution
 	if err := runCommand(t.Context(), a, "/bin/sh", []string{"sh", "-c", "trap '' TERM; head -c 120000 /dev/zero; kill -TERM $PPID; exit 3"}, &done); err != nil {
 		t.Fatal(err)

@@ -192,7 +192,7 @@ func getTokens(ctx context.Context, a *cli.App, c *client.Client, f *loginFlags)
 	}
 	ctx, cancel := context.WithTimeout(ctx, loginFor)
 	defer cancel()
-	login := idtoken.Login{Issuer: p.Issuer, ClientID: p.Audience, ClientSecret: secret, Groups: p.Groups, Visit: func(page, code string) { openPage(a, page, code) }}
+	login := idtoken.Login{Issuer: p.Issuer, ClientID: p.Audience, ClientSecret: secret, Groups: p.Groups, Visit: func(page, code string) { openPage(&a.Printer, page, code) }}
 	if f.device {
 		tokens, err = login.Device(ctx)
 	} else {
@@ -280,12 +280,12 @@ func pickProvider(ctx context.Context, c *client.Client, f *loginFlags) (client.
 }
 
 // openPage prints the provider's page, and tries to open it unless it is meant for another machine.
-func openPage(a *cli.App, page, code string) {
+func openPage(pr *cli.Printer, page, code string) {
 	if code != "" {
-		a.Note("to sign in, open %s and enter the code %s", page, code)
+		pr.Note("to sign in, open %s and enter the code %s", page, code)
 		return
 	}
-	a.Note("to sign in, open this page, or use --device if this machine has no browser:\n%s", page)
+	pr.Note("to sign in, open this page, or use --device if this machine has no browser:\n%s", page)
 	go cli.Browse(page) // if it fails, the person can still open the printed page
 }
 

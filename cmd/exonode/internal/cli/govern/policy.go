@@ -121,7 +121,7 @@ and FILE.`,
 
 // checkPolicy prints possible mistakes in a policy file, given the cluster's kinds. It returns an error if
 // the policy can't work with them.
-func checkPolicy(ctx context.Context, a *cli.App, c *client.Client, path string, document []byte) error {
+func checkPolicy(ctx context.Context, pr *cli.Printer, c *client.Client, path string, document []byte) error {
 	kinds, err := c.Kinds(ctx, "")
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func checkPolicy(ctx context.Context, a *cli.App, c *client.Client, path string,
 	}
 	_, doubts, err := policyfile.Check(document, known)
 	for _, d := range doubts {
-		a.Note("note: %s: %s", path, d)
+		pr.Note("note: %s: %s", path, d)
 	}
 	if err != nil {
 		return cli.Usagef("policy %s: %w", path, err)
@@ -143,11 +143,11 @@ func checkPolicy(ctx context.Context, a *cli.App, c *client.Client, path string,
 }
 
 // noteRivals warns about pending amendments, since only one amendment of a policy can take effect.
-func noteRivals(ctx context.Context, a *cli.App, c *client.Client) error {
+func noteRivals(ctx context.Context, pr *cli.Printer, c *client.Client) error {
 	requests, err := c.Requests(ctx)
 	for _, r := range requests {
 		if r.Workspace == catalog.SystemWorkspace && r.Gate == catalog.GateGovernanceAmend && r.State != "over" {
-			a.Note("warning: request %d also amends the policy, and whichever takes effect first ends the other. To keep both changes, put them in one file, and withdraw or reject request %[1]d", r.Sequence)
+			pr.Note("warning: request %d also amends the policy, and whichever takes effect first ends the other. To keep both changes, put them in one file, and withdraw or reject request %[1]d", r.Sequence)
 		}
 	}
 	return err
@@ -290,15 +290,15 @@ command fails. See docs/govern/change-policy.md.`,
 				err = cli.RefuseFutile(args[0], now, next)
 			}
 			if err == nil {
-				err = checkPolicy(ctx, a, c, args[0], document)
+				err = checkPolicy(ctx, &a.Printer, c, args[0], document)
 			}
 			if err == nil {
-				err = noteRivals(ctx, a, c)
+				err = noteRivals(ctx, &a.Printer, c)
 			}
 			var split []policyfile.Difference
 			if err == nil {
 				split = splitCounts(ctx, c, next)
-				warnOfGaps(ctx, a, c, next)
+				warnOfGaps(ctx, &a.Printer, c, next)
 			}
 			cancel()
 			if err != nil {
@@ -324,7 +324,7 @@ command fails. See docs/govern/change-policy.md.`,
 			}
 			ctx, cancel = a.WithTimeout(cmd)
 			defer cancel()
-			return amend(ctx, a, c, now, preview, client.Amendment{
+			return amend(ctx, &a.Printer, c, now, preview, client.Amendment{
 				ID: strings.ToLower(rand.Text()), Document: string(next.Encode()), From: from.Revision, Reason: reason, Supersede: supersede,
 			})
 		},
@@ -357,7 +357,7 @@ func undoes(ctx context.Context, c *client.Client, path string, document []byte,
 }
 
 // amend submits an amendment of the policy in force. It succeeds even if others must approve it first.
-func amend(ctx context.Context, a *cli.App, c *client.Client, now *gates.Policy, preview cli.DeletionPreview, amendment client.Amendment) error {
+func amend(ctx context.Context, pr *cli.Printer, c *client.Client, now *gates.Policy, preview cli.DeletionPreview, amendment client.Amendment) error {
 	seq, err := c.Amend(ctx, amendment)
 	if request, waits := escalated(err); waits {
 		kind := catalog.KindGovernanceAmend
@@ -368,10 +368,10 @@ func amend(ctx context.Context, a *cli.App, c *client.Client, now *gates.Policy,
 		if wait := now.NeedsOf(catalog.GateGovernanceAmend, catalog.SystemWorkspace, kind).Wait; wait > 0 {
 			when = policyfile.FormatDuration(wait) + " after"
 		}
-		return a.Say(preview.AddTo(map[string]any{"done": "requested", "request": request}), "requested by entry %d: the policy takes effect %s that is approved\n", request, when)
+		return pr.Say(preview.AddTo(map[string]any{"done": "requested", "request": request}), "requested by entry %d: the policy takes effect %s that is approved\n", request, when)
 	}
 	if err != nil {
 		return err
 	}
-	return a.Say(preview.AddTo(map[string]any{"done": "amended", "revision": amendment.From + 1, "sequence": seq}), "policy %d is in force from entry %d on\n", amendment.From+1, seq)
+	return pr.Say(preview.AddTo(map[string]any{"done": "amended", "revision": amendment.From + 1, "sequence": seq}), "policy %d is in force from entry %d on\n", amendment.From+1, seq)
 }

@@ -20,18 +20,18 @@ func previewAmendment(ctx context.Context, a *cli.App, now, next *gates.Policy) 
 
 // warnOfMinutes prints the warnings about periods in minutes, unless the preview has as many. A node doesn't see
 // how the file wrote a period: 120m reaches it as 2 hours.
-func warnOfMinutes(a *cli.App, preview cli.DeletionPreview, warnings []string) {
+func warnOfMinutes(pr *cli.Printer, preview cli.DeletionPreview, warnings []string) {
 	if preview.Deletion != nil && len(preview.Deletion.Warnings) >= len(warnings) {
 		return
 	}
 	for _, warning := range warnings {
-		a.Note("warning: %s", warning)
+		pr.Note("warning: %s", warning)
 	}
 }
 
 // confirmMinutes warns about periods in minutes. On a terminal, it also asks whether they are meant.
 func confirmMinutes(a *cli.App, yes bool, preview cli.DeletionPreview, warnings []string) error {
-	warnOfMinutes(a, preview, warnings)
+	warnOfMinutes(&a.Printer, preview, warnings)
 	if len(warnings) == 0 || !cli.IsTerminal(a.Stdin) {
 		return nil
 	}

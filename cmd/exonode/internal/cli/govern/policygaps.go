@@ -22,7 +22,7 @@ func enforcementDoubt(ctx context.Context, c *client.Client) string {
 }
 
 // warnOfGaps warns if the cluster couldn't keep what a new policy says about rotations and promotions.
-func warnOfGaps(ctx context.Context, a *cli.App, c *client.Client, next *gates.Policy) {
+func warnOfGaps(ctx context.Context, pr *cli.Printer, c *client.Client, next *gates.Policy) {
 	names := operations.Selected(next)
 	if names == nil {
 		return
@@ -30,7 +30,7 @@ func warnOfGaps(ctx context.Context, a *cli.App, c *client.Client, next *gates.P
 	doubt := enforcementDoubt(ctx, c)
 	for _, name := range names {
 		if doubt != "" {
-			a.Note("warning: the item for %s is %s", name, doubt)
+			pr.Note("warning: the item for %s is %s", name, doubt)
 		}
 	}
 	s, err := sketch(ctx, c, names[0])
@@ -38,6 +38,6 @@ func warnOfGaps(ctx context.Context, a *cli.App, c *client.Client, next *gates.P
 		return // the status reports the same later
 	}
 	for _, gap := range operations.RequesterGaps(s.Under(next)) {
-		a.Note("warning: under the new policy, %s. Grant it before you amend. %s", gap.Problem, gap.Remedy)
+		pr.Note("warning: under the new policy, %s. Grant it before you amend. %s", gap.Problem, gap.Remedy)
 	}
 }

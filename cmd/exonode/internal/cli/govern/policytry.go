@@ -105,7 +105,7 @@ entry 0. See docs/govern/change-policy.md.`,
 				if t.Live() {
 					v.askNode(cmd.Context(), a, now, expiry.policy)
 				}
-				warnOfMinutes(a, cli.DeletionPreview{Deletion: v.Deletion}, policyfile.MinutesWarnings(now, expiry.policy, document))
+				warnOfMinutes(&a.Printer, cli.DeletionPreview{Deletion: v.Deletion}, policyfile.MinutesWarnings(now, expiry.policy, document))
 			}
 			return a.Show(v, v.print)
 		},

@@ -42,13 +42,13 @@ func listPrincipals(a *cli.App, cmd *cobra.Command, head []string, pick func(cli
 		if err != nil {
 			return err
 		}
-		return showPrincipals(a, all, args, head, pick, rows)
+		return showPrincipals(&a.Printer, all, args, head, pick, rows)
 	})
 	return cmd
 }
 
 // showPrincipals prints the result of listPrincipals.
-func showPrincipals(a *cli.App, all []client.Principal, args, head []string, pick func(client.Principal) client.Principal, rows func(client.Principal) [][]string) error {
+func showPrincipals(pr *cli.Printer, all []client.Principal, args, head []string, pick func(client.Principal) client.Principal, rows func(client.Principal) [][]string) error {
 	picked := []client.Principal{}
 	lines := [][]string{head}
 	for _, p := range all {
@@ -57,7 +57,7 @@ func showPrincipals(a *cli.App, all []client.Principal, args, head []string, pic
 			lines = append(lines, r...)
 		}
 	}
-	return a.Show(picked, func(p *cli.Page) { p.Table(lines) })
+	return pr.Show(picked, func(p *cli.Page) { p.Table(lines) })
 }
 
 func principalsCommand(a *cli.App) *cobra.Command {

@@ -33,7 +33,7 @@ func listRequestsCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.ShowTable(a, all, []string{"REQUEST", "KIND", "SUBJECT", "BY", "EXPIRES", "STATE", "SUMMARY"}, func(r client.Request) []string {
+			return cli.ShowTable(&a.Printer, all, []string{"REQUEST", "KIND", "SUBJECT", "BY", "EXPIRES", "STATE", "SUMMARY"}, func(r client.Request) []string {
 				shown := named(ctx, c, r)
 				_, kind, subject := operationOf(shown)
 				return []string{fmt.Sprint(r.Sequence), kind, cli.OrDash(subject), r.Actor, r.Expires.Format(time.RFC3339), cli.RequestState(&r), cli.OrDash(shown.Summary)}

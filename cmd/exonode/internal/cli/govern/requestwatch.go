@@ -64,7 +64,7 @@ If your command fails or takes over a minute, it runs again a minute later.`,
 			defer c.Close()
 			notify := func(context.Context, *notice) error { return nil }
 			if command != "" {
-				notify = func(ctx context.Context, n *notice) error { return runFor(ctx, a, command, n) }
+				notify = func(ctx context.Context, n *notice) error { return runFor(ctx, &a.Printer, command, n) }
 			}
 			name := func(ctx context.Context, r client.Request) *client.Request { return named(ctx, c, r) }
 			r := a.Narrowed(c.Reader, "requests")
@@ -155,7 +155,7 @@ func watchRequests(ctx context.Context, a *cli.App, list func(context.Context) (
 				n := newNotice(r, name(soon, r))
 				cancel()
 				if !printed {
-					if err := printNotice(a, n); err != nil {
+					if err := printNotice(&a.Printer, n); err != nil {
 						return err
 					}
 				}
@@ -171,11 +171,11 @@ func watchRequests(ctx context.Context, a *cli.App, list func(context.Context) (
 	}
 }
 
-func printNotice(a *cli.App, n *notice) error {
-	if a.Output == "json" {
-		return a.EmitLine(n)
+func printNotice(pr *cli.Printer, n *notice) error {
+	if pr.Output == "json" {
+		return pr.EmitLine(n)
 	}
-	return a.Show(n, func(p *cli.Page) {
+	return pr.Show(n, func(p *cli.Page) {
 		p.Printf("%s\n", n.Text)
 		if n.whole != "" {
 			p.Printf("  > %s\n", cli.Visible(n.whole))
@@ -187,7 +187,7 @@ func printNotice(a *cli.App, n *notice) error {
 }
 
 // runFor runs a shell command for a request. The request never becomes part of the command line.
-func runFor(ctx context.Context, a *cli.App, command string, n *notice) error {
+func runFor(ctx context.Context, pr *cli.Printer, command string, n *notice) error {
 	input, err := json.Marshal(n)
 	if err != nil {
 		return err
@@ -199,8 +199,8 @@ func runFor(ctx context.Context, a *cli.App, command string, n *notice) error {
 		cmd = exec.CommandContext(ctx, "powershell", "-NoProfile", "-Command", command)
 	}
 	cmd.Stdin = bytes.NewReader(append(input, '\n'))
-	cmd.Stdout = a.Stderr
-	cmd.Stderr = a.Stderr
+	cmd.Stdout = pr.Stderr
+	cmd.Stderr = pr.Stderr
 	cmd.WaitDelay = time.Second
 	cmd.Env = os.Environ()
 	for name, value := range map[string]string{

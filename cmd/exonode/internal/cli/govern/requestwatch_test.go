@@ -23,7 +23,7 @@ import (
 func TestWatchRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out, notes strings.Builder
-		a := &cli.App{Stdout: &out, Stderr: &notes, Timeout: time.Second}
+		a := &cli.App{Printer: cli.Printer{Stdout: &out, Stderr: &notes}, Timeout: time.Second}
 		request := func(seq uint64) client.Request {
 			return client.Request{Sequence: seq, State: "open", Kind: "app.deploy", Actor: "ci", Missing: 1}
 		}
@@ -78,8 +78,8 @@ connected again
 func TestWatchExec(t *testing.T) {
 	const subject = `$(echo ran) '; echo "ran`
 	var out strings.Builder
-	a := &cli.App{Stderr: &out}
-	err := runFor(t.Context(), a, `printf '%s %s\n' "$EXONODE_REQUEST" "$EXONODE_REQUEST_SUBJECT"; cat`, newNotice(client.Request{Sequence: 7, Subject: subject + "\x00"}, new(client.Request)))
+	a := &cli.App{Printer: cli.Printer{Stderr: &out}}
+	err := runFor(t.Context(), &a.Printer, `printf '%s %s\n' "$EXONODE_REQUEST" "$EXONODE_REQUEST_SUBJECT"; cat`, newNotice(client.Request{Sequence: 7, Subject: subject + "\x00"}, new(client.Request)))
 	line, input, _ := strings.Cut(out.String(), "\n")
 	var got notice
 	if err := errors.Join(err, json.Unmarshal([]byte(input), &got)); err != nil || line != "7 "+subject+`\x00` || got.Subject != subject+"\x00" {
@@ -91,7 +91,7 @@ func TestWatchNamesOperation(t *testing.T) {
 	var out strings.Builder
 	r := client.Request{Workspace: "system", Kind: "governance.permit", Subject: gates.PermitSubject("prod", "app.deploy", "ci", "web")}
 	n := newNotice(r, &r)
-	err := runFor(t.Context(), &cli.App{Stderr: &out}, `echo "$EXONODE_REQUEST_WORKSPACE/$EXONODE_REQUEST_KIND/$EXONODE_REQUEST_SUBJECT"`, n)
+	err := runFor(t.Context(), &cli.Printer{Stderr: &out}, `echo "$EXONODE_REQUEST_WORKSPACE/$EXONODE_REQUEST_KIND/$EXONODE_REQUEST_SUBJECT"`, n)
 	if err != nil || out.String() != "prod/app.deploy/web\n" || !n.Permit || !strings.Contains(n.Text, ": app.deploy web;") {
 		t.Errorf("%s%+v: %v", &out, n, err)
 	}
@@ -99,7 +99,7 @@ func TestWatchNamesOperation(t *testing.T) {
 
 func TestWatchRenewsToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &cli.App{Stdout: io.Discard, Stderr: io.Discard, Timeout: time.Second, TokenFile: filepath.Join(t.TempDir(), "token")}
+		a := &cli.App{Printer: cli.Printer{Stdout: io.Discard, Stderr: io.Discard}, Timeout: time.Second, TokenFile: filepath.Join(t.TempDir(), "token")}
 		store := func(token string) {
 			if err := os.WriteFile(a.TokenFile, []byte(token), 0o600); err != nil {
 				t.Error(err)

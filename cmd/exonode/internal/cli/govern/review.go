@@ -21,7 +21,7 @@ func permitCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.ShowTable(a, all, []string{"PERMIT", "WORKSPACE", "KIND", "SUBJECT", "PRINCIPAL", "EXPIRES", "STATE"}, func(p client.Permit) []string {
+			return cli.ShowTable(&a.Printer, all, []string{"PERMIT", "WORKSPACE", "KIND", "SUBJECT", "PRINCIPAL", "EXPIRES", "STATE"}, func(p client.Permit) []string {
 				state := "open"
 				if p.Dangling {
 					state = "dangling"
@@ -50,7 +50,7 @@ func listReviewsCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.ShowTable(a, all, []string{"REVIEW", "EMERGENCY", "OPERATION", "BY", "DEADLINE", "STATE"}, func(r client.Review) []string {
+			return cli.ShowTable(&a.Printer, all, []string{"REVIEW", "EMERGENCY", "OPERATION", "BY", "DEADLINE", "STATE"}, func(r client.Review) []string {
 				state := "open"
 				if r.Overdue {
 					state = "overdue"

@@ -48,7 +48,7 @@ token.`,
 				return err
 			}
 			return a.WithClient(cmd, func(ctx context.Context, c *client.Client) (err error) {
-				doubtPrincipal(ctx, a, c, args[0])
+				doubtPrincipal(ctx, &a.Printer, c, args[0])
 				i := issuing{app: a, client: c, want: client.NewToken{Principal: args[0], Name: name, TTL: ttl}, token: credential.NewToken()}
 				if out != "" {
 					err = i.toFile(ctx, out)
@@ -59,7 +59,7 @@ token.`,
 					return err
 				}
 				// Show it even if it waits: nobody can do so once it is approved.
-				return showToken(a, i.token, args[0], out, i.sequence, i.request)
+				return showToken(&a.Printer, i.token, args[0], out, i.sequence, i.request)
 			})
 		},
 	}
@@ -70,7 +70,7 @@ token.`,
 }
 
 // doubtPrincipal prints a note if the principal of a new credential has no role. It may get one later.
-func doubtPrincipal(ctx context.Context, a *cli.App, c *client.Client, name string) {
+func doubtPrincipal(ctx context.Context, pr *cli.Printer, c *client.Client, name string) {
 	all, err := c.Principals(ctx, nil)
 	if err != nil {
 		return // if it matters, the change itself fails
@@ -85,9 +85,9 @@ func doubtPrincipal(ctx context.Context, a *cli.App, c *client.Client, name stri
 		return
 	}
 	if meant := gates.Similar(name, names); meant != "" {
-		a.Note("%s has no role: the nearest name that has one is %s", name, meant)
+		pr.Note("%s has no role: the nearest name that has one is %s", name, meant)
 	} else {
-		a.Note("%s has no role or team yet: `exonode grant add` gives one, once it is approved", name)
+		pr.Note("%s has no role or team yet: `exonode grant add` gives one, once it is approved", name)
 	}
 }
 
@@ -116,7 +116,7 @@ func registerCertificateCommand(a *cli.App) *cobra.Command {
 			}
 			id, _ := gates.CertificateToken(cert.RawSubjectPublicKeyInfo)
 			return changePeople(a, cmd, "registered "+id+" of "+args[0], func(ctx context.Context, c *client.Client) (uint64, error) {
-				doubtPrincipal(ctx, a, c, args[0])
+				doubtPrincipal(ctx, &a.Printer, c, args[0])
 				return c.RegisterCertificate(ctx, args[0], name, cert, ttl)
 			})
 		},
@@ -126,7 +126,7 @@ func registerCertificateCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func showToken(a *cli.App, t credential.Token, principal, out string, seq, request uint64) error {
+func showToken(pr *cli.Printer, t credential.Token, principal, out string, seq, request uint64) error {
 	shown := map[string]any{"id": t.ID, "principal": principal}
 	for name, n := range map[string]uint64{"sequence": seq, "request": request} {
 		if n > 0 {
@@ -135,10 +135,10 @@ func showToken(a *cli.App, t credential.Token, principal, out string, seq, reque
 	}
 	if out != "" {
 		shown["file"] = out
-		return a.Say(shown, "wrote token %s of %s to %s\n", t.ID, principal, out)
+		return pr.Say(shown, "wrote token %s of %s to %s\n", t.ID, principal, out)
 	}
 	shown["token"] = t.Text()
-	return a.Say(shown, "%s\n", t.Text())
+	return pr.Say(shown, "%s\n", t.Text())
 }
 
 func tokensCommand(a *cli.App) *cobra.Command {
@@ -170,7 +170,7 @@ clears expired tokens away after about 30 days, or sooner if they are in the way
 			return err
 		}
 		pick := func(p client.Principal) client.Principal { return client.Principal{Name: p.Name, Tokens: p.Tokens} }
-		return showPrincipals(a, all, args, []string{"PRINCIPAL", "ID", "NAME", "VALID", "BY", "ENTRY", "LAST USED"}, pick, func(p client.Principal) (rows [][]string) {
+		return showPrincipals(&a.Printer, all, args, []string{"PRINCIPAL", "ID", "NAME", "VALID", "BY", "ENTRY", "LAST USED"}, pick, func(p client.Principal) (rows [][]string) {
 			for _, t := range p.Tokens {
 				rows = append(rows, []string{p.Name, t.ID, cli.OrDash(t.Name), validity(t), cli.OrDash(t.By), fmt.Sprint(t.Sequence), used(t)})
 			}

@@ -60,16 +60,16 @@ measures the disk space of events that arrive one by one.`,
 				cfg.Row = func(r bench.Row) { fmt.Fprintf(a.Stderr, "        %s\n", r.Line()) }
 			}
 			if cmd.Flags().Changed("against") {
-				return benchAgainst(a, cmd, cfg, against, rounds)
+				return benchAgainst(&a.Printer, cmd, cfg, against, rounds)
 			}
 			if cmd.Flags().Changed("grow") {
-				return benchGrow(a, cmd, cfg, grow)
+				return benchGrow(&a.Printer, cmd, cfg, grow)
 			}
 			var err error
 			if cfg.TLS, err = a.ClientTLS(); err != nil {
 				return err
 			}
-			return runBench(a, cmd, cfg, benchstat)
+			return runBench(&a.Printer, cmd, cfg, benchstat)
 		},
 	}
 	flags := cmd.Flags()
@@ -108,7 +108,7 @@ func checkBenchFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-func benchAgainst(a *cli.App, cmd *cobra.Command, cfg bench.Config, binary string, rounds int) error {
+func benchAgainst(pr *cli.Printer, cmd *cobra.Command, cfg bench.Config, binary string, rounds int) error {
 	binary, err := exec.LookPath(binary)
 	if err != nil {
 		return cli.Misuse(cli.CodeUsage, "name the path of another build, such as ./exonode-old", fmt.Errorf("--against: %w", err))
@@ -120,10 +120,10 @@ func benchAgainst(a *cli.App, cmd *cobra.Command, cfg bench.Config, binary strin
 	case len(contest.Heats) == 0:
 		return err
 	}
-	return cmp.Or(err, a.Show(contest, func(p *cli.Page) { _ = contest.Text(p) }))
+	return cmp.Or(err, pr.Show(contest, func(p *cli.Page) { _ = contest.Text(p) }))
 }
 
-func benchGrow(a *cli.App, cmd *cobra.Command, cfg bench.Config, events uint64) error {
+func benchGrow(pr *cli.Printer, cmd *cobra.Command, cfg bench.Config, events uint64) error {
 	growth, err := bench.Grow(cmd.Context(), cfg, events)
 	switch {
 	case growth == nil:
@@ -131,10 +131,10 @@ func benchGrow(a *cli.App, cmd *cobra.Command, cfg bench.Config, events uint64) 
 	case len(growth.Stages) == 0:
 		return err
 	}
-	return cmp.Or(err, a.Show(growth, func(p *cli.Page) { _ = growth.Text(p) }))
+	return cmp.Or(err, pr.Show(growth, func(p *cli.Page) { _ = growth.Text(p) }))
 }
 
-func runBench(a *cli.App, cmd *cobra.Command, cfg bench.Config, benchstat bool) error {
+func runBench(pr *cli.Printer, cmd *cobra.Command, cfg bench.Config, benchstat bool) error {
 	report, err := bench.Run(cmd.Context(), cfg)
 	if report == nil {
 		return cli.Misuse("", "", err)
@@ -143,7 +143,7 @@ func runBench(a *cli.App, cmd *cobra.Command, cfg bench.Config, benchstat bool) 
 	case err != nil && len(report.Limits)+len(report.Rows) == 0:
 		return err
 	case benchstat:
-		return cmp.Or(err, report.Benchstat(a.Stdout))
+		return cmp.Or(err, report.Benchstat(pr.Stdout))
 	}
-	return cmp.Or(err, a.Show(report, func(p *cli.Page) { _ = report.Text(p) }))
+	return cmp.Or(err, pr.Show(report, func(p *cli.Page) { _ = report.Text(p) }))
 }

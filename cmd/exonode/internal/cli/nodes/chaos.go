@@ -109,7 +109,7 @@ func chaosVerbCommand(a *cli.App, verb string, dir *string) *cobra.Command {
 		Short:             help.short,
 		Example:           "  exonode chaos " + help.example,
 		Args:              cobra.ArbitraryArgs,
-		ValidArgsFunction: completeLab(a, dir),
+		ValidArgsFunction: completeLab(&a.Printer, dir),
 		RunE: onLab(a, dir, func(ctx context.Context, r *chaos.Remote, args []string) error {
 			words := []string{verb}
 			for _, arg := range args {
@@ -147,7 +147,7 @@ func chaosVerbCommand(a *cli.App, verb string, dir *string) *cobra.Command {
 }
 
 // completeLab completes the names of the lab's nodes.
-func completeLab(a *cli.App, dir *string) func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+func completeLab(pr *cli.Printer, dir *string) func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		names := []string{chaos.Leader, chaos.Follower, chaos.Any, chaos.Minority, chaos.Majority, chaos.All, chaos.App}
 		ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
@@ -291,7 +291,7 @@ func chaosUp(ctx context.Context, a *cli.App, dir string, nodes int, shared *lab
 	if err != nil {
 		return err
 	}
-	if err := printLabStatus(a, s); err != nil {
+	if err := printLabStatus(&a.Printer, s); err != nil {
 		return err
 	}
 	console, err := consoleURL(s.Access, s.Nodes[0].API)
@@ -404,7 +404,7 @@ func chaosStatusCommand(a *cli.App, dir *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printLabStatus(a, s)
+			return printLabStatus(&a.Printer, s)
 		}),
 	}
 }
@@ -418,7 +418,7 @@ or the word all.`,
 		Example: `  exonode chaos leads all
   exonode chaos leads n3,n4,n5`,
 		Args:              cobra.ExactArgs(1),
-		ValidArgsFunction: completeLab(a, dir),
+		ValidArgsFunction: completeLab(&a.Printer, dir),
 		RunE: onLab(a, dir, func(ctx context.Context, r *chaos.Remote, args []string) error {
 			leader, err := r.Leads(ctx, strings.Split(args[0], ","))
 			if err != nil {
@@ -429,8 +429,8 @@ or the word all.`,
 	}
 }
 
-func printLabStatus(a *cli.App, s chaos.LabStatus) error {
-	return a.Show(s, func(p *cli.Page) {
+func printLabStatus(pr *cli.Printer, s chaos.LabStatus) error {
+	return pr.Show(s, func(p *cli.Page) {
 		lines := [][]string{{"NODE", "STATE", "LEADER", "TERM", "ENTRIES", "APPLIED", "API"}}
 		for i, n := range s.Sample.Nodes {
 			state := "down"
@@ -521,7 +521,7 @@ func chaosScenariosCommand(a *cli.App) *cobra.Command {
 				}
 				rows = append(rows, row{name, s.Title, s.About})
 			}
-			return cli.ShowTable(a, rows, []string{"SCENARIO", "DESCRIPTION"}, func(r row) []string { return []string{r.Name, r.Title} })
+			return cli.ShowTable(&a.Printer, rows, []string{"SCENARIO", "DESCRIPTION"}, func(r row) []string { return []string{r.Name, r.Title} })
 		},
 	}
 }

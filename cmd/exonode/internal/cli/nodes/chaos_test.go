@@ -28,8 +28,8 @@ func TestRepeatAgainst(t *testing.T) {
 
 // TestNotStarted checks that an error of the supervisor is printed once, with its own code.
 func TestNotStarted(t *testing.T) {
-	err := notStarted(nil, []byte("a warning\n"+(&cli.App{Output: "json"}).Explain(cli.Failf(cli.CodeAddressInUse, "stop it", "a port is taken"))+"\n"))
-	if text := (&cli.App{Output: "text"}).Explain(err); text != "exonode: the lab failed to start: a port is taken (address_in_use)\n  stop it" {
+	err := notStarted(nil, []byte("a warning\n"+(&cli.Printer{Output: "json"}).Explain(cli.Failf(cli.CodeAddressInUse, "stop it", "a port is taken"))+"\n"))
+	if text := (&cli.Printer{Output: "text"}).Explain(err); text != "exonode: the lab failed to start: a port is taken (address_in_use)\n  stop it" {
 		t.Error(text)
 	}
 	err = notStarted(errors.New("exit status 2"), []byte("a panic\n"))
@@ -41,9 +41,9 @@ func TestNotStarted(t *testing.T) {
 // TestLabStatus checks that status shows a paused node as paused.
 func TestLabStatus(t *testing.T) {
 	var out bytes.Buffer
-	a := &cli.App{Stdout: &out, Output: "text"}
+	a := &cli.App{Printer: cli.Printer{Stdout: &out, Output: "text"}}
 	s := chaos.LabStatus{Nodes: []lab.Node{{Name: "n1"}, {Name: "n2"}}, Sample: history.Sample{Nodes: []history.NodeSample{{Name: "n1", Paused: true}, {Name: "n2"}}}}
-	if err := printLabStatus(a, s); err != nil {
+	if err := printLabStatus(&a.Printer, s); err != nil {
 		t.Fatal(err)
 	}
 	lines := strings.Split(out.String(), "\n")

@@ -134,7 +134,7 @@ func chaosTest(ctx context.Context, a *cli.App, f *chaosTestFlags, args []string
 		return err
 	}
 	var leave func(held bool) error
-	if cfg.Dir, leave, err = runDir(a, f.dir); err != nil {
+	if cfg.Dir, leave, err = runDir(&a.Printer, f.dir); err != nil {
 		return err
 	}
 	keep := false
@@ -148,8 +148,8 @@ func chaosTest(ctx context.Context, a *cli.App, f *chaosTestFlags, args []string
 
 	fmt.Fprintf(a.Stderr, "%s; seed %d\n", cmp.Or(s.Title, name), seed)
 	test := chaos.AppTest{
-		Scenario: s, Seed: seed, Command: programFor(a, l, args), Wait: f.wait, Stop: f.stop, Restart: f.restart, Expect: f.expect,
-		Enough: ctx.Done(), Progress: progressOf(a),
+		Scenario: s, Seed: seed, Command: programFor(&a.Printer, l, args), Wait: f.wait, Stop: f.stop, Restart: f.restart, Expect: f.expect,
+		Enough: ctx.Done(), Progress: progressOf(&a.Printer),
 	}
 	checking, stop := secondWord(ctx)
 	defer stop()
@@ -177,7 +177,7 @@ func chaosTest(ctx context.Context, a *cli.App, f *chaosTestFlags, args []string
 }
 
 // programFor returns a command whose environment connects it to a lab.
-func programFor(a *cli.App, l *lab.Lab, args []string) *exec.Cmd {
+func programFor(pr *cli.Printer, l *lab.Lab, args []string) *exec.Cmd {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = os.Environ()
 	for _, v := range labEnv(l.Access(), l.Addrs()) {
@@ -186,8 +186,8 @@ func programFor(a *cli.App, l *lab.Lab, args []string) *exec.Cmd {
 			cmd.Env = append(cmd.Env, v[0]+"="+v[1])
 		}
 	}
-	cmd.Stdout = cli.Unguarded(a.Stderr) // standard output is for the report
-	cmd.Stderr = cli.Unguarded(a.Stderr)
+	cmd.Stdout = cli.Unguarded(pr.Stderr) // standard output is for the report
+	cmd.Stderr = cli.Unguarded(pr.Stderr)
 	if !cli.IsTerminal(os.Stdin) { // reading a terminal would suspend a process outside its foreground group
 		cmd.Stdin = os.Stdin
 	}

@@ -97,8 +97,8 @@ func (f *chaosRunFlags) chosenSeed() uint64 {
 }
 
 // progressOf returns the function that prints the events of a run.
-func progressOf(a *cli.App) func(at time.Duration, text string) {
-	return func(at time.Duration, text string) { fmt.Fprintf(a.Stderr, "%7.1fs  %s\n", at.Seconds(), text) }
+func progressOf(pr *cli.Printer) func(at time.Duration, text string) {
+	return func(at time.Duration, text string) { fmt.Fprintf(pr.Stderr, "%7.1fs  %s\n", at.Seconds(), text) }
 }
 
 // chaosScenario loads the scenario that the flags name, and applies the flags to it.
@@ -156,7 +156,7 @@ func chaosRun(ctx context.Context, a *cli.App, f *chaosRunFlags, args []string) 
 		return cli.Misuse(cli.CodeFile, "choose another file with --report", fmt.Errorf("write the report: %w", err))
 	}
 	cfg := chaos.RunConfig{
-		Scenario: s, Seed: seed, Environment: f.environment, Version: a.Version, Progress: progressOf(a),
+		Scenario: s, Seed: seed, Environment: f.environment, Version: a.Version, Progress: progressOf(&a.Printer),
 	}
 	if f.against {
 		if err := configureAgainst(ctx, a, &cfg); err != nil {
@@ -168,7 +168,7 @@ func chaosRun(ctx context.Context, a *cli.App, f *chaosRunFlags, args []string) 
 		defer stop()
 	} else {
 		var leave func(held bool) error
-		if cfg.Dir, leave, err = runDir(a, f.dir); err != nil {
+		if cfg.Dir, leave, err = runDir(&a.Printer, f.dir); err != nil {
 			return err
 		}
 		defer func() { err = cmp.Or(err, leave(err == nil || ctx.Err() != nil)) }()
@@ -198,7 +198,7 @@ func chaosRun(ctx context.Context, a *cli.App, f *chaosRunFlags, args []string) 
 // runDir claims the directory for a run. If dir is "", it creates a temporary one. The caller must
 // call leave at the end. leave removes a temporary directory only if the cluster held or the run was
 // interrupted, because no seed reproduces the same history.
-func runDir(a *cli.App, dir string) (_ string, leave func(held bool) error, err error) {
+func runDir(pr *cli.Printer, dir string) (_ string, leave func(held bool) error, err error) {
 	var temp *outfile.TempDir
 	if dir == "" {
 		if temp, err = outfile.NewTempDir("", "chaos-run"); err != nil {
@@ -220,7 +220,7 @@ func runDir(a *cli.App, dir string) (_ string, leave func(held bool) error, err 
 				return err
 			}
 		}
-		fmt.Fprintf(a.Stderr, "%s has the data and the logs of the nodes\n", dir)
+		fmt.Fprintf(pr.Stderr, "%s has the data and the logs of the nodes\n", dir)
 		return nil
 	}, nil
 }

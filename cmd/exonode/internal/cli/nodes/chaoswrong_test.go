@@ -46,7 +46,7 @@ func TestLabStatusSaysWhatIsWrong(t *testing.T) {
 			s.Nodes = append(s.Nodes, lab.Node{Name: n.Name})
 		}
 		var out strings.Builder
-		if err := printLabStatus(&cli.App{Stdout: &out, Output: "text"}, s); err != nil {
+		if err := printLabStatus(&cli.Printer{Stdout: &out, Output: "text"}, s); err != nil {
 			t.Fatal(err)
 		}
 		if want := "\n\n" + strings.ReplaceAll(test.want, "|", "\n  ") + "\n"; !strings.HasSuffix(out.String(), want) {

@@ -60,7 +60,7 @@ Exit status:
 			if err := cmd.Context().Err(); err != nil {
 				return err
 			}
-			return showFindings(a, findings)
+			return showFindings(&a.Printer, findings)
 		},
 	}
 	f.register(cmd)
@@ -111,10 +111,10 @@ func (f *serveFlags) preflight(ctx context.Context, a *cli.App, exposed []string
 }
 
 // showFindings prints findings, and returns the error for the exit status.
-func showFindings(a *cli.App, findings []preflight.Finding) error {
+func showFindings(pr *cli.Printer, findings []preflight.Finding) error {
 	for i, f := range findings {
 		if f.Cause != nil {
-			text, hint := a.Describe(f.Cause)
+			text, hint := pr.Describe(f.Cause)
 			findings[i].Message = text
 			findings[i].Remedy = cmp.Or(hint, f.Remedy)
 		}
@@ -134,7 +134,7 @@ func showFindings(a *cli.App, findings []preflight.Finding) error {
 		summary = "The node can start, with " + plural.Of(n, "warning") + "."
 		status = cli.WithStatus(cli.ExitPending, cli.ErrSilent)
 	}
-	return cmp.Or(a.Show(map[string]any{"result": result, "findings": findings}, func(p *cli.Page) {
+	return cmp.Or(pr.Show(map[string]any{"result": result, "findings": findings}, func(p *cli.Page) {
 		for _, f := range findings {
 			p.Printf("%-8s %-12s %s\n", f.Result, f.Check, cli.Visible(f.Message))
 			if f.Remedy != "" {

@@ -162,7 +162,7 @@ func runDev(ctx context.Context, a *cli.App, cfg lab.Config, wanted *gates.Polic
 	served := false
 	err = chaos.Supervise(ctx, l, chaos.Hooks{
 		Command: labCommand,
-		Ended:   func(e lab.Ended) { explainEnd(a, l, e) },
+		Ended:   func(e lab.Ended) { explainEnd(&a.Printer, l, e) },
 		Deaf:    func(err error) { a.Note("`exonode chaos` can't reach this cluster: %v", err) },
 		Ready: func() error {
 			policy, err := labPolicy(ctx, a, l, wanted, cfg.Policy)
@@ -170,11 +170,11 @@ func runDev(ctx context.Context, a *cli.App, cfg lab.Config, wanted *gates.Polic
 				return err
 			}
 			served = true
-			err = printLab(a, l, policy, time.Since(start))
+			err = printLab(&a.Printer, l, policy, time.Since(start))
 			if api := l.Nodes()[0].API; api != devAPI && cfg.Port == 0 {
 				a.Note("\nThis cluster does not use the usual ports. Set EXONODE_ADDR as shown above: otherwise, commands go to %s.", devAPI)
 			}
-			noteReach(a, cfg, host)
+			noteReach(&a.Printer, cfg, host)
 			return err
 		},
 	})
@@ -195,7 +195,7 @@ func newLab(ctx context.Context, cfg lab.Config) (*lab.Lab, error) {
 }
 
 // explainEnd tells the user why a node ended, and how to replace it if a restart doesn't help.
-func explainEnd(a *cli.App, l *lab.Lab, e lab.Ended) {
+func explainEnd(pr *cli.Printer, l *lab.Lab, e lab.Ended) {
 	data := l.DataDir(e.Name)
 	if full, err := filepath.Abs(data); err == nil { // the user's shell may be elsewhere
 		data = full
@@ -203,7 +203,7 @@ func explainEnd(a *cli.App, l *lab.Lab, e lab.Ended) {
 	move := cli.Quoted([]string{"mv", data, data + ".old"})
 	switch {
 	case l.Damaged(e.Name):
-		a.Note(`%s stopped: its data is damaged, and it could not repair it. Its log is %s
+		pr.Note(`%s stopped: its data is damaged, and it could not repair it. Its log is %s
 It tries again while most other nodes run; no event is lost then. To replace it by hand, run:
 
   exonode cluster remove %s
@@ -211,12 +211,12 @@ It tries again while most other nodes run; no event is lost then. To replace it 
 
 It then starts again as a new node.`, e.Name, e.Log, e.Name, move)
 	case l.Removed(e.Name):
-		a.Note(`%s stopped: it was removed from the cluster. To let it join as a new node, run:
+		pr.Note(`%s stopped: it was removed from the cluster. To let it join as a new node, run:
 
   %s
 `, e.Name, move)
 	default:
-		a.Note("%s exited (%v); restarting it. Its log is %s", e.Name, e.Err, e.Log)
+		pr.Note("%s exited (%v); restarting it. Its log is %s", e.Name, e.Err, e.Log)
 	}
 }
 
@@ -225,7 +225,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-func printLab(a *cli.App, l *lab.Lab, policy *gates.Policy, took time.Duration) error {
+func printLab(pr *cli.Printer, l *lab.Lab, policy *gates.Policy, took time.Duration) error {
 	type row struct {
 		lab.Node
 		Data string `json:"data"`
@@ -247,7 +247,7 @@ func printLab(a *cli.App, l *lab.Lab, policy *gates.Policy, took time.Duration) 
 		return err
 	}
 	connect, _ := exports(labEnv(l.Access(), addrs))
-	return a.Show(rows, func(p *cli.Page) {
+	return pr.Show(rows, func(p *cli.Page) {
 		lines := [][]string{{"NODE", "API", "PEERS", "LOG"}}
 		for _, r := range rows {
 			lines = append(lines, []string{r.Name, l.Access().URL(r.API), r.Peer, r.Log})

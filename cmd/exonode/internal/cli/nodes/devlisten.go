@@ -45,10 +45,10 @@ func listenArgs(host string, n lab.Node) []string {
 }
 
 // noteReach says what --api-listen exposes, or that a container needs this flag.
-func noteReach(a *cli.App, cfg lab.Config, host string) {
+func noteReach(pr *cli.Printer, cfg lab.Config, host string) {
 	if host == "" {
 		if inContainer() {
-			a.Note("\nIn a container, published ports can't reach this cluster, since it listens only on loopback.\nTo serve them, pass --api-listen 0.0.0.0:7482.")
+			pr.Note("\nIn a container, published ports can't reach this cluster, since it listens only on loopback.\nTo serve them, pass --api-listen 0.0.0.0:7482.")
 		}
 		return
 	}
@@ -59,9 +59,9 @@ func noteReach(a *cli.App, cfg lab.Config, host string) {
 	if !cfg.TLS {
 		risks = append(risks, "The traffic isn't encrypted. To encrypt it, pass --tls.")
 	}
-	a.Note("\nThe API listens on all addresses of this host, with one port per node from %d on.\n%s", cfg.Port, strings.Join(risks, "\n"))
+	pr.Note("\nThe API listens on all addresses of this host, with one port per node from %d on.\n%s", cfg.Port, strings.Join(risks, "\n"))
 	if inContainer() {
-		a.Note("Outside the container, replace the ports above with the published ones.")
+		pr.Note("Outside the container, replace the ports above with the published ones.")
 	}
 }
 

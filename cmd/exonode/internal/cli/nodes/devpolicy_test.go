@@ -20,7 +20,7 @@ import (
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"exonode": func() {
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-		a := &cli.App{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Groups: []cli.Group{Group}}
+		a := &cli.App{Printer: cli.Printer{Stdout: os.Stdout, Stderr: os.Stderr}, Stdin: os.Stdin, Groups: []cli.Group{Group}}
 		status := a.Run(ctx, os.Args[1:])
 		stop()
 		os.Exit(status)
@@ -48,7 +48,7 @@ func TestDevPolicy(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		out := &stopWhenReady{stop: stop}
-		a := &cli.App{Stdin: strings.NewReader(document), Stdout: out, Stderr: out, Timeout: time.Minute}
+		a := &cli.App{Printer: cli.Printer{Stdout: out, Stderr: out}, Stdin: strings.NewReader(document), Timeout: time.Minute}
 		cfg := lab.Config{Binary: "exonode", Nodes: 1, Dir: dir, Principals: true}
 		wanted, err := devPolicy(a, &cfg, "-")
 		if err == nil {

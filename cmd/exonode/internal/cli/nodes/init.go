@@ -83,7 +83,7 @@ principal, such as ci, that principal gets no files either. It may submit events
 					return cli.Usagef("use --people and --protect together, as in `exonode init --people ann,bob,cho --protect none`, " +
 						"and without --policy, --environment, --principal or --principals")
 				}
-				return initByAnswers(a, &f)
+				return initByAnswers(&a.Printer, &f)
 			}
 			if !decided && isInteractive(a) {
 				return initByInterview(cmd.Context(), a, &f)
@@ -145,7 +145,7 @@ func initByFlags(a *cli.App, f *initFlags) error {
 			return err
 		}
 	}
-	if err := createCluster(a, f, policy, principals, nil); err != nil {
+	if err := createCluster(&a.Printer, f, policy, principals, nil); err != nil {
 		return err
 	}
 	if f.principals && a.Output == "text" {
@@ -183,11 +183,11 @@ func initByInterview(ctx context.Context, a *cli.App, f *initFlags) error {
 	if err := v.askErasableNames(ctx, &f.erasableNames); err != nil {
 		return err
 	}
-	return createTeam(a, f, plan)
+	return createTeam(&a.Printer, f, plan)
 }
 
 // initByAnswers is initByInterview with the answers in flags.
-func initByAnswers(a *cli.App, f *initFlags) error {
+func initByAnswers(pr *cli.Printer, f *initFlags) error {
 	people, err := readPeople(f.people)
 	if err != nil {
 		return cli.Usagef("--people: %w", err)
@@ -201,12 +201,12 @@ func initByAnswers(a *cli.App, f *initFlags) error {
 		return cli.Usagef("--protect: %w", err)
 	}
 	for _, d := range doubts {
-		a.Note("note: --protect: %s", d.Text)
+		pr.Note("note: --protect: %s", d.Text)
 	}
 	if err := f.placeTeamFiles(); err != nil {
 		return err
 	}
-	return createTeam(a, f, plan)
+	return createTeam(pr, f, plan)
 }
 
 // placeTeamFiles chooses the policy's file, and returns an error if createTeam would overwrite anything.
@@ -231,21 +231,21 @@ const limitOfTwo = "with only two people, if one leaves or loses their files, th
 	"appoint a successor or get any approval. That then takes `exonode cluster recover`, with all nodes stopped."
 
 // createTeam writes the policy, the credentials and the cluster file of a plan.
-func createTeam(a *cli.App, f *initFlags, plan *founders.TeamPlan) error {
+func createTeam(pr *cli.Printer, f *initFlags, plan *founders.TeamPlan) error {
 	plan.ErasableNames = f.erasableNames
 	document := plan.Document()
 	policy, err := policyfile.Parse(document)
 	if err != nil {
 		return err
 	}
-	if err := createCluster(a, f, &policy, founders.For(&policy, false, plan.Founders()), document); err != nil {
+	if err := createCluster(pr, f, &policy, founders.For(&policy, false, plan.Founders()), document); err != nil {
 		return err
 	}
-	a.Note("\nThe policy is in %s. Its first lines say how to change it.", f.policy)
-	a.Note("A second person must approve erasures, releases of legal holds, recorded losses, new tokens and roles,\n" +
+	pr.Note("\nThe policy is in %s. Its first lines say how to change it.", f.policy)
+	pr.Note("A second person must approve erasures, releases of legal holds, recorded losses, new tokens and roles,\n" +
 		"and changes to the policy, such as retention periods. One person can place a legal hold.")
 	if len(plan.People) == 2 {
-		a.Note("\nwarning: %s\nTo start with three people, delete these new files, and run `exonode init` again.", limitOfTwo)
+		pr.Note("\nwarning: %s\nTo start with three people, delete these new files, and run `exonode init` again.", limitOfTwo)
 	}
 	return nil
 }
@@ -299,7 +299,7 @@ func writeCluster(f *initFlags, c *node.ClusterFile, credentials []founders.Cred
 
 // createCluster writes the cluster file and the founders' credentials, and says what to do with them. If
 // document isn't nil, it becomes the policy file.
-func createCluster(a *cli.App, f *initFlags, policy *gates.Policy, principals []founders.Founder, document []byte) error {
+func createCluster(pr *cli.Printer, f *initFlags, policy *gates.Policy, principals []founders.Founder, document []byte) error {
 	c, credentials, err := newClusterFile(f.name, policy, principals)
 	if err != nil {
 		return err
@@ -307,9 +307,9 @@ func createCluster(a *cli.App, f *initFlags, policy *gates.Policy, principals []
 	if err := writeCluster(f, c, credentials, document); err != nil {
 		return err
 	}
-	a.WarnOfGit(f.out)
+	pr.WarnOfGit(f.out)
 	if founders.IsTrial(policy) {
-		a.Note("warning: %s is a trial's policy, which one legislator can change at once. For production, remove its override for governance.amend", f.policy)
+		pr.Note("warning: %s is a trial's policy, which one legislator can change at once. For production, remove its override for governance.amend", f.policy)
 	}
 	result := struct {
 		File        string `json:"file"`
@@ -322,10 +322,10 @@ func createCluster(a *cli.App, f *initFlags, policy *gates.Policy, principals []
 	if result.Open {
 		result.Credentials = ""
 		if c.Genesis.Environment == string(gates.Production) {
-			a.Note("warning: this cluster is open permanently: anyone who reaches its API may do everything. For production, answer the questions of `exonode init` on a terminal, or create it with --principals")
+			pr.Note("warning: this cluster is open permanently: anyone who reaches its API may do everything. For production, answer the questions of `exonode init` on a terminal, or create it with --principals")
 		}
 	}
-	return a.Show(result, func(p *cli.Page) {
+	return pr.Show(result, func(p *cli.Page) {
 		printFounders(p, f.dir, credentials)
 		p.Printf(`wrote %s
   chain    %s

@@ -79,7 +79,7 @@ func newSite(t *testing.T) *site {
 	for _, f := range s.files {
 		s.write(f.name, f.content(0))
 	}
-	create := initCommand(&cli.App{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard, Output: "text"})
+	create := initCommand(&cli.App{Printer: cli.Printer{Stdout: io.Discard, Stderr: io.Discard, Output: "text"}, Stdin: strings.NewReader("")})
 	create.SetArgs([]string{"--environment", "development"})
 	must(t, create.ExecuteContext(ctx))
 	return s

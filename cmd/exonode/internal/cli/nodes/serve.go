@@ -283,7 +283,7 @@ func fitHost(cfg node.Config) {
 // fatal returns the function that ends the process after a store failed. Several goroutines may call
 // it: the first one logs the reason, and none of them continues. If the node asks for it, the program
 // starts again in the same process, so that no supervisor is needed.
-func fatal(a *cli.App, logger *slog.Logger, exit func(int)) func(error) {
+func fatal(pr *cli.Printer, logger *slog.Logger, exit func(int)) func(error) {
 	var once sync.Once
 	return func(err error) {
 		once.Do(func() {
@@ -291,7 +291,7 @@ func fatal(a *cli.App, logger *slog.Logger, exit func(int)) func(error) {
 				logger.Error("the node must restart", "error", cli.PlainText(err))
 				err = errors.Join(err, execSelf())
 			}
-			text, hint := a.Describe(err)
+			text, hint := pr.Describe(err)
 			hint = cmp.Or(hint, "check the disk, and restart the node")
 			logger.Error("the node must stop", "code", cli.CodeOf(err), "error", text, "hint", hint)
 			exit(cli.ExitFatal)
@@ -363,7 +363,7 @@ func (f *serveFlags) config(a *cli.App, logger *slog.Logger) (node.Config, error
 		Standby:      f.standby,
 		Rehearsal:    f.rehearsal,
 		Logger:       logger,
-		Fatal:        fatal(a, logger, os.Exit),
+		Fatal:        fatal(&a.Printer, logger, os.Exit),
 	}
 	cfg.API.PrivateMetrics = f.privateMetrics
 	cfg.API.WorkspaceRate = f.workspaceRate

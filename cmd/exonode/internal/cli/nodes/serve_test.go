@@ -46,7 +46,7 @@ func TestFatal(t *testing.T) {
 		t.Fatal(err)
 	}
 	ended := make(chan int)
-	end := fatal(new(cli.App), logger, func(status int) { ended <- status })
+	end := fatal(new(cli.Printer), logger, func(status int) { ended <- status })
 	full := fmt.Errorf("ledger: write 1.log: %w", syscall.ENOSPC)
 	for range 2 { // several stores may fail at once
 		go end(full)
@@ -71,7 +71,7 @@ func TestFatalDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	ended := make(chan int)
-	go fatal(new(cli.App), logger, func(status int) { ended <- status })(fmt.Errorf("apply: %w", &ledger.CorruptError{Part: "header", Found: "a wrong checksum"}))
+	go fatal(new(cli.Printer), logger, func(status int) { ended <- status })(fmt.Errorf("apply: %w", &ledger.CorruptError{Part: "header", Found: "a wrong checksum"}))
 	<-ended
 	if text := out.String(); !strings.Contains(text, "code=corrupt ") || !strings.Contains(text, "exonode cluster remove") || strings.Contains(text, "check the disk") {
 		t.Errorf("it says %q", text)

@@ -52,8 +52,8 @@ type covered struct {
 }
 
 // awaitCheckpoint waits for a checkpoint of at least size entries.
-func awaitCheckpoint(ctx context.Context, a *cli.App, c *client.Client, wait string, size uint64) (covered, error) {
-	n, err := a.WarnOfOutages(cli.CheckpointReader(c, wait)).Checkpoint(ctx, size)
+func awaitCheckpoint(ctx context.Context, pr *cli.Printer, c *client.Client, wait string, size uint64) (covered, error) {
+	n, err := pr.WarnOfOutages(cli.CheckpointReader(c, wait)).Checkpoint(ctx, size)
 	if err != nil {
 		return covered{}, err
 	}

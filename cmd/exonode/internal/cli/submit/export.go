@@ -184,7 +184,7 @@ func (r *linesRun) noteExports(ctx context.Context) {
 	if r.exports == nil {
 		return
 	}
-	r.exports.print(r.a)
+	r.exports.print(&r.a.Printer)
 	if r.exports.erasableNames && !erasesNames(ctx, r.a) {
 		r.a.Note("warning: the export has erasable subjects or actors; the chain keeps them for ever, unless its policy has `erasable_names: true`")
 	}

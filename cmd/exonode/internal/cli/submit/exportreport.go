@@ -105,27 +105,27 @@ var omissions = []struct {
 }
 
 // print writes the report as notes.
-func (x *exportReport) print(a *cli.App) {
+func (x *exportReport) print(pr *cli.Printer) {
 	var total uint64
 	for _, c := range x.LeftOut {
 		total += c.Count
 	}
 	if total > 0 {
-		a.Note("left out %s of the export:", plural.Of(total, "entry"))
+		pr.Note("left out %s of the export:", plural.Of(total, "entry"))
 	}
 	for _, o := range omissions {
 		switch c := x.LeftOut[o.why]; {
 		case c == nil:
 		case o.why == omitSystem:
-			a.Note("  %d %s", c.Count, o.text)
+			pr.Note("  %d %s", c.Count, o.text)
 		case o.why == omitAct:
-			a.Note("  %d %s:", c.Count, o.text)
+			pr.Note("  %d %s:", c.Count, o.text)
 		default:
-			a.Note("  %d %s (%s)", c.Count, o.text, c.where())
+			pr.Note("  %d %s (%s)", c.Count, o.text, c.where())
 		}
 	}
 	for _, kind := range slices.Sorted(maps.Keys(x.Acts)) {
-		a.Note("    %d %s (%s)", x.Acts[kind].Count, kind, x.Acts[kind].where())
+		pr.Note("    %d %s (%s)", x.Acts[kind].Count, kind, x.Acts[kind].where())
 	}
 	for _, change := range []struct {
 		entryCount
@@ -136,11 +136,11 @@ func (x *exportReport) print(a *cli.App) {
 		{x.WithoutApproval, "had an approval, a permit or an emergency, but the policy applies again"},
 	} {
 		if change.Count > 0 {
-			a.Note("%s %s (%s of the export)", plural.Of(change.Count, "event"), change.text, change.where())
+			pr.Note("%s %s (%s of the export)", plural.Of(change.Count, "event"), change.text, change.where())
 		}
 	}
 	if x.extract {
-		a.Note("an extract has only chosen entries, so its history may have further events and acts")
+		pr.Note("an extract has only chosen entries, so its history may have further events and acts")
 	}
 }
 

@@ -21,7 +21,7 @@ const followEvery = 200 * time.Millisecond
 // unavailable.
 func (r *linesRun) follow(ctx context.Context) error {
 	files := r.state.Follow
-	outage := newOutage(r.a)
+	outage := newOutage(&r.a.Printer)
 	defer outage.job.Stop()
 	submit := func(log *logfollow.Reader, file *logfollow.File, grows bool) error {
 		return r.submitFollowed(ctx, log, file, grows)
@@ -93,9 +93,9 @@ func (r *linesRun) submitFollowed(ctx context.Context, log *logfollow.Reader, fi
 // outage tracks whether the cluster is unavailable.
 type outage struct{ job *cli.Job }
 
-func newOutage(a *cli.App) outage {
-	announce := func(err error) { a.Note("the cluster is unavailable (%s): retrying", cli.CodeOf(err)) }
-	return outage{a.NewJob(cli.JobConfig{Undone: "nothing submitted", Resumed: "the cluster is available again", Announce: announce})}
+func newOutage(pr *cli.Printer) outage {
+	announce := func(err error) { pr.Note("the cluster is unavailable (%s): retrying", cli.CodeOf(err)) }
+	return outage{pr.NewJob(cli.JobConfig{Undone: "nothing submitted", Resumed: "the cluster is available again", Announce: announce})}
 }
 
 // filter returns the error of a poll, unless a later poll can succeed. It reports an outage until it ends.

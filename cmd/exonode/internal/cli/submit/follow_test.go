@@ -17,7 +17,7 @@ import (
 
 func TestFollowReportsEachOutage(t *testing.T) {
 	var notes strings.Builder
-	r := newOutage(&cli.App{Stderr: &notes})
+	r := newOutage(&cli.Printer{Stderr: &notes})
 	defer r.job.Stop()
 	down := &api.Error{Code: api.NoLeader}
 	if err := errors.Join(r.filter(nil), r.filter(down), r.filter(down), r.filter(nil), r.filter(logfollow.ErrTruncated), r.filter(down)); err != nil {

@@ -39,9 +39,9 @@ func meantKinds(ctx context.Context, c *client.Client, submitted ...string) map[
 }
 
 // warnOfKinds warns about accepted events whose kinds are probably misspelt.
-func warnOfKinds(ctx context.Context, a *cli.App, c *client.Client, submitted ...string) {
+func warnOfKinds(ctx context.Context, pr *cli.Printer, c *client.Client, submitted ...string) {
 	meant := meantKinds(ctx, c, submitted...)
 	for _, kind := range slices.Sorted(maps.Keys(meant)) {
-		a.Note("warning: kind %s is not in the catalog; did you mean %s?", cli.Visible(kind), meant[kind])
+		pr.Note("warning: kind %s is not in the catalog; did you mean %s?", cli.Visible(kind), meant[kind])
 	}
 }

@@ -112,7 +112,7 @@ func submitOne(a *cli.App, outer context.Context, f *submitFlags, ev chain.Event
 	}
 	sign(&ev)
 	if f.emergency != "" {
-		if err := declareEmergency(ctx, a, c, &ev, f.emergency); err != nil {
+		if err := declareEmergency(ctx, &a.Printer, c, &ev, f.emergency); err != nil {
 			return err
 		}
 		sign(&ev) // it has one more cause
@@ -137,10 +137,10 @@ func submitOne(a *cli.App, outer context.Context, f *submitFlags, ev chain.Event
 	if err != nil {
 		return err
 	}
-	warnOfKinds(ctx, a, c, ev.Kind)
+	warnOfKinds(ctx, &a.Printer, c, ev.Kind)
 	v := newAckView(ack)
 	if f.wait == cli.WaitFinal || f.wait == cli.WaitWitnessed {
-		if v.covered, err = awaitCheckpoint(ctx, a, c, f.wait, ack.Sequence+1); err != nil {
+		if v.covered, err = awaitCheckpoint(ctx, &a.Printer, c, f.wait, ack.Sequence+1); err != nil {
 			a.Note("sealed as entry %d, but not %s yet", ack.Sequence, f.wait)
 			return err
 		}
@@ -162,15 +162,15 @@ func submitOne(a *cli.App, outer context.Context, f *submitFlags, ev chain.Event
 
 // declareEmergency declares an emergency, so that the event doesn't wait for approval. It adds the declaration's
 // entry to the event's causes.
-func declareEmergency(ctx context.Context, a *cli.App, c *client.Client, ev *chain.Event, reason string) error {
+func declareEmergency(ctx context.Context, pr *cli.Printer, c *client.Client, ev *chain.Event, reason string) error {
 	seq, review, err := c.DeclareEmergency(ctx, ev, client.Emergency{Reason: reason})
 	switch {
 	case err != nil:
 		return fmt.Errorf("declare an emergency: %w", err)
 	case seq == 0:
-		a.Note("no emergency declared: the event requires no approval")
+		pr.Note("no emergency declared: the event requires no approval")
 	default:
-		a.Note("emergency declared by entry %d, to be reviewed as %s", seq, review)
+		pr.Note("emergency declared by entry %d, to be reviewed as %s", seq, review)
 	}
 	return nil
 }

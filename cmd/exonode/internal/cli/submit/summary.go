@@ -61,7 +61,7 @@ func (r *linesRun) finish(ctx context.Context, result linesResult) (err error) {
 	if err := r.summary(result); err != nil {
 		return err
 	}
-	warnOfKinds(ctx, r.a, r.c, slices.Collect(maps.Keys(r.kinds))...)
+	warnOfKinds(ctx, &r.a.Printer, r.c, slices.Collect(maps.Keys(r.kinds))...)
 	if r.failedFiles > 0 {
 		return cli.Failf(cli.CodeInput,
 			"when you repeat the command, pass `--run "+cli.Quoted([]string{r.state.Run})+"`: it then skips what is recorded",
@@ -89,7 +89,7 @@ func awaitAll(ctx context.Context, a *cli.App, c *client.Client, wait string) (c
 	if err != nil {
 		return covered{}, err
 	}
-	return awaitCheckpoint(ctx, a, c, wait, head.Size)
+	return awaitCheckpoint(ctx, &a.Printer, c, wait, head.Size)
 }
 
 func (r *linesRun) summary(s linesResult) error {
