@@ -1945,20 +1945,16 @@ def main() -> int:
     parser.add_argument("--follow", metavar="FILE", help="if the extract verifies, write the trust file that its steps lead to")
     parser.add_argument("--json", action="store_true", help="print what the extract proves as JSON")
     parser.add_argument("--trust", metavar="FILE", help="the trust file (`exonode trust export`)")
-    parser.add_argument("--policy", help=argparse.SUPPRESS)  # the former name of --trust
     args = parser.parse_args()
-    if args.trust and args.policy and args.trust != args.policy:
-        parser.error("--policy is the former name of --trust: give only --trust")
-    args.policy = args.trust or args.policy
     if not args.export and (args.checkpoint or not args.receipt):
         parser.error("give an export, or only --receipt")
     kept = tuple(itertools.chain(*args.expect_kept))
     if len(dict(kept)) < len(kept):
         parser.error("--expect-kept has two periods for the same kinds")
     expect = Expect(args.expect_workspace or "", args.expect_complete, args.expect_from or "", args.expect_to or "", kept, args.expect_intact)
-    if any(expect) and not args.policy:
+    if any(expect) and not args.trust:
         parser.error("the --expect flags need --trust: without a trust file, nothing is proven")
-    if args.follow is not None and (args.follow in ("", "-") or not args.policy):
+    if args.follow is not None and (args.follow in ("", "-") or not args.trust):
         parser.error("give --follow the file to write, and --trust the one to start from")
     if expect.end and expect.end <= expect.start:
         parser.error("the expected period must end after its start; the end is exclusive")
@@ -1973,21 +1969,21 @@ def main() -> int:
             if args.checkpoint or args.receipt:
                 parser.error("an extract has its own checkpoint: omit --checkpoint and --receipt")
             with contextlib.redirect_stdout(io.StringIO()) as signers:
-                result, followed = verify_extract(lines, Policy(read_text(args.policy)) if args.policy else None,
+                result, followed = verify_extract(lines, Policy(read_text(args.trust)) if args.trust else None,
                                                   args.previous, expect, args.allow_later_start)
             if args.follow and followed:
                 need('+steps"' in lines[0].partition(",")[0], "the extract has no steps: ask for one from `exonode export --steps`")
                 write_trust_file(args.follow, followed)
             print(json.dumps(result) if args.json else "\n".join([*describe_extract(result, expect), signers.getvalue() + UNCHECKED]))
             return 0
-        if args.previous or args.json or args.follow or any(expect) or args.policy and not (args.checkpoint or args.receipt):
+        if args.previous or args.json or args.follow or any(expect) or args.trust and not (args.checkpoint or args.receipt):
             need(not args.export or data.startswith((b"exonode-export/", b'{"format":"exonode-export/', b"c2sp.org/")),
                  "the file is not an extract")
             parser.error("--previous, --follow, --json and the --expect flags are for an extract, and so is --trust without --checkpoint or --receipt")
-        if not args.policy and (args.checkpoint or args.receipt):
+        if not args.trust and (args.checkpoint or args.receipt):
             parser.error("use --trust with --checkpoint or --receipt")
-        if args.policy:
-            policy = Policy(read_text(args.policy))
+        if args.trust:
+            policy = Policy(read_text(args.trust))
         if args.export:
             export = read_export(data)
             chain = verify_chain(export)
