@@ -154,7 +154,7 @@ stall: # After a few elections, leaders stop proposing.
 tree_dropped: # A large commit leaves the entries that it has hashed in advance out of the Merkle tree.
   busy: true
   edits:
-  - in: ledger
+  - in: node/ledger
     find: "s.tree = p.tree\n"
     before: |
       if planted("tree_dropped") { return p.entries }
@@ -198,7 +198,7 @@ verdict: # The leader permits every event, whatever the policy says.
 watch_gap: # A watch skips some entries.
   checkers: [watches]
   edits:
-  - in: server
+  - in: node/server
     find: "found, err := w.search.Examine(ctx, &record)"
     before: |
       if planted("watch_gap") && record.Sequence%512 == 511 { continue }
@@ -206,7 +206,7 @@ watch_gap: # A watch skips some entries.
 watch_twice: # A watch sends some entries twice.
   checkers: [watches]
   edits:
-  - in: server
+  - in: node/server
     find: "batch = append(batch, entry)\n"
     after: |
       if planted("watch_twice") && record.Sequence%512 == 511 { batch = append(batch, entry) }
