@@ -24,6 +24,7 @@ protect:
 func TestAdvicePolicyGap(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{Principals: true, Policy: []byte(protectsRotations + "  - {what: auth.suspend}\n")})
+	c.policyAt("n1", 3) // a request to rotate a node's keys names those that the chain has
 	a := c.advice(health.CodePolicyGap)
 	a.isNotice()
 	a.says("auth.suspend never applies", "Remove the item")
