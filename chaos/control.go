@@ -306,9 +306,6 @@ func (r *Remote) Running() bool {
 	return err == nil && conn.Close() == nil
 }
 
-// Dir returns the lab's directory.
-func (r *Remote) Dir() string { return r.dir }
-
 // Do carries out an action and returns a description of what it did. If the supervisor considers
 // the action invalid, the error wraps ErrAction.
 func (r *Remote) Do(ctx context.Context, a Action) (string, error) {

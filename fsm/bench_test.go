@@ -101,9 +101,9 @@ func BenchmarkApplyBatch(b *testing.B) {
 	}
 }
 
-// BenchmarkCheckRecord is what a voter does with each entry before it cosigns, under the
+// BenchmarkCheckSealed is what a voter does with each entry before it cosigns, under the
 // rules that production begins with.
-func BenchmarkCheckRecord(b *testing.B) {
+func BenchmarkCheckSealed(b *testing.B) {
 	for _, gated := range []int{0, 1, 1000} {
 		b.Run(fmt.Sprintf("principals=%d", gated), func(b *testing.B) {
 			r, h := begun(b, gates.Production)

@@ -439,7 +439,7 @@ func TestClientSignatures(t *testing.T) {
 			}
 			return replay.Check(&e)
 		},
-		"voter": (*fsm.Replay).CheckRecord,
+		"voter": func(replay *fsm.Replay, rec *chain.Record) error { return replay.CheckSealed(rec, new(chain.Layout)) },
 	} {
 		replay := fsm.NewReplay()
 		var err error
@@ -543,7 +543,7 @@ func (r *replica) vote() (err error) {
 	for seq := uint64(0); seq < r.store.Meta().Head.Size && err == nil; seq++ {
 		var rec chain.Record
 		if rec, err = r.store.Record(seq); err == nil {
-			err = replay.CheckRecord(&rec)
+			err = replay.CheckSealed(&rec, new(chain.Layout))
 		}
 	}
 	return err

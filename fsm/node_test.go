@@ -506,7 +506,7 @@ func (r *replica) sameByRecords(want *fsm.Replay, stopped bool) {
 		if err == nil && !stopped {
 			err = replay.CheckSealed(&rec, &layout)
 		} else if err == nil {
-			err = replay.CheckRecord(&rec)
+			err = replay.CheckSealed(&rec, new(chain.Layout))
 		}
 		if err == nil && stopped && seq%5 == 0 {
 			replay, err = resumed(replay, chain.Head{Size: seq + 1, Hash: chain.HeaderHash(rec.Header), Time: r.header(seq).Time})

@@ -96,18 +96,6 @@ func (v *View) Erasable(e *chain.Entry) error {
 	return v.state.redactable(redactionTarget{header: &e.Header, payload: payloadIn(e)})
 }
 
-// Redactable is Erasable for an entry of which only the header is known. Every hold for its time then covers a request.
-func (v *View) Redactable(h *chain.Header) error {
-	return v.state.redactable(redactionTarget{header: h})
-}
-
-// WithoutHold returns the view as it would be without a legal hold, to find out what its release would allow.
-func (v *View) WithoutHold(id string) *View {
-	without := *v
-	without.state.gates = v.state.gates.WithoutHold(id)
-	return &without
-}
-
 func (s *state) redactable(t redactionTarget) error {
 	if err := s.held(t); err != nil {
 		return err

@@ -76,7 +76,7 @@ func TestUnderReviewIsNotRedacted(t *testing.T) {
 		return r.results(h.batch(r.View().Revision(), h.redact(r.View(), event.Sequence)))[0]
 	}
 	header := r.header(event.Sequence)
-	if got, err := redact(), r.View().Redactable(&header); got.Status != fsm.Refused || !errors.Is(got.Err, fsm.ErrUnderReview) || !errors.Is(err, fsm.ErrUnderReview) {
+	if got, err := redact(), r.View().Erasable(&chain.Entry{Header: header}); got.Status != fsm.Refused || !errors.Is(got.Err, fsm.ErrUnderReview) || !errors.Is(err, fsm.ErrUnderReview) {
 		t.Errorf("before its review: %+v, %v", got, err)
 	}
 	h.act(r, catalog.KindGovernanceReviewClose, "review", []byte(`{"review_id":"review","verdict":"justified","reviewer":"local","reason":"r"}`), nil)

@@ -177,13 +177,9 @@ const (
 	maxSubmitters = 1 << 14
 )
 
-// CheckRecord is like Check, for a record whose bytes were already verified, as in a node's own
-// ledger. Most events have the same verdict as others of their kind. Once such a verdict was found
-// to be correct, CheckRecord doesn't evaluate it again until the state changes.
-func (r *Replay) CheckRecord(rec *chain.Record) error { return r.CheckSealed(rec, new(chain.Layout)) }
-
-// CheckSealed is like CheckRecord, but doesn't parse the header if the layout from its sealing says
-// where the fields are.
+// CheckSealed is like Check, for a record whose bytes were already verified, as in a node's own ledger. Most events have
+// the same verdict as others of their kind. Once such a verdict was found to be correct, CheckSealed doesn't evaluate it
+// again until the state changes. It doesn't parse the header if the layout from its sealing says where the fields are.
 func (r *Replay) CheckSealed(rec *chain.Record, layout *chain.Layout) error {
 	o, ordinary := layout.Outline(rec.Header)
 	// Check handles the first entries, and all that a recovery, a suspension, Lookup or Wrong

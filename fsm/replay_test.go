@@ -60,7 +60,7 @@ func TestReplayAlike(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			err = replay.CheckRecord(&rec)
+			err = replay.CheckSealed(&rec, new(chain.Layout))
 			if seq < test.seq && err != nil || seq == test.seq && !errors.Is(err, fsm.ErrReplay) {
 				t.Errorf("%s: entry %d: %v", name, seq, err)
 			}

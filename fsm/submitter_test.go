@@ -133,7 +133,7 @@ func (r *replica) replayed(last uint64, change func(*chain.Header)) (err error) 
 				r.t.Fatalf("entry %d: %v", seq, err)
 			}
 		}
-		err = replay.CheckRecord(&rec)
+		err = replay.CheckSealed(&rec, new(chain.Layout))
 	}
 	return err
 }

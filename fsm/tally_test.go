@@ -94,7 +94,7 @@ func TestViewsStay(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := replay.CheckRecord(&record); err != nil {
+		if err := replay.CheckSealed(&record, new(chain.Layout)); err != nil {
 			t.Fatal(err)
 		}
 		if seq%20 == 10 {

@@ -50,7 +50,7 @@ func TestOlderChains(t *testing.T) {
 		replay := fsm.NewReplay()
 		var err error
 		for i := 0; i < len(c.Records) && err == nil; i++ {
-			err = replay.CheckRecord(&c.Records[i])
+			err = replay.CheckSealed(&c.Records[i], new(chain.Layout))
 		}
 		if (err != nil) != slices.Contains(unreleased, c.Name) {
 			t.Errorf("%s: %v", c.Name, err)

@@ -31,9 +31,6 @@ func CallSubject(kind, subject string) string {
 	return kind + " " + subject
 }
 
-// ParseCallSubject splits the result of CallSubject.
-func ParseCallSubject(text string) (kind, subject string) { return about.Called(text) }
-
 const callLink = "entry "
 
 // CallLink returns the args_hash of a permit for the arguments in an entry. A real hash would let people guess

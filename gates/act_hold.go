@@ -74,16 +74,6 @@ func (s State) WithoutHold(id string) State {
 	return s
 }
 
-// Held returns a hold whose filters match an entry, or nil; see Hold.Covers. ListingHold finds the other holds.
-func (s State) Held(workspace, source, kind string, time int64) *Hold {
-	for i := range s.legalHolds {
-		if s.legalHolds[i].Covers(workspace, source, kind, time) {
-			return &s.legalHolds[i]
-		}
-	}
-	return nil
-}
-
 func compareHold(h Hold, id string) int { return strings.Compare(h.ID, id) }
 
 // foldHold applies a chain.hold entry. It ignores the scope, which only describes the other

@@ -37,12 +37,6 @@ func permitSubject(_ *State, f *Fact) string {
 	return PermitSubject(f.Text("workspace"), f.Text("kind"), f.Text("source"), f.Text("subject"))
 }
 
-// ParsePermitSubject splits the result of PermitSubject.
-func ParsePermitSubject(text string) (workspace, kind, source, subject string) {
-	operation := about.Permitted(text)
-	return operation.Workspace, operation.Kind, operation.Source, operation.Subject
-}
-
 // OpenPermit lets one event through: the report of an operation that was authorized in advance,
 // or an emergency.
 type OpenPermit struct {

@@ -22,7 +22,7 @@ func TestDeadlines(t *testing.T) {
 	if d := s.Due(); len(d.Expired)+len(d.Release) > 0 || d.Next != now+int64(7*24*time.Hour) {
 		t.Fatalf("%+v", d)
 	}
-	if s.WantsCheckpoint(300, now) || !s.WantsCheckpoint(300, now+int64(8*24*time.Hour)) {
+	if s.WantsCheckpoint(s.Due().Next, 300, now) || !s.WantsCheckpoint(s.Due().Next, 300, now+int64(8*24*time.Hour)) {
 		t.Error("which clock asks for a checkpoint")
 	}
 	if late := passed(t, s, now+int64(7*24*time.Hour)); len(late.Due().Expired) != 1 {

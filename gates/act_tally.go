@@ -18,9 +18,7 @@ func init() {
 	define(Act{Kind: catalog.KindChainTally, By: Leader, Attested: true, fold: foldTally})
 }
 
-type tallyProgress = tallies.Progress
-
-// Tallied returns how far the newest tally has come. It is for use within this module.
+// Tallied returns how far the newest tally has come.
 func (s State) Tallied() tallies.Progress { return s.tallied }
 
 // MayTally returns an error if the chain can't take a tally.

@@ -86,15 +86,10 @@ type Due struct {
 	Next int64
 }
 
-// WantsCheckpoint reports whether to record a checkpoint of size entries, so that a deadline
-// that a clock has passed takes effect. That takes two checkpoints: one with a time after the
-// deadline, and one that covers the first.
-func (s State) WantsCheckpoint(size uint64, now int64) bool {
-	return s.WantsCheckpointFor(s.Due().Next, size, now)
-}
-
-// WantsCheckpointFor is WantsCheckpoint for a given deadline. 0 means none.
-func (s State) WantsCheckpointFor(next int64, size uint64, now int64) bool {
+// WantsCheckpoint reports whether to record a checkpoint of size entries, so that the deadline next takes effect once a
+// clock has passed it. That takes two checkpoints: one with a time after the deadline, and one that covers the first.
+// next is 0 if there is no deadline.
+func (s State) WantsCheckpoint(next int64, size uint64, now int64) bool {
 	if next <= s.docket.covered || now < next {
 		return false
 	}

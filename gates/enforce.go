@@ -373,8 +373,3 @@ func parseRate(name string) (of window, known bool) {
 	n, err := strconv.ParseUint(strings.TrimSuffix(minutes, ")"), 10, 16)
 	return window{all, int(n)}, err == nil
 }
-
-// Stands is StandsIn for the workspace system. That fits every event unless the policy counts per workspace.
-func (s *State) Stands(c chain.Count, principal, gate string, time int64) bool {
-	return s.StandsIn(c, catalog.SystemWorkspace, principal, gate, time)
-}

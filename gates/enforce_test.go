@@ -121,14 +121,14 @@ func TestCounts(t *testing.T) {
 	}
 	next := s.Count("bob", "tool.execute", noon)
 	for _, c := range v.Counts {
-		if !s.Stands(c, "ann", "tool.execute", noon) {
+		if !s.StandsIn(c, catalog.SystemWorkspace, "ann", "tool.execute", noon) {
 			t.Errorf("%+v does not stand where it was read", c)
 		}
-		if next.Stands(c, "ann", "tool.execute", noon) != (c.Name != "rate_all(60)") {
+		if next.StandsIn(c, catalog.SystemWorkspace, "ann", "tool.execute", noon) != (c.Name != "rate_all(60)") {
 			t.Errorf("%+v after another principal's event", c)
 		}
 	}
-	if !s.Stands(chain.Count{Name: "of a later version", Value: 7}, "ann", "tool.execute", noon) {
+	if !s.StandsIn(chain.Count{Name: "of a later version", Value: 7}, catalog.SystemWorkspace, "ann", "tool.execute", noon) {
 		t.Error("an unknown count does not stand: its event would be evaluated for ever")
 	}
 	e.Kind = catalog.KindAgentSpawn

@@ -50,3 +50,25 @@ func (p people) Satisfies(a *Approval) error {
 	}
 	return p.satisfies(a, func(string) bool { return true })
 }
+
+// Count returns the state after a principal's event in the workspace system has reached a gate.
+func (s State) Count(principal, gate string, time int64) State {
+	s.CountIn(nil, catalog.SystemWorkspace, principal, gate, time)
+	return s
+}
+
+// FactNames returns the names of the fields that the policy declares or reads for a kind in a workspace, sorted.
+func (p *Policy) FactNames(workspace, kind string) []string {
+	all := newGuards(p)
+	return all.factNames(p, workspace, kind)
+}
+
+// Held returns a hold whose filters match an entry, or nil.
+func (s State) Held(workspace, source, kind string, time int64) *Hold {
+	for i := range s.legalHolds {
+		if s.legalHolds[i].Covers(workspace, source, kind, time) {
+			return &s.legalHolds[i]
+		}
+	}
+	return nil
+}

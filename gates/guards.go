@@ -181,12 +181,6 @@ func (book rulebook) recorded(e *Event) (list []*facts.Condition) {
 	return list
 }
 
-// FactNames returns the names of the fields that the policy declares or reads for a kind in a workspace, sorted.
-func (p *Policy) FactNames(workspace, kind string) []string {
-	all := newGuards(p)
-	return all.factNames(p, workspace, kind)
-}
-
 func (all *guards) factNames(p *Policy, workspace, kind string) (names []string) {
 	if k, ok := p.Kind(kind); ok && workspace != catalog.SystemWorkspace {
 		names = append(names, k.Facts...)

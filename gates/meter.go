@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates/celexpr"
 )
 
@@ -80,18 +79,6 @@ func SameMinute(a, b int64) bool { return minuteOf(a) == minuteOf(b) }
 // Counts reports whether the policy in force counts events. If so, each entry with a verdict
 // changes the state.
 func (s State) Counts() bool { return s.meter.keep != celexpr.Needs{} }
-
-// Count returns the state after a principal's event has reached a gate. time must not go back.
-// If the policy counts per workspace, the event counts for the workspace system; see CountIn.
-func (s State) Count(principal, gate string, time int64) State {
-	s.CountFor(nil, principal, gate, time)
-	return s
-}
-
-// CountFor is like Count, but changes s. owner may be nil.
-func (s *State) CountFor(owner *Owner, principal, gate string, time int64) {
-	s.CountIn(owner, catalog.SystemWorkspace, principal, gate, time)
-}
 
 // needs returns what the policy's rules need from the meter.
 func (p *Policy) needs() celexpr.Needs {

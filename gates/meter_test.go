@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/test/kit/property"
 )
@@ -150,7 +151,7 @@ func TestOwnersChangeNobodysState(t *testing.T) {
 			principal := fmt.Sprint("p", rapid.IntRange(0, 20).Draw(r, "principal"))
 			gate := rapid.SampledFrom([]string{"a.gate", "b.gate"}).Draw(r, "gate")
 			at += rapid.SampledFrom([]int64{0, 0, 0, minute, 40 * minute}).Draw(r, "pause")
-			s.CountFor(owner, principal, gate, at)
+			s.CountIn(owner, catalog.SystemWorkspace, principal, gate, at)
 			plain = plain.Count(principal, gate, at)
 			if rapid.IntRange(0, 9).Draw(r, "keep") == 0 {
 				kept, owner = append(kept, given{s, encode(t, plain)}), new(gates.Owner)
@@ -219,7 +220,7 @@ func BenchmarkCount(b *testing.B) {
 			b.ReportAllocs()
 			owner := new(gates.Owner)
 			for i := 0; b.Loop(); i++ {
-				s.CountFor(owner, principals[i/burst%len(principals)], "a.gate", int64(i)*20_000)
+				s.CountIn(owner, catalog.SystemWorkspace, principals[i/burst%len(principals)], "a.gate", int64(i)*20_000)
 			}
 		})
 	}

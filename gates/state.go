@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/chain"
+	tallies "github.com/exonode/exonode/chain/tally"
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/gates/fields"
 )
@@ -33,7 +34,7 @@ type State struct {
 	retention  retention
 	losses     chain.Losses
 	erasures   []Erasure // oldest first; never modified in place
-	tallied    tallyProgress
+	tallied    tallies.Progress
 	revision   uint64
 	raised     uint64 // the rules version, or 0 while it is FirstRules
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/catalog"
+	tallies "github.com/exonode/exonode/chain/tally"
 	"github.com/exonode/exonode/internal/statecodec"
 )
 
@@ -68,7 +69,7 @@ func (s *State) code(c *statecodec.Coder) {
 	c.Section(19, len(s.losses) > 0 && s.retention.listed, s.codeLosses)
 	c.Section(20, s.hadErasableNames, s.codeErasableNames)
 	c.Section(21, s.countsPerWorkspace, func(c *statecodec.Coder) { c.Bool(&s.countsPerWorkspace) })
-	c.Section(22, s.tallied != tallyProgress{}, s.codeTallied)
+	c.Section(22, s.tallied != tallies.Progress{}, s.codeTallied)
 }
 
 // codePolicy codes the policy's canonical form, which is empty if there is no policy.

@@ -351,7 +351,7 @@ func (s *copySearch) configurations(ctx context.Context) (archives []string) {
 // received reports whether a destination may have the payloads, and whether it has confirmed that.
 func (s *copySearch) received(ctx context.Context, name, settings string) (may, confirmed bool) {
 	names := s.store.view().Gates().HadErasableNames()
-	may, confirmed = s.forwarder.ReceivedErased(ctx, name, settings, s.first, s.last, names)
+	may, confirmed = s.forwarder.Received(ctx, name, settings, s.first, s.last, names)
 	if may || s.restored == 0 {
 		return may, confirmed
 	}

@@ -180,18 +180,6 @@ type Origin struct {
 	Identity *Identity
 }
 
-// Delivery returns a function that is like Apply, for the records of one request in order. Unless the
-// mapping takes the ID from the record, equal IDs don't mean the same event. So the second record with an
-// ID gets the suffix /2, and so on.
-func (m *Mapping) Delivery(header func(name string) string) func(*chain.Event) error {
-	number := m.Numbering()
-	return func(ev *chain.Event) error {
-		err := m.Apply(ev, header)
-		number(ev)
-		return err
-	}
-}
-
 // Numbering returns a function that adds the suffixes of Delivery.
 func (m *Mapping) Numbering() func(*chain.Event) {
 	own := m.id.reads(".") || m.id.reads(digest)

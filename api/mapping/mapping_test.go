@@ -1,7 +1,6 @@
 package mapping_test
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 func apply(spec mapping.Spec, zone *time.Location, payload string) (chain.Event, error) {
@@ -77,39 +77,19 @@ func TestStrangers(t *testing.T) {
 	}
 }
 
-func TestSplit(t *testing.T) {
-	for _, c := range []struct{ each, body, want string }{
-		{"", "{ \"a\": 1 }\n", `{ "a": 1 }`},
-		{"", "{}\r\n[{\"a\":1},\n{}]", `{} {"a":1} {}`},
-		{".items", `{"items":[{"a":1},{}]}`, `{"a":1} {}`},
-		{".items", `{"items":[]}`, ``},
-		{".items", `{"a":1}`, "no array at .items"},
-		{"", "{}\n{", "ends early"},
-		{"", "{}\nnope", "line 2"},
-		{"", "[{},1]", "record 2 is not"},
-		{"", "[{},{},{},{}]", "more than 3"},
-		{"", " ", "empty"},
-	} {
-		m, _ := mapping.New(mapping.Spec{Kind: "a.b", Each: c.each}, nil)
-		records, err := m.Split([]byte(c.body), 3)
-		if got := string(bytes.Join(records, []byte(" "))); err == nil && got != c.want || err != nil && (c.want == "" || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%q: %s, %v, want %s", c.body, got, err, c.want)
-		}
-	}
-}
-
-// TestDelivery checks that the records of one request are merged only if their own IDs say so.
-func TestDelivery(t *testing.T) {
+// TestNumbering checks that the records of one request are merged only if their own IDs say so.
+func TestNumbering(t *testing.T) {
 	for from, want := range map[string]int{"": 3, "header:X-Id": 3, ".id": 2, "digest": 2} {
 		m, _ := mapping.New(mapping.Spec{Kind: "a.b", IDFrom: from}, nil)
 		ids := make(map[string]bool)
 		for range 2 { // the sender retries
-			apply := m.Delivery(func(string) string { return "h1" })
+			number := m.Numbering()
 			for _, record := range []string{`{"id":1}`, `{"id":1}`, `{"id":2}`} {
 				ev := chain.Event{Payload: []byte(record)}
-				if err := apply(&ev); err != nil {
+				if err := m.Apply(&ev, func(string) string { return "h1" }); err != nil {
 					t.Fatal(err)
 				}
+				number(&ev)
 				ids[ev.ID] = true
 			}
 		}
@@ -127,11 +107,13 @@ func FuzzMapping(f *testing.F) {
 		if err != nil {
 			return
 		}
-		records, _ := m.Split([]byte(body), 10)
-		for _, r := range records {
-			ev := chain.Event{Workspace: "w", Source: "s", Payload: r}
-			if !strings.Contains(body, string(r)) || m.Apply(&ev, nil) == nil && ev.Validate(0) != nil {
-				t.Errorf("record %q gives %+v", r, ev)
+		for r := range textfile.Records(strings.NewReader(body), textfile.Split{Max: len(body), Certain: true}) {
+			if r.Check(textfile.JSON) != nil || r.Text[0] != '{' {
+				return
+			}
+			ev := chain.Event{Workspace: "w", Source: "s", Payload: r.Text}
+			if !strings.Contains(body, string(r.Text)) || m.Apply(&ev, nil) == nil && ev.Validate(0) != nil {
+				t.Errorf("record %q gives %+v", r.Text, ev)
 			}
 		}
 	})

@@ -165,32 +165,3 @@ func (m *Mapping) groups(line string) []byte {
 	}
 	return fmt.Appendf(object, `"%s":%s}`, lineField, textfile.Quote(line))
 }
-
-// Split returns the records of a delivery, byte for byte. The body has JSON objects, or arrays of them.
-// If the Spec has Each, the records are in that array of each object. More than limit records are an
-// error. Errors are *api.Error.
-func (m *Mapping) Split(body []byte, limit int) (records [][]byte, _ error) {
-	malformed := func(format string, args ...any) error {
-		return &api.Error{Code: api.Malformed, Message: fmt.Sprintf(format, args...), Hint: "send JSON objects in UTF-8"}
-	}
-	if len(bytes.TrimSpace(body)) == 0 {
-		return nil, malformed("the body is empty")
-	}
-	split := textfile.Split{Max: len(body), Certain: true, Layout: textfile.Layout{Each: m.split.Each}}
-	for r := range textfile.Records(bytes.NewReader(body), split) { // reading can't fail
-		switch flaw := r.Check(textfile.JSON); {
-		case r.Unfinished && (flaw == r.Flaw || r.Text[0] == '{'):
-			return nil, malformed("the body is not JSON: it ends early")
-		case flaw != nil:
-			return nil, malformed("the body is not JSON: line %d: %v", r.At.Line, flaw)
-		case r.Text[0] != '{':
-			return nil, malformed("record %d is not a JSON object", len(records)+1)
-		case m.split.Each != nil && r.At.Wrapper == "":
-			return nil, malformed("the body has no array at %s", m.file.Each)
-		case len(records) == limit:
-			return nil, &api.Error{Code: api.TooLarge, Message: fmt.Sprintf("the body has more than %d records", limit), Hint: "send smaller batches"}
-		}
-		records = append(records, r.Text)
-	}
-	return records, nil
-}

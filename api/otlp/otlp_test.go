@@ -21,7 +21,7 @@ func TestPayloadKeepsTheRecord(t *testing.T) {
 	if err := otlp.Decode(otlp.JSON, []byte(body), req); err != nil {
 		t.Fatal(err)
 	}
-	results, err := otlp.Events(req, "")
+	results, err := otlp.Convert(req, "", otlp.Unnamed)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func FuzzDecode(f *testing.F) {
 		if otlp.Decode(contentType, body, req) != nil {
 			return
 		}
-		results, _ := otlp.Events(req, "")
+		results, _ := otlp.Convert(req, "", otlp.Unnamed)
 		for _, r := range results {
 			if r.Err == nil && (r.Event.ID == "" || !json.Valid(r.Event.Payload)) {
 				t.Errorf("bad event %+v", r.Event)
@@ -58,7 +58,7 @@ func TestReleasedID(t *testing.T) {
 	if err := otlp.Decode(otlp.JSON, []byte(body), req); err != nil {
 		t.Fatal(err)
 	}
-	if results, err := otlp.Events(req, ""); err != nil || results[0].Event.ID != "85d2a340e154de9aa7e860b5ecdd0acd" {
+	if results, err := otlp.Convert(req, "", otlp.Unnamed); err != nil || results[0].Event.ID != "85d2a340e154de9aa7e860b5ecdd0acd" {
 		t.Errorf("%+v, %v", results, err)
 	}
 }

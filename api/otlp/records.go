@@ -43,11 +43,6 @@ type Result struct {
 	HashedID bool
 }
 
-// Events converts the records of a request, in order. It returns an error if the request is too large.
-func Events(req *Request, workspace string) ([]Result, error) {
-	return Convert(req, workspace, Unnamed)
-}
-
 // Convert is like Events, with the name of records that have none.
 func Convert(req *Request, workspace, unnamed string) ([]Result, error) {
 	var named, all batch

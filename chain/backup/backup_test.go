@@ -88,7 +88,7 @@ func (h *history) part(from uint64, ends ...uint64) []byte {
 }
 
 func open(t testing.TB, contents ...[]byte) (*backup.Series, error) {
-	return backup.Open(t.Context(), filesOf(contents...))
+	return backup.Scan(t.Context(), filesOf(contents...), func(*chain.Record) {})
 }
 
 func filesOf(contents ...[]byte) (files []backup.File) {
@@ -191,7 +191,7 @@ func TestEnd(t *testing.T) {
 		"belongs to chain":           filesOf(newHistory(t, 2, "a").part(0, 3), h.part(3, 8)),
 		"cut off":                    filesOf(nil, h.part(3, 8)),
 	} {
-		end, err := backup.End(t.Context(), files)
+		end, err := backup.ScanEnd(t.Context(), files, func(*chain.Record) {})
 		if !strings.Contains(fmt.Sprint(err), want) || err == nil && end.Head.Size != 8 {
 			t.Errorf("%d entries, %v; want %s", end.Head.Size, err, want)
 		}

@@ -45,13 +45,9 @@ func Sort(ctx context.Context, files []File) error {
 	return err
 }
 
-// End returns the point at which a series of one or more files continues. It reads the newest file,
-// and only the start of the others. That reveals a missing file, but not damage further in.
-func End(ctx context.Context, files []File) (chain.Start, error) {
-	return ScanEnd(ctx, files, func(*chain.Record) {})
-}
-
-// ScanEnd is like End, and passes each record that it reads to each, as Scan does.
+// ScanEnd returns the point at which a series of one or more files continues. It reads the newest file, and only the
+// start of the others. That reveals a missing file, but not damage further in. It passes each record that it reads to
+// each, as Scan does.
 func ScanEnd(ctx context.Context, files []File, each func(*chain.Record)) (chain.Start, error) {
 	all, err := skim(ctx, files)
 	if err != nil {

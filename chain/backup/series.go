@@ -40,13 +40,8 @@ type Series struct {
 
 var _ chain.Source = (*Series)(nil)
 
-// Open reads all files, in order. Errors in their content wrap ErrDamaged or ErrSeries, and name the
-// file and the place.
-func Open(ctx context.Context, files []File) (*Series, error) {
-	return Scan(ctx, files, func(*chain.Record) {})
-}
-
-// Scan is Open for files that can be read only once. It passes each record to each, for the duration of the call.
+// Scan reads all files once, in order. Errors in their content wrap ErrDamaged or ErrSeries, and name the file and the place.
+// It passes each record to each, for the duration of the call.
 // Unlike Series.Records, it includes a payload that a later entry redacts or lets expire.
 func Scan(ctx context.Context, files []File, each func(*chain.Record)) (*Series, error) {
 	s := &Series{files: files, redacted: make(map[uint64]bool)}

@@ -49,14 +49,6 @@ func TestKnownEncodings(t *testing.T) {
 	}
 }
 
-func TestUintSize(t *testing.T) {
-	for _, v := range []uint64{0, 23, 24, 255, 256, 65535, 65536, 1 << 24, math.MaxUint32, 1 << 32, 1 << 40, 1 << 48, 1 << 56, math.MaxUint64} {
-		if got, want := cbor.UintSize(v), len(cbor.AppendUint(nil, v)); got != want {
-			t.Errorf("UintSize(%d) = %d, want %d", v, got, want)
-		}
-	}
-}
-
 // TestRefused lists encodings that are valid CBOR, or nearly, but not part of this subset.
 func TestRefused(t *testing.T) {
 	uints := func(r *cbor.Reader) { r.Uint() }

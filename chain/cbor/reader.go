@@ -105,17 +105,6 @@ func (r *Reader) Bytes() []byte {
 	return r.data[off : off+n : off+n]
 }
 
-// Nested reads a byte string that contains encoded items, and returns a reader for them. Both
-// readers share strings in the same way.
-func (r *Reader) Nested() Reader {
-	off, n := r.str(majorBytes)
-	nested := Reader{data: r.data[off : off+n : off+n]}
-	if r.text != "" {
-		nested.text = r.text[off : off+n]
-	}
-	return nested
-}
-
 // Fixed reads a byte string of exactly len(dst) bytes into dst.
 func (r *Reader) Fixed(dst []byte) {
 	start := r.off

@@ -1,9 +1,6 @@
 package cbor
 
-import (
-	"encoding/binary"
-	"math/bits"
-)
+import "encoding/binary"
 
 // AppendUint appends an unsigned integer.
 func AppendUint(b []byte, v uint64) []byte { return appendHead(b, majorUint, v) }
@@ -20,9 +17,6 @@ func AppendInt(b []byte, v int64) []byte {
 func AppendBytes(b, v []byte) []byte {
 	return append(appendHead(b, majorBytes, uint64(len(v))), v...)
 }
-
-// AppendBytesHead appends the head of a byte string with n bytes. The caller appends the bytes.
-func AppendBytesHead(b []byte, n int) []byte { return appendHead(b, majorBytes, uint64(n)) }
 
 // AppendText appends a text string, which must be valid UTF-8.
 func AppendText(b []byte, v string) []byte {
@@ -58,17 +52,6 @@ func CompareText(a, b string) int {
 		return 1
 	}
 	return 0
-}
-
-// UintSize returns the number of bytes that AppendUint appends. It is also the size of the head of
-// a string, array or map with length v.
-func UintSize(v uint64) int {
-	if v < 24 {
-		return 1
-	}
-	// 1, 2, 4 or 8 bytes after the first.
-	n := (bits.Len64(v) + 7) / 8
-	return 1 + 1<<bits.Len(uint(n-1))
 }
 
 func appendHead(b []byte, major byte, v uint64) []byte {

@@ -155,7 +155,7 @@ func (a *Acts) commitOwn(ctx context.Context, acts []nodeapi.Act) error {
 			Causes:      []uint64{act.Cause},
 		}}
 	}
-	pending, err := a.cfg.Pipeline.SubmitActsContext(ctx, proposals)
+	pending, err := a.cfg.Pipeline.SubmitActs(ctx, proposals)
 	if err != nil {
 		return err
 	}

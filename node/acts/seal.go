@@ -221,7 +221,7 @@ func (a *Acts) propose(ctx context.Context, caller nodeapi.Caller, proposals ...
 			return ack, err
 		}
 	}
-	pending, err := a.cfg.Pipeline.SubmitActsContext(ctx, proposals)
+	pending, err := a.cfg.Pipeline.SubmitActs(ctx, proposals)
 	if err != nil {
 		return ack, err
 	}

@@ -79,7 +79,7 @@ func (s *Service) due(view *fsm.View, size uint64) bool {
 	now := s.cfg.Now()
 	state := view.Gates()
 	deadlines := []int64{state.Due().Next, s.awaited.Load(), runout.ClearingDeadline(state, now)}
-	return slices.ContainsFunc(deadlines, func(next int64) bool { return state.WantsCheckpointFor(next, size, now.UnixNano()) })
+	return slices.ContainsFunc(deadlines, func(next int64) bool { return state.WantsCheckpoint(next, size, now.UnixNano()) })
 }
 
 // askOutside sends a final checkpoint to the outside witnesses if this node leads. All

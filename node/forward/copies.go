@@ -12,13 +12,10 @@ import (
 // Received reports whether the destination with a name and settings may have payloads that were erased by entry to, among
 // the entries [from, to). confirmed is false if only a batch that it didn't confirm could have had them. If this node
 // doesn't know the settings, or can't read the entries, the position alone decides.
-func (f *Forwarder) Received(ctx context.Context, name, settings string, from, to uint64) (may, confirmed bool) {
-	return f.ReceivedErased(ctx, name, settings, from, to, false)
-}
-
-// ReceivedErased is like Received. names is set if subjects and actors may have been erased too, which even a
+//
+// names is set if subjects and actors may have been erased too, which even a
 // destination without payloads gets.
-func (f *Forwarder) ReceivedErased(ctx context.Context, name, settings string, from, to uint64, names bool) (may, confirmed bool) {
+func (f *Forwarder) Received(ctx context.Context, name, settings string, from, to uint64, names bool) (may, confirmed bool) {
 	next, err := f.Get()[name].resume(ctx, f.chain)
 	if err != nil {
 		next = to
@@ -26,14 +23,14 @@ func (f *Forwarder) ReceivedErased(ctx context.Context, name, settings string, f
 	return f.received(ctx, name, settings, erasure{from, to, names}, next)
 }
 
-// SelectsErased is like ReceivedErased for a destination whose position is lost, as after a restore. It may have got every
+// SelectsErased is like Received for a destination whose position is lost, as after a restore. It may have got every
 // entry that its settings select.
 func (f *Forwarder) SelectsErased(ctx context.Context, name, settings string, from, to uint64, names bool) bool {
 	may, _ := f.received(ctx, name, settings, erasure{from, to, names}, to)
 	return may
 }
 
-// erasure has the first erased entry and the last redaction. names is as in ReceivedErased.
+// erasure has the first erased entry and the last redaction. names is as in Received.
 type erasure struct {
 	first, last uint64
 	names       bool
@@ -44,7 +41,7 @@ func (e erasure) end(next uint64) uint64 {
 	return min(e.last, next+objectWindow) // no unconfirmed batch reaches further
 }
 
-// received is ReceivedErased for a destination that has confirmed the entries before next.
+// received is Received for a destination that has confirmed the entries before next.
 func (f *Forwarder) received(ctx context.Context, name, settings string, e erasure, next uint64) (may, confirmed bool) {
 	if e.end(next) <= e.first {
 		return false, false

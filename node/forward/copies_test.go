@@ -20,7 +20,7 @@ func TestReceivedNames(t *testing.T) {
 		d, _ := f.allStreams()[0].destination()
 		d.format.payloads = false
 		for _, names := range []bool{false, true} {
-			if may, _ := f.ReceivedErased(t.Context(), d.Name, d.Settings, 0, 1, names); may != names {
+			if may, _ := f.Received(t.Context(), d.Name, d.Settings, 0, 1, names); may != names {
 				t.Errorf("erasable names: %t, but the destination may have a copy: %t", names, may)
 			}
 		}

@@ -23,6 +23,7 @@ import (
 	"github.com/exonode/exonode/internal/logging"
 	"github.com/exonode/exonode/internal/timing/backoff"
 	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/sharedfile"
 )
 
@@ -142,7 +143,7 @@ func (f *Forwarder) Lead(ctx context.Context, leads func() bool) {
 
 // serve runs follow again after each failure.
 func (f *Forwarder) serve(ctx context.Context, s route, leads func() bool) {
-	defer s.update(func(st *Status) {
+	defer s.update(func(st *nodeapi.Destination) {
 		st.Sending = false
 		st.Problem = ""
 	})
@@ -164,7 +165,7 @@ func (f *Forwarder) serve(ctx context.Context, s route, leads func() bool) {
 			return
 		}
 		failing = true
-		s.update(func(st *Status) {
+		s.update(func(st *nodeapi.Destination) {
 			st.Problem = err.Error()
 			st.Failures++
 		})
@@ -185,7 +186,7 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 	if err != nil {
 		return err
 	}
-	s.update(func(st *Status) {
+	s.update(func(st *nodeapi.Destination) {
 		st.Sending = true
 		st.Next = next
 	})
@@ -201,10 +202,10 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 		if p := f.Get()[s.Name]; p.Epoch == epoch { // the previous leader's last position can arrive late
 			next = max(next, p.Next)
 		}
-		s.update(func(st *Status) { st.Next = next })
+		s.update(func(st *nodeapi.Destination) { st.Next = next })
 		_, size := f.chain.Extent()
 		if current || next >= size {
-			s.update(func(st *Status) { st.Problem = "" })
+			s.update(func(st *nodeapi.Destination) { st.Problem = "" })
 			_ = wait.On(ctx, f.chain.Grown(next)) && wait.For(ctx, f.gatherTime())
 			current = false
 			backlog = false
@@ -226,7 +227,7 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 			}
 			continue
 		}
-		s.update(func(st *Status) { st.Next = batch[0].sequence })
+		s.update(func(st *nodeapi.Destination) { st.Next = batch[0].sequence })
 		if s.maxAge > 0 {
 			if batch, end, err = f.readObject(ctx, s.Destination, &batch[0], patience); err != nil {
 				return fmt.Errorf("read entries from %d: %w", next, err)
@@ -252,7 +253,7 @@ func (f *Forwarder) follow(ctx context.Context, s route, leads func() bool, deli
 		delivered()
 		next = end
 		saved = end
-		s.update(func(st *Status) { st.Problem = "" })
+		s.update(func(st *nodeapi.Destination) { st.Problem = "" })
 	}
 	return ctx.Err()
 }
@@ -276,7 +277,7 @@ func (f *Forwarder) pass(ctx context.Context, s route, leads func() bool, batch 
 			return err
 		}
 	}
-	s.update(func(st *Status) { st.Next = after.Next })
+	s.update(func(st *nodeapi.Destination) { st.Next = after.Next })
 	// If this node crashes here, the next leader repeats the batch. Storing the position first could lose it.
 	f.rounds.note(s.Name, after)
 	return cmp.Or(err, f.rounds.await(ctx, urgent))
@@ -306,12 +307,12 @@ func (f *Forwarder) deliver(ctx context.Context, s route, batch []message) (conf
 
 // noteSent counts a message that has arrived, and warns if it lacks something.
 func (f *Forwarder) noteSent(s route, m *message) {
-	s.update(func(st *Status) { st.Sent++ })
+	s.update(func(st *nodeapi.Destination) { st.Sent++ })
 	if !m.shortened {
 		return
 	}
 	size := uint64(m.whole + s.overhead)
-	s.update(func(st *Status) {
+	s.update(func(st *nodeapi.Destination) {
 		st.Shortened++
 		if st.Settings == s.Settings {
 			st.TooLarge++
@@ -325,7 +326,7 @@ func (f *Forwarder) noteSent(s route, m *message) {
 
 // noteSkipped reports a refused entry, before the position passes it. The log is their only list, so it gets every one.
 func (f *Forwarder) noteSkipped(s route, m *message) {
-	s.update(func(st *Status) {
+	s.update(func(st *nodeapi.Destination) {
 		st.Refused++
 		st.Skipped++
 		st.LastSkipped = fmt.Sprintf("entry %d: %v", m.sequence, m.refused)

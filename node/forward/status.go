@@ -10,11 +10,8 @@ import (
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
-// Status is the state of a destination on this node.
-type Status = nodeapi.Destination
-
 // Status returns the state of all destinations.
-func (f *Forwarder) Status() (all []Status) {
+func (f *Forwarder) Status() (all []nodeapi.Destination) {
 	streams := f.allStreams()
 	all = slices.Grow(all, len(streams)) // its elements must not move
 	var reads sync.WaitGroup
@@ -24,7 +21,7 @@ func (f *Forwarder) Status() (all []Status) {
 		if d == nil {
 			continue
 		}
-		s.update(func(current *Status) { all = append(all, *current) })
+		s.update(func(current *nodeapi.Destination) { all = append(all, *current) })
 		st := &all[len(all)-1]
 		st.Name = s.name
 		if _, size := f.chain.Extent(); st.Sending && st.Next < size {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // stream is this node's work for one name. It outlasts its destination, so that batches never overlap, even if the
@@ -23,10 +24,10 @@ type stream struct {
 	// to is nil after a removal. replaced closes when it changes.
 	to       *Destination
 	replaced chan struct{}
-	state    Status
+	state    nodeapi.Destination
 }
 
-func (s *stream) update(change func(*Status)) {
+func (s *stream) update(change func(*nodeapi.Destination)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change(&s.state)

@@ -196,7 +196,7 @@ func retriable(ack nodeapi.Ack) bool {
 
 // Submit submits events of workspace system, and waits for their results.
 func Submit(ctx context.Context, p *pipeline.Pipeline, proposals []fsm.Proposal) ([]nodeapi.Ack, error) {
-	pending, err := p.SubmitActsContext(ctx, proposals)
+	pending, err := p.SubmitActs(ctx, proposals)
 	if err != nil {
 		return nil, err
 	}

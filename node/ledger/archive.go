@@ -147,7 +147,7 @@ func (s *Store) ArchivedFuture(ctx context.Context, chainID string, epoch uint64
 	return archive.Bucket{Bucket: s.archive.bucket, ChainID: chainID}.Future(ctx, epoch, s.Meta().Head.Size)
 }
 
-// Archiver returns the archiver once Archive runs, and otherwise nil. It is for use within this module.
+// Archiver returns the archiver once Archive runs, and otherwise nil.
 func (s *Store) Archiver() *archive.Archiver { return s.archiver.Load() }
 
 // Archives reports whether the archive had an entry when it was last listed.

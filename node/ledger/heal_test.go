@@ -291,7 +291,7 @@ func TestWaitsForGoodCopy(t *testing.T) {
 			t.Fatalf("got %v, want damage at entry 7", err)
 		}
 		n := 0
-		for _, err = range p.Intact(0, 20) {
+		for _, err = range p.Reader(t.Context(), ReachArchive).Stored().Scan(chain.Filter{}, 0, 20, false) {
 			n++
 		}
 		if n != 8 || !IsEntryDamage(err) {

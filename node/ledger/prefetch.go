@@ -19,7 +19,7 @@ const (
 )
 
 // Brief is like Record, but returns only the header of an archived entry outside workspace system. That saves a download.
-// The record then lacks its erasable names. It is for use within this module.
+// The record then lacks its erasable names.
 func (r Reader) Brief(seq uint64) (chain.Record, error) {
 	if !r.isArchived(seq) {
 		return r.Record(seq)
@@ -39,7 +39,7 @@ func (r Reader) Brief(seq uint64) (chain.Record, error) {
 }
 
 // Prefetch loads into the cache what Brief needs from the archive for some entries, with many requests at once. It returns the
-// headers of the archived ones, as far as it has read them before an error. It is for use within this module.
+// headers of the archived ones, as far as it has read them before an error.
 func (r Reader) Prefetch(seqs []uint64) (headers []chain.Header, _ error) {
 	size := r.store.Meta().Head.Size
 	var archived, system []uint64

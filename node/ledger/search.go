@@ -45,7 +45,7 @@ func (r Reader) ScanUntil(limit context.Context, f chain.Filter, from, to uint64
 	return r.Search(limit, seek.Query{Filter: f, From: from, To: to, Reverse: reverse})
 }
 
-// Search is like ScanUntil, for a query. It is for use within this module.
+// Search is like ScanUntil, for a query.
 func (r Reader) Search(limit context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
 		s, err := r.index().Search(q)
@@ -111,12 +111,12 @@ func (r Reader) CountEvents(f chain.Filter, to uint64) (n, rest uint64, err erro
 	return uint64(sum), 0, nil
 }
 
-// Topic returns the topic of an entry. It reads the entry only if the search index lacks that. It is for use within this module.
+// Topic returns the topic of an entry. It reads the entry only if the search index lacks that.
 func (r Reader) Topic(seq uint64) (seek.Topic, error) { return r.index().Topic(seq) }
 
 // Outlines passes the outlines of the entries [from, to) to visit, newest first. visit must not keep its argument.
 // Outlines reads entries only if the search index lacks their section, and then leaves out those whose headers are
-// recorded as lost. It is for use within this module.
+// recorded as lost.
 func (r Reader) Outlines(from, to uint64, visit func(*seek.Outline)) error {
 	return r.index().Outlines(from, to, visit)
 }

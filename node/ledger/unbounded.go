@@ -32,12 +32,6 @@ func (s *Store) ScanContext(ctx context.Context, f chain.Filter, from, to uint64
 	return s.unbounded().ScanUntil(ctx, f, from, to, reverse)
 }
 
-// Intact yields the entries of [from, to) in order, for a peer. Unlike Scan, it ends with an error at
-// a damaged entry, so that two damaged nodes never wait for each other. The repair starts in the background.
-func (s *Store) Intact(from, to uint64) iter.Seq2[chain.Record, error] {
-	return s.Reader(context.Background(), ReachArchive).Stored().Scan(chain.Filter{}, from, to, false)
-}
-
 // ReadTile is like Reader.ReadTile, without a deadline.
 func (s *Store) ReadTile(level int, index uint64, width int) ([]byte, error) {
 	return s.unbounded().ReadTile(level, index, width)

@@ -47,26 +47,9 @@ type ArchiveUsage struct {
 
 // ArchiveProblem describes a fault of the archive. There is at most one of each kind.
 type ArchiveProblem struct {
-	Kind ArchiveProblemKind
+	Kind archive.ProblemKind
 	Text string
 }
-
-// ArchiveProblemKind says what an operator should do about an ArchiveProblem.
-type ArchiveProblemKind string
-
-// These are the kinds of problem.
-const (
-	// ArchiveUnavailable: a request failed. Check the bucket, its space and the credentials.
-	ArchiveUnavailable = ArchiveProblemKind(archive.Unavailable)
-	// ArchiveObject: an object is missing or changed. Restore it, or refill the archive.
-	ArchiveObject = ArchiveProblemKind(archive.WrongObject)
-	// ArchiveErasure: payloads that are gone are still in the archive. The text says what prevents their removal.
-	ArchiveErasure = ArchiveProblemKind(archive.Unerased)
-	// ArchiveOwner: another epoch owns the archive. Hand it over, or use another location.
-	ArchiveOwner = ArchiveProblemKind(archive.OtherOwner)
-	// ArchiveHistory: another history of this epoch uses the archive. Stop one of them, and hand it over to the other.
-	ArchiveHistory = ArchiveProblemKind(archive.OtherHistory)
-)
 
 // Usage returns the current usage. It asks neither peers nor the archive.
 func (s *Store) Usage() (u Usage) {
@@ -113,7 +96,7 @@ func (s *Store) ArchiveUsage() *ArchiveUsage {
 		u.Bytes = status.Listing.Bytes
 	}
 	for _, p := range status.Problems {
-		u.Problems = append(u.Problems, ArchiveProblem{ArchiveProblemKind(p.Kind), p.Err.Error()})
+		u.Problems = append(u.Problems, ArchiveProblem{p.Kind, p.Err.Error()})
 	}
 	return u
 }

@@ -7,8 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// CountWorkspaces returns how many of the entries [from, to) each workspace has. It never needs the archive. It is for
-// use within this module.
+// CountWorkspaces returns how many of the entries [from, to) each workspace has. It never needs the archive.
 func (r Reader) CountWorkspaces(from, to uint64) (map[string]uint64, error) {
 	if size := r.store.Meta().Head.Size; to > size {
 		return nil, errBeyond(to-1, size)

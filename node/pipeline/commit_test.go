@@ -146,7 +146,7 @@ func TestLeaderless(t *testing.T) {
 			Workspace: "system", Source: "test", ID: "0", Kind: catalog.KindMeshDisconnect,
 			Payload: []byte(`{"node_id":"x","address":"","reason":""}`), ContentType: "application/json",
 		}
-		own, err := p.SubmitActs([]fsm.Proposal{{Event: seen, Principal: fsm.NodePrincipal("n1")}})
+		own, err := p.SubmitActs(context.Background(), []fsm.Proposal{{Event: seen, Principal: fsm.NodePrincipal("n1")}})
 		if err != nil {
 			t.Fatal(err)
 		}

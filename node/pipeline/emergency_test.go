@@ -1,6 +1,7 @@
 package pipeline_test
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 	"testing"
@@ -74,7 +75,7 @@ func TestEmergencyOvertakes(t *testing.T) {
 					}
 					return acks[0]
 				}
-				declared := answer(leader.SubmitActs([]fsm.Proposal{declaration}))
+				declared := answer(leader.SubmitActs(context.Background(), []fsm.Proposal{declaration}))
 
 				flood(follower)
 				flood(leader)
@@ -118,7 +119,7 @@ func TestUrgentHaveRoom(t *testing.T) {
 		leader, follower, stop := narrow(g, m)
 		defer stop()
 		urgent, declaration := fire(t, g)
-		pending, err := leader.SubmitActs([]fsm.Proposal{declaration})
+		pending, err := leader.SubmitActs(context.Background(), []fsm.Proposal{declaration})
 		if err != nil {
 			t.Fatal(err)
 		}

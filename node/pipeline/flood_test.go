@@ -2,6 +2,7 @@ package pipeline_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -351,7 +352,7 @@ func TestEscalationsTravelWithOthers(t *testing.T) {
 		for i := range 4 {
 			pending, err := p.Submit(t.Context(), local, []chain.Event{event(i)})
 			if i%2 == 1 {
-				pending, err = p.SubmitActs([]fsm.Proposal{retire("local", i)})
+				pending, err = p.SubmitActs(context.Background(), []fsm.Proposal{retire("local", i)})
 			}
 			if err != nil {
 				t.Fatal(err)

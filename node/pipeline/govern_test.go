@@ -37,7 +37,7 @@ func TestGovernanceTravelsAlone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		register, err := p.SubmitActs([]fsm.Proposal{{
+		register, err := p.SubmitActs(context.Background(), []fsm.Proposal{{
 			Event: chain.Event{
 				Workspace: "system", Source: "exonode:catalog", ID: "register/my.kind/1", Kind: catalog.KindCatalogRegister,
 				Payload: []byte(`{"kind":"my.kind","schema":{},"gate":""}`), ContentType: "application/json",
@@ -153,7 +153,7 @@ func seal(ctx context.Context, p *pipeline.Pipeline, principal, id string) nodea
 }
 
 func sealKind(ctx context.Context, p *pipeline.Pipeline, kind, payload, principal, id string) nodeapi.Ack {
-	pending, err := p.SubmitActs([]fsm.Proposal{{
+	pending, err := p.SubmitActs(context.Background(), []fsm.Proposal{{
 		Event: chain.Event{
 			Workspace: "system", Source: "test", ID: id, Kind: kind,
 			Payload: []byte(payload), ContentType: "application/json",
@@ -342,7 +342,7 @@ func TestRulesChangeWhileItWaits(t *testing.T) {
 		defer stop()
 		p.SetRole(pipeline.Role{Leading: true})
 		g.outcome = func(int) outcome { return waits }
-		register, err := p.SubmitActs([]fsm.Proposal{{
+		register, err := p.SubmitActs(context.Background(), []fsm.Proposal{{
 			Event: chain.Event{
 				Workspace: "system", Source: "exonode:catalog", ID: "register/2", Kind: catalog.KindCatalogRegister,
 				Payload: []byte(`{"kind":"my.kind","schema":{"type":"object","required":["must"]},"gate":""}`), ContentType: "application/json",

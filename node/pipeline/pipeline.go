@@ -311,15 +311,10 @@ func (p *Pipeline) SubmitOutcome(ctx context.Context, caller nodeapi.Caller, out
 	})
 }
 
-// SubmitActs queues events that a node itself writes to workspace system. Any node may write some
-// kinds in its own name. All other events need the leader: on other nodes, they fail with
-// api.NoLeader.
-func (p *Pipeline) SubmitActs(proposals []fsm.Proposal) (nodeapi.Pending, error) {
-	return p.SubmitActsContext(context.Background(), proposals)
-}
-
-// SubmitActsContext is like SubmitActs. ctx limits the wait for earlier entries that an act needs.
-func (p *Pipeline) SubmitActsContext(ctx context.Context, proposals []fsm.Proposal) (nodeapi.Pending, error) {
+// SubmitActs queues events that a node itself writes to workspace system. Any node may write some kinds in its own name.
+// All other events need the leader: on other nodes, they fail with api.NoLeader.
+// ctx limits the wait for earlier entries that an act needs.
+func (p *Pipeline) SubmitActs(ctx context.Context, proposals []fsm.Proposal) (nodeapi.Pending, error) {
 	return p.enqueue(ctx, itemsOf(proposals), origin{
 		internal: func(*fsm.Proposal) bool { return true },
 		bound: func(e *fsm.Proposal) bool {

@@ -1,6 +1,7 @@
 package pipeline_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -48,7 +49,7 @@ func (g *group) decide(request uint64, decision string) fsm.Proposal {
 
 func (g *group) submitAct(p *pipeline.Pipeline, proposal fsm.Proposal) nodeapi.Ack {
 	g.t.Helper()
-	pending, err := p.SubmitActs([]fsm.Proposal{proposal})
+	pending, err := p.SubmitActs(context.Background(), []fsm.Proposal{proposal})
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -106,7 +107,7 @@ func TestExpireTogether(t *testing.T) {
 		p.SetRole(pipeline.Role{Leading: true})
 		all := func(what string, proposals []fsm.Proposal, want api.Code) {
 			t.Helper()
-			pending, err := p.SubmitActs(proposals)
+			pending, err := p.SubmitActs(context.Background(), proposals)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -180,7 +181,7 @@ func TestReleaseWhileRedacted(t *testing.T) {
 		g.mu.Lock()
 		g.outcome, g.secret = func(int) outcome { return waits }, []byte("a secret")
 		g.mu.Unlock()
-		redacted, err := p.SubmitActs([]fsm.Proposal{{
+		redacted, err := p.SubmitActs(context.Background(), []fsm.Proposal{{
 			Event: chain.Event{
 				Workspace: "system", Source: "test", ID: "redact", Kind: catalog.KindChainRedact, ContentType: "application/json",
 				Payload: fmt.Appendf(nil, `{"target_seq":%d,"payload_hash":"","reason":"r","method":"delete"}`, request),

@@ -123,7 +123,7 @@ func TestOnlyTheRedactionWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newArchive(t)
 		redact := func() error {
-			pending, err := a.leader.SubmitActs([]fsm.Proposal{pipeline.Proposed(local, &chain.Event{
+			pending, err := a.leader.SubmitActs(context.Background(), []fsm.Proposal{pipeline.Proposed(local, &chain.Event{
 				Workspace: pipeline.SystemWorkspace, Source: "exonode:redaction", ID: "redact/5", Kind: catalog.KindChainRedact, Subject: "5",
 				Payload: []byte(`{"target_seq":5,"payload_hash":"` + strings.Repeat("0", 64) + `","reason":"r","method":"delete"}`),
 			})})

@@ -113,7 +113,7 @@ func TestFailureOnEveryWayIn(t *testing.T) {
 			c.Close()
 		}
 	}
-	pending, err := leader.SubmitActs([]fsm.Proposal{{Principal: fsm.NodePrincipal("n1"), Event: chain.Event{
+	pending, err := leader.SubmitActs(context.Background(), []fsm.Proposal{{Principal: fsm.NodePrincipal("n1"), Event: chain.Event{
 		Workspace: pipeline.SystemWorkspace, Source: "exonode:node", ID: "1", Kind: catalog.KindClusterTransfer, Payload: []byte(`{"from_node":"n1","to_node":"n2"}`),
 	}}})
 	if err != nil {

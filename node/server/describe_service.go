@@ -251,7 +251,7 @@ func (s *service) findings(ctx context.Context, known policies, of visibility.It
 		known[v.PolicyHash] = state
 	}
 	event, err := fsm.EventOf(e)
-	list, conditions = describe.FindingsAndConditions(state, event, read, v.Decision == chain.Deny)
+	list, conditions = describe.Findings(state, event, read, v.Decision == chain.Deny)
 	return list, conditions, err
 }
 

@@ -134,13 +134,11 @@ func TestOneOwnerOfWrappedEvents(t *testing.T) {
 		"chaos/check/approvals.go",  // a checker must not share the product's mistakes
 		"chaos/check/redactions.go", // likewise
 		"gates/about/about.go",
-		"gates/act_call.go",         // keeps a function for other programs
-		"gates/act_permit.go",       // likewise
 		"node/acts/call_earlier.go", // needs the rest of a request, such as its ID and its deadline
 		"node/acts/requests.go",     // likewise
 		"node/notify.go",            // likewise
 	}
-	decoders := []string{"ParsePermitSubject(", "ParseCallSubject(", "QuotedPrefix(", "catalog.GovernanceEscalate", "catalog.GovernanceDeny"}
+	decoders := []string{"QuotedPrefix(", "catalog.GovernanceEscalate", "catalog.GovernanceDeny"}
 	var got []string
 	eachFile(t, []string{"."}, func(path string, source []byte, _ *ast.File) {
 		if containsAny(source, decoders...) {

@@ -77,18 +77,6 @@ func (m *Set) Resolve(nodeID string) (string, bool) {
 	return "", false
 }
 
-// At returns the node that was last known to be at a peer address, or "".
-func (m *Set) At(addr string) string {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	for id, addrs := range m.addrs {
-		if len(addrs) > 0 && addrs[0] == addr {
-			return id
-		}
-	}
-	return ""
-}
-
 // Addresses returns the addresses where a node may be, best first.
 func (m *Set) Addresses(nodeID string) []string {
 	best, _ := m.Resolve(nodeID)

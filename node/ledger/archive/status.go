@@ -58,15 +58,20 @@ type Problem struct {
 	Err  error
 }
 
-// ProblemKind has the values of ledger.ArchiveProblemKind, which says what an operator should do about each.
+// ProblemKind says what an operator should do about a Problem.
 type ProblemKind string
 
 // These are the kinds of problem.
 const (
-	Unavailable  ProblemKind = "unavailable"
-	WrongObject  ProblemKind = "object"
-	Unerased     ProblemKind = "erasure"
-	OtherOwner   ProblemKind = "owner"
+	// Unavailable: a request failed. Check the bucket, its space and the credentials.
+	Unavailable ProblemKind = "unavailable"
+	// WrongObject: an object is missing or changed. Restore it, or refill the archive.
+	WrongObject ProblemKind = "object"
+	// Unerased: payloads that are gone are still in the archive. The error says what prevents their removal.
+	Unerased ProblemKind = "erasure"
+	// OtherOwner: another epoch owns the archive. Hand it over, or use another location.
+	OtherOwner ProblemKind = "owner"
+	// OtherHistory: another history of this epoch uses the archive. Stop one of them, and hand it over to the other.
 	OtherHistory ProblemKind = "history"
 )
 

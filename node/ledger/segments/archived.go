@@ -267,15 +267,6 @@ func (f *Files) Expect(entries Range, name string, source Source) (*Stub, error)
 	return &Stub{Last: b.last, files: f, pack: p, cuts: cuts}, nil
 }
 
-// Compare is like Examine, but returns the first fault as an *ArchiveError.
-func (s *Stub) Compare(step func() error) (surplus bool, err error) {
-	report, err := s.Examine(step)
-	if err == nil && report.Err != nil {
-		return false, report.Err
-	}
-	return report.Surplus || report.Unreadable, err
-}
-
 // Save durably adds the stub, or replaces the one of its range. tags is as in Copy.
 func (s *Stub) Save(tags string) error {
 	f := s.files

@@ -197,3 +197,12 @@ func trips(work func()) int {
 	work()
 	return int(time.Since(began) / trip)
 }
+
+// Compare is like Examine, but returns the first fault as an *ArchiveError.
+func (s *Stub) Compare(step func() error) (surplus bool, err error) {
+	report, err := s.Examine(step)
+	if err == nil && report.Err != nil {
+		return false, report.Err
+	}
+	return report.Surplus || report.Unreadable, err
+}

@@ -331,7 +331,6 @@ func (ds *downloads) dropKeys(match func(cacheKey) bool) {
 }
 
 // AwaitPlans waits for the requests of plans, which can outlive the read that made them. No read may run meanwhile.
-// It is for use within this module.
 func (f *Files) AwaitPlans() { f.downloads.running.Wait() }
 
 // close waits for the requests of plans, and admits no further ones.

@@ -50,7 +50,7 @@ func (f *Files) Reopen() error {
 	return f.closeFiles()
 }
 
-// ReopenLocal is like Reopen, but keeps what came from the archive. It is for use within this module.
+// ReopenLocal is like Reopen, but keeps what came from the archive.
 func (f *Files) ReopenLocal() error {
 	f.writing.Lock()
 	defer f.writing.Unlock()

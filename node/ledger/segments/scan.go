@@ -130,7 +130,7 @@ func (o *object) neighbour(reverse bool) Segment {
 }
 
 // PlanUnchecked is like Plan, for the beginning of the pack that Unchecked will read after the current one. The first
-// call downloads the lists of its blocks, and a later call the blocks. It is for use within this module.
+// call downloads the lists of its blocks, and a later call the blocks.
 func (r Reader) PlanUnchecked(c Copy, whole Range) {
 	if !r.mayPlan() {
 		return

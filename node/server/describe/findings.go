@@ -9,15 +9,10 @@ import (
 // longCondition is the size in bytes above which a finding names the matching values instead of the condition.
 const longCondition = 160
 
-// Findings describes the items of the protect list that held an event, or else denied it. read has the payload that
-// conditions read: the event's, a permit's data or a call's arguments. It is nil if that is redacted.
-func Findings(state gates.State, e gates.Event, read *chain.Envelope, denied bool) (list []string) {
-	list, _ = FindingsAndConditions(state, e, read, denied)
-	return list
-}
-
-// FindingsAndConditions is Findings, and also returns the conditions that those leave out.
-func FindingsAndConditions(state gates.State, e gates.Event, read *chain.Envelope, denied bool) (list, conditions []string) {
+// Findings describes the items of the protect list that held an event, or else denied it. It also returns the conditions
+// that those descriptions leave out. read has the payload that conditions read: the event's, a permit's data or a call's
+// arguments. It is nil if that is redacted.
+func Findings(state gates.State, e gates.Event, read *chain.Envelope, denied bool) (list, conditions []string) {
 	var payload []byte
 	if read != nil {
 		payload = append([]byte{}, read.Payload...) // not nil, even if it is empty

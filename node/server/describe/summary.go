@@ -178,6 +178,3 @@ func shorten(text string, limit int) string {
 	}
 	return text
 }
-
-// Shortened reports whether a summary may lack its end.
-func Shortened(summary string) bool { return strings.HasSuffix(summary, " more characters)") }

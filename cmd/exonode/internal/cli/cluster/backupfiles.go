@@ -98,7 +98,7 @@ func (in *backupInput) open(ctx context.Context, a *cli.App, args []string) (*ba
 	return scanBackup(patiently(ctx, &a.Printer), &a.Printer, cli.FileName(args[len(args)-1]), in.files)
 }
 
-// scanBackup is backup.Open, and shows its progress.
+// scanBackup is backup.Scan, and shows its progress.
 func scanBackup(ctx context.Context, pr *cli.Printer, name string, files []backup.File) (*backup.Series, error) {
 	bar := pr.LongProgress("reading "+name, 0)
 	defer bar.Done()
