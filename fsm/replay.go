@@ -55,7 +55,7 @@ type Replay struct {
 	part *part
 	// report is the result so far.
 	report ReplayReport
-	// alike contains the workspace, kind and encoded verdict of events that CheckRecord found to be
+	// alike contains the workspace, kind and encoded verdict of events that CheckSealed found to be
 	// correct in the current state. key is the buffer in which it builds such keys.
 	alike map[string]struct{}
 	key   []byte
@@ -63,7 +63,7 @@ type Replay struct {
 	// submit them at the given governance revision.
 	submitters map[string]struct{}
 	revision   uint64
-	// These fields are reused to save allocations. CheckRecord decodes into entry. last is the
+	// These fields are reused to save allocations. CheckSealed decodes into entry. last is the
 	// previous event, whose strings most events share.
 	entry   chain.Entry
 	last    gates.Event
