@@ -103,11 +103,11 @@ func TestErasuresWaitForEveryMember(t *testing.T) {
 	sim.Test(t, func(t *sim.T) {
 		nodes := t.StartCluster(3)
 		lead(t, nodes[0])
-		last := submit(t, nodes[0], 2)
+		events := []uint64{submit(t, nodes[0], 1), submit(t, nodes[0], 1)} // the cluster's own entries may lie between them
 		nodes[2].Stop()
 		var erasures []uint64
 		var began []time.Time
-		for _, entry := range []uint64{last - 1, last} {
+		for _, entry := range events {
 			began = append(began, time.Now())
 			erasures = append(erasures, erase(t, nodes[0], entry))
 			time.Sleep(time.Minute)
