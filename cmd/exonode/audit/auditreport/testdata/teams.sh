@@ -109,7 +109,7 @@ approved 'approver judge legislator2' legislator policy amend policy.yaml --supe
 # A recovery gives someone new credentials.
 kill -INT $node
 wait $node || true
-exonode cluster recover --data d --grant approver=approver,submitter --reason "$text" --yes
+exonode cluster recover --data-dir d --grant approver=approver,submitter --reason "$text" --yes
 serve
 
 as auditor audit report --from 2026-01-01 --to 2028-01-01 --sample 1000 --word Lisbon --out report
