@@ -27,11 +27,11 @@ type Access interface {
 	Identify(shown nodeapi.Secret) (nodeapi.Caller, error)
 	// Rights returns the current governance state.
 	Rights() Rights
-	// Refused records a request that authorization refused with err, and the address that it came from.
+	// RecordUnauthorized records a request that authorization refused with err, and the address that it came from.
 	// It returns the error for the caller: err, or another one after too many refusals.
-	Refused(caller nodeapi.Caller, remote string, err error) error
-	// Rejected counts records that a sender won't send again, by protocol and error code.
-	Rejected(caller nodeapi.Caller, protocol string, code api.Code, count int)
+	RecordUnauthorized(caller nodeapi.Caller, remote string, err error) error
+	// RecordDroppedLogs counts records that a sender won't send again, by protocol and error code.
+	RecordDroppedLogs(caller nodeapi.Caller, protocol string, code api.Code, count int)
 	// Shown is called with the header of each entry that a principal reads, since policy can require a
 	// record of that. about returns the workspace of the event that an entry is about.
 	Shown(principal string, header []byte, about func(*chain.Header) string)
@@ -54,8 +54,8 @@ func (open) Open() bool { return true }
 func (open) Identify(nodeapi.Secret) (nodeapi.Caller, error) {
 	return nodeapi.Caller{Principal: "local"}, nil
 }
-func (open) Rejected(nodeapi.Caller, string, api.Code, int)   {}
-func (open) Shown(string, []byte, func(*chain.Header) string) {}
+func (open) RecordDroppedLogs(nodeapi.Caller, string, api.Code, int) {}
+func (open) Shown(string, []byte, func(*chain.Header) string)        {}
 
 // need is what a procedure or route requires of its caller.
 type need struct {
@@ -276,7 +276,7 @@ func (s *Server) admit(r *http.Request, caller nodeapi.Caller, err error, n need
 	s.noteAdmission(r, caller, unidentified, err)
 	if err != nil && !access.Open() {
 		host, _, _ := net.SplitHostPort(r.RemoteAddr)
-		err = access.Refused(caller, host, err)
+		err = access.RecordUnauthorized(caller, host, err)
 	}
 	if doubt := s.doubtsRefusal(r, caller, unidentified); doubt != nil {
 		return doubt

@@ -249,14 +249,14 @@ func (g *guard) Curbed(principal string) error {
 	return g.Stopped(principal, from, "")
 }
 
-func (g *guard) Refused(caller nodeapi.Caller, remote string, err error) error {
+func (g *guard) RecordUnauthorized(caller nodeapi.Caller, remote string, err error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.refused = append(g.refused, fmt.Sprintf("%s from %s", caller.Principal, remote))
 	return err
 }
 
-func (g *guard) Rejected(caller nodeapi.Caller, protocol string, code api.Code, count int) {
+func (g *guard) RecordDroppedLogs(caller nodeapi.Caller, protocol string, code api.Code, count int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.refused = append(g.refused, fmt.Sprintf("%s: %d %s %s", caller.Principal, count, protocol, code))

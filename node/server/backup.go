@@ -8,7 +8,6 @@ import (
 	"math"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -30,7 +29,7 @@ func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	report, err := parseBackupReport(body, r.Header.Get("Content-Type"))
+	report, err := parseBackupReport(body)
 	if err != nil {
 		return &api.Error{Code: api.BadField, Message: "invalid report: " + api.Blank(err.Error()), Hint: "/openapi.yaml lists the fields"}
 	}
@@ -58,15 +57,14 @@ func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// parseBackupReport ignores a body that is no JSON object, as release 0.3.0 does, unless its content type is JSON.
-func parseBackupReport(body []byte, contentType string) (r api.BackupReport, _ error) {
+// parseBackupReport reads a report. All fields are optional, and so is the body.
+func parseBackupReport(body []byte) (r api.BackupReport, _ error) {
 	body = bytes.TrimLeft(body, "\uFEFF \t\r\n")
-	claimsJSON := len(body) > 0 && strings.HasPrefix(contentType, "application/json")
-	switch isObject := bytes.HasPrefix(body, []byte("{")); {
-	case !isObject && claimsJSON:
-		return r, errors.New("want a JSON object")
-	case !isObject:
+	if len(body) == 0 {
 		return r, nil
+	}
+	if body[0] != '{' {
+		return r, errors.New("want a JSON object")
 	}
 	var written struct {
 		api.BackupReport

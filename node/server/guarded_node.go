@@ -7,7 +7,6 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/nodeapi"
@@ -46,11 +45,6 @@ type partAccess struct{ Access }
 
 // Caller implements guarded.Access.
 func (partAccess) Caller(ctx context.Context) nodeapi.Caller { return callerOf(ctx) }
-
-// RecordDroppedLogs implements ingest.Callers.
-func (a partAccess) RecordDroppedLogs(caller nodeapi.Caller, protocol string, code api.Code, count int) {
-	a.Rejected(caller, protocol, code, count)
-}
 
 // Rights implements guarded.Access.
 func (a partAccess) Rights() visibility.Rights {

@@ -11,7 +11,6 @@ import (
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
 	"github.com/exonode/exonode/api/otlp"
 	"github.com/exonode/exonode/node/server/internal/limit"
-	"github.com/exonode/exonode/node/server/internal/oldclients"
 	"github.com/exonode/exonode/node/server/internal/staleness"
 )
 
@@ -35,18 +34,13 @@ func (i *interceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (res connect.AnyResponse, err error) {
 		defer i.metrics.observe(req.Spec().Procedure, time.Now())
 		defer i.finish(ctx, req.Spec().Procedure, &err)
-		noteCall(ctx, req.Spec().Procedure, req.Header())
 		if err := i.refused.take(req.Any()); err != nil {
 			return nil, err
 		}
 		ctx, cancel := context.WithTimeout(ctx, limit.AnswerWithin(ctx, i.cfg.RequestTimeout))
 		defer cancel()
 		if spec := req.Spec(); spec.IdempotencyLevel == connect.IdempotencyNoSideEffects || slices.Contains(notActs, spec.Procedure) {
-			res, err := next(ctx, req)
-			if err != nil {
-				return nil, err
-			}
-			return res, oldclients.CheckNamesKnown(req.Header(), res.Any())
+			return next(ctx, req)
 		}
 		return i.act(ctx, next, req)
 	}
@@ -87,14 +81,7 @@ func (i *interceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) co
 		defer i.finish(ctx, conn.Spec().Procedure, &err)
 		conn.ResponseHeader().Set("X-Accel-Buffering", "no") // or nginx would hold messages back
 		received, _ := ctx.Value(bodyKey{}).(*body)
-		conn = checked{conn, i.refused, received}
-		if oldclients.PredatesNames(conn.RequestHeader().Get("User-Agent")) {
-			conn = oldclients.NamelessStream{StreamingHandlerConn: conn}
-		}
-		if d := noteCall(ctx, conn.Spec().Procedure, conn.RequestHeader()); d != nil {
-			conn = &oldWatch{StreamingHandlerConn: conn, dialogue: d}
-		}
-		return next(ctx, conn)
+		return next(ctx, checked{conn, i.refused, received})
 	}
 }
 

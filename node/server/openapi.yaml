@@ -675,7 +675,7 @@ paths:
           schema: {type: boolean}
         - name: steps
           in: query
-          description: Adds the changes of keys, and the log's restores and recoveries. The format then ends with `+steps`, which 0.4.0 can't verify.
+          description: Adds the changes of keys, and the log's restores and recoveries. The format then ends with `+steps`.
           schema: {type: boolean}
         - name: witnessed
           in: query

@@ -6,7 +6,6 @@ import (
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/chain/receipt"
 	"github.com/exonode/exonode/node/nodeapi"
-	"github.com/exonode/exonode/node/server/internal/oldclients"
 	"github.com/exonode/exonode/node/server/internal/query"
 )
 
@@ -28,9 +27,6 @@ func (s *service) getReceipt(w http.ResponseWriter, r *http.Request) error {
 	record, err := s.node.Record(ctx, seq)
 	if err != nil {
 		return err
-	}
-	if oldclients.PredatesNames(r.UserAgent()) && record.HasNames() {
-		return oldclients.ErrNamesUnknown(seq)
 	}
 	final, err := s.node.FinalCheckpoint(ctx, seq+1, false)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/exonode/exonode/api"
 )
 
-// errRehearsal has the code after which clients of every release go on to their next address.
+// errRehearsal has the code after which clients go on to their next address.
 var errRehearsal = &api.Error{
 	Code: api.NotReady, Reason: api.Rehearsal, Message: "this node only rehearses a restore, and accepts no events",
 	Hint: "use the addresses of the real cluster; if this is the real one, restart its nodes without --rehearsal",

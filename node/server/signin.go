@@ -48,7 +48,7 @@ func (s *service) SignIn(ctx context.Context, req *exonodev1.SignInRequest) (*ex
 	in, err := s.signIn(ctx, nodeapi.Secret(req.GetIdToken()), nodeapi.Secret(req.GetAccessToken()))
 	if call, ok := connect.CallInfoForHandlerContext(ctx); ok && err != nil && !s.cfg.Access.Open() {
 		host, _, _ := net.SplitHostPort(call.Peer().Addr)
-		err = s.cfg.Access.Refused(nodeapi.Caller{Credential: "oidc"}, host, err)
+		err = s.cfg.Access.RecordUnauthorized(nodeapi.Caller{Credential: "oidc"}, host, err)
 	}
 	return &exonodev1.SignInResponse{
 		Token: string(in.Token), TokenId: in.TokenID, Principal: in.Principal, Teams: in.Teams,

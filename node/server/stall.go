@@ -31,7 +31,7 @@ type connKey struct{}
 
 // withConn is http.Server.ConnContext.
 func withConn(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(context.WithValue(ctx, connKey{}, held(c)), dialogueKey{}, new(dialogue))
+	return context.WithValue(ctx, connKey{}, held(c))
 }
 
 // held returns a connection's place in the pool, or nil.

@@ -166,8 +166,8 @@ func (c *consignment) slowed(reason undelivered.Reason, events []chain.Event) {
 	c.counted = counted // the request may still fail for another reason
 }
 
-// noteFullQueue counts events if err says that the node's queue had no room for them. The answers to single events can't
-// show that, since an older leader gives a sender with too many denials the same. A hook's whole delivery counts as refused instead.
+// noteFullQueue counts events if err says that the node's queue had no room for them. For a hook, the whole delivery
+// counts as refused instead.
 func noteFullQueue(ctx context.Context, err error, events []chain.Event) {
 	c := consignmentOf(ctx)
 	if api.CodeOf(err) == api.QueueFull && c != nil && !c.isHook() {

@@ -87,16 +87,6 @@ func TestCountsNarrowTheSearch(t *testing.T) {
 	p.click("north 21")
 	p.counts([]int{41})
 
-	// An older node still draws the histogram.
-	p.eval(nil, `{
-		const real = fetch;
-		const error = {code: "bad_field", field: "top", message: "query parameter top is unknown"};
-		window.fetch = async (url, options) => url.includes("top=") ? Response.json(error, {status: 400}) : real(url, options);
-	}`)
-	p.show("events")
-	p.counts([]int{121})
-	p.until(`!document.querySelector(".breakdown").innerText`)
-
 	// Pages add up. The older one leaves out some workspaces.
 	p.eval(nil, `{
 		const real = fetch;

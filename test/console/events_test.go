@@ -173,7 +173,7 @@ func TestTampering(t *testing.T) {
 	t.Cleanup(server.Close)
 	p := newPage(t)
 	p.visit(address(server.Listener.Addr().String(), c.token("operator"), "events/"+entry))
-	p.sees("Verified in this browser", "amount: 100")
+	p.sees("Verified in this browser", "amount: 100", "annas the sender claims")
 
 	replace := func(old, new string) func([]byte) []byte {
 		return func(b []byte) []byte { return bytes.Replace(b, []byte(old), []byte(new), 1) }
@@ -184,11 +184,6 @@ func TestTampering(t *testing.T) {
 		return bytes.Join(lines, []byte("\n"))
 	}
 	path := "/v1/entries/" + entry
-	current.Store(&lie{path: path, change: replace(`"actor":"ann",`, strings.Repeat(" ", 14))}) // as older nodes do
-	p.show("events")
-	p.until(`!document.querySelector(".proof")`)
-	p.show("events/" + entry)
-	p.sees("Verified in this browser", "annas the sender claims")
 	for _, l := range []lie{
 		{"another payload", path, replace(`"amount":100`, `"amount":900`)},
 		{"another principal", path, replace(`"principal":"operator"`, `"principal":"somebody"`)},

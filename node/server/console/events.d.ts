@@ -21,6 +21,7 @@ type Entry = {
 	id: string;
 	kind: string;
 	subject?: string;
+	actor?: string;
 	principal: string;
 	payload: {
 		data?: any;

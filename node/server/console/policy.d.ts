@@ -95,7 +95,6 @@ type DescribedPolicy = {
 	policy: Policy;
 	built_in: Policy;
 	gates: Gate[];
-	/** Nodes up to release 0.4.0 leave out both. */
 	operations?: ApiOperation[];
 	gaps?: { name: string; problem: string; remedy: string }[];
 };

@@ -108,11 +108,10 @@ export function about(e) {
 }
 
 /**
- * Returns the actor that the sender claims, or "". A request has that of the event that waits. Older nodes send no member
- * "actor", so this reads the extension.
+ * Returns the actor that the sender claims, or "". A request has that of the event that waits.
  * @param {Entry} e
  */
-export const actorOf = (e) => String(e.extra?.extensions?.authid ?? "");
+export const actorOf = (e) => e.actor ?? "";
 
 /**
  * Returns the time by which the node counts and finds an event: its own, or else that of its entry. A time that the header

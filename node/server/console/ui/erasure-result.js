@@ -14,15 +14,16 @@ import { failure, loading } from "./states.js";
  */
 export const numberOf = (e) => e.request ?? e.sequence ?? 0;
 
-/** @type {v1.ErasureVerdict} */
-const noVerdict = { outcome: "pending", title: "Unknown", summary: "The node that answered is too old to give a verdict." };
-
 /** @type {Record<string, "check" | "wait">} */
 const icons = { done: "check", pending: "wait" };
 
-/** @param {v1.ErasureVerdict} verdict */
-export const verdictLine = ({ outcome, title, summary } = noVerdict) =>
-	h("div", { class: "erased", "data-outcome": outcome }, icon(icons[outcome] ?? "warn"), h("b", null, title), h("span", null, summary));
+/** @param {v1.ErasureVerdict | undefined} verdict  A refused erasure has none. */
+export function verdictLine(verdict) {
+	if (!verdict) return null;
+	const { outcome, title, summary } = verdict;
+	const mark = icon(icons[outcome] ?? "warn");
+	return h("div", { class: "erased", "data-outcome": outcome }, mark, h("b", null, title), h("span", null, summary));
+}
 
 /**
  * Says which copies of the payloads are gone, and which the cluster can't reach.

@@ -1,7 +1,6 @@
 // Sends one HTTP request to one node.
 
 import { delayedType, unwrap } from "./delayed.js";
-import { oldParameter, oldReason } from "./oldnodes.js";
 
 /** The longest path with its query. A node drops a longer request, which would look like an outage. */
 const maxPath = 60_000;
@@ -83,11 +82,9 @@ function refusal(response, text) {
 		detail = { code: response.status >= 502 ? "unreachable" : "internal" };
 	}
 	const error = new ApiError(detail.code, detail.message ?? `The node or a proxy answered with status ${response.status}`, detail.hint);
-	error.hint = oldParameter(error.message) || error.hint;
-	const reason = detail.reason ?? oldReason(response.status, error.message);
 	return Object.assign(error, {
 		status: response.status,
-		reason,
+		reason: detail.reason ?? "",
 		field: detail.field ?? "",
 		sequence: detail.sequence && Number(detail.sequence),
 	});

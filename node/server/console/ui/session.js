@@ -68,8 +68,8 @@ export function workspaces() {
 	return names.length > 0 && !teams && !names.includes("system") ? [...new Set(names)] : null;
 }
 
-/** Reports whether the caller sees only its own part of the cluster, without the policy and the nodes' health. Older nodes don't say. */
-export const limited = () => Boolean(session.me?.limited || workspaces());
+/** Reports whether the caller sees only its own part of the cluster, without the policy and the nodes' health. */
+export const limited = () => Boolean(session.me?.limited);
 
 /**
  * Returns a member's name, or the start of its ID.

@@ -28,7 +28,6 @@ const (
 func (x *extraction) prepareComplete(v visibility.Visibility, ranged bool, size uint64) error {
 	f := &x.search.Filter
 	refuse := func(code api.Code, what, hint string) error {
-		// Clients take an error about the field complete for that of an older node.
 		return &api.Error{Code: code, Message: what + " can't be proven complete", Hint: hint + ", or ask for an ordinary extract"}
 	}
 	const only = "select only a workspace, and optionally a period by commit time"

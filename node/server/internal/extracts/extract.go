@@ -21,7 +21,6 @@ import (
 	"github.com/exonode/exonode/gates/facts"
 	"github.com/exonode/exonode/node/ledger/seek"
 	"github.com/exonode/exonode/node/nodeapi"
-	"github.com/exonode/exonode/node/server/internal/oldclients"
 	"github.com/exonode/exonode/node/server/internal/query"
 	"github.com/exonode/exonode/node/server/internal/search"
 	"github.com/exonode/exonode/node/server/internal/visibility"
@@ -47,8 +46,6 @@ type extraction struct {
 	nameless []uint64
 	// witnessed is set if outside witnesses must have cosigned the checkpoint.
 	witnessed bool
-	// oldCaller is set if the caller's verifier predates erasable names.
-	oldCaller bool
 	// awaited is set while a complete extract lacks its tallies. complete and tallyEntries are set afterwards.
 	awaited      *nodeapi.TallyQuery
 	complete     *extract.Complete
@@ -161,7 +158,7 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 	if usersOnly {
 		selection.Filter["user_events"] = "true"
 	}
-	x.prepareNames(r)
+	x.prepareNames()
 	if complete {
 		if given.Get("consistency") == "stale" {
 			size = 0
@@ -316,9 +313,6 @@ func (x *extraction) take(ctx context.Context, r *chain.Record) error {
 	}
 	if !found && !e.Lacks() { // keep applies only if the payload is gone
 		return nil
-	}
-	if x.oldCaller && e.Header.ErasableNames {
-		return oldclients.ErrNamesUnknown(r.Sequence)
 	}
 	if err := x.explainUpTo(ctx, r.Sequence); err != nil {
 		return err

@@ -3,21 +3,18 @@ package extracts
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"slices"
 
 	"github.com/exonode/exonode/node/ledger/seek"
 	"github.com/exonode/exonode/node/nodeapi"
-	"github.com/exonode/exonode/node/server/internal/oldclients"
 )
 
 // prepareNames adapts an extraction to a chain that may have erasable names.
-func (x *extraction) prepareNames(r *http.Request) {
-	x.oldCaller = oldclients.PredatesNames(r.UserAgent())
+func (x *extraction) prepareNames() {
 	if !x.Reader.View().Gates().HadErasableNames() {
 		return
 	}
-	x.info.ErasableNames = !x.oldCaller // such a caller can still get the entries that have none
+	x.info.ErasableNames = true
 	if f := &x.search.Filter; f.Subject != "" || f.Actor != "" {
 		first, _ := slices.BinarySearch(x.keep, x.info.Selection.From)
 		x.nameless = slices.Compact(slices.Clone(x.keep[first:]))

@@ -71,8 +71,8 @@ var placedFilters = []string{
 	"subject", "id_prefix", "text", "where", "verdict", "event_time_from", "event_time_to", "cause", "actor",
 }
 
-// appendTo appends the parameters that a token's tag covers. A field that older nodes lack is appended only if it is set, so
-// that other listings can continue at any node during an upgrade.
+// appendTo appends the parameters that a token's tag covers. A new field of the filter is appended only if it is set, so
+// that a listing without it can continue at any node during an upgrade.
 func (l Listing) appendTo(hashed []byte) []byte {
 	f := &l.Filter
 	hashed = appendTexts(hashed, "exonode page token", f.Workspace, f.Kind, f.Source, f.Principal)

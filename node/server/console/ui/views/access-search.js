@@ -6,7 +6,7 @@ import { number } from "../format.js";
 import { flattened, parts } from "../outline.js";
 import { nodeName } from "../session.js";
 import { isID, literal } from "./events-marks.js";
-import { peopleCounts, uncheckedSpellings } from "./events-people.js";
+import { peopleCounts } from "./events-people.js";
 import { repeatsOf } from "./events-repeats.js";
 
 /** The limits of a page, which the browser builds in memory. */
@@ -36,7 +36,6 @@ export async function findPerson(filter, signal, report) {
 		size ||= page.to;
 		people.add(page);
 		for (const hint of page.hints ?? []) hints.add(hint);
-		if (!page.near_misses) hints.add(uncheckedSpellings);
 		undecided += page.undecided ?? 0;
 		matches += page.buckets.reduce((sum, { count }) => sum + count, 0);
 		if (matches > maxEntries) throw tooMany();

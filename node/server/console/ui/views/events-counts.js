@@ -147,7 +147,7 @@ function nameList(field, title, few, filter, change) {
 			names.clear();
 			shortPages = 0;
 		},
-		/** @param {number} total  A page's matches. @param {NameCount[]} list  An older node sends none. */
+		/** @param {number} total  A page's matches. @param {NameCount[]} list  A page lists actors only on request. */
 		add(total, list = [], complete = false) {
 			const short = sum(list) < total;
 			if (short) shortPages++;

@@ -9,7 +9,6 @@ import { number, plural, time } from "../format.js";
 import { session } from "../session.js";
 import { advice, doubts, failure } from "../states.js";
 import { breakdown } from "./events-counts.js";
-import { uncheckedSpellings } from "./events-people.js";
 import { bounds, clockOf, presetLength } from "./events-period.js";
 
 /** The lengths of bars in seconds, as in the node. Each divides the next. */
@@ -76,7 +75,7 @@ export function histogram(root, filter, search, signal, narrow, change) {
 	const hints = new Set();
 	const byName = breakdown(filter, change, signal, restoreFocus);
 	/**
-	 * Actors cost nothing more if the node reads the entries anyway. Older nodes refuse these parameters.
+	 * Actors cost nothing more if the node reads the entries anyway.
 	 * @type {Query}
 	 */
 	const extras = { top: true, actors: filter.person || filter.text || filter.where ? true : undefined };
@@ -101,7 +100,6 @@ export function histogram(root, filter, search, signal, narrow, change) {
 	function merge(page) {
 		byName.add(page);
 		undecided += page.undecided ?? 0;
-		if (filter.person && !page.near_misses) hints.add(uncheckedSpellings);
 		const all = [...counts, ...page.buckets.map((b) => [Date.parse(b.start) / 1000, b.count])];
 		for (const candidate of intervals.filter((n) => n >= Math.max(interval, page.interval_seconds))) {
 			[interval, counts] = [candidate, new Map()];
@@ -111,16 +109,9 @@ export function histogram(root, filter, search, signal, narrow, change) {
 	}
 
 	/** @param {Query} range @returns {Promise<Counted>} */
-	async function count(range) {
+	function count(range) {
 		const query = { ...filter, ...range, clock: clock === "event" ? clock : "", utc_offset: offset, consistency: "stale" };
-		try {
-			return await get("/v1/histogram", { ...query, ...extras }, signal);
-		} catch (error) {
-			const { field } = Object(error);
-			if (!extras[field]) throw error;
-			delete extras[field];
-			return count(range);
-		}
+		return get("/v1/histogram", { ...query, ...extras }, signal);
 	}
 
 	/** Counts the new entries. If they are too many for one request, the chart starts again from them. */

@@ -3,7 +3,6 @@
 import { get, local, rpc } from "../api.js";
 import { concerns } from "../entries.js";
 import { list } from "../format.js";
-import { oldEventSequence } from "../oldnodes.js";
 import { summaryOf } from "../wording.js";
 import { oneLine } from "./events-summary.js";
 import { unsettled } from "./inbox-parts.js";
@@ -81,7 +80,7 @@ async function ofRequest(sequence, signal) {
 	/** @type {Says} */
 	const says = !ending
 		? ["wait", !approvers.length ? "waits for approval" : `${approved}; ${r.state === "open" ? "waits for more" : "not in effect yet"}`]
-		: (eventSequence ?? oldEventSequence(ending))
+		: eventSequence
 			? andThen(["check", approved], state)
 			: ["cross", ending.replace(/^(was|has) /, "").split(": ")[0]];
 	return {

@@ -3,9 +3,6 @@
 import { h, visible } from "../dom.js";
 import { plural } from "../format.js";
 
-/** Is shown if a page of a histogram by person lacks near_misses. */
-export const uncheckedSpellings = "This node is too old to look for similar spellings, such as “Lee, Ann”.";
-
 /** How many other subjects are offered. */
 const fewSubjects = 3;
 

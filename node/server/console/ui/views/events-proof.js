@@ -102,9 +102,6 @@ export function proof(sequence, shown, signal, onresult) {
 function difference(sequence, shown, proven) {
 	if (proven.sequence !== sequence) return `the receipt is for entry ${number(proven.sequence)}`;
 	const [a, b] = [members(shown), members(proven.json)];
-	// The member "actor" repeats an extension. After a failover, either the node or the verifier may be too old to have it.
-	const authid = JSON.parse(b.get("extra") ?? "{}").extensions?.authid;
-	if (JSON.parse(a.get("actor") ?? "null") === String(authid ?? "") || !a.has("actor")) [a, b].forEach((entry) => entry.delete("actor"));
 	const fields = [...new Set([...a.keys(), ...b.keys()])].filter((name) => name !== "beside" && a.get(name) !== b.get(name));
 	return fields.length ? `the node sent another ${fields.join(", ")} than the voters signed` : "";
 }

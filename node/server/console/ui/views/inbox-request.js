@@ -11,7 +11,6 @@ import { followErasure } from "../erasure-result.js";
 import { abridged } from "../erasure.js";
 import { duration, entryLink, list, plural, sentence, time } from "../format.js";
 import { elements } from "../json.js";
-import { oldEventSequence } from "../oldnodes.js";
 import { hasFullRole, hasRole, session } from "../session.js";
 import { failure, loading, notAllowed, state } from "../states.js";
 import { folded } from "../verdict.js";
@@ -149,17 +148,16 @@ const proposes = (event, policy) => JSON.stringify(actOf(event).policy) === JSON
 function lead({ request: r, event, ending, outcome, eventSequence }) {
 	const who = isMe(r.actor) ? "You" : r.actor;
 	if (ending) {
-		const entry = eventSequence ?? oldEventSequence(ending);
 		return [
 			`${who} asked. `,
 			h(
 				"strong",
 				null,
 				`Request ${r.sequence} `,
-				entry
+				eventSequence
 					? outcome && r.kind === "governance.permit"
 						? `was approved. The operation ${outcome.text}.`
-						: ["was approved: its event is entry ", entryLink(entry), "."]
+						: ["was approved: its event is entry ", entryLink(eventSequence), "."]
 					: exact(sentence(ending, false)),
 			),
 		];

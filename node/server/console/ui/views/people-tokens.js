@@ -11,8 +11,7 @@ const isCertificate = (t) => /^cert[0-9a-f]{16}$/.test(t.id);
  * @param {v1.Token} t @param {People} people
  */
 export function hasExpired(t, people) {
-	const byOwnClock = t.expiresUnixNano !== undefined && date(t.expiresUnixNano) < new Date(); // nodes up to 0.4.0 mark none
-	return Boolean(t.expired || people.use.get(t.id)?.expired || byOwnClock);
+	return Boolean(t.expired || people.use.get(t.id)?.expired);
 }
 
 /**

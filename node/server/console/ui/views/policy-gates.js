@@ -2,7 +2,6 @@
 
 import { h, icon, visible } from "../dom.js";
 import { sentence } from "../format.js";
-import { oldProtectItem } from "../oldnodes.js";
 import { exceeded, position, scale, scales, value } from "../scales.js";
 import { state } from "../states.js";
 import { tableHead } from "../table.js";
@@ -132,7 +131,7 @@ function kindLists(gate, unused) {
 function kind(k, gate) {
 	const detail = (/** @type {Case} */ c) => {
 		const result = c.asks ? `needs ${c.asks.join(", and ")}` : c.when && decisions[c.decision][0];
-		const why = c.why?.filter((reason) => !(gate.protect_items?.includes(reason) ?? oldProtectItem(reason))).join("; ");
+		const why = c.why?.filter((reason) => !gate.protect_items?.includes(reason)).join("; ");
 		return [result && h("p", null, visible(sentence(c.when ? `${c.when}: ${result}` : result))), why && h("small", null, sentence(why))];
 	};
 	return h("li", null, h("a", { href: `#events?kind=${k.kind}` }, h("code", null, k.kind)), outcome(k.cases), k.cases.map(detail));

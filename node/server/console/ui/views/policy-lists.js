@@ -110,7 +110,7 @@ export function protection(p, gaps = []) {
 	);
 }
 
-/** @param {Policy} p @param {Record<string, string>} words  Its periods as people say them. Older nodes send none. */
+/** @param {Policy} p @param {Record<string, string>} words  Its periods as people say them. */
 export function retention(p, words = {}) {
 	return (
 		p.retain &&
@@ -126,7 +126,7 @@ export function retention(p, words = {}) {
 			),
 			table(
 				["What", "Kept for"],
-				p.retain.map((item) => [code(item.what), item.for === "forever" ? "ever" : (words[item.what] ?? period(parseInt(item.for, 10)))]),
+				p.retain.map((item) => [code(item.what), item.for === "forever" ? "ever" : words[item.what]]),
 			),
 		)
 	);

@@ -4,7 +4,6 @@ import { retentionActs } from "../acts.js";
 import { get, local, rpc } from "../api.js";
 import { h, visible } from "../dom.js";
 import { ago, sentence, time } from "../format.js";
-import { oldEventSequence } from "../oldnodes.js";
 import { remarks } from "../states.js";
 import { table } from "../table.js";
 import { titleOf } from "../wording.js";
@@ -45,8 +44,7 @@ export function failedRequests(signal) {
 		/** @type {v1.Description} */
 		const { request: r, ending, eventSequence } = await rpc("GovernanceService/DescribeRequest", { sequence, ...local }, signal);
 		if (!ending && r.state !== "over") return null;
-		const approved = eventSequence ?? oldEventSequence(ending ?? "");
-		const row = approved
+		const row = eventSequence
 			? null
 			: [link(r), r.actor, time(r.openedUnixNano), visible(sentence(`it ${ending ?? "expired, or circumstances changed"}`))];
 		rows.set(sequence, row);
