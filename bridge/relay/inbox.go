@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/internal/files/diskqueue"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/upkeep/undelivered"
 )
 
 // inbox stores events in the queue, and tells the programs that wait what became of them.
@@ -177,8 +178,11 @@ func (p *submitted) Wait(ctx context.Context) ([]nodeapi.Ack, error) {
 // Now implements server.Node.
 func (b *inbox) Now() time.Time { return time.Now() }
 
-// View implements server.Node. An agent doesn't know the cluster's rules, so it assumes the oldest.
+// View implements server.Node. A relay doesn't know the cluster's rules, so it assumes the oldest.
 func (b *inbox) View() *fsm.View { return new(fsm.View) }
+
+// NoteUndelivered implements server.Node. A relay has no status that could show refusals.
+func (b *inbox) NoteUndelivered(undelivered.Refusal) {}
 
 // Await implements server.Node. The server asks in order to compare an event with an entry.
 func (b *inbox) Await(context.Context, nodeapi.Consistency) (uint64, error) {

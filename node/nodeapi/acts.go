@@ -36,10 +36,6 @@ type Acts interface {
 	DeclareEmergency(ctx context.Context, caller Caller, e Emergency) (seq uint64, review string, err error)
 	CloseReview(ctx context.Context, caller Caller, id, verdict, reason string) (uint64, error)
 
-	// SignIn starts a session for the holder of an ID token. The error is api.Unauthorized if the policy doesn't
-	// accept the token. The calling code must record that refusal.
-	SignIn(ctx context.Context, idToken Secret) (SignedIn, error)
-
 	Amend(ctx context.Context, caller Caller, a Amendment) (uint64, error)
 	// RegisterKind returns the earlier entry if the kind is already registered in the same way. Gate "" keeps
 	// the kind's gate, and catalog.NoGate removes it.
@@ -54,7 +50,7 @@ type Acts interface {
 	ReleaseHold(ctx context.Context, caller Caller, id, reason string) (uint64, error)
 }
 
-// Calls is a node that guards calls. It isn't part of Acts, which programs outside this module may implement.
+// Calls is a node that guards calls.
 type Calls interface {
 	// Ask records a call and returns its permit, or the error api.Escalated, api.GateDenied or api.Taken. It
 	// doesn't wait for approvers. See api.Call for how a call finds an earlier request.
@@ -63,7 +59,7 @@ type Calls interface {
 	Tell(ctx context.Context, caller Caller, permit uint64, r api.CallReport) (Ack, error)
 }
 
-// Erasures is a node that erases many entries as one act. Like Calls, it isn't part of Acts.
+// Erasures is a node that erases many entries as one act.
 type Erasures interface {
 	// PreviewErasure says what Erase would do.
 	PreviewErasure(ctx context.Context, caller Caller, of Targets, reason string) (api.Erasure, error)
@@ -74,7 +70,7 @@ type Erasures interface {
 	Erasure(ctx context.Context, seq uint64) (api.Erasure, error)
 }
 
-// ErasureHistory is a node that knows its erasures, and what they have left. Like Calls, it isn't part of Acts.
+// ErasureHistory is a node that knows its erasures, and what they have left.
 type ErasureHistory interface {
 	// Erasures lists up to limit erasures before an entry. If to is 0, it lists the newest ones, after all that wait.
 	Erasures(ctx context.Context, to uint64, limit int) (api.ErasureList, error)
@@ -118,7 +114,7 @@ type Targets struct {
 	Recorded *api.ErasureSearch
 }
 
-// Losses is a node that records losses. Like Calls, it isn't part of Acts.
+// Losses is a node that records losses.
 type Losses interface {
 	// RecordLoss records that the data of some entries is lost for good. The ranges are in ascending order. It refuses
 	// entries that no member reports as a fault of the archive, or that a member still has. Recording the same

@@ -9,7 +9,7 @@ import (
 	"github.com/exonode/exonode/internal/text/plural"
 )
 
-// ListedHolds is a node whose holds can list entries. Like Calls, it isn't part of Acts.
+// ListedHolds is a node whose holds can list entries.
 type ListedHolds interface {
 	// HoldEntries places a hold that lists entries, or adds them to the active hold with that ID. Repeating it has no effect.
 	// With the error api.Escalated, the result says what the hold would list.

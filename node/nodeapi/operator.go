@@ -42,15 +42,6 @@ type MemberPurge struct {
 	Problem string
 }
 
-// CopyFinder is a node that knows where else erased payloads are. It isn't part of Operator, which other programs implement.
-type CopyFinder interface {
-	// FindCopies looks for copies of the entries from first on that were redacted up to entry last. members is the result
-	// of Purged. It returns soon after ctx ends, and then says that the list is incomplete.
-	FindCopies(ctx context.Context, first, last uint64, members []MemberPurge) Copies
-	// NoteBackup notes that a caller has completed a backup. A BackupTracker gets the whole report instead.
-	NoteBackup()
-}
-
 // ErasureConfirmer is a node that reads an erasure's confirmation from the chain, and asks the members only if there is none.
 type ErasureConfirmer interface {
 	// ConfirmErasure is about the entries from first on that were redacted up to entry last.
@@ -81,12 +72,12 @@ type Promoter interface {
 	Promote(ctx context.Context, caller Caller, nodeID string) error
 }
 
-// BackupTracker is a node that remembers backups for its status.
-type BackupTracker interface {
-	TrackBackup(context.Context, api.BackupReport) error
+// Refiller is a node that can put missing entries back into its archive.
+type Refiller interface {
+	RefillArchive(context.Context, Caller, api.Refill) (api.Refilled, error)
 }
 
-// BackupAdviser is a BackupTracker that may have a warning for the backup's writer.
+// BackupAdviser is a node that remembers backups for its status. It may have a warning for the backup's writer.
 type BackupAdviser interface {
 	AdviseBackup(context.Context, api.BackupReport) (warning string, _ error)
 }

@@ -100,21 +100,20 @@ type Prover interface {
 	RootAt(size uint64) (chain.Hash, error)
 }
 
-// ContextProver is a node whose proofs may have to wait, as for an archive. It isn't part of Prover, which other
-// programs implement.
+// ContextProver is a node whose proofs may have to wait, as for an archive.
 type ContextProver interface {
 	// ProverFor returns a Prover that waits only until ctx ends.
 	ProverFor(ctx context.Context) Prover
 }
 
-// EventCounter is a node that counts by its indexes. It isn't part of Reader, which other programs implement.
+// EventCounter is a node that counts by its indexes.
 type EventCounter interface {
 	// CountEvents counts the matching entries below to that aren't in workspace system, newest first. After an error, n
 	// covers those from rest on.
 	CountEvents(ctx context.Context, f chain.Filter, to uint64) (n, rest uint64, err error)
 }
 
-// NameIndex is a node that lists the names in its indexes. It isn't part of Reader, which other programs implement.
+// NameIndex is a node that lists the names in its indexes.
 type NameIndex interface {
 	// WorkspaceNames and KindNames return the names that entries have and that begin with prefix, in order. If there are
 	// thousands, they return only the first ones.
@@ -122,7 +121,7 @@ type NameIndex interface {
 	KindNames(ctx context.Context, prefix string) ([]string, error)
 }
 
-// Searcher is a node that can pass over entries by its indexes. It isn't part of Reader, which other programs implement.
+// Searcher is a node that can pass over entries by its indexes.
 type Searcher interface {
 	// Search is like Reader.Scan.
 	Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error]
@@ -130,7 +129,13 @@ type Searcher interface {
 	Topic(ctx context.Context, seq uint64) (seek.Topic, error)
 }
 
-// Prefetcher is a node whose entries may be in a distant archive. It isn't part of Reader, which other programs implement.
+// Outliner is a node that describes entries by its indexes, without reading them.
+type Outliner interface {
+	// Outlines passes the outlines of the entries [from, to) to visit, newest first. It may leave out lost entries.
+	Outlines(ctx context.Context, from, to uint64, visit func(*seek.Outline)) error
+}
+
+// Prefetcher is a node whose entries may be in a distant archive.
 type Prefetcher interface {
 	// Prefetch loads up to PrefetchEntries entries into the cache, with many requests at once. Reader.Record then needn't
 	// wait for the archive under WithBrief, nor for entries of workspace system. It returns the headers of archived entries.

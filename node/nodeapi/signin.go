@@ -2,10 +2,11 @@ package nodeapi
 
 import "context"
 
-// UserInfoSignIn is a node that can ask a provider for the claims that an ID token lacks. It isn't part of Acts,
-// which other programs implement.
+// UserInfoSignIn signs people in. It can ask a provider for the claims that an ID token lacks.
 type UserInfoSignIn interface {
-	// SignInWithAccessToken is like Acts.SignIn. The access token, which may be empty, goes only to the leader, and
-	// from there to the userinfo endpoint of the ID token's issuer.
+	// SignInWithAccessToken starts a session for the holder of an ID token. The error is api.Unauthorized if the policy
+	// doesn't accept the token. The calling code must record that refusal.
+	//
+	// The access token may be empty. It goes only to the leader, and from there to the userinfo endpoint of the ID token's issuer.
 	SignInWithAccessToken(ctx context.Context, idToken, accessToken Secret) (SignedIn, error)
 }

@@ -35,6 +35,8 @@ type Access interface {
 	// Shown is called with the header of each entry that a principal reads, since policy can require a
 	// record of that. about returns the workspace of the event that an entry is about.
 	Shown(principal string, header []byte, about func(*chain.Header) string)
+	// Searched is like Shown, for a search that tells a principal about a workspace's entries without returning them.
+	Searched(principal, workspace string)
 }
 
 // Rights is the part of gates.State that says what a principal may do. Tests replace it.
@@ -56,6 +58,7 @@ func (open) Identify(nodeapi.Secret) (nodeapi.Caller, error) {
 }
 func (open) RecordDroppedLogs(nodeapi.Caller, string, api.Code, int) {}
 func (open) Shown(string, []byte, func(*chain.Header) string)        {}
+func (open) Searched(_, _ string)                                    {}
 
 // need is what a procedure or route requires of its caller.
 type need struct {

@@ -153,8 +153,8 @@ func (s *service) IssueToken(ctx context.Context, req *exonodev1.IssueTokenReque
 		TokenHash: hex.EncodeToString(req.GetTokenHash()),
 	})
 	registers := cert != nil && (err == nil || api.CodeOf(err) == api.Escalated)
-	if upkeep, ok := s.cfg.Node.(nodeapi.Upkeeper); ok && registers {
-		upkeep.NoteCertificate(cert)
+	if registers {
+		s.node.NoteCertificate(cert)
 	}
 	return &exonodev1.IssueTokenResponse{Sequence: seq}, err
 }
@@ -177,10 +177,8 @@ func certificateOf(req *exonodev1.IssueTokenRequest) (*x509.Certificate, error) 
 
 // RevokeToken implements exonodev1connect.AccessServiceHandler.
 func (s *service) RevokeToken(ctx context.Context, req *exonodev1.RevokeTokenRequest) (*exonodev1.RevokeTokenResponse, error) {
-	if upkeep, ok := s.cfg.Node.(nodeapi.Upkeeper); ok {
-		if seq, err := upkeep.RevokeExpired(ctx, callerOf(ctx), req.GetTokenId()); seq != 0 || err != nil {
-			return &exonodev1.RevokeTokenResponse{Sequence: seq}, err
-		}
+	if seq, err := s.node.RevokeExpired(ctx, callerOf(ctx), req.GetTokenId()); seq != 0 || err != nil {
+		return &exonodev1.RevokeTokenResponse{Sequence: seq}, err
 	}
 	seq, err := s.seal(ctx, catalog.AuthTokenRevoke{TokenID: req.GetTokenId()})
 	return &exonodev1.RevokeTokenResponse{Sequence: seq}, err

@@ -262,6 +262,8 @@ func (g *guard) RecordDroppedLogs(caller nodeapi.Caller, protocol string, code a
 	g.refused = append(g.refused, fmt.Sprintf("%s: %d %s %s", caller.Principal, count, protocol, code))
 }
 
+func (*guard) Searched(_, _ string) {}
+
 func (g *guard) Shown(principal string, header []byte, about func(*chain.Header) string) {
 	h, err := chain.DecodeHeader(header)
 	if err != nil {

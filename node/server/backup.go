@@ -12,7 +12,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Limits on the report of a backup.
@@ -33,21 +32,12 @@ func (s *service) postBackup(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return &api.Error{Code: api.BadField, Message: "invalid report: " + api.Blank(err.Error()), Hint: "/openapi.yaml lists the fields"}
 	}
-	switch node := s.cfg.Node.(type) {
-	case nodeapi.BackupAdviser:
-		warning, err := node.AdviseBackup(r.Context(), report)
-		if err != nil {
-			return err
-		}
-		if warning != "" {
-			w.Header().Add(api.WarningHeader, headerText(warning))
-		}
-	case nodeapi.BackupTracker:
-		if err := node.TrackBackup(r.Context(), report); err != nil {
-			return err
-		}
-	case nodeapi.CopyFinder:
-		node.NoteBackup()
+	warning, err := s.node.AdviseBackup(r.Context(), report)
+	if err != nil {
+		return err
+	}
+	if warning != "" {
+		w.Header().Add(api.WarningHeader, headerText(warning))
 	}
 	failed := report.Findings != nil && (report.Entries == 0 || report.Findings.Damage != "")
 	if !report.Ended && !failed {

@@ -232,7 +232,7 @@ func (p *callPager) scanWindow(ctx, limited context.Context) (complete bool, _ e
 	session := p.filter.Text
 	q := seek.Query{Filter: p.filter, From: window.From, To: window.To, Reverse: p.Reverse, Call: seek.Call{Session: session}, Enough: p.isFull}
 	p.Moved = false
-	for record, err := range unguarded.Search(limited, p.node.Node, q) {
+	for record, err := range p.node.Node.Search(limited, q) {
 		if interrupted, ok := errors.AsType[*nodeapi.Interrupted](err); ok && ctx.Err() == nil {
 			if !errors.Is(interrupted.Err, seek.ErrEnough) { // otherwise it is at a call, which may be hidden
 				p.MoveTo(interrupted.Next)

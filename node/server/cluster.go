@@ -95,9 +95,5 @@ func (s *service) Transfer(ctx context.Context, req *exonodev1.TransferRequest) 
 
 // Promote implements exonodev1connect.ClusterServiceHandler.
 func (s *service) Promote(ctx context.Context, req *exonodev1.PromoteRequest) (*exonodev1.PromoteResponse, error) {
-	promoter, ok := s.cfg.Node.(nodeapi.Promoter)
-	if !ok {
-		return nil, &api.Error{Code: api.Precondition, Message: "this cluster has no standbys"}
-	}
-	return &exonodev1.PromoteResponse{}, promoter.Promote(ctx, callerOf(ctx), req.GetNodeId())
+	return &exonodev1.PromoteResponse{}, s.node.Promote(ctx, callerOf(ctx), req.GetNodeId())
 }

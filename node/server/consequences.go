@@ -12,7 +12,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/describe"
 	"github.com/exonode/exonode/node/upkeep/runout"
 )
@@ -29,9 +28,8 @@ func (g *guardedNode) seesPeople(ctx context.Context) bool {
 // duty that the act has put in danger, or would once it is approved. Nothing is computed before the act, since a revocation
 // must not wait.
 func (g *guardedNode) watchingDuties(ctx context.Context) (warn func()) {
-	upkeep, ok := g.Node.(nodeapi.Upkeeper)
 	call, isRPC := connect.CallInfoForHandlerContext(ctx)
-	if !ok || !isRPC || g.access.Open() {
+	if !isRPC || g.access.Open() {
 		return func() {}
 	}
 	before := g.View().Gates()
@@ -46,14 +44,14 @@ func (g *guardedNode) watchingDuties(ctx context.Context) (warn func()) {
 	return func() {
 		after := g.View()
 		if after.Gates().Revision() != before.Revision() {
-			add("", upkeep.Consequences(ctx, before, after.Gates()))
+			add("", g.Consequences(ctx, before, after.Gates()))
 		}
 		request := advanced(before, after.Gates(), callerOf(ctx).Principal)
 		if request == nil {
 			return
 		}
 		if granted, err := g.onceGranted(ctx, after, request); err == nil { // otherwise, the request won't take effect
-			add("if this takes effect, ", upkeep.Consequences(ctx, after.Gates(), granted))
+			add("if this takes effect, ", g.Consequences(ctx, after.Gates(), granted))
 		}
 	}
 }
@@ -112,13 +110,4 @@ func headerText(text string) string {
 		return plain[:most] + "... `exonode status` has the rest."
 	}
 	return plain
-}
-
-// roster returns who can approve requests in a state, and whether the node knows that.
-func (g *guardedNode) roster(state gates.State) (runout.Roster, bool) {
-	upkeep, ok := g.Node.(nodeapi.Upkeeper)
-	if !ok {
-		return runout.Roster{}, false
-	}
-	return upkeep.Roster(state), true
 }

@@ -37,9 +37,7 @@ func (s *service) requestFor(ctx context.Context, state gates.State, r *gates.Re
 	if out.GetState() != "open" {
 		return out
 	}
-	if roster, known := s.node.roster(state); known {
-		nodeapi.NarrowRequest(out, state, r, roster)
-	}
+	nodeapi.NarrowRequest(out, state, r, s.node.Roster(state))
 	needs := wording.Needs{Missing: int(out.GetMissing()), Roles: out.GetRoles(), Branches: out.GetMissingBranches(), Stuck: out.GetStuck()}
 	for _, t := range out.GetTeams() {
 		needs.Teams = append(needs.Teams, wording.Team{Teams: t.GetTeams(), Missing: int(t.GetMissing()), Who: t.GetWho(), SignsIn: t.GetSignsIn()})
@@ -76,9 +74,7 @@ func (s *service) DescribeRequest(ctx context.Context, req *exonodev1.DescribeRe
 	if s.node.Visibility(ctx).Governs() {
 		out.Deciders = state.Deciders(&r)
 	}
-	if roster, known := s.node.roster(state); known {
-		out.Deciders = roster.Able(&r, out.Deciders)
-	}
+	out.Deciders = s.node.Roster(state).Able(&r, out.Deciders)
 	if err := state.Awaits(&r, who); err != nil {
 		out.Refusal = err.Error()
 	}

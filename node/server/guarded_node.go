@@ -54,19 +54,6 @@ func (a partAccess) Rights() visibility.Rights {
 	return a.Access.Rights()
 }
 
-// SearchLog implements guarded.Access.
-func (a partAccess) SearchLog() func(principal, workspace string) {
-	if log, ok := a.Access.(searchLog); ok {
-		return log.Searched
-	}
-	return nil
-}
-
-// searchLog is an Access that can record the read of a workspace without one of its headers.
-type searchLog interface {
-	Searched(principal, workspace string)
-}
-
 // recordFor returns an entry if the caller may see it. If that is a request, of says who may decide it and who has.
 func (g *guardedNode) recordFor(ctx context.Context, seq uint64, of visibility.Item) (chain.Record, error) {
 	r, err := g.Node.Record(ctx, seq)

@@ -69,14 +69,6 @@ func (s *service) Head(ctx context.Context, req *exonodev1.HeadRequest) (*exonod
 	return &exonodev1.HeadResponse{Head: nodeapi.HeadToProto(head)}, err
 }
 
-// prover returns the node's Prover for one request.
-func (s *Server) prover(ctx context.Context) nodeapi.Prover {
-	if node, ok := s.cfg.Node.(nodeapi.ContextProver); ok {
-		return node.ProverFor(ctx)
-	}
-	return s.cfg.Node
-}
-
 // GetInclusionProof implements exonodev1connect.LedgerServiceHandler.
 func (s *service) GetInclusionProof(ctx context.Context, req *exonodev1.GetInclusionProofRequest) (*exonodev1.GetInclusionProofResponse, error) {
 	size, err := s.treeSize(ctx, "tree_size", req.GetTreeSize(), req.GetConsistency())
@@ -86,8 +78,8 @@ func (s *service) GetInclusionProof(ctx context.Context, req *exonodev1.GetInclu
 	if req.GetSequence() >= size {
 		return nil, beyond("sequence", req.GetSequence(), size)
 	}
-	hashes, err := s.prover(ctx).InclusionProof(req.GetSequence(), size)
-	root, rootErr := s.prover(ctx).RootAt(size)
+	hashes, err := s.node.ProverFor(ctx).InclusionProof(req.GetSequence(), size)
+	root, rootErr := s.node.ProverFor(ctx).RootAt(size)
 	return &exonodev1.GetInclusionProofResponse{
 		Sequence: req.GetSequence(), TreeSize: size, Root: root[:], Hashes: hashesToProto(hashes),
 	}, nodeapi.StoreError(cmp.Or(err, rootErr))
@@ -103,9 +95,9 @@ func (s *service) GetConsistencyProof(ctx context.Context, req *exonodev1.GetCon
 	if from > to {
 		return nil, beyond("size_from", from, to)
 	}
-	hashes, err := s.prover(ctx).ConsistencyProof(from, to)
-	rootFrom, fromErr := s.prover(ctx).RootAt(from)
-	rootTo, toErr := s.prover(ctx).RootAt(to)
+	hashes, err := s.node.ProverFor(ctx).ConsistencyProof(from, to)
+	rootFrom, fromErr := s.node.ProverFor(ctx).RootAt(from)
+	rootTo, toErr := s.node.ProverFor(ctx).RootAt(to)
 	return &exonodev1.GetConsistencyProofResponse{
 		SizeFrom: from, SizeTo: to, RootFrom: rootFrom[:], RootTo: rootTo[:], Hashes: hashesToProto(hashes),
 	}, nodeapi.StoreError(cmp.Or(err, fromErr, toErr))

@@ -25,6 +25,14 @@ type Maintenance interface {
 	// RotateSecret replaces the cluster's secret, which needs a quorum. It returns the IDs of the members that
 	// don't have the new one yet.
 	RotateSecret(ctx context.Context, caller nodeapi.Caller, current, next nodeapi.Secret) (missing []string, err error)
+	// Scrub asks a node for a scrub, the background pass that checks all of its files. It returns the node's state just
+	// before the request.
+	Scrub(ctx context.Context, caller nodeapi.Caller, nodeID string) (*api.StorageStatus, error)
+}
+
+// errNoMaintenance is the error of a server whose Config has no Maintenance.
+func errNoMaintenance() error {
+	return &api.Error{Code: api.Unimplemented, Message: "this server is not a node"}
 }
 
 // maxMaintenance is the maximum size of a maintenance request, in bytes.
@@ -33,9 +41,7 @@ const maxMaintenance = 4 << 10
 // maintain is withJSON for the routes of Maintenance.
 func maintain[Q any](s *service, do func(context.Context, Maintenance, Q) (any, error)) webRoute {
 	if s.cfg.Maintenance == nil {
-		return func(http.ResponseWriter, *http.Request) error {
-			return &api.Error{Code: api.Unimplemented, Message: "this server is not a node"}
-		}
+		return func(http.ResponseWriter, *http.Request) error { return errNoMaintenance() }
 	}
 	return withJSON(s, func(ctx context.Context, q Q) (any, error) { return do(ctx, s.cfg.Maintenance, q) })
 }

@@ -6,16 +6,48 @@ package server
 
 import "github.com/exonode/exonode/node/nodeapi"
 
-// Node is the part of a node that the server uses. All methods are safe for concurrent use. Errors are *api.Error or
-// context errors, except for those of Prover.
+// Node is everything that the server needs from a node. All methods are safe for concurrent use. Errors are *api.Error or
+// context errors, except for those of a nodeapi.Prover.
+//
+// If the server needs something new, add it here. The server never probes a node with a type assertion, since a changed
+// signature would then turn a feature off in silence. TestServerNeverProbesItsNode in test/arch enforces this.
 type Node interface {
+	// Writes and acts.
 	nodeapi.Writer
-	nodeapi.Reader
-	nodeapi.Prover
-	nodeapi.Operator
 	nodeapi.Acts
+	nodeapi.Calls
+	nodeapi.UserInfoSignIn
+
+	// Reads and searches.
+	nodeapi.Reader
+	nodeapi.Searcher
+	nodeapi.Prefetcher
+	nodeapi.EventCounter
+	nodeapi.NameIndex
+	nodeapi.Outliner
+
+	// Proofs and checkpoints.
+	nodeapi.ContextProver
 	nodeapi.Tiles
+	nodeapi.Tallies
 	nodeapi.Checkpoints
+	nodeapi.KeySteps
 	nodeapi.Witness
+
+	// Erasures, holds and losses.
+	nodeapi.Erasures
+	nodeapi.ErasureHistory
+	nodeapi.ErasureConfirmer
+	nodeapi.Redactions
+	nodeapi.ListedHolds
+	nodeapi.Losses
+
+	// The cluster and its upkeep.
+	nodeapi.Operator
+	nodeapi.Promoter
+	nodeapi.Refiller
+	nodeapi.BackupAdviser
 	nodeapi.Tokens
+	nodeapi.Upkeeper
+	nodeapi.Enforcer
 }

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/deletion"
 	"github.com/exonode/exonode/node/server/internal/extracts"
 	"github.com/exonode/exonode/node/server/internal/ingest"
@@ -12,30 +11,29 @@ import (
 // connectParts creates the parts of the server that have packages of their own. They read entries only through the
 // guarded reader. Their other interfaces have no method that returns one.
 func (s *service) connectParts() {
-	s.search = search.NewService(s.node.Reader, optional[nodeapi.NameIndex](s.cfg.Node))
+	s.search = search.NewService(s.node.Reader, s.cfg.Node)
 	s.deletion = &deletion.Service{
 		Reader:      s.node.Reader,
 		Monitor:     s.node.monitor,
 		Acts:        s.cfg.Node,
 		ParsePolicy: s.parsePolicy,
 		Forecasting: make(limit.Turn, 2),
-		Eraser:      optional[nodeapi.Erasures](s.cfg.Node),
-		History:     optional[nodeapi.ErasureHistory](s.cfg.Node),
-		Confirmer:   optional[nodeapi.ErasureConfirmer](s.cfg.Node),
-		Copies:      optional[nodeapi.CopyFinder](s.cfg.Node),
-		Lister:      optional[nodeapi.ListedHolds](s.cfg.Node),
-		Counter:     optional[nodeapi.EventCounter](s.cfg.Node),
-		Losses:      optional[nodeapi.Losses](s.cfg.Node),
+		Eraser:      s.cfg.Node,
+		History:     s.cfg.Node,
+		Confirmer:   s.cfg.Node,
+		Lister:      s.cfg.Node,
+		Counter:     s.cfg.Node,
+		Losses:      s.cfg.Node,
 	}
 	s.extracts = &extracts.Service{
 		Reader:     s.node.Reader,
 		Tiles:      s.cfg.Node,
-		Prover:     s.prover,
+		Prover:     s.cfg.Node.ProverFor,
 		Timeout:    s.cfg.RequestTimeout,
 		Cause:      interrupted,
-		Steps:      optional[nodeapi.KeySteps](s.cfg.Node),
-		Tallies:    optional[nodeapi.Tallies](s.cfg.Node),
-		Redactions: optional[nodeapi.Redactions](s.cfg.Node),
+		Steps:      s.cfg.Node,
+		Tallies:    s.cfg.Node,
+		Redactions: s.cfg.Node,
 	}
 	s.ingest = &ingest.Recorder{
 		Node:        s.cfg.Node,
@@ -46,10 +44,4 @@ func (s *service) connectParts() {
 		Batches:     make(limit.Turn, 2),
 		Log:         s.cfg.Log,
 	}
-}
-
-// optional returns a node as an interface that it need not implement, or nil if it doesn't.
-func optional[T any](node Node) T {
-	part, _ := node.(T)
-	return part
 }

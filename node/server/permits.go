@@ -116,14 +116,6 @@ func checkCallSource(workspace, source string) error {
 	}
 }
 
-// calls returns the node, if that guards calls.
-func (s *service) calls() (nodeapi.Calls, error) {
-	if calls, ok := s.cfg.Node.(nodeapi.Calls); ok {
-		return calls, nil
-	}
-	return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not guard calls"}
-}
-
 // postPermit answers whether a call may run now.
 func (s *service) postPermit(w http.ResponseWriter, r *http.Request) error {
 	c, err := s.readCall(w, r)
@@ -139,16 +131,12 @@ func (s *service) postPermit(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	calls, err := s.calls()
-	if err != nil {
-		return err
-	}
 	waiting, stop := context.WithTimeout(r.Context(), wait)
 	defer stop()
 	for {
 		ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 		permit, err := staleness.ViaLeader(ctx, s.node.monitor, func(ctx context.Context) (api.CallPermit, error) {
-			return calls.Ask(ctx, callerOf(ctx), call)
+			return s.node.Ask(ctx, callerOf(ctx), call)
 		})
 		cancel()
 		if err == nil {
@@ -210,14 +198,10 @@ func (s *service) postOutcome(w http.ResponseWriter, r *http.Request) error {
 			Hint: "replace large values by their hashes",
 		}
 	}
-	calls, err := s.calls()
-	if err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
 	defer cancel()
 	ack, err := staleness.ViaLeader(ctx, s.node.monitor, func(ctx context.Context) (nodeapi.Ack, error) {
-		return calls.Tell(ctx, callerOf(ctx), permit, report)
+		return s.cfg.Node.Tell(ctx, callerOf(ctx), permit, report)
 	})
 	if err == nil {
 		writeJSON(w, http.StatusOK, api.CallReported{Sequence: ack.Sequence, Duplicate: ack.Duplicate})

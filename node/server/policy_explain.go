@@ -97,8 +97,8 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 		state = now.Supposing(state)
 	}
 	enforcement := operations.Enforcement{Gaps: operations.Gaps(policy)}
-	if node, ok := s.cfg.Node.(nodeapi.Enforcer); ok && p.Hash == now.PolicyHash() {
-		enforcement = node.Enforcement(ctx)
+	if p.Hash == now.PolicyHash() {
+		enforcement = s.node.Enforcement(ctx)
 	}
 	time := s.node.Now().UnixNano()
 	return policyJSON{

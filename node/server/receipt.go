@@ -40,7 +40,7 @@ func (s *service) getReceipt(w http.ResponseWriter, r *http.Request) error {
 	if out.Note, err = checkpoint.ParseNote(final.Note); err != nil {
 		return err
 	}
-	if out.Proof, err = s.prover(ctx).InclusionProof(seq, final.Size); err != nil {
+	if out.Proof, err = s.node.ProverFor(ctx).InclusionProof(seq, final.Size); err != nil {
 		return err
 	}
 	setHeaders(w, map[string]string{"Content-Type": "text/plain; charset=utf-8", "X-Content-Type-Options": "nosniff"})

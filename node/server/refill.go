@@ -11,23 +11,13 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/node/nodeapi"
 )
-
-// refiller refills the archive. Config.Node may implement it.
-type refiller interface {
-	RefillArchive(context.Context, nodeapi.Caller, api.Refill) (api.Refilled, error)
-}
 
 // refillSilence is how long a refill waits for its next message. The node's other work on the archive waits meanwhile.
 const refillSilence = time.Minute
 
 // RefillArchive implements exonodev1connect.ArchiveServiceHandler.
 func (s *service) RefillArchive(ctx context.Context, stream *connect.ClientStream[exonodev1.RefillArchiveRequest]) (*exonodev1.RefillArchiveResponse, error) {
-	node, ok := s.cfg.Node.(refiller)
-	if !ok {
-		return nil, &api.Error{Code: api.Unimplemented, Message: "this server is not a node"}
-	}
 	first, err := s.nextRefill(ctx, stream)
 	if err != nil {
 		return nil, err
@@ -47,7 +37,7 @@ func (s *service) RefillArchive(ctx context.Context, stream *connect.ClientStrea
 			}
 		}
 	}
-	result, err := node.RefillArchive(ctx, callerOf(ctx), request)
+	result, err := s.node.RefillArchive(ctx, callerOf(ctx), request)
 	return api.RefilledToProto(result), cmp.Or(receiveErr, err)
 }
 

@@ -45,7 +45,7 @@ func (s *service) SignIn(ctx context.Context, req *exonodev1.SignInRequest) (*ex
 	if err := query.Required("id_token", req.GetIdToken(), "send the ID token of your provider, or run `exonode login`"); err != nil {
 		return nil, err
 	}
-	in, err := s.signIn(ctx, nodeapi.Secret(req.GetIdToken()), nodeapi.Secret(req.GetAccessToken()))
+	in, err := s.node.SignInWithAccessToken(ctx, nodeapi.Secret(req.GetIdToken()), nodeapi.Secret(req.GetAccessToken()))
 	if call, ok := connect.CallInfoForHandlerContext(ctx); ok && err != nil && !s.cfg.Access.Open() {
 		host, _, _ := net.SplitHostPort(call.Peer().Addr)
 		err = s.cfg.Access.RecordUnauthorized(nodeapi.Caller{Credential: "oidc"}, host, err)
@@ -54,12 +54,4 @@ func (s *service) SignIn(ctx context.Context, req *exonodev1.SignInRequest) (*ex
 		Token: string(in.Token), TokenId: in.TokenID, Principal: in.Principal, Teams: in.Teams,
 		ExpiresUnixNano: in.Expires, Sequence: in.Sequence, Warning: in.Warning,
 	}, err
-}
-
-// signIn passes the access token on if the node can use it.
-func (s *service) signIn(ctx context.Context, idToken, accessToken nodeapi.Secret) (nodeapi.SignedIn, error) {
-	if node, ok := s.cfg.Node.(nodeapi.UserInfoSignIn); ok {
-		return node.SignInWithAccessToken(ctx, idToken, accessToken)
-	}
-	return s.node.SignIn(ctx, idToken)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // maxStepBytes ends a page of steps.
@@ -15,11 +14,10 @@ func (s *service) GetTrustPolicy(ctx context.Context, req *exonodev1.GetTrustPol
 	// The policy comes first, so that the steps lead at least to its keys.
 	policy, err := s.node.TrustPolicy(ctx)
 	res := &exonodev1.GetTrustPolicyResponse{Policy: policy}
-	source := optional[nodeapi.KeySteps](s.cfg.Node)
-	if err != nil || req.GetStepsAfter() == 0 || source == nil {
+	if err != nil || req.GetStepsAfter() == 0 {
 		return res, err
 	}
-	steps, err := source.KeySteps(ctx)
+	steps, err := s.node.KeySteps(ctx)
 	bytes := 0
 	for _, step := range steps {
 		if step.Size > req.GetStepsAfter() && bytes < maxStepBytes {

@@ -24,7 +24,6 @@ import (
 // consignment follows one request that records events. Its methods are safe for concurrent use, and do nothing if it is nil.
 type consignment struct {
 	node Node
-	note func(undelivered.Refusal)
 	// handled has the values of api.HandlesHeader.
 	handled []string
 
@@ -45,13 +44,8 @@ func consignmentOf(ctx context.Context) *consignment {
 	return c
 }
 
-// newConsignment returns nil if the node counts no refusals.
 func (s *Server) newConsignment(r *http.Request) *consignment {
-	upkeep, ok := s.cfg.Node.(nodeapi.Upkeeper)
-	if !ok {
-		return nil
-	}
-	c := &consignment{node: s.cfg.Node, note: upkeep.NoteUndelivered, handled: r.Header.Values(api.HandlesHeader)}
+	c := &consignment{node: s.cfg.Node, handled: r.Header.Values(api.HandlesHeader)}
 	if s.cfg.Access.Open() {
 		c.sender.Principal = callerOf(r.Context()).Principal
 	}
@@ -219,7 +213,7 @@ func (c *consignment) count(r undelivered.Refusal) {
 	}
 	r.Workspace = strings.Clone(r.Workspace) // it may share memory with its request
 	r.Kind = strings.Clone(r.Kind)
-	c.note(r)
+	c.node.NoteUndelivered(r)
 }
 
 // subjects says what some events were about, without their payloads. Events in a row that agree share an element.

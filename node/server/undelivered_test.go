@@ -36,7 +36,6 @@ import (
 // countingNode answers each event and act with one error, and keeps the refusals that the server counts.
 type countingNode struct {
 	*servertest.Node
-	nodeapi.Upkeeper // only NoteUndelivered is called
 
 	mu      sync.Mutex // guards the fields below
 	answer  error

@@ -64,12 +64,7 @@ func TestPartsReadThroughTheGuard(t *testing.T) {
 	if testing.Short() { // loading the types runs the compiler
 		t.Skip("make test-full runs it; TestAccessMatrix in server covers what the routes show")
 	}
-	exports := map[string]string{}
-	words := goList(t, nil, "-export", "-deps", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}", module+"node/server")
-	for pair := range slices.Chunk(words, 2) {
-		exports[pair[0]] = pair[1]
-	}
-	lookup := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
+	lookup := serverExports(t)
 
 	holdsNode := []string{serverPart + "guarded", serverPart + "unguarded", serverPart + "guardedtest"}
 	checked := 0
@@ -92,6 +87,16 @@ func TestPartsReadThroughTheGuard(t *testing.T) {
 	if !slices.Equal(got, givesEntries) {
 		t.Errorf("package guarded gives entries through %v, want %v; test a new way in TestHiddenEntryStaysHidden", got, givesEntries)
 	}
+}
+
+// serverExports compiles the server, and returns the export data of its packages and their dependencies.
+func serverExports(t *testing.T) importer.Lookup {
+	exports := map[string]string{}
+	words := goList(t, nil, "-export", "-deps", "-f", "{{if .Export}}{{.ImportPath}} {{.Export}}{{end}}", module+"node/server")
+	for pair := range slices.Chunk(words, 2) {
+		exports[pair[0]] = pair[1]
+	}
+	return func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
 }
 
 // waysAroundGuard returns the places at which a part could get entries without the guarded reader.

@@ -63,8 +63,8 @@ type Chain interface {
 	Now() time.Time
 	// Tokens returns the tokens that exist after the first size entries, for the current size.
 	Tokens() (tokens []gates.Token, size uint64)
-	// TimeOf returns the time of an entry, in Unix nanoseconds. It fails rather than take long.
-	TimeOf(sequence uint64) (int64, error)
+	// TimeOfContext returns the time of an entry, in Unix nanoseconds. It waits only until ctx ends.
+	TimeOfContext(ctx context.Context, sequence uint64) (int64, error)
 }
 
 // Tracker records the use of tokens. It is safe for concurrent use.
@@ -131,16 +131,6 @@ func (r Record) last(token *gates.Token) int64 {
 // readTimeout is how long a call waits for the entries of all tokens together. They may be in an archive that hangs.
 const readTimeout = 500 * time.Millisecond
 
-// issued returns the time of a token's entry. ctx limits the wait if the chain has a method for that.
-func (t *Tracker) issued(ctx context.Context, token *gates.Token) (int64, error) {
-	if c, ok := t.chain.(interface {
-		TimeOfContext(context.Context, uint64) (int64, error)
-	}); ok {
-		return c.TimeOfContext(ctx, token.Sequence)
-	}
-	return t.chain.TimeOf(token.Sequence)
-}
-
 // TokenUse implements nodeapi.Tokens.
 func (t *Tracker) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, error) {
 	t.flush()
@@ -156,7 +146,7 @@ func (t *Tracker) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, er
 		u.CertificateExpires = record.Certificates[token.ID].Until
 		if u.Last == 0 {
 			// Operators must be able to list and revoke tokens even if an entry can't be read.
-			if issued, err := t.issued(ctx, &token); err != nil || issued < since {
+			if issued, err := t.chain.TimeOfContext(ctx, token.Sequence); err != nil || issued < since {
 				u.UnknownBefore = since
 			}
 		}
@@ -182,7 +172,7 @@ func (t *Tracker) Forgotten(ctx context.Context) (found []gates.Token) {
 			continue
 		}
 		// The status must work even if an entry can't be read.
-		if issued, err := t.issued(ctx, &token); err == nil && issued <= limit {
+		if issued, err := t.chain.TimeOfContext(ctx, token.Sequence); err == nil && issued <= limit {
 			found = append(found, token)
 		}
 	}

@@ -24,10 +24,12 @@ type fakeChain struct {
 	times  []int64
 }
 
-func (c *fakeChain) Now() time.Time                   { return c.now }
-func (c *fakeChain) Tokens() ([]gates.Token, uint64)  { return c.tokens, uint64(len(c.times)) }
-func (c *fakeChain) TimeOf(seq uint64) (int64, error) { return c.times[seq], nil }
-func (c *fakeChain) pass(d time.Duration)             { c.now = c.now.Add(d) }
+func (c *fakeChain) Now() time.Time                  { return c.now }
+func (c *fakeChain) Tokens() ([]gates.Token, uint64) { return c.tokens, uint64(len(c.times)) }
+func (c *fakeChain) TimeOfContext(_ context.Context, seq uint64) (int64, error) {
+	return c.times[seq], nil
+}
+func (c *fakeChain) pass(d time.Duration) { c.now = c.now.Add(d) }
 
 func (c *fakeChain) issue(id string, expires int64) gates.Token {
 	t := gates.Token{ID: id, Expires: expires, Sequence: uint64(len(c.times))}

@@ -8,9 +8,12 @@ import (
 	"sync/atomic"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/ledger/seek"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/server/internal/guarded"
 )
 
 // Node is a node of a Ledger. Hooks that aren't set do nothing. They may change while the node
@@ -201,6 +204,38 @@ func (n *Node) Scan(ctx context.Context, f chain.Filter, from, to uint64, revers
 	}
 }
 
+// Search implements nodeapi.Searcher. The ledger has no index, so it yields every entry that matches the filter.
+func (n *Node) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
+	return n.Scan(ctx, q.Filter, q.From, q.To, q.Reverse)
+}
+
+// Topic implements nodeapi.Searcher.
+func (n *Node) Topic(ctx context.Context, seq uint64) (seek.Topic, error) {
+	r, err := n.Record(ctx, seq)
+	if err != nil {
+		return seek.Topic{}, err
+	}
+	return guarded.TopicOf(&r)
+}
+
+// CountEvents implements nodeapi.EventCounter.
+func (n *Node) CountEvents(ctx context.Context, f chain.Filter, to uint64) (count, rest uint64, _ error) {
+	for r, err := range n.Scan(ctx, f, 0, to, true) {
+		if err != nil {
+			return count, to, err
+		}
+		h, err := chain.DecodeHeader(r.Header)
+		if err != nil {
+			return count, to, err
+		}
+		if h.Workspace != catalog.SystemWorkspace {
+			count++
+		}
+		to = r.Sequence
+	}
+	return count, 0, nil
+}
+
 // Grown implements nodeapi.Reader.
 func (n *Node) Grown(size uint64) <-chan struct{} {
 	l := n.ledger
@@ -217,6 +252,9 @@ func (n *Node) Grown(size uint64) <-chan struct{} {
 	}
 	return ch
 }
+
+// ProverFor implements nodeapi.ContextProver. Proofs never wait.
+func (n *Node) ProverFor(context.Context) nodeapi.Prover { return n }
 
 // InclusionProof implements nodeapi.Prover.
 func (n *Node) InclusionProof(seq, size uint64) ([]chain.Hash, error) {

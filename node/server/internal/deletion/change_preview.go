@@ -104,9 +104,6 @@ func (s *Service) previewRelease(ctx context.Context, c *guarded.Forecast, id st
 	if _, active := c.State().LegalHold(id); !active {
 		return api.Deletion{}, &api.Error{Code: api.NotFound, Field: "release", Message: fmt.Sprintf("there is no active hold %.80q", id), Hint: "run `exonode hold list`"}
 	}
-	if s.History == nil {
-		return api.Deletion{}, errNoHistory()
-	}
 	d, err := c.Release(ctx, id)
 	if err != nil {
 		return d, err

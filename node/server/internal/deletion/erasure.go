@@ -20,14 +20,6 @@ const erasuresPerPage = 25
 // repeatsName is the warning for a reason that has a name from the entries.
 const repeatsName = "a name from the entries is in the reason, which the chain keeps for ever; use a ticket's number instead"
 
-func errNoEraser() error {
-	return &api.Error{Code: api.Unimplemented, Message: "this server does not erase selections"}
-}
-
-func errNoHistory() error {
-	return &api.Error{Code: api.Unimplemented, Message: "this server does not list erasures"}
-}
-
 // Erase erases a selection or a list of entries.
 func (s *Service) Erase(ctx context.Context, req api.ErasureRequest) (api.Erasure, error) {
 	if err := query.RequiredReason(req.Reason); err != nil {
@@ -43,9 +35,6 @@ func (s *Service) PreviewErasure(ctx context.Context, req api.ErasureRequest) (a
 
 // erase passes a request's targets to the eraser, and completes its report.
 func (s *Service) erase(ctx context.Context, req api.ErasureRequest, preview bool) (api.Erasure, error) {
-	if s.Eraser == nil {
-		return api.Erasure{}, errNoEraser()
-	}
 	var warning string
 	e, err := staleness.ViaLeader(ctx, s.Monitor, func(ctx context.Context) (api.Erasure, error) {
 		targets, err := s.targetsOrRest(ctx, &req)
@@ -90,9 +79,6 @@ func (s *Service) targetsOrRest(ctx context.Context, req *api.ErasureRequest) (n
 	if err := s.Reader.Visibility(ctx).MayListErasures(); err != nil {
 		return nodeapi.Targets{}, err
 	}
-	if s.History == nil {
-		return nodeapi.Targets{}, errNoHistory()
-	}
 	return s.History.RestOf(ctx, req.RestOf)
 }
 
@@ -105,9 +91,6 @@ func (s *Service) GetErasures(r *http.Request) (any, error) {
 	}
 	if err := s.Reader.Visibility(r.Context()).MayListErasures(); err != nil {
 		return nil, err
-	}
-	if s.History == nil {
-		return nil, errNoHistory()
 	}
 	return staleness.Wait(r.Context(), s.Monitor, "", func(ctx context.Context) (api.ErasureList, error) {
 		list, err := s.History.Erasures(ctx, to, erasuresPerPage)
@@ -129,9 +112,6 @@ func (s *Service) reportErasure(r *http.Request) (api.Erasure, error) {
 	}
 	if err := query.FromRequest(r).Done(); err != nil {
 		return api.Erasure{}, err
-	}
-	if s.Eraser == nil {
-		return api.Erasure{}, errNoEraser()
 	}
 	return staleness.Wait(r.Context(), s.Monitor, "", func(ctx context.Context) (api.Erasure, error) {
 		if _, err := s.Reader.AwaitConsistency(ctx, nil); err != nil {

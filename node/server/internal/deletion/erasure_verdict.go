@@ -30,7 +30,7 @@ func (s *Service) judge(ctx context.Context, e *api.Erasure) {
 }
 
 func (s *Service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasurereport.Copies) {
-	c, err := s.confirm(ctx, e.FirstErased, e.LastRedaction)
+	c, err := s.Confirmer.ConfirmErasure(ctx, e.FirstErased, e.LastRedaction)
 	if err != nil { // without confirmations, the erasure is pending
 		return copies
 	}
@@ -43,28 +43,8 @@ func (s *Service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasurer
 	return copies
 }
 
-// confirm returns what is known about the entries from first on that were redacted up to entry last.
-func (s *Service) confirm(ctx context.Context, first, last uint64) (c nodeapi.Confirmation, err error) {
-	if s.Confirmer != nil {
-		return s.Confirmer.ConfirmErasure(ctx, first, last)
-	}
-	if c.Members, err = s.Acts.Purged(ctx, last); err != nil {
-		return c, err
-	}
-	c.Deleted, _ = erasurereport.Deleted(nodeapi.GoneTimes(c.Members))
-	if s.Copies == nil {
-		c.Outside = []string{string(erasurereport.Unchecked)}
-		return c, nil
-	}
-	c.Copies = s.Copies.FindCopies(ctx, first, last, c.Members)
-	return c, nil
-}
-
 // judgeAll adds verdicts to a page of erasures.
 func (s *Service) judgeAll(ctx context.Context, list []api.ErasureSummary) {
-	if s.Eraser == nil {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, limit.AnswerWithin(ctx, judgeListWithin))
 	defer cancel()
 	var wg sync.WaitGroup

@@ -93,7 +93,7 @@ func (s *Service) coverage(ctx context.Context, list ...gates.Hold) (all []*exon
 	return all
 }
 
-// scansFor returns the scans that find what holds cover: requests, events, and the arguments of calls. index may be nil.
+// scansFor returns the scans that find what holds cover: requests, events, and the arguments of calls.
 func (c *holdCount) scansFor(counts []countedHold, index EventCounter) []*holdScan {
 	// One scan of the requests serves all holds, since no index has their events.
 	requests := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindGovernanceEscalate}

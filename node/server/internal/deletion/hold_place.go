@@ -119,9 +119,6 @@ type heldSelection struct {
 
 // holdSelected finds the entries of a selection as an erasure would, and passes them to the request's hold.
 func (s *Service) holdSelected(ctx context.Context, req *exonodev1.PlaceHoldRequest, selection map[string]string) (l heldSelection, err error) {
-	if s.Lister == nil {
-		return l, &api.Error{Code: api.Unimplemented, Message: "this server's holds do not list entries"}
-	}
 	caller := s.Reader.Caller(ctx)
 	l.targets, err = s.targets(ctx, &api.ErasureRequest{Selection: selection, Reason: req.GetReason()})
 	if e := api.AsError(err); e != nil && e.Field == "selection" { // these errors speak of an erasure

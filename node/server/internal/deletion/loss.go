@@ -3,7 +3,6 @@ package deletion
 import (
 	"context"
 
-	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/server/internal/query"
@@ -17,9 +16,6 @@ func (s *Service) RecordLoss(ctx context.Context, req *exonodev1.RecordLossReque
 	var ranges chain.Losses
 	for _, r := range req.GetRanges() {
 		ranges = append(ranges, chain.Loss{First: r.GetFirst(), Last: r.GetLast(), Headers: r.GetHeaders()})
-	}
-	if s.Losses == nil {
-		return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not record losses"}
 	}
 	seq, err := s.Losses.RecordLoss(ctx, s.Reader.Caller(ctx), ranges, req.GetReason())
 	return &exonodev1.RecordLossResponse{Sequence: seq}, err

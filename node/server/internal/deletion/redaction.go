@@ -48,13 +48,13 @@ func (s *Service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) 
 		return nil, err
 	}
 	resp := new(exonodev1.GetPurgeResponse)
-	resp.Searched = s.Copies != nil && req.GetFirstErased() != 0 && s.Reader.Visibility(ctx).Docket()
+	resp.Searched = req.GetFirstErased() != 0 && s.Reader.Visibility(ctx).Docket()
 	var found nodeapi.Confirmation
 	var err error
 	if resp.Searched {
 		searching, cancel := context.WithTimeout(ctx, limit.AnswerWithin(ctx, time.Minute))
 		defer cancel()
-		found, err = s.confirm(searching, req.GetFirstErased(), req.GetSequence())
+		found, err = s.Confirmer.ConfirmErasure(searching, req.GetFirstErased(), req.GetSequence())
 	} else {
 		found.Members, err = s.Acts.Purged(ctx, req.GetSequence())
 	}

@@ -27,17 +27,15 @@ type Service struct {
 	// Forecasting admits the passes over the index that count what expires.
 	Forecasting limit.Turn
 
-	// These are nil if the node lacks them.
 	Eraser    Eraser
 	History   ErasureHistory
-	Copies    CopyFinder
 	Confirmer Confirmer
 	Lister    HoldLister
 	Counter   EventCounter
 	Losses    LossRecorder
 }
 
-// Acts is what every node does. Package nodeapi describes the methods of this interface, and of those below.
+// Acts commits redactions and holds. Package nodeapi describes the methods of this interface, and of those below.
 type Acts interface {
 	Seal(ctx context.Context, caller nodeapi.Caller, act nodeapi.Act) (nodeapi.Ack, error)
 	Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64, reason string) ([]nodeapi.Redaction, error)
@@ -59,12 +57,7 @@ type ErasureHistory interface {
 	RestOf(ctx context.Context, seq uint64) (nodeapi.Targets, error)
 }
 
-// CopyFinder knows where else erased payloads are.
-type CopyFinder interface {
-	FindCopies(ctx context.Context, first, last uint64, members []nodeapi.MemberPurge) nodeapi.Copies
-}
-
-// Confirmer knows which erasures the members have confirmed. It takes the place of Purged and FindCopies.
+// Confirmer knows which erasures the members have confirmed.
 type Confirmer interface {
 	ConfirmErasure(ctx context.Context, first, last uint64) (nodeapi.Confirmation, error)
 }

@@ -23,13 +23,14 @@ type readyNode struct{ *guardedtest.Node }
 
 func (readyNode) Ready() error { return nil }
 
-// serviceOf returns a service that has none of the node's optional interfaces.
+// serviceOf returns a service that can read and count. A test sets the other interfaces that it needs.
 func serviceOf(t *testing.T, node *guardedtest.Node, access *guardedtest.Access) *deletion.Service {
 	noProbes := func(func()) error { return nil }
 	return &deletion.Service{
 		Reader:      access.Reader(node),
 		Monitor:     staleness.NewMonitor(t.Context(), readyNode{node}, noProbes),
 		Forecasting: make(limit.Turn, 1),
+		Counter:     node,
 	}
 }
 
@@ -72,7 +73,7 @@ func TestRefusedErasuresReachNoNode(t *testing.T) {
 		"a caller who would miss entries": {guardedtest.With("shop", gates.Reader), api.ErasureRequest{Selection: ann}, api.Unauthorized},
 		"a reason that names the person":  {new(guardedtest.Access), api.ErasureRequest{Selection: ann, Reason: "Ann Lee asked"}, api.BadField},
 		"a blank filter":                  {new(guardedtest.Access), api.ErasureRequest{Selection: map[string]string{"subject": " "}}, api.BadField},
-		"the rest, without a history":     {new(guardedtest.Access), api.ErasureRequest{RestOf: 1}, api.Unimplemented},
+		"the rest, with a selection":      {new(guardedtest.Access), api.ErasureRequest{RestOf: 1, Selection: ann}, api.BadField},
 	} {
 		eraser := new(previewer)
 		s := serviceOf(t, node, test.access)

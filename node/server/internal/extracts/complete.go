@@ -46,8 +46,6 @@ func (x *extraction) prepareComplete(v visibility.Visibility, ranged bool, size 
 	case x.info.Selection.Partial:
 		what := fmt.Sprintf("%s may read only some entries of the workspace %s, so the extract", v.Principal(), f.Workspace)
 		return refuse(api.Unauthorized, what, "use a reader of all its kinds and sources")
-	case x.Tallies == nil:
-		return refuse(api.Precondition, "this node has no tallies, so the extract", "use a cluster")
 	}
 	x.awaited = &nodeapi.TallyQuery{Workspace: f.Workspace, From: f.TimeFrom, To: f.TimeTo, Size: size}
 	return nil

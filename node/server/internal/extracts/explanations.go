@@ -15,7 +15,7 @@ import (
 // later in the chain than the payload, so it waits here for its turn, in 8 bytes.
 type explanations struct {
 	reader     *guarded.Reader
-	redactions RedactionFinder // may be nil
+	redactions nodeapi.Redactions
 
 	waiting sequenceHeap
 	newest  uint64
@@ -43,15 +43,13 @@ func (x *explanations) find(ctx context.Context, r *chain.Record) error {
 
 // look is one attempt of find. It reports whether it found an explanation.
 func (x *explanations) look(ctx context.Context, r *chain.Record) (found bool, err error) {
-	if x.redactions != nil {
-		redaction, err := x.redactions.RedactedBy(r.Sequence)
-		if err != nil {
-			return false, nodeapi.StoreError(err)
-		}
-		if redaction != 0 {
-			found = true
-			x.add(redaction)
-		}
+	redaction, err := x.redactions.RedactedBy(r.Sequence)
+	if err != nil {
+		return false, nodeapi.StoreError(err)
+	}
+	if redaction != 0 {
+		found = true
+		x.add(redaction)
 	}
 	if loss := x.reader.LostBy(r); loss != 0 {
 		if x.isNew(loss) {

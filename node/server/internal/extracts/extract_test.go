@@ -22,14 +22,16 @@ func (l ledgerTiles) ReadTile(ctx context.Context, level int, index uint64, widt
 	return l.node.Ledger(ctx).ReadTile(level, index, width)
 }
 
-// serve asks for an extract, from a node without tallies.
+// serve asks for an extract. The node has no tallies, so the request must not reach them.
 func serve(t *testing.T, node *guardedtest.Node, access *guardedtest.Access, parameters string) (*httptest.ResponseRecorder, error) {
 	s := &extracts.Service{
-		Reader:  access.Reader(node),
-		Tiles:   ledgerTiles{node},
-		Prover:  func(ctx context.Context) nodeapi.Prover { return node.Ledger(ctx) },
-		Timeout: time.Minute,
-		Cause:   func(_ context.Context, err error) error { return err },
+		Reader:     access.Reader(node),
+		Tiles:      ledgerTiles{node},
+		Prover:     func(ctx context.Context) nodeapi.Prover { return node.Ledger(ctx) },
+		Timeout:    time.Minute,
+		Steps:      node,
+		Redactions: node,
+		Cause:      func(_ context.Context, err error) error { return err },
 	}
 	w := httptest.NewRecorder()
 	err := s.Serve(w, httptest.NewRequestWithContext(t.Context(), "GET", "/?"+parameters, nil))
@@ -89,7 +91,6 @@ func TestRefusalsWriteNothing(t *testing.T) {
 		"to=99":                            api.BadField,
 		"previous_size=99":                 api.Precondition,
 		"complete&workspace=shop&kind=a.b": api.BadField,
-		"complete&workspace=shop":          api.Precondition,
 	} {
 		w, err := serve(t, node, guardedtest.With("shop", gates.Reader), parameters)
 		if api.CodeOf(err) != want || w.Body.Len() > 0 {

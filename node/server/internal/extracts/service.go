@@ -21,25 +21,12 @@ type Service struct {
 	// Cause returns the error to report for one that has ended a stream. The server knows why it interrupted a request.
 	Cause func(ctx context.Context, err error) error
 
-	// These are nil if the node lacks them.
-	Tallies    TallyFinder
+	Tallies    nodeapi.Tallies
 	Steps      nodeapi.KeySteps
-	Redactions RedactionFinder
+	Redactions nodeapi.Redactions
 }
 
 // TileReader reads the hashes of the chain's tree. The caller must not change them.
 type TileReader interface {
 	ReadTile(ctx context.Context, level int, index uint64, width int) ([]byte, error)
-}
-
-// TallyFinder proves how many entries a workspace has.
-type TallyFinder interface {
-	// TalliesAround returns the tallies around a period. If ctx ends first, the error is api.NotFinal.
-	TalliesAround(ctx context.Context, q nodeapi.TallyQuery) (nodeapi.Bounds, error)
-}
-
-// RedactionFinder finds the redaction of an entry.
-type RedactionFinder interface {
-	// RedactedBy returns the entry that redacts another, or 0. The reader may not have reached that entry yet.
-	RedactedBy(target uint64) (uint64, error)
 }

@@ -4,9 +4,6 @@ import "context"
 
 // steps returns the changes of keys in the current epoch, oldest first. They include those before the extract's checkpoint.
 func (x *extraction) steps(ctx context.Context) ([]string, error) {
-	if x.Steps == nil {
-		return nil, nil
-	}
 	steps, err := x.Steps.KeySteps(ctx)
 	var texts []string
 	for _, step := range steps {

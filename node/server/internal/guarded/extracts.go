@@ -13,11 +13,7 @@ import (
 
 // Prefetch loads up to nodeapi.PrefetchEntries entries into the node's cache.
 func (g *Reader) Prefetch(ctx context.Context, seqs []uint64) error {
-	node, ok := g.node.(nodeapi.Prefetcher)
-	if !ok {
-		return nil
-	}
-	_, err := node.Prefetch(ctx, seqs)
+	_, err := g.node.Prefetch(ctx, seqs)
 	return err
 }
 

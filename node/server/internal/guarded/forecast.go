@@ -26,10 +26,6 @@ type Forecast struct {
 
 // Forecast returns the forecast at a consistency, which is linearizable if nil. Each pass over the index takes a turn.
 func (g *Reader) Forecast(ctx context.Context, c *exonodev1.Consistency, turn limit.Turn) (*Forecast, error) {
-	index, ok := g.node.(forecast.Index)
-	if !ok {
-		return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not count what expires"}
-	}
 	if _, err := g.AwaitConsistency(ctx, c); err != nil {
 		return nil, err
 	}
@@ -37,7 +33,7 @@ func (g *Reader) Forecast(ctx context.Context, c *exonodev1.Consistency, turn li
 	if view.Gates().Policy() == nil {
 		return nil, &api.Error{Code: api.NotReady, Message: "the chain has no policy yet"}
 	}
-	all := forecast.Chain{Index: sharedIndex{index, turn}, State: view.Gates(), Size: view.Head().Size, Now: g.Now()}
+	all := forecast.Chain{Index: sharedIndex{g.node, turn}, State: view.Gates(), Size: view.Head().Size, Now: g.Now()}
 	return &Forecast{reader: g, chain: all}, nil
 }
 
@@ -70,11 +66,7 @@ func (f *Forecast) Loss(ctx context.Context, ranges chain.Losses) (api.Deletion,
 // BlockedErasures returns the erasures that a hold has blocked. heldTwice reports whether another hold also covers some of the
 // entries that they have left.
 func (f *Forecast) BlockedErasures(ctx context.Context, hold string) (_ []nodeapi.BlockedErasure, heldTwice bool, _ error) {
-	history, ok := f.reader.node.(nodeapi.ErasureHistory)
-	if !ok {
-		return nil, false, &api.Error{Code: api.Unimplemented, Message: "this server does not list erasures"}
-	}
-	blocked, err := history.BlockedErasures(ctx, func(e *chain.Entry) bool {
+	blocked, err := f.reader.node.BlockedErasures(ctx, func(e *chain.Entry) bool {
 		covering := holdsOf(f.chain.State, e)
 		held := !e.Lacks() && slices.ContainsFunc(covering, func(h gates.Hold) bool { return h.ID == hold })
 		heldTwice = heldTwice || held && len(covering) > 1

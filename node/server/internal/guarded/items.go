@@ -10,7 +10,6 @@ import (
 	"github.com/exonode/exonode/gates/about"
 	"github.com/exonode/exonode/node/calls"
 	"github.com/exonode/exonode/node/ledger/seek"
-	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/unguarded"
 	"github.com/exonode/exonode/node/server/internal/visibility"
 )
@@ -42,18 +41,6 @@ func TopicOf(r *chain.Record) (seek.Topic, error) {
 	return seek.TopicOf(&h, func() ([]byte, error) { return r.Envelope, nil }) // acts are never redacted
 }
 
-// topicAt returns the topic of an entry, if possible without reading that.
-func (g *Reader) topicAt(ctx context.Context, seq uint64) (seek.Topic, error) {
-	if index, ok := g.node.(nodeapi.Searcher); ok {
-		return index.Topic(ctx, seq)
-	}
-	r, err := g.node.Record(ctx, seq)
-	if err != nil {
-		return seek.Topic{}, err
-	}
-	return TopicOf(&r)
-}
-
 // itemAbout is like ItemOf, but leaves out the ID in Item.Ended.
 func (g *Reader) itemAbout(ctx context.Context, t *seek.Topic) (visibility.Item, error) {
 	it := visibility.Item{Entry: t.Entry, Event: t.Event, Operation: t.Operation}
@@ -80,7 +67,7 @@ func (g *Reader) itemAbout(ctx context.Context, t *seek.Topic) (visibility.Item,
 
 // endingItem completes the item of an act that ends a request, or redacts an entry. Those who see that target see the act.
 func (g *Reader) endingItem(ctx context.Context, own visibility.Item, target uint64) (visibility.Item, error) {
-	topic, err := g.topicAt(ctx, target)
+	topic, err := g.node.Topic(ctx, target)
 	if err != nil {
 		return own, err
 	}
@@ -130,7 +117,7 @@ func (g *Reader) RequestAt(ctx context.Context, seq uint64) (visibility.Item, er
 
 // itemAt is like itemAbout for an entry that has one of some kinds, and otherwise returns an empty item.
 func (g *Reader) itemAt(ctx context.Context, seq uint64, kinds ...string) (visibility.Item, error) {
-	t, err := g.topicAt(ctx, seq)
+	t, err := g.node.Topic(ctx, seq)
 	if err != nil || !slices.Contains(kinds, t.Entry.Kind) {
 		return visibility.Item{}, err
 	}

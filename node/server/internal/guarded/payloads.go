@@ -7,7 +7,6 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Expired reports whether a record's payload has expired, and wasn't lost before. For a request, that is the payload
@@ -18,12 +17,7 @@ func (g *Reader) Expired(r *chain.Record) bool {
 
 // LostBy returns the entry that records the loss of a record's payload, or 0. For a request, that is the payload of
 // the event beside it.
-func (g *Reader) LostBy(r *chain.Record) uint64 {
-	if node, ok := g.node.(nodeapi.Losses); ok {
-		return node.LostBy(r)
-	}
-	return 0
-}
+func (g *Reader) LostBy(r *chain.Record) uint64 { return g.node.LostBy(r) }
 
 // EntryOf returns a record as a message in the requested form. Every entry that the server sends comes from here.
 func (g *Reader) EntryOf(r chain.Record, form exonodev1.EntryForm) (*exonodev1.Entry, error) {

@@ -21,9 +21,11 @@ import (
 	"github.com/exonode/exonode/node/server/internal/visibility"
 )
 
-// Node is the node behind a reader. Package nodeapi describes its methods. The reader also uses the optional
-// interfaces of that package, if the node has them.
+// Node is the node behind a reader. Package nodeapi describes its methods.
 type Node interface {
+	nodeapi.Searcher
+	nodeapi.Prefetcher
+	nodeapi.Outliner
 	Await(ctx context.Context, c nodeapi.Consistency) (size uint64, err error)
 	View() *fsm.View
 	Now() time.Time
@@ -33,6 +35,8 @@ type Node interface {
 	Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
 	Ended(ctx context.Context, request uint64) (r gates.Request, how string, err error)
 	FinalCheckpoint(ctx context.Context, size uint64, witnessed bool) (nodeapi.Checkpoint, error)
+	LostBy(r *chain.Record) uint64
+	BlockedErasures(ctx context.Context, held func(*chain.Entry) bool) ([]nodeapi.BlockedErasure, error)
 }
 
 // Access knows the callers, and records their reads. Its methods are safe for concurrent use and never block.
@@ -46,8 +50,8 @@ type Access interface {
 	// Shown is called with the header of each entry that a principal reads. about returns the workspace of the event that
 	// the entry is about.
 	Shown(principal string, header []byte, about func(*chain.Header) string)
-	// SearchLog returns a function that records the read of a workspace without one of its headers, or nil if there is none.
-	SearchLog() func(principal, workspace string)
+	// Searched records the read of a workspace without one of its headers.
+	Searched(principal, workspace string)
 }
 
 // Reader reads a node's chain. It shows each caller only what its visibility allows, and reports that to Access. The

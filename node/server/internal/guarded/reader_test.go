@@ -2,6 +2,7 @@ package guarded_test
 
 import (
 	"cmp"
+	"context"
 	"iter"
 	"reflect"
 	"slices"
@@ -73,8 +74,12 @@ func TestHiddenEntryStaysHidden(t *testing.T) {
 	}
 }
 
-// unindexed hides a node's indexes, so that only the reader's own check omits entries.
+// unindexed is a node whose searches ignore the caller's rights, so that only the reader's own check omits entries.
 type unindexed struct{ guarded.Node }
+
+func (n unindexed) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
+	return n.Scan(ctx, q.Filter, q.From, q.To, q.Reverse)
+}
 
 func TestScanWithoutIndexHidesEntries(t *testing.T) {
 	node, shop, clinic := shopAndClinic(t)

@@ -9,7 +9,6 @@ import (
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/ledger/seek"
 	"github.com/exonode/exonode/node/nodeapi"
-	"github.com/exonode/exonode/node/server/internal/unguarded"
 	"github.com/exonode/exonode/node/server/internal/visibility"
 )
 
@@ -31,7 +30,7 @@ func (g *Reader) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Recor
 		return func(yield func(chain.Record, error) bool) { yield(chain.Record{}, err) }
 	}
 	seesAll := v.Covers(chain.Filter{Workspace: q.Filter.Workspace})
-	records := unguarded.Search(ctx, g.node, g.withAdmission(ctx, q, v, seesAll))
+	records := g.node.Search(ctx, g.withAdmission(ctx, q, v, seesAll))
 	ctx = nodeapi.WithoutScanLimit(ctx) // the limit must not end the reads that a match needs
 	return func(yield func(chain.Record, error) bool) {
 		for r, err := range records {
@@ -57,12 +56,6 @@ func (g *Reader) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Recor
 	}
 }
 
-// Indexed reports whether the node can pass over entries by its indexes.
-func (g *Reader) Indexed() bool {
-	_, ok := g.node.(nodeapi.Searcher)
-	return ok
-}
-
 // MayScan returns an error if the caller's token has ended, or it is suspended from all that f selects.
 func (g *Reader) MayScan(ctx context.Context, v visibility.Visibility, f *chain.Filter) error {
 	if err := g.Recheck(g.Caller(ctx)); err != nil {
@@ -79,8 +72,7 @@ type admission struct {
 	seesAll bool
 	// wants is the query's own Admits, or nil.
 	wants func(*seek.Topic) seek.Answer
-	// log is set if entries that are never yielded must count as read. logged has the workspaces that it has been told.
-	log    func(principal, workspace string)
+	// logged has the workspaces whose read is recorded. It is nil unless entries that are never yielded must count as read.
 	logged map[string]bool
 }
 
@@ -90,17 +82,12 @@ func (g *Reader) withAdmission(ctx context.Context, q seek.Query, v visibility.V
 	// A count, or a test of a payload, tells the caller about entries that it never gets.
 	readsWithoutYielding := q.Counter != nil || q.Payload != nil
 	if readsWithoutYielding && g.logsReads() {
-		a.log = g.access.SearchLog()
 		a.logged = make(map[string]bool)
-		if a.log == nil { // then each entry must be yielded, which logs it
-			q.Counter = nil
-			q.Payload = nil
-		}
 	}
 	if !seesAll {
 		q.Workspaces = v.Workspaces()
 	}
-	if seesAll && a.log == nil {
+	if seesAll && a.logged == nil {
 		return q
 	}
 	// An answer may depend on another entry, such as the request that an approval names. The index must not wait for the
@@ -132,13 +119,13 @@ func (a *admission) admits(ctx context.Context, t *seek.Topic) seek.Answer {
 
 // logRead records the read of an entry's workspaces, as Access.Shown would.
 func (a *admission) logRead(ctx context.Context, t *seek.Topic, it *visibility.Item) {
-	if a.log == nil || t.Entry == visibility.Act(catalog.KindAuthDecision, t.Entry.Source) {
+	if a.logged == nil || t.Entry == visibility.Act(catalog.KindAuthDecision, t.Entry.Source) {
 		return
 	}
 	for _, workspace := range [...]string{t.Entry.Workspace, it.Concerns().Workspace} {
 		if !a.logged[workspace] {
 			a.logged[workspace] = true
-			a.log(a.node.Caller(ctx).Principal, workspace)
+			a.node.access.Searched(a.node.Caller(ctx).Principal, workspace)
 		}
 	}
 }

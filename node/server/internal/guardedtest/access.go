@@ -65,5 +65,5 @@ func (a *Access) Shown(_ string, header []byte, _ func(*chain.Header) string) {
 	a.reads = append(a.reads, h.Sequence)
 }
 
-// SearchLog implements guarded.Access.
-func (*Access) SearchLog() func(principal, workspace string) { return nil }
+// Searched implements guarded.Access.
+func (*Access) Searched(_, _ string) {}

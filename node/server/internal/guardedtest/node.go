@@ -166,9 +166,31 @@ func (n *Node) Topic(ctx context.Context, seq uint64) (seek.Topic, error) {
 	return n.Ledger(ctx).Topic(seq)
 }
 
-// Outlines implements forecast.Index.
+// Outlines implements nodeapi.Outliner.
 func (n *Node) Outlines(ctx context.Context, from, to uint64, visit func(*seek.Outline)) error {
 	return n.Ledger(ctx).Outlines(from, to, visit)
+}
+
+// CountEvents implements nodeapi.EventCounter.
+func (n *Node) CountEvents(ctx context.Context, f chain.Filter, to uint64) (count, rest uint64, _ error) {
+	return n.Ledger(ctx).CountEvents(f, to)
+}
+
+// Prefetch implements nodeapi.Prefetcher. No entry is archived.
+func (*Node) Prefetch(context.Context, []uint64) ([]chain.Header, error) { return nil, nil }
+
+// LostBy implements guarded.Node. No entry is lost.
+func (*Node) LostBy(*chain.Record) uint64 { return 0 }
+
+// RedactedBy implements nodeapi.Redactions. No entry is redacted.
+func (*Node) RedactedBy(uint64) (uint64, error) { return 0, nil }
+
+// KeySteps implements nodeapi.KeySteps. The keys never change.
+func (*Node) KeySteps(context.Context) ([]*checkpoint.Step, error) { return nil, nil }
+
+// BlockedErasures implements guarded.Node. There are no erasures.
+func (*Node) BlockedErasures(context.Context, func(*chain.Entry) bool) ([]nodeapi.BlockedErasure, error) {
+	return nil, nil
 }
 
 // Ended implements guarded.Node. No request ever ends.

@@ -80,7 +80,7 @@ func (s *Service) Histogram(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !s.reader.Indexed() || search.ReadsPayloads() || byActor {
+	if search.ReadsPayloads() || byActor {
 		end, err := s.counting.Take(ctx)
 		if err != nil {
 			return nil, err

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/ledger/seek"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
@@ -69,7 +70,8 @@ type millions struct {
 
 func (millions) Await(context.Context, nodeapi.Consistency) (uint64, error) { return 1e7, nil }
 
-func (m millions) Scan(_ context.Context, _ chain.Filter, from, to uint64, _ bool) iter.Seq2[chain.Record, error] {
+func (m millions) Search(_ context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
+	from, to := q.From, q.To
 	return func(yield func(chain.Record, error) bool) {
 		for ; to > from && yield(chain.Record{Sequence: to - 1, Header: m.header}, nil); to-- {
 			time.Sleep(time.Millisecond)

@@ -11,6 +11,7 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/node/ledger/seek"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/guarded"
 	"github.com/exonode/exonode/node/server/internal/guardedtest"
@@ -33,7 +34,8 @@ func (longChain) Await(context.Context, nodeapi.Consistency) (uint64, error) {
 	return longChainSize, nil
 }
 
-func (longChain) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+func (longChain) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
+	from, to, reverse := q.From, q.To, q.Reverse
 	return func(yield func(chain.Record, error) bool) {
 		for ; from < to; time.Sleep(time.Second) {
 			if reverse {
@@ -95,7 +97,8 @@ func (hiddenMatches) Await(context.Context, nodeapi.Consistency) (uint64, error)
 	return hiddenMatchesSize, nil
 }
 
-func (hiddenMatches) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+func (hiddenMatches) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
+	from, to, reverse := q.From, q.To, q.Reverse
 	return func(yield func(chain.Record, error) bool) {
 		for from < to {
 			n, next := min(to-from, ScanWindow/4), &from

@@ -38,9 +38,6 @@ func (s *Service) Names(r *http.Request) (any, error) {
 	if of != "workspace" && of != "kind" {
 		return nil, &api.Error{Code: api.BadField, Field: "of", Message: fmt.Sprintf("query parameter of is %.40q", of), Hint: "use workspace or kind"}
 	}
-	if s.names == nil {
-		return nil, &api.Error{Code: api.Unimplemented, Message: "this server does not suggest names"}
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), namesPatience)
 	defer cancel()
 	if of == "kind" {

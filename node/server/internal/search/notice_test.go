@@ -11,6 +11,7 @@ import (
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/ledger/seek"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/query"
 )
@@ -22,7 +23,8 @@ func (slowPayloads) Await(context.Context, nodeapi.Consistency) (uint64, error) 
 	return 1000 * ScanWindow, nil
 }
 
-func (slowPayloads) Scan(ctx context.Context, _ chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+func (slowPayloads) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
+	from, to, reverse := q.From, q.To, q.Reverse
 	return func(yield func(chain.Record, error) bool) {
 		next := from + ScanWindow
 		time.Sleep(1250 * time.Millisecond)

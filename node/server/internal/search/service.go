@@ -24,7 +24,7 @@ type NameIndex interface {
 	KindNames(ctx context.Context, prefix string) ([]string, error)
 }
 
-// NewService returns the service of a node. names is nil if the node has no such index.
+// NewService returns the service of a node.
 func NewService(reader *guarded.Reader, names NameIndex) *Service {
 	return &Service{reader: reader, names: names, counting: make(limit.Turn, 1)}
 }

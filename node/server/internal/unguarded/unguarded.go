@@ -24,18 +24,10 @@ type Node interface {
 	Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
 }
 
-// Search runs a query without regard to rights, by the node's index if it has one.
-func Search(ctx context.Context, node Node, q seek.Query) iter.Seq2[chain.Record, error] {
-	if index, ok := node.(nodeapi.Searcher); ok {
-		return index.Search(ctx, q)
-	}
-	return node.Scan(ctx, q.Filter, q.From, q.To, q.Reverse)
-}
-
 // FirstMatch returns the sequence of the first entry that a query selects, and spares the archive if it can.
-func FirstMatch(ctx context.Context, node Node, q seek.Query) (seq uint64, found bool, _ error) {
+func FirstMatch(ctx context.Context, node nodeapi.Searcher, q seek.Query) (seq uint64, found bool, _ error) {
 	q.Enough = func() bool { return true }
-	for r, err := range Search(ctx, node, q) {
+	for r, err := range node.Search(ctx, q) {
 		stopped, ok := errors.AsType[*nodeapi.Interrupted](err)
 		if !ok || !errors.Is(stopped.Err, seek.ErrEnough) {
 			return r.Sequence, err == nil, err
