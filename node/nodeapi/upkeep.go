@@ -71,18 +71,3 @@ func upkeepToProto(u *Upkeep) *exonodev1.Upkeep {
 
 // validText repairs a text with a file's name, which need not be UTF-8.
 func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
-
-// NarrowRequest leaves only the people in an open request who can approve it now, and marks it if they are too few.
-func NarrowRequest(p *exonodev1.Request, state gates.State, r *gates.Request, roster runout.Roster) {
-	if p.GetState() != "open" {
-		return
-	}
-	for _, t := range p.GetTeams() {
-		t.Who = roster.Able(r, t.GetWho())
-		t.SignsIn = state.Policy().Fills(&gates.TeamNeed{Teams: t.GetTeams()})
-		if len(t.Who) > 0 {
-			t.SignsIn = state.OnlySignsIn(t.Who[0])
-		}
-	}
-	p.Stuck = roster.Stuck(r)
-}

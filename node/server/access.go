@@ -363,7 +363,11 @@ func permitted(rights Rights, principal string, n need, known bool) error {
 			return nil
 		}
 	}
-	want := strings.Join(texts(n.roles), ", ")
+	var names []string
+	for _, role := range n.roles {
+		names = append(names, string(role))
+	}
+	want := strings.Join(names, ", ")
 	if n.everywhere {
 		for _, role := range n.roles {
 			if err := rights.Barred(principal, role, "", "", ""); err != nil {

@@ -11,15 +11,13 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/node/server/internal/limit"
 )
 
-// signEvery is the longest silence before a response, for a caller that accepts api.DelayedType.
-const signEvery = 5 * time.Second
-
 // delayed keeps proxies from ending slow requests. If the caller accepts it, a response that doesn't begin within
-// signEvery gets the status 200, the type api.DelayedType, and this body:
+// limit.Silence gets the status 200, the type api.DelayedType, and this body:
 //
-//	\n                                                                 at once, and then every signEvery
+//	\n                                                                 at once, and then every limit.Silence
 //	{"status":409,"header":{"Content-Type":["application/json"]}}\n
 //	the real body
 //
@@ -102,7 +100,7 @@ func (d *delayedWriter) start() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.timer == nil && !d.stopped {
-		d.timer = time.AfterFunc(signEvery, d.sign)
+		d.timer = time.AfterFunc(limit.Silence, d.sign)
 	}
 }
 
@@ -123,7 +121,7 @@ func (d *delayedWriter) sign() {
 	}
 	_, _ = io.WriteString(d.outer, "\n")
 	_ = http.NewResponseController(d.outer).Flush()
-	d.timer.Reset(signEvery)
+	d.timer.Reset(limit.Silence)
 }
 
 // stop ends the signs, and reports whether this call ended them. Afterwards, signed doesn't change.

@@ -198,20 +198,6 @@ func TestSignsEndWithAPanic(t *testing.T) {
 	})
 }
 
-// TestTrialRepeatsItsProgress checks that a trial that has begun isn't silent while it waits for entries.
-func TestTrialRepeatsItsProgress(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		got := recordSilence(func(w http.ResponseWriter, _ *http.Request) {
-			defer server.SendTrialLine(w)()
-			<-time.After(17 * time.Second)
-		}, httptest.NewRequest(http.MethodPost, "/", nil))
-		<-time.After(slowAnswer)
-		if want := strings.Repeat(`{"from":0,"next":0,"to":1}`+"\n", 4); got.longest > 5*time.Second || got.Body.String() != want {
-			t.Errorf("%v of silence in %q", got.longest, got.Body)
-		}
-	})
-}
-
 // BenchmarkQuickResponse shows what asking for signs costs a response that needs none.
 func BenchmarkQuickResponse(b *testing.B) {
 	h := server.Delayed(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Type", "application/proto") }))

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/exonode/exonode/node/server/internal/governance"
 	"github.com/exonode/exonode/node/server/internal/search"
 )
 
@@ -32,10 +33,10 @@ var Bodies = map[string]any{
 	"Names":            search.NameList{},
 	"Activity":         activity{},
 	"Batch":            batchJSON{},
-	"CallPage":         callsJSON{},
+	"CallPage":         governance.CallsJSON{},
 	"Delivery":         hookAnswer{},
-	"Explanation":      verdictJSON{},
-	"PermitList":       permitsJSON{},
+	"Explanation":      governance.VerdictJSON{},
+	"PermitList":       governance.PermitsJSON{},
 	"Health":           healthReport{},
 	"Histogram":        search.HistogramJSON{},
 	"HookVerification": hookVerification{},
@@ -43,10 +44,10 @@ var Bodies = map[string]any{
 	"Lookup":           lookupJSON{},
 	"NodeAnswer":       nodeAnswer{},
 	"Page":             pageJSON{},
-	"Policy":           policyJSON{},
-	"PolicyCheck":      checkJSON{},
-	"SessionPage":      sessionsJSON{},
-	"TrialLine":        tryLine{},
+	"Policy":           governance.PolicyJSON{},
+	"PolicyCheck":      governance.CheckJSON{},
+	"SessionPage":      governance.SessionsJSON{},
+	"TrialLine":        governance.TryLine{},
 }
 
 // Delayed is the middleware that sends signs of life.
@@ -57,10 +58,3 @@ func (s *Server) Routes() http.Handler { return s.routes() }
 
 // Procedures returns the methods of the API's services by their paths.
 var Procedures = procedures
-
-// SendTrialLine writes a trial's report of progress, and returns the function that ends its repetition.
-func SendTrialLine(w http.ResponseWriter) (stop func()) {
-	lines := &tryLines{w: w}
-	lines.send(tryLine{To: 1})
-	return lines.stop
-}

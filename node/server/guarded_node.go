@@ -8,7 +8,6 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/guarded"
 	"github.com/exonode/exonode/node/server/internal/ingest"
@@ -52,24 +51,6 @@ func (a partAccess) Rights() visibility.Rights {
 		return nil
 	}
 	return a.Access.Rights()
-}
-
-// recordFor returns an entry if the caller may see it. If that is a request, of says who may decide it and who has.
-func (g *guardedNode) recordFor(ctx context.Context, seq uint64, of visibility.Item) (chain.Record, error) {
-	r, err := g.Node.Record(ctx, seq)
-	if err != nil {
-		return r, err
-	}
-	if err := g.Admit(ctx, &r, of); err != nil {
-		return chain.Record{}, err
-	}
-	return r, nil
-}
-
-// requested returns the entry of a pending request. Its approvers can always read it, because they must see
-// what they sign.
-func (g *guardedNode) requested(ctx context.Context, r *gates.Request) (chain.Record, error) {
-	return g.recordFor(ctx, r.Sequence, visibility.RequestItem(r))
 }
 
 // Submit implements Writer. It checks the token again, since a stream can outlive it. The client can resend

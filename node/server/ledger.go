@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/exonode/exonode/api"
@@ -76,7 +75,7 @@ func (s *service) GetInclusionProof(ctx context.Context, req *exonodev1.GetInclu
 		return nil, err
 	}
 	if req.GetSequence() >= size {
-		return nil, beyond("sequence", req.GetSequence(), size)
+		return nil, query.Beyond("sequence", req.GetSequence(), size)
 	}
 	hashes, err := s.node.ProverFor(ctx).InclusionProof(req.GetSequence(), size)
 	root, rootErr := s.node.ProverFor(ctx).RootAt(size)
@@ -93,7 +92,7 @@ func (s *service) GetConsistencyProof(ctx context.Context, req *exonodev1.GetCon
 	}
 	from := req.GetSizeFrom()
 	if from > to {
-		return nil, beyond("size_from", from, to)
+		return nil, query.Beyond("size_from", from, to)
 	}
 	hashes, err := s.node.ProverFor(ctx).ConsistencyProof(from, to)
 	rootFrom, fromErr := s.node.ProverFor(ctx).RootAt(from)
@@ -116,13 +115,9 @@ func (s *service) treeSize(ctx context.Context, field string, want uint64, c *ex
 		return 0, err
 	}
 	if want > size {
-		return 0, beyond(field, want, size)
+		return 0, query.Beyond(field, want, size)
 	}
 	return cmp.Or(want, size), nil
-}
-
-func beyond(field string, n, size uint64) *api.Error {
-	return &api.Error{Code: api.NotFound, Field: field, Message: fmt.Sprintf("%s is %d, but the chain has %d entries", field, n, size)}
 }
 
 // List implements exonodev1connect.LedgerServiceHandler.

@@ -1,7 +1,7 @@
 // Package server serves the API of a node on one port: RPCs over gRPC, gRPC-Web, Connect and HTTP/JSON, CloudEvents
 // over HTTP, plain JSON reads, health and metrics. It converts requests and responses. All decisions about events
-// belong to the node, which it calls through the interface Node. Searches, erasures, holds, extracts and intake have
-// packages below internal, which parts.go connects.
+// belong to the node, which it calls through the interface Node. Searches, governance, erasures, holds, extracts and
+// intake have packages below internal, which parts.go connects.
 package server
 
 import "github.com/exonode/exonode/node/nodeapi"

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/exonode/exonode/node/server/internal/deletion"
 	"github.com/exonode/exonode/node/server/internal/extracts"
+	"github.com/exonode/exonode/node/server/internal/governance"
 	"github.com/exonode/exonode/node/server/internal/ingest"
 	"github.com/exonode/exonode/node/server/internal/limit"
 	"github.com/exonode/exonode/node/server/internal/search"
@@ -12,11 +13,20 @@ import (
 // guarded reader. Their other interfaces have no method that returns one.
 func (s *service) connectParts() {
 	s.search = search.NewService(s.node.Reader, s.cfg.Node)
+	s.governance = &governance.Service{
+		Reader:   s.node.Reader,
+		Node:     s.cfg.Node,
+		Monitor:  s.node.monitor,
+		Stopping: s.stopping,
+		Timeout:  s.cfg.RequestTimeout,
+		Checking: make(limit.Turn, 1),
+		Trying:   make(limit.Turn, 1),
+	}
 	s.deletion = &deletion.Service{
 		Reader:      s.node.Reader,
 		Monitor:     s.node.monitor,
 		Acts:        s.cfg.Node,
-		ParsePolicy: s.parsePolicy,
+		ParsePolicy: s.governance.ParsePolicy,
 		Forecasting: make(limit.Turn, 2),
 		Eraser:      s.cfg.Node,
 		History:     s.cfg.Node,
@@ -25,6 +35,7 @@ func (s *service) connectParts() {
 		Counter:     s.cfg.Node,
 		Losses:      s.cfg.Node,
 	}
+	s.governance.HoldCoverage = s.deletion.CoverageText
 	s.extracts = &extracts.Service{
 		Reader:     s.node.Reader,
 		Tiles:      s.cfg.Node,

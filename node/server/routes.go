@@ -21,8 +21,8 @@ import (
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/deletion"
 	"github.com/exonode/exonode/node/server/internal/extracts"
+	"github.com/exonode/exonode/node/server/internal/governance"
 	"github.com/exonode/exonode/node/server/internal/ingest"
-	"github.com/exonode/exonode/node/server/internal/limit"
 	"github.com/exonode/exonode/node/server/internal/search"
 	"github.com/exonode/exonode/node/server/internal/staleness"
 )
@@ -54,8 +54,6 @@ func (s *Server) routes() http.Handler {
 	rpc := &service{Server: s, node: node, watchers: newWatchers(s.cfg.Node, &s.readers)}
 	rpc.bodies = received
 	rpc.rates = newRates(&s.cfg)
-	rpc.checking = make(limit.Turn, 1)
-	rpc.trying = make(limit.Turn, 1)
 	rpc.connectParts()
 
 	private := &muxer{ServeMux: http.NewServeMux()}
@@ -63,10 +61,10 @@ func (s *Server) routes() http.Handler {
 	private.Handle(exonodev1connect.NewClusterServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewArchiveServiceHandler(rpc, options...))
 	private.Handle(exonodev1connect.NewCatalogServiceHandler(rpc, options...))
-	private.Handle(exonodev1connect.NewGovernanceServiceHandler(rpc, options...))
+	private.Handle(exonodev1connect.NewGovernanceServiceHandler(rpc.governance, options...))
 	private.Handle(exonodev1connect.NewRedactionServiceHandler(rpc.deletion, options...))
-	private.Handle(exonodev1connect.NewPolicyServiceHandler(rpc, options...))
-	private.Handle(exonodev1connect.NewAccessServiceHandler(rpc, options...))
+	private.Handle(exonodev1connect.NewPolicyServiceHandler(rpc.governance, options...))
+	private.Handle(exonodev1connect.NewAccessServiceHandler(rpc.governance, options...))
 	private.Handle(exonodev1connect.NewSignInServiceHandler(rpc, options...))
 	private.Handle(otlp.Procedure, rpc.logsHandler(upTo(s.maxDelivery())))
 	var names []string
@@ -107,19 +105,17 @@ func (s *Server) routes() http.Handler {
 // context errors, which the interceptor or plain converts.
 type service struct {
 	*Server
-	node     *guardedNode
-	search   *search.Service
-	deletion *deletion.Service
-	extracts *extracts.Service
-	ingest   *ingest.Recorder
+	node       *guardedNode
+	search     *search.Service
+	governance *governance.Service
+	deletion   *deletion.Service
+	extracts   *extracts.Service
+	ingest     *ingest.Recorder
 	// watchers wakes watches for new entries.
 	watchers *watchers
 	bodies   *bodies
 	rates    *rates
-	// One caller at a time may check a policy, or try one. Each can keep a processor busy.
-	checking, trying limit.Turn
-	hookLog          logging.Dedup
-	summaries        summaries
+	hookLog  logging.Dedup
 }
 
 // muxer is a ServeMux that lists its patterns.
@@ -161,7 +157,7 @@ func (s *service) webRoutes() map[string]webRoute {
 		"GET /tile/":                         s.getTile,
 
 		askRoute:     s.postPermit,
-		permitsRoute: asJSON(s.getPermits),
+		permitsRoute: asJSON(s.governance.GetPermits),
 		outcomeRoute: s.postOutcome,
 
 		eraseRoute:        s.postErasure,
@@ -170,18 +166,18 @@ func (s *service) webRoutes() map[string]webRoute {
 		confirmationRoute: asJSON(s.deletion.GetConfirmation),
 		erasuresRoute:     asJSON(s.deletion.GetErasures),
 
-		"GET /v1/policy":                     asJSON(s.getPolicy),
-		"POST /v1/policy/check":              asJSON(s.postPolicyCheck),
-		"POST /v1/policy/try":                s.postPolicyTry,
-		"GET /v1/entries/{sequence}/verdict": asJSON(s.getVerdict),
+		"GET /v1/policy":                     asJSON(s.governance.ExplainPolicy),
+		"POST /v1/policy/check":              asJSON(s.governance.CheckPolicy),
+		"POST /v1/policy/try":                s.governance.TryPolicy,
+		"GET /v1/entries/{sequence}/verdict": asJSON(s.governance.ExplainVerdict),
 
 		deletionRoute:       s.postDeletionPreview,
 		retentionRoute:      asJSON(s.deletion.GetRetention),
 		entryRetentionRoute: asJSON(s.deletion.GetEntryRetention),
 		retainRoute:         s.postPolicyRetain,
 
-		"GET /v1/calls":    asJSON(s.getCalls),
-		"GET /v1/sessions": asJSON(s.getSessions),
+		"GET /v1/calls":    asJSON(s.governance.GetCalls),
+		"GET /v1/sessions": asJSON(s.governance.GetSessions),
 
 		"GET /v1/hooks":      asJSON(s.getHooks),
 		"POST /v1/debug":     maintain(s, postDebug),

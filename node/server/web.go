@@ -1,7 +1,9 @@
 package server
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
@@ -176,4 +178,27 @@ func (s *service) getStatus(r *http.Request) (any, error) {
 		status.Members = []nodeapi.Member{} // not null
 	}
 	return status, err
+}
+
+// readJSON reads a request's body into v. Unknown fields are errors.
+func (s *service) readJSON(w http.ResponseWriter, r *http.Request, v any) error {
+	if err := query.FromRequest(r).Done(); err != nil {
+		return err
+	}
+	body, err := s.body(w, r)
+	if err != nil {
+		return err
+	}
+	if body, err = checkText(r.Header, body); err != nil {
+		return err
+	}
+	d := json.NewDecoder(bytes.NewReader(body))
+	d.DisallowUnknownFields()
+	if err := d.Decode(v); err != nil {
+		return &api.Error{Code: api.BadField, Message: "invalid request: " + api.Blank(err.Error()), Hint: "/openapi.yaml lists the fields"}
+	}
+	if len(bytes.TrimSpace(body[d.InputOffset():])) > 0 {
+		return &api.Error{Code: api.BadField, Message: "invalid request: more follows after the JSON object", Hint: "send one object per request"}
+	}
+	return nil
 }

@@ -24,9 +24,13 @@ const (
 	rightsType = module + serverPart + "visibility.Rights"
 )
 
-// givesEntries lists the methods of package guarded that give their callers entries. TestHiddenEntryStaysHidden, in that
-// package, tries them. EntryOf only converts its argument.
-var givesEntries = []string{"Reader.EntryOf", "Reader.Record", "Reader.RecordUnless", "Reader.Scan", "Reader.Search", "Reader.Tally"}
+// givesEntries lists the exports of package guarded that give their callers entries. That package's tests, such as
+// TestHiddenEntryStaysHidden, try them. EntryOf only converts its argument.
+var givesEntries = []string{
+	"CallHistory.Verdict", "EndedRequest.Entry", "Reader.CallHistory", "Reader.Calls", "Reader.EndedRequest", "Reader.EntryOf",
+	"Reader.Record", "Reader.RecordUnless", "Reader.RequestEntry", "Reader.Scan", "Reader.Search", "Reader.Tally",
+	"RequestEntry.Call", "RequestEntry.Record",
+}
 
 // notForParts lists what tells about hidden entries, or makes a reader with other rights.
 var notForParts = []string{"ItemOf", "RequestAt", "NewReader"}

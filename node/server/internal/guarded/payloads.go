@@ -2,6 +2,7 @@ package guarded
 
 import (
 	"bytes"
+	"context"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -30,4 +31,11 @@ func (g *Reader) EntryOf(r chain.Record, form exonodev1.EntryForm) (*exonodev1.E
 		}
 	}
 	return p, err
+}
+
+// WhyUnreadable returns the error that nodeapi.WithHeaderFallback has hidden for a record without an envelope. It returns nil
+// if the payload was deleted.
+func (g *Reader) WhyUnreadable(ctx context.Context, r *chain.Record) error {
+	_, err := g.node.Record(ctx, r.Sequence)
+	return err
 }

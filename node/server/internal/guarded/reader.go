@@ -1,5 +1,6 @@
-// Package guarded reads a node's chain on behalf of a caller. It is the only way in which searches, erasures, holds and
-// extracts get entries. It applies the rules of package visibility, and records the reads that the policy asks for.
+// Package guarded reads a node's chain on behalf of a caller. It is the only way in which searches, governance,
+// erasures, holds and extracts get entries. It applies the rules of package visibility, and records the reads that the policy
+// asks for.
 //
 // No method hands out the node, or an entry that the caller may not see. If a part needs a fact about hidden entries, add
 // a method that returns only that fact. TestPartsReadThroughTheGuard in test/arch enforces this.
@@ -60,6 +61,8 @@ type Reader struct {
 	node    Node
 	access  Access
 	monitor *staleness.Monitor
+
+	summaries summaries
 }
 
 // NewReader returns the reader of a node. monitor ends waits if the node is stale, and may be nil.

@@ -33,8 +33,8 @@ func sequencesOf(records iter.Seq2[chain.Record, error]) (list []uint64, _ error
 	return list, nil
 }
 
-// TestHiddenEntryStaysHidden tries each method that gives entries, as givesEntries in test/arch lists them. It also checks
-// that each read is reported once.
+// TestHiddenEntryStaysHidden tries the methods that give any entry, and checks that each read is reported once.
+// governance_test.go tries those for requests and calls. givesEntries in test/arch lists them all.
 func TestHiddenEntryStaysHidden(t *testing.T) {
 	node, shop, clinic := shopAndClinic(t)
 	ctx := t.Context()

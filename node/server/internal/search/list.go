@@ -38,7 +38,7 @@ func (s *Service) List(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 		return nil, err
 	}
 	list := Listing{Chain: head.Chain, Filter: search.Filter, From: req.GetSequenceFrom(), To: req.GetSequenceTo(), Reverse: req.GetReverse()}
-	at, err := s.StartOfPage(ctx, list, req.GetPageToken(), req.GetConsistency())
+	at, err := StartOfPage(ctx, s.reader, list, req.GetPageToken(), req.GetConsistency())
 	if err != nil {
 		return nil, err
 	}
@@ -78,26 +78,26 @@ func (s *Service) List(ctx context.Context, req *exonodev1.ListRequest, usersOnl
 
 // StartOfPage returns the start of a page: the position in its token, or an end of the current chain. Later pages see at
 // least the chain of the first one, on any node.
-func (s *Service) StartOfPage(ctx context.Context, list Listing, token string, c *exonodev1.Consistency) (page, error) {
+func StartOfPage(ctx context.Context, reader *guarded.Reader, list Listing, token string, c *exonodev1.Consistency) (page, error) {
 	if token == "" {
-		size, err := s.reader.AwaitConsistency(ctx, c)
+		size, err := reader.AwaitConsistency(ctx, c)
 		if err != nil {
 			return page{}, err
 		}
 		at := list.first(size)
-		head, err := s.reader.Head(ctx)
+		head, err := reader.Head(ctx)
 		at.Epoch = head.Epoch
-		at.Bare = s.reader.View().Rules() < gates.PositionRules
+		at.Bare = reader.View().Rules() < gates.PositionRules
 		return at, err
 	}
 	at, err := list.parse(token)
 	if err != nil || at.Size == 0 {
 		return at, err
 	}
-	if err := s.reader.CheckPosition(ctx, "page_token", at.Position); err != nil {
+	if err := reader.CheckPosition(ctx, "page_token", at.Position); err != nil {
 		return at, err
 	}
-	_, err = s.reader.Await(ctx, nodeapi.Consistency{Level: nodeapi.Session, Sequence: at.Size - 1})
+	_, err = reader.Await(ctx, nodeapi.Consistency{Level: nodeapi.Session, Sequence: at.Size - 1})
 	return at, err
 }
 

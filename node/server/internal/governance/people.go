@@ -1,4 +1,4 @@
-package server
+package governance
 
 import (
 	"bytes"
@@ -13,38 +13,35 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // WhoAmI implements exonodev1connect.AccessServiceHandler.
-func (s *service) WhoAmI(ctx context.Context, _ *exonodev1.WhoAmIRequest) (*exonodev1.WhoAmIResponse, error) {
-	head, err := s.node.Head(ctx)
-	name := callerOf(ctx).Principal
-	me := cmp.Or(principals(s.node.View().Gates())[name], &exonodev1.Principal{Name: name})
-	markExpired(me, s.node.Now())
-	return &exonodev1.WhoAmIResponse{Principal: me, Open: s.node.access.Open(), ChainId: head.Chain.String(), Limited: s.node.Limited(ctx)}, err
+func (s *Service) WhoAmI(ctx context.Context, _ *exonodev1.WhoAmIRequest) (*exonodev1.WhoAmIResponse, error) {
+	head, err := s.Reader.Head(ctx)
+	name := s.Reader.Caller(ctx).Principal
+	me := cmp.Or(principals(s.Reader.View().Gates())[name], &exonodev1.Principal{Name: name})
+	markExpired(me, s.Reader.Now())
+	return &exonodev1.WhoAmIResponse{Principal: me, Open: s.Reader.Visibility(ctx).Open(), ChainId: head.Chain.String(), Limited: s.Reader.Limited(ctx)}, err
 }
 
 // ListPrincipals implements exonodev1connect.AccessServiceHandler.
-func (s *service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincipalsRequest) (_ *exonodev1.ListPrincipalsResponse, err error) {
-	view := s.node.View()
+func (s *Service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincipalsRequest) (_ *exonodev1.ListPrincipalsResponse, err error) {
+	view := s.Reader.View()
 	state := view.Gates()
 	at := req.GetAt()
 	if req.At != nil {
 		if at >= view.Head().Size {
 			return nil, &api.Error{Code: api.NotFound, Message: "the chain does not have this entry yet", Sequence: at, HasSequence: true}
 		}
-		// The fold needs all entries, including those that the caller may not read.
-		if state, err = fsm.GatesAt(s.node.Node.Scan(ctx, chain.Filter{}, 0, at+1, false)); err != nil {
+		if state, err = s.Reader.GatesAfter(ctx, at); err != nil {
 			return nil, err
 		}
 	}
 	all := principals(state)
 	if req.GetTokenUse() && req.At == nil {
-		use, err := s.node.TokenUse(ctx)
+		use, err := s.Node.TokenUse(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -60,12 +57,12 @@ func (s *service) ListPrincipals(ctx context.Context, req *exonodev1.ListPrincip
 	}
 	if req.At == nil {
 		for _, p := range all {
-			markExpired(p, s.node.Now())
+			markExpired(p, s.Reader.Now())
 		}
 	}
-	limited := s.node.Limited(ctx)
+	limited := s.Reader.Limited(ctx)
 	if limited {
-		s.node.Visibility(ctx).HidePeople(all)
+		s.Reader.Visibility(ctx).HidePeople(all)
 	}
 	byName := func(a, b *exonodev1.Principal) int { return cmp.Compare(a.GetName(), b.GetName()) }
 	return &exonodev1.ListPrincipalsResponse{Principals: slices.SortedFunc(maps.Values(all), byName), Partial: limited}, nil
@@ -115,32 +112,32 @@ func principals(s gates.State) map[string]*exonodev1.Principal {
 }
 
 // seal commits an act of the caller. Each call has a new ID, so a repeated change is refused as already made.
-func (s *service) seal(ctx context.Context, payload any) (uint64, error) {
-	ack, err := s.node.Seal(ctx, callerOf(ctx), nodeapi.Act{Payload: payload})
+func (s *Service) seal(ctx context.Context, payload any) (uint64, error) {
+	ack, err := s.Node.Seal(ctx, s.Reader.Caller(ctx), nodeapi.Act{Payload: payload})
 	return ack.Sequence, err
 }
 
 // Grant implements exonodev1connect.AccessServiceHandler.
-func (s *service) Grant(ctx context.Context, req *exonodev1.GrantRequest) (*exonodev1.GrantResponse, error) {
+func (s *Service) Grant(ctx context.Context, req *exonodev1.GrantRequest) (*exonodev1.GrantResponse, error) {
 	if req.GetTtlSeconds() < 0 {
 		return nil, &api.Error{Code: api.BadField, Field: "ttl_seconds", Message: "ttl_seconds is negative", Hint: "use 0 for a grant that does not expire"}
 	}
 	seq, err := s.seal(ctx, catalog.AuthGrant{
-		Principal: req.GetPrincipal(), Role: req.GetRole(), Scope: req.GetScope(), GrantedBy: callerOf(ctx).Principal, TTLSecs: req.GetTtlSeconds(),
+		Principal: req.GetPrincipal(), Role: req.GetRole(), Scope: req.GetScope(), GrantedBy: s.Reader.Caller(ctx).Principal, TTLSecs: req.GetTtlSeconds(),
 	})
 	return &exonodev1.GrantResponse{Sequence: seq}, err
 }
 
 // Revoke implements exonodev1connect.AccessServiceHandler.
-func (s *service) Revoke(ctx context.Context, req *exonodev1.RevokeRequest) (*exonodev1.RevokeResponse, error) {
+func (s *Service) Revoke(ctx context.Context, req *exonodev1.RevokeRequest) (*exonodev1.RevokeResponse, error) {
 	seq, err := s.seal(ctx, catalog.AuthRevoke{
-		Principal: req.GetPrincipal(), Role: req.GetRole(), Scope: req.GetScope(), RevokedBy: callerOf(ctx).Principal,
+		Principal: req.GetPrincipal(), Role: req.GetRole(), Scope: req.GetScope(), RevokedBy: s.Reader.Caller(ctx).Principal,
 	})
 	return &exonodev1.RevokeResponse{Sequence: seq}, err
 }
 
 // IssueToken implements exonodev1connect.AccessServiceHandler.
-func (s *service) IssueToken(ctx context.Context, req *exonodev1.IssueTokenRequest) (*exonodev1.IssueTokenResponse, error) {
+func (s *Service) IssueToken(ctx context.Context, req *exonodev1.IssueTokenRequest) (*exonodev1.IssueTokenResponse, error) {
 	if req.GetTtlSeconds() < 0 {
 		return nil, &api.Error{Code: api.BadField, Field: "ttl_seconds", Message: "ttl_seconds is negative", Hint: "use 0 for a token that does not expire"}
 	}
@@ -154,7 +151,7 @@ func (s *service) IssueToken(ctx context.Context, req *exonodev1.IssueTokenReque
 	})
 	registers := cert != nil && (err == nil || api.CodeOf(err) == api.Escalated)
 	if registers {
-		s.node.NoteCertificate(cert)
+		s.Node.NoteCertificate(cert)
 	}
 	return &exonodev1.IssueTokenResponse{Sequence: seq}, err
 }
@@ -176,8 +173,8 @@ func certificateOf(req *exonodev1.IssueTokenRequest) (*x509.Certificate, error) 
 }
 
 // RevokeToken implements exonodev1connect.AccessServiceHandler.
-func (s *service) RevokeToken(ctx context.Context, req *exonodev1.RevokeTokenRequest) (*exonodev1.RevokeTokenResponse, error) {
-	if seq, err := s.node.RevokeExpired(ctx, callerOf(ctx), req.GetTokenId()); seq != 0 || err != nil {
+func (s *Service) RevokeToken(ctx context.Context, req *exonodev1.RevokeTokenRequest) (*exonodev1.RevokeTokenResponse, error) {
+	if seq, err := s.Node.RevokeExpired(ctx, s.Reader.Caller(ctx), req.GetTokenId()); seq != 0 || err != nil {
 		return &exonodev1.RevokeTokenResponse{Sequence: seq}, err
 	}
 	seq, err := s.seal(ctx, catalog.AuthTokenRevoke{TokenID: req.GetTokenId()})
@@ -185,7 +182,7 @@ func (s *service) RevokeToken(ctx context.Context, req *exonodev1.RevokeTokenReq
 }
 
 // RegisterKey implements exonodev1connect.AccessServiceHandler.
-func (s *service) RegisterKey(ctx context.Context, req *exonodev1.RegisterKeyRequest) (*exonodev1.RegisterKeyResponse, error) {
+func (s *Service) RegisterKey(ctx context.Context, req *exonodev1.RegisterKeyRequest) (*exonodev1.RegisterKeyResponse, error) {
 	seq, err := s.seal(ctx, catalog.AuthKeyRegister{
 		Principal: req.GetPrincipal(), KeyID: req.GetKeyId(), PublicKey: hex.EncodeToString(req.GetPublicKey()), Proof: hex.EncodeToString(req.GetProof()),
 		VoucherID: req.GetVoucherId(), VoucherProof: hex.EncodeToString(req.GetVoucherProof()),
@@ -194,7 +191,7 @@ func (s *service) RegisterKey(ctx context.Context, req *exonodev1.RegisterKeyReq
 }
 
 // RevokeKey implements exonodev1connect.AccessServiceHandler.
-func (s *service) RevokeKey(ctx context.Context, req *exonodev1.RevokeKeyRequest) (*exonodev1.RevokeKeyResponse, error) {
+func (s *Service) RevokeKey(ctx context.Context, req *exonodev1.RevokeKeyRequest) (*exonodev1.RevokeKeyResponse, error) {
 	seq, err := s.seal(ctx, catalog.AuthKeyRevoke{
 		Principal: req.GetPrincipal(), KeyID: req.GetKeyId(), Reason: req.GetReason(),
 	})
@@ -202,7 +199,7 @@ func (s *service) RevokeKey(ctx context.Context, req *exonodev1.RevokeKeyRequest
 }
 
 // Suspend implements exonodev1connect.AccessServiceHandler.
-func (s *service) Suspend(ctx context.Context, req *exonodev1.SuspendRequest) (*exonodev1.SuspendResponse, error) {
+func (s *Service) Suspend(ctx context.Context, req *exonodev1.SuspendRequest) (*exonodev1.SuspendResponse, error) {
 	seq, err := s.seal(ctx, catalog.AuthSuspend{
 		Principal: req.GetPrincipal(), Scope: req.GetScope(), Until: req.GetUntilUnixNano(),
 	})
@@ -210,9 +207,9 @@ func (s *service) Suspend(ctx context.Context, req *exonodev1.SuspendRequest) (*
 }
 
 // Restore implements exonodev1connect.AccessServiceHandler.
-func (s *service) Restore(ctx context.Context, req *exonodev1.RestoreRequest) (*exonodev1.RestoreResponse, error) {
+func (s *Service) Restore(ctx context.Context, req *exonodev1.RestoreRequest) (*exonodev1.RestoreResponse, error) {
 	seq, err := s.seal(ctx, catalog.AuthRestore{
-		Principal: req.GetPrincipal(), Scope: req.GetScope(), Judge: callerOf(ctx).Principal,
+		Principal: req.GetPrincipal(), Scope: req.GetScope(), Judge: s.Reader.Caller(ctx).Principal,
 	})
 	return &exonodev1.RestoreResponse{Sequence: seq}, err
 }

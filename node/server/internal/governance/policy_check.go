@@ -1,4 +1,4 @@
-package server
+package governance
 
 import (
 	"bytes"
@@ -29,7 +29,7 @@ type candidate struct {
 
 // readCandidate reads the body of a request: a policy file, or the canonical form if the query has "canonical". The
 // caller must have read its own parameters from q.
-func (s *service) readCandidate(r *http.Request, q *query.Params) (c candidate, err error) {
+func (s *Service) readCandidate(r *http.Request, q *query.Params) (c candidate, err error) {
 	canonical := q.Bool("canonical")
 	consistency := q.Consistency()
 	if err := q.Done(); err != nil {
@@ -42,10 +42,10 @@ func (s *service) readCandidate(r *http.Request, q *query.Params) (c candidate, 
 	if len(text) > policyfile.MaxSize {
 		return c, &api.Error{Code: api.TooLarge, Message: fmt.Sprintf("the policy is larger than %d bytes", policyfile.MaxSize)}
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), s.cfg.RequestTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), s.Timeout)
 	defer cancel()
 	folded, err := s.view(ctx, consistency)
-	if err = cmp.Or(err, s.node.MayReadPolicy(ctx)); err != nil { // a comparison would reveal it
+	if err = cmp.Or(err, s.Reader.MayReadPolicy(ctx)); err != nil { // a comparison would reveal it
 		return c, err
 	}
 	c.now = folded.Gates()
@@ -53,7 +53,7 @@ func (s *service) readCandidate(r *http.Request, q *query.Params) (c candidate, 
 	if c.now.Policy() == nil {
 		return c, &api.Error{Code: api.NotReady, Message: "the chain has no policy yet"}
 	}
-	end, err := s.checking.Take(ctx)
+	end, err := s.Checking.Take(ctx)
 	if err != nil {
 		return c, err
 	}
@@ -88,9 +88,9 @@ func (s *service) readCandidate(r *http.Request, q *query.Params) (c candidate, 
 }
 
 // undone returns a problem if a file was made from an earlier policy of this chain, and would undo later changes.
-func (s *service) undone(ctx context.Context, text []byte, now, next *gates.Policy) []policyfile.Problem {
+func (s *Service) undone(ctx context.Context, text []byte, now, next *gates.Policy) []policyfile.Problem {
 	origin, ok := policyfile.OriginOf(text)
-	if !ok || origin.Sequence >= s.node.View().Head().Size {
+	if !ok || origin.Sequence >= s.Reader.View().Head().Size {
 		return nil
 	}
 	from, base, err := s.policyAt(ctx, origin.Sequence+1)
@@ -105,8 +105,8 @@ func (s *service) undone(ctx context.Context, text []byte, now, next *gates.Poli
 		origin.Revision, strings.Join(paths, ", "))}}
 }
 
-// checkJSON is the response of POST /v1/policy/check.
-type checkJSON struct {
+// CheckJSON is the response of POST /v1/policy/check.
+type CheckJSON struct {
 	OK       bool                 `json:"ok"`
 	Problems []policyfile.Problem `json:"problems,omitempty"`
 	Doubts   []policyfile.Problem `json:"doubts,omitempty"`
@@ -119,13 +119,13 @@ type checkJSON struct {
 	Differences  []policyfile.Difference `json:"differences,omitempty"`
 }
 
-// postPolicyCheck checks a policy, and compares it with the one in force.
-func (s *service) postPolicyCheck(r *http.Request) (any, error) {
+// CheckPolicy checks a policy, and compares it with the one in force.
+func (s *Service) CheckPolicy(r *http.Request) (any, error) {
 	c, err := s.readCandidate(r, query.FromRequest(r))
 	if err != nil {
 		return nil, err
 	}
-	res := checkJSON{OK: c.policy != nil, Problems: c.problems, Doubts: c.doubts, FromRevision: c.now.PolicyRevision()}
+	res := CheckJSON{OK: c.policy != nil, Problems: c.problems, Doubts: c.doubts, FromRevision: c.now.PolicyRevision()}
 	if res.OK {
 		canonical := c.policy.Encode()
 		res.Canonical = string(canonical)
@@ -140,12 +140,12 @@ func (s *service) postPolicyCheck(r *http.Request) (any, error) {
 	return res, nil
 }
 
-// parsePolicy reads a policy in either form. document is text if that is a policy file.
-func (s *service) parsePolicy(ctx context.Context, text []byte) (p gates.Policy, document []byte, err error) {
+// ParsePolicy reads a policy in either form. document is text if that is a policy file.
+func (s *Service) ParsePolicy(ctx context.Context, text []byte) (p gates.Policy, document []byte, err error) {
 	if len(text) > policyfile.MaxSize {
 		return p, nil, &api.Error{Code: api.TooLarge, Field: "policy", Message: fmt.Sprintf("the policy is larger than %d bytes", policyfile.MaxSize)}
 	}
-	end, err := s.checking.Take(ctx)
+	end, err := s.Checking.Take(ctx)
 	if err != nil {
 		return p, nil, err
 	}

@@ -1,4 +1,4 @@
-package server
+package governance
 
 import (
 	"context"
@@ -18,8 +18,8 @@ const leftOutWarning = "the text of your reason is left out: it repeats a name f
 
 // reasonToRecord returns the reason to record for a decision about a request. It refuses nothing: the comparison can be wrong,
 // and a refusal would block an erasure, or let one run.
-func (s *service) reasonToRecord(ctx context.Context, request uint64, reason string) string {
-	if !s.node.Reader.RepeatsRequestedName(ctx, reason, request) {
+func (s *Service) reasonToRecord(ctx context.Context, request uint64, reason string) string {
+	if !s.Reader.RepeatsRequestedName(ctx, reason, request) {
 		return reason
 	}
 	if call, ok := connect.CallInfoForHandlerContext(ctx); ok {

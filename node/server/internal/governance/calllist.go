@@ -1,4 +1,4 @@
-package server
+package governance
 
 import (
 	"cmp"
@@ -13,13 +13,12 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/node/calls"
 	"github.com/exonode/exonode/node/ledger/seek"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/describe"
+	"github.com/exonode/exonode/node/server/internal/guarded"
 	"github.com/exonode/exonode/node/server/internal/query"
 	"github.com/exonode/exonode/node/server/internal/search"
-	"github.com/exonode/exonode/node/server/internal/unguarded"
 	"github.com/exonode/exonode/node/server/internal/visibility"
 )
 
@@ -88,18 +87,20 @@ type callPage struct {
 	Partial       bool   `json:"partial,omitempty"`
 }
 
-type callsJSON struct {
+// CallsJSON is the response of GET /v1/calls.
+type CallsJSON struct {
 	Calls []callJSON `json:"calls"`
 	callPage
 }
 
-type sessionsJSON struct {
+// SessionsJSON is the response of GET /v1/sessions.
+type SessionsJSON struct {
 	Sessions []sessionJSON `json:"sessions"`
 	callPage
 }
 
-// getCalls lists guarded calls with their verdicts, approvers and outcomes.
-func (s *service) getCalls(r *http.Request) (any, error) {
+// GetCalls lists guarded calls with their verdicts, approvers and outcomes.
+func (s *Service) GetCalls(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
 	// Only the page token uses Text: scans ignore it.
 	list := search.Listing{Filter: chain.Filter{Text: q.Text("session")}, From: q.Uint("from", math.MaxUint64), To: q.Uint("to", math.MaxUint64), Reverse: q.Bool("reverse")}
@@ -115,11 +116,11 @@ func (s *service) getCalls(r *http.Request) (any, error) {
 		calls = append(calls, c)
 		return true, err
 	})
-	return callsJSON{calls, page}, err
+	return CallsJSON{calls, page}, err
 }
 
-// getSessions lists the sessions of recent calls, the most recently active first.
-func (s *service) getSessions(r *http.Request) (any, error) {
+// GetSessions lists the sessions of recent calls, the most recently active first.
+func (s *Service) GetSessions(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
 	limit := int(cmp.Or(q.Uint("limit", search.MaxPage), search.DefaultPage))
 	sessions := []sessionJSON{}
@@ -144,8 +145,8 @@ func (s *service) getSessions(r *http.Request) (any, error) {
 		}
 		if waiting == nil {
 			waiting = make(map[string]bool)
-			for _, r := range s.node.View().Gates().Requests() {
-				waiting[r.ID] = waiting[r.ID] || gates.IsPermit(r.Workspace, r.Kind) && s.node.Visibility(ctx).Sees(visibility.RequestItem(r))
+			for _, r := range s.Reader.View().Gates().Requests() {
+				waiting[r.ID] = waiting[r.ID] || gates.IsPermit(r.Workspace, r.Kind) && s.Reader.Visibility(ctx).Sees(visibility.RequestItem(r))
 			}
 		}
 		sessions[i].Calls++
@@ -155,13 +156,13 @@ func (s *service) getSessions(r *http.Request) (any, error) {
 		}
 		return true, nil
 	})
-	return sessionsJSON{sessions, page}, err
+	return SessionsJSON{sessions, page}, err
 }
 
 // scanCalls reads the remaining parameters of q, and passes the calls of one page to take, if the caller may see them.
 // take returns false if the page is full without the call. full is as seek.Query.Enough.
 // Pages end where those of entries do: see pager in package search.
-func (s *service) scanCalls(ctx context.Context, q *query.Params, list search.Listing, full func() bool, take func(context.Context, *chain.Entry) (bool, error)) (out callPage, _ error) {
+func (s *Service) scanCalls(ctx context.Context, q *query.Params, list search.Listing, full func() bool, take func(context.Context, *chain.Entry) (bool, error)) (out callPage, _ error) {
 	f := &list.Filter
 	f.Kind = catalog.KindGovernanceCall
 	f.Workspace = q.Text("workspace")
@@ -171,22 +172,22 @@ func (s *service) scanCalls(ctx context.Context, q *query.Params, list search.Li
 	if err := q.Done(); err != nil {
 		return out, err
 	}
-	head, err := s.node.Head(ctx)
+	head, err := s.Reader.Head(ctx)
 	if err != nil {
 		return out, err
 	}
 	list.Chain = head.Chain
-	at, err := s.search.StartOfPage(ctx, list, token, c)
+	at, err := search.StartOfPage(ctx, s.Reader, list, token, c)
 	if err != nil {
 		return out, err
 	}
-	ctx, v := s.node.Fix(ctx)
+	ctx, v := s.Reader.Fix(ctx)
 	if err := v.Stopped(gates.Scope{Workspace: f.Workspace}); err != nil {
 		return out, err
 	}
 	p := callPager{
 		Cursor:  search.Cursor{Reverse: list.Reverse, Due: time.Now().Add(search.PageTime), Rest: list.Rest(at)},
-		node:    s.node,
+		reader:  s.Reader,
 		filter:  *f,
 		isFull:  full,
 		addCall: take,
@@ -206,7 +207,7 @@ func (s *service) scanCalls(ctx context.Context, q *query.Params, list search.Li
 // callPager collects the calls of one page. Its functions are those of scanCalls.
 type callPager struct {
 	search.Cursor
-	node *guardedNode
+	reader *guarded.Reader
 	// filter has the session in Text.
 	filter  chain.Filter
 	isFull  func() bool
@@ -229,10 +230,9 @@ func (p *callPager) fillWithCalls(ctx context.Context) error {
 // scanWindow scans the next window, and reports whether the page is complete before its end.
 func (p *callPager) scanWindow(ctx, limited context.Context) (complete bool, _ error) {
 	window := p.Upcoming(search.ScanWindow)
-	session := p.filter.Text
-	q := seek.Query{Filter: p.filter, From: window.From, To: window.To, Reverse: p.Reverse, Call: seek.Call{Session: session}, Enough: p.isFull}
+	q := seek.Query{Filter: p.filter, From: window.From, To: window.To, Reverse: p.Reverse, Call: seek.Call{Session: p.filter.Text}, Enough: p.isFull}
 	p.Moved = false
-	for record, err := range p.node.Node.Search(limited, q) {
+	for call, err := range p.reader.Calls(limited, q) {
 		if interrupted, ok := errors.AsType[*nodeapi.Interrupted](err); ok && ctx.Err() == nil {
 			if !errors.Is(interrupted.Err, seek.ErrEnough) { // otherwise it is at a call, which may be hidden
 				p.MoveTo(interrupted.Next)
@@ -242,26 +242,16 @@ func (p *callPager) scanWindow(ctx, limited context.Context) (complete bool, _ e
 		if err != nil {
 			return false, err
 		}
-		call, err := p.node.visibleCall(ctx, &record, session)
-		if err != nil {
-			return false, err
-		}
-		if call == nil {
-			continue
-		}
 		taken, err := p.offer(ctx, call)
 		if err != nil {
 			return false, err
 		}
 		if !taken {
-			p.MoveBefore(record.Sequence)
+			p.MoveBefore(call.Header.Sequence)
 			return true, nil
 		}
 		p.Moved = true
-		p.MovePast(search.Range{From: record.Sequence, To: record.Sequence + 1})
-		if err := p.node.Tell(ctx, record.Header); err != nil {
-			return false, err
-		}
+		p.MovePast(search.Range{From: call.Header.Sequence, To: call.Header.Sequence + 1})
 	}
 	p.MovePast(window)
 	return false, nil
@@ -275,109 +265,36 @@ func (p *callPager) offer(ctx context.Context, call *chain.Entry) (taken bool, _
 	return p.addCall(ctx, call)
 }
 
-// visibleCall returns a call's entry if it belongs to a session, and the caller may see it or its request. The session ""
-// stands for all.
-func (g *guardedNode) visibleCall(ctx context.Context, record *chain.Record, session string) (*chain.Entry, error) {
-	h, err := chain.DecodeHeader(record.Header)
-	if _, _, ok := describe.Called(&h); err != nil || !ok || session != "" && describe.Session(&h) != session {
-		return nil, err
-	}
-	it, err := g.ItemOf(ctx, record)
-	if err != nil {
-		return nil, err
-	}
-	if !g.Visibility(ctx).Sees(it) {
-		c, err := g.historyOfCall(ctx, &h)
-		if err != nil {
-			return nil, err
-		}
-		if whole, err := g.seesHistory(ctx, &c); !whole {
-			return nil, err
-		}
-	}
-	call, err := record.Decode()
-	return &call, err
-}
-
-// seesHistory reports whether a history has a request, and the caller may see that request's entry.
-func (g *guardedNode) seesHistory(ctx context.Context, c *callHistory) (bool, error) {
-	if c.Request == 0 {
-		return false, nil
-	}
-	if r, pending := g.View().Gates().Request(c.Request); pending {
-		return g.Visibility(ctx).Sees(visibility.RequestedItem(&r)), nil
-	}
-	it, err := g.RequestAt(ctx, c.Request)
-	it.Deciders = c.Deciders()
-	return err == nil && g.Visibility(ctx).Sees(it), err
-}
-
-// seesEntry reports whether the caller may see an entry.
-func (g *guardedNode) seesEntry(ctx context.Context, seq uint64) (bool, error) {
-	v := g.Visibility(ctx)
-	if v.Covers(chain.Filter{}) {
-		return true, nil
-	}
-	record, err := g.Node.Record(ctx, seq)
-	if err != nil {
-		return false, err
-	}
-	return g.SeesRecord(ctx, v, &record)
-}
-
 // describeCall returns a call that the caller may see, with as much of its history as the caller may see.
-func (s *service) describeCall(ctx context.Context, call *chain.Entry, known policies) (callJSON, error) {
-	g := s.node
+func (s *Service) describeCall(ctx context.Context, call *chain.Entry, known policies) (callJSON, error) {
 	h := &call.Header
 	out := callJSON{
 		Sequence: h.Sequence, Time: entryjson.Time(h.Time), Principal: h.Principal, Session: describe.Session(h),
-		Workspace: h.Workspace, Source: h.Source, Summary: g.callSummary(call),
-		Expired: call.Envelope == nil && g.Expired(&call.Record), Lost: g.LostBy(&call.Record),
+		Workspace: h.Workspace, Source: h.Source, Summary: s.Reader.CallSummary(call),
+		Expired: call.Envelope == nil && s.Reader.Expired(&call.Record), Lost: s.Reader.LostBy(&call.Record),
 	}
 	out.Redacted = call.Envelope == nil && out.Lost == 0
 	out.Kind, out.Subject, _ = describe.Called(h)
-	c, err := g.historyOfCall(ctx, h)
-	if err != nil || c.Last == nil {
-		return out, err
-	}
-	o, err := calls.OutcomeOf(ctx, unguarded.Entries{Node: g.Node}, calls.PermitKeyOf(h), &c.History)
+	c, err := s.Reader.CallHistory(ctx, h)
 	if err != nil {
 		return out, err
 	}
-	whole, err := g.seesHistory(ctx, &c)
-	if err != nil {
-		return out, err
+	if o := c.Outcome; o != nil {
+		out.Outcome = &outcomeJSON{o.State, o.Text, o.Sequence, entryjson.Time(o.Time)}
 	}
-	verdict := whole
-	result := whole
-	if !whole {
-		var failed error
-		verdict, err = g.seesEntry(ctx, c.first.Header.Sequence)
-		result, failed = g.seesEntry(ctx, o.By.Sequence)
-		if err = cmp.Or(err, failed); err != nil {
-			return out, err
-		}
-	}
-	if result {
-		out.Outcome = &outcomeJSON{o.State, o.Text, o.By.Sequence, entryjson.Time(o.By.Time)}
-	}
-	if !verdict {
+	if c.Verdict == nil {
 		return out, nil
 	}
 	for _, d := range c.Decisions {
 		out.Decisions = append(out.Decisions, decisionJSON{d.Sequence, entryjson.Time(d.Time), d.Principal, d.Approved, d.Reason})
 	}
-	v := c.first.Header.Verdict
+	v := c.Verdict.Header.Verdict
 	if v == nil {
-		return out, fmt.Errorf("entry %d has no verdict", c.first.Header.Sequence)
+		return out, fmt.Errorf("entry %d has no verdict", c.Verdict.Header.Sequence)
 	}
-	out.Verdict = &callVerdictJSON{Sequence: c.first.Header.Sequence, Decision: v.Decision.String()}
+	out.Verdict = &callVerdictJSON{Sequence: c.Verdict.Header.Sequence, Decision: v.Decision.String()}
 	if v.Decision != chain.Permit {
-		of := visibility.Item{Owner: h.Principal, Deciders: c.Deciders()}
-		if r, pending := g.View().Gates().Request(c.Request); pending {
-			of = visibility.RequestItem(&r)
-		}
-		out.Verdict.Reasons, _, err = s.findings(ctx, known, of, c.first, call.Envelope)
+		out.Verdict.Reasons, _, err = s.findings(ctx, known, c.Item, c.Verdict, call.Envelope)
 		if len(out.Verdict.Reasons) == 0 {
 			out.Verdict.Reasons = []string{gates.Explain(v.Reasons)}
 		}

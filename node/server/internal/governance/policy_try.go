@@ -1,4 +1,4 @@
-package server
+package governance
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
+	"github.com/exonode/exonode/node/server/internal/limit"
 	"github.com/exonode/exonode/node/server/internal/query"
 )
 
@@ -28,9 +29,9 @@ const (
 	tryChanges = 100
 )
 
-// tryLine is a line of the response to POST /v1/policy/try. Entries [From, Next) of [From, To) have been compared.
+// TryLine is a line of the response to POST /v1/policy/try. Entries [From, Next) of [From, To) have been compared.
 // The last line has a result or an error.
-type tryLine struct {
+type TryLine struct {
 	From   uint64     `json:"from"`
 	Next   uint64     `json:"next"`
 	To     uint64     `json:"to"`
@@ -61,9 +62,9 @@ type tryChange struct {
 	Why      string   `json:"why,omitempty"`
 }
 
-// postPolicyTry reports the recent verdicts that a policy would change, among the entries that the caller may read.
+// TryPolicy reports the recent verdicts that a policy would change, among the entries that the caller may read.
 // The response has one JSON object per line, so that callers can show progress.
-func (s *service) postPolicyTry(w http.ResponseWriter, r *http.Request) error {
+func (s *Service) TryPolicy(w http.ResponseWriter, r *http.Request) error {
 	q := query.FromRequest(r)
 	to := q.Uint("to", math.MaxUint64)
 	c, err := s.readCandidate(r, q)
@@ -75,21 +76,21 @@ func (s *service) postPolicyTry(w http.ResponseWriter, r *http.Request) error {
 	}
 	waiting, cancel := context.WithTimeout(r.Context(), tryTime)
 	defer cancel()
-	end, err := s.trying.Take(waiting)
+	end, err := s.Trying.Take(waiting)
 	if err != nil {
 		return err
 	}
 	defer end()
 	ctx, cancel := context.WithTimeout(r.Context(), tryTime)
 	defer cancel()
-	defer context.AfterFunc(s.stopping, cancel)()
+	defer context.AfterFunc(s.Stopping, cancel)()
 
 	// A caller that stops reading must not keep its turn. If a write fails, the request's context ends.
 	response := http.NewResponseController(w)
-	_ = response.SetWriteDeadline(time.Now().Add(tryTime + s.cfg.RequestTimeout))
+	_ = response.SetWriteDeadline(time.Now().Add(tryTime + s.Timeout))
 	defer func() { _ = response.SetWriteDeadline(time.Time{}) }()
 	w.Header().Set("Content-Type", "application/x-ndjson")
-	line := tryLine{To: min(cmp.Or(to, c.size), c.size)}
+	line := TryLine{To: min(cmp.Or(to, c.size), c.size)}
 	line.From = line.To - min(line.To, tryEntries)
 	line.Next = line.From
 	lines := &tryLines{w: w}
@@ -108,17 +109,17 @@ type tryLines struct {
 	w http.ResponseWriter
 
 	mu     sync.Mutex // guards the fields below, and writes to w
-	last   tryLine
+	last   TryLine
 	repeat *time.Timer // nil before the first line, and after stop
 }
 
 // send writes a line.
-func (l *tryLines) send(line tryLine) {
+func (l *tryLines) send(line TryLine) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.last = line
 	if l.repeat == nil {
-		l.repeat = time.AfterFunc(signEvery, l.sendAgain)
+		l.repeat = time.AfterFunc(limit.Silence, l.sendAgain)
 	}
 	l.write()
 }
@@ -137,7 +138,7 @@ func (l *tryLines) sendAgain() {
 func (l *tryLines) write() {
 	_ = json.NewEncoder(l.w).Encode(l.last)
 	_ = http.NewResponseController(l.w).Flush()
-	l.repeat.Reset(signEvery)
+	l.repeat.Reset(limit.Silence)
 }
 
 // stop must be called before the handler returns.
@@ -151,12 +152,12 @@ func (l *tryLines) stop() {
 }
 
 // try compares the entries of a line, and advances its Next. If ctx ends, it returns what it has found so far.
-func (s *service) try(ctx context.Context, preview *fsm.Preview, line *tryLine, progress func()) (*tryResult, error) {
-	res := &tryResult{Restricted: !s.node.Visibility(ctx).Covers(chain.Filter{}), Changes: []tryChange{}}
+func (s *Service) try(ctx context.Context, preview *fsm.Preview, line *TryLine, progress func()) (*tryResult, error) {
+	res := &tryResult{Restricted: !s.Reader.Visibility(ctx).Covers(chain.Filter{}), Changes: []tryChange{}}
 	for line.Next < line.To && ctx.Err() == nil {
 		progress()
 		end := min(line.Next+tryStep, line.To)
-		for record, err := range s.node.Scan(ctx, chain.Filter{}, line.Next, end, false) {
+		for record, err := range s.Reader.Scan(ctx, chain.Filter{}, line.Next, end, false) {
 			if ctx.Err() != nil {
 				break
 			}

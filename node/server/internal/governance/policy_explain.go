@@ -1,4 +1,4 @@
-package server
+package governance
 
 import (
 	"cmp"
@@ -18,13 +18,12 @@ import (
 	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/query"
-	"github.com/exonode/exonode/node/server/internal/unguarded"
 	"github.com/exonode/exonode/node/server/internal/visibility"
 )
 
 // policyAt returns the policy after the first size entries of the chain.
-func (s *service) policyAt(ctx context.Context, size uint64) (nodeapi.Policy, *gates.Policy, error) {
-	p, err := s.node.PolicyAt(ctx, size)
+func (s *Service) policyAt(ctx context.Context, size uint64) (nodeapi.Policy, *gates.Policy, error) {
+	p, err := s.Node.PolicyAt(ctx, size)
 	if err != nil {
 		return p, nil, err
 	}
@@ -35,8 +34,8 @@ func (s *service) policyAt(ctx context.Context, size uint64) (nodeapi.Policy, *g
 	return p, &decoded, nil
 }
 
-// policyJSON is the response of GET /v1/policy.
-type policyJSON struct {
+// PolicyJSON is the response of GET /v1/policy.
+type PolicyJSON struct {
 	Revision uint64          `json:"revision"`
 	Sequence uint64          `json:"sequence"`
 	Time     string          `json:"time,omitempty"` // unless the entry is lost
@@ -53,8 +52,8 @@ type policyJSON struct {
 	Gaps []operations.Gap `json:"gaps,omitempty"`
 }
 
-// getPolicy describes the policy in force, or an earlier one, with today's kinds and roles.
-func (s *service) getPolicy(r *http.Request) (any, error) {
+// ExplainPolicy describes the policy in force, or an earlier one, with today's kinds and roles.
+func (s *Service) ExplainPolicy(r *http.Request) (any, error) {
 	ctx := r.Context()
 	q := query.FromRequest(r)
 	past := q.Unread().Get("at") != ""
@@ -63,13 +62,13 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
-	size, err := s.node.AwaitConsistency(ctx, c)
-	if err = cmp.Or(err, s.node.MayReadPolicy(ctx)); err != nil {
+	size, err := s.Reader.AwaitConsistency(ctx, c)
+	if err = cmp.Or(err, s.Reader.MayReadPolicy(ctx)); err != nil {
 		return nil, err
 	}
 	if past {
 		if at >= size {
-			return nil, beyond("at", at, size)
+			return nil, query.Beyond("at", at, size)
 		}
 		size = at + 1
 	}
@@ -81,9 +80,9 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var since string // every caller may know when the policy took effect
-	if header, err := unguarded.HeaderAt(ctx, s.node.Node, p.Sequence); err == nil {
-		since = entryjson.Time(header.Time)
+	var since string
+	if began, err := s.Reader.PolicyTime(ctx, p); err == nil {
+		since = entryjson.Time(began)
 	} else if api.ReasonOf(err) != api.EntryLost {
 		return nil, err
 	}
@@ -91,32 +90,32 @@ func (s *service) getPolicy(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	now := s.node.View().Gates()
+	now := s.Reader.View().Gates()
 	state := gates.Sketch(policy, now.Catalog(), explain.Placeholder())
-	if s.node.Visibility(ctx).Governs() && !s.node.Limited(ctx) { // other callers may not list who has a role
+	if s.Reader.Visibility(ctx).Governs() && !s.Reader.Limited(ctx) { // other callers may not list who has a role
 		state = now.Supposing(state)
 	}
 	enforcement := operations.Enforcement{Gaps: operations.Gaps(policy)}
 	if p.Hash == now.PolicyHash() {
-		enforcement = s.node.Enforcement(ctx)
+		enforcement = s.Node.Enforcement(ctx)
 	}
-	time := s.node.Now().UnixNano()
-	return policyJSON{
+	time := s.Reader.Now().UnixNano()
+	return PolicyJSON{
 		Revision: p.Revision, Sequence: p.Sequence, Time: since, Hash: p.Hash, Document: string(document), Policy: p.Document, BuiltIn: builtIn.Encode(),
 		Gates: explain.Gates(state, api.DefaultWorkspace, time), Periods: periodsInWords(policy),
 		Operations: explain.Operations(state, enforcement.Doubt, time), Gaps: enforcement.Gaps,
 	}, nil
 }
 
-// verdictJSON is the response of GET /v1/entries/{sequence}/verdict.
-type verdictJSON struct {
+// VerdictJSON is the response of GET /v1/entries/{sequence}/verdict.
+type VerdictJSON struct {
 	explain.Verdict
 	PolicyRevision uint64 `json:"policy_revision"`
 	PolicySequence uint64 `json:"policy_sequence"`
 }
 
-// getVerdict explains an entry's verdict under the policy that was in force for it.
-func (s *service) getVerdict(r *http.Request) (any, error) {
+// ExplainVerdict explains an entry's verdict under the policy that was in force for it.
+func (s *Service) ExplainVerdict(r *http.Request) (any, error) {
 	seq, err := query.PathSequence(r)
 	if err != nil {
 		return nil, err
@@ -131,14 +130,7 @@ func (s *service) getVerdict(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var record chain.Record
-	var of visibility.Item
-	if request, pending := folded.Gates().Request(seq); pending {
-		of = visibility.RequestItem(&request)
-		record, err = s.node.requested(ctx, &request)
-	} else {
-		record, err = s.node.Record(ctx, seq)
-	}
+	record, of, err := s.judgedEntry(ctx, folded.Gates(), seq)
 	if err != nil {
 		return nil, err
 	}
@@ -158,9 +150,24 @@ func (s *service) getVerdict(r *http.Request) (any, error) {
 		return nil, err
 	}
 	x := explain.Recorded(policy, event, entry.Header.Verdict)
-	if !s.node.MayQuotePolicy(ctx, of) {
+	if !s.Reader.MayQuotePolicy(ctx, of) {
 		x.Rules = nil
 		x.Protect = nil
 	}
-	return verdictJSON{x, p.Revision, p.Sequence}, nil
+	return VerdictJSON{x, p.Revision, p.Sequence}, nil
+}
+
+// judgedEntry returns an entry if the caller may read it. If that is a pending request, its approvers may too, and the
+// item names them.
+func (s *Service) judgedEntry(ctx context.Context, state gates.State, seq uint64) (chain.Record, visibility.Item, error) {
+	request, pending := state.Request(seq)
+	if !pending {
+		record, err := s.Reader.Record(ctx, seq)
+		return record, visibility.Item{}, err
+	}
+	entry, err := s.Reader.RequestEntry(ctx, &request)
+	if err != nil {
+		return chain.Record{}, visibility.Item{}, err
+	}
+	return entry.Record(), visibility.RequestItem(&request), nil
 }

@@ -1,9 +1,9 @@
-package server
+package governance
 
 import (
 	"cmp"
+	"context"
 	"fmt"
-	"net/http"
 	"slices"
 
 	"github.com/exonode/exonode/api"
@@ -12,39 +12,32 @@ import (
 	"github.com/exonode/exonode/node/erasure/forecast"
 )
 
-const retainRoute = "POST " + api.RetainPath
-
-// postPolicyRetain returns the policy in force, or an earlier draft, with one period set or removed. It changes nothing.
-func (s *service) postPolicyRetain(w http.ResponseWriter, r *http.Request) error {
-	var req api.RetainRequest
-	if err := s.readJSON(w, r, &req); err != nil {
-		return err
-	}
+// DraftRetention returns the policy in force, or an earlier draft, with one period set or removed. It changes nothing.
+func (s *Service) DraftRetention(ctx context.Context, req api.RetainRequest) (api.RetainDraft, error) {
 	item, err := retainItem(req)
 	if err != nil {
-		return err
+		return api.RetainDraft{}, err
 	}
-	ctx := r.Context()
-	size, err := s.node.AwaitConsistency(ctx, nil)
-	if err = cmp.Or(err, s.node.MayReadPolicy(ctx)); err != nil {
-		return err
+	size, err := s.Reader.AwaitConsistency(ctx, nil)
+	if err = cmp.Or(err, s.Reader.MayReadPolicy(ctx)); err != nil {
+		return api.RetainDraft{}, err
 	}
 	from, now, err := s.policyAt(ctx, size)
 	if err != nil {
-		return err
+		return api.RetainDraft{}, err
 	}
 	next := *now
 	if req.Policy != "" {
-		if next, _, err = s.parsePolicy(ctx, []byte(req.Policy)); err != nil {
-			return err
+		if next, _, err = s.ParsePolicy(ctx, []byte(req.Policy)); err != nil {
+			return api.RetainDraft{}, err
 		}
 	}
 	if next.Retain, err = changeRetain(next.Retain, item, req.Remove); err != nil {
-		return err
+		return api.RetainDraft{}, err
 	}
 	document, err := policyfile.Show(&next, policyfile.Origin{Revision: from.Revision, Sequence: from.Sequence, Hash: from.Hash}, false, false)
 	if err != nil {
-		return err
+		return api.RetainDraft{}, err
 	}
 	draft := api.RetainDraft{Policy: string(document), Canonical: string(next.Encode()), FromRevision: from.Revision}
 	if !req.Remove {
@@ -53,8 +46,7 @@ func (s *service) postPolicyRetain(w http.ResponseWriter, r *http.Request) error
 			draft.Warning = forecast.Sentence(warning)
 		}
 	}
-	writeJSON(w, http.StatusOK, draft)
-	return nil
+	return draft, nil
 }
 
 // retainItem returns the item that a request sets or removes.
