@@ -178,7 +178,7 @@ func (p *submitted) Wait(ctx context.Context) ([]nodeapi.Ack, error) {
 // Now implements server.Node.
 func (b *inbox) Now() time.Time { return time.Now() }
 
-// View implements server.Node. A relay doesn't know the cluster's rules, so it assumes the oldest.
+// View implements server.Node. A relay doesn't know the cluster's state, so the view is empty.
 func (b *inbox) View() *fsm.View { return new(fsm.View) }
 
 // NoteUndelivered implements server.Node. A relay has no status that could show refusals.

@@ -24,7 +24,7 @@ const HistoryWait = 2 * time.Second
 // Position says that a caller has dealt with the first size entries, as they were in an epoch.
 type Position struct {
 	Size, Epoch uint64
-	// Bare is set if the position names no epoch, as those of earlier releases don't.
+	// Bare is set if the position names no epoch, as those from before gates.PositionRules don't.
 	Bare bool
 }
 
@@ -89,7 +89,8 @@ func (g *Reader) CheckPosition(ctx context.Context, field string, p Position) er
 }
 
 // BareLimit returns the size up to which positions need no epoch. Before the first recovery, a sequence has only
-// one meaning. And until gates.PositionRules, older builds may have issued the position, or may get it back.
+// one meaning. And a position from before gates.PositionRules never had an epoch. Readers may bring one before the leader
+// has raised such a chain.
 func (g *Reader) BareLimit(ctx context.Context) (uint64, error) {
 	head, err := g.node.Head(ctx)
 	if err != nil || g.node.View().Rules() < gates.PositionRules {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
-	"sync"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/intake"
@@ -23,24 +22,7 @@ const (
 	maxRecords = 1 << 17
 	// largeDelivery is the size in bytes from which a request waits for its turn.
 	largeDelivery = 256 << 10
-	// intakeRules is the rules version from which nodes map records otherwise than the previous release. Until
-	// then, a redelivery can reach one of its nodes.
-	intakeRules = 5
-	// plainRules is the same for the built-in mappings that give plain names and the dates of lines.
-	plainRules = 6
 )
-
-// mapsAsBefore reports whether a node of an earlier release, which maps a sender's records otherwise, may be in the cluster.
-func mapsAsBefore(from *intake.Source, rules uint64) bool {
-	if rules < intakeRules {
-		return true
-	}
-	if rules >= plainRules || from.Mapping == nil {
-		return false
-	}
-	builtIn, _, _ := mapping.Builtin(from.Mapping.File().Builtin)
-	return builtIn.Formerly.TimeFrom != "" // Slack's, which changed with intakeRules, has none
-}
 
 // inTurn waits until a request with a number of bytes may be mapped and submitted. Small ones never wait. The caller
 // must then call end.
@@ -81,7 +63,6 @@ type outcome struct {
 // If rated is set, they count towards their workspaces' rate.
 func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*intake.Item, keep, rated bool) ([]outcome, error) {
 	outcomes := make([]outcome, len(items))
-	older := sync.OnceValue(func() bool { return mapsAsBefore(from, s.Node.View().Rules()) })
 	r := round{events: make([]chain.Event, 0, len(items)), items: make([]int, 0, len(items))}
 	taken := make(map[chain.Key]bool) // by this request's unreadable events
 	spoilt := func(i int, reason error) {
@@ -107,11 +88,7 @@ func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*int
 		case it.Err != nil:
 			outcomes[i].Err = it.Err
 		default:
-			ev := it.Event
-			if it.Former == nil && older() {
-				ev, _ = from.Former(it)
-			}
-			r.add(i, ev)
+			r.add(i, it.Event)
 		}
 	}
 	// Each round submits what the answers of the previous one call for. An item takes at most five.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/guarded"
 )
@@ -87,7 +86,6 @@ func StartOfPage(ctx context.Context, reader *guarded.Reader, list Listing, toke
 		at := list.first(size)
 		head, err := reader.Head(ctx)
 		at.Epoch = head.Epoch
-		at.Bare = reader.View().Rules() < gates.PositionRules
 		return at, err
 	}
 	at, err := list.parse(token)
