@@ -17,7 +17,6 @@ import (
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/nodeapi"
-	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/test/sim"
 	"github.com/exonode/exonode/transport"
 )
@@ -236,7 +235,7 @@ func sameChains(t testing.TB, ctx context.Context, nodes []*testNode) {
 func (n *testNode) requests() (list []*exonodev1.Request) {
 	state := n.View().Gates()
 	for _, r := range state.Requests() {
-		list = append(list, server.RequestToProto(state, r))
+		list = append(list, nodeapi.RequestToProto(state, r))
 	}
 	return list
 }

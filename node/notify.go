@@ -19,7 +19,6 @@ import (
 	"github.com/exonode/exonode/node/forward/webhook"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/reads"
-	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/console"
 	"github.com/exonode/exonode/node/server/describe"
 	"github.com/exonode/exonode/node/upkeep/runout"
@@ -134,7 +133,7 @@ func (d webhookDocket) Describe(ctx context.Context, request uint64) (r webhook.
 
 // describeNeeds adds what a pending request lacks, and who can approve it.
 func describeNeeds(r *webhook.Request, state gates.State, pending *gates.Request, roster runout.Roster) {
-	p := server.RequestToProto(state, pending)
+	p := nodeapi.RequestToProto(state, pending)
 	nodeapi.NarrowRequest(p, state, pending, roster)
 	r.Facts = p.GetFacts()
 	if p.GetState() != "open" {

@@ -10,15 +10,9 @@ import (
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
-// TrackBackup implements nodeapi.BackupTracker.
-func (o *operator) TrackBackup(ctx context.Context, report api.BackupReport) error {
-	_, err := o.AdviseBackup(ctx, report)
-	return err
-}
-
 // AdviseBackup implements nodeapi.BackupAdviser.
 func (o *operator) AdviseBackup(ctx context.Context, report api.BackupReport) (warning string, _ error) {
-	if report.Entries == 0 && report.Findings == nil { // earlier releases give no details
+	if report.Entries == 0 && report.Findings == nil { // the report has no details
 		report.Epoch = o.store.view().Epoch()
 	}
 	single := report.Location == "" && report.Entries > 0
@@ -33,13 +27,6 @@ func (o *operator) mayHaveRedacted(ctx context.Context, from uint64) bool {
 		return true
 	}
 	return false
-}
-
-// NoteBackup notes that a caller has completed a backup.
-func (o *operator) NoteBackup() {
-	if err := o.TrackBackup(context.Background(), api.BackupReport{}); err != nil {
-		o.log.Warn("failed to note a backup", "error", err)
-	}
 }
 
 // addBackupsTo sets the fields of a status that are about backups.

@@ -69,7 +69,7 @@ func (o *operator) askForCopies(ctx context.Context, members []confirmations.Mem
 	return answers, failures
 }
 
-// FindCopies implements nodeapi.CopyFinder.
+// FindCopies lists the copies of the erased entries from first to last that the cluster can't reach.
 func (o *operator) FindCopies(ctx context.Context, first, last uint64, members []nodeapi.MemberPurge) nodeapi.Copies {
 	var answers confirmations.Statement
 	for _, m := range members {

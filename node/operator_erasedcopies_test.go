@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
@@ -66,7 +67,8 @@ func TestFindCopies(t *testing.T) {
 			}
 		}
 		t.Must(os.MkdirAll(filepath.Join(n.cfg.DataDir, "damaged", "1"), 0o700))
-		n.NoteBackup()
+		_, err := n.AdviseBackup(t.Context(), api.BackupReport{})
+		t.Must(err)
 
 		copies := func(seq uint64) string {
 			done, err := n.Redact(ctx, local, []uint64{seq}, "a test")

@@ -20,7 +20,7 @@ const (
 	methodScrub    = "scrub"
 )
 
-// maintenance implements server.Maintenance and server.Scrubber. It relays requests to other members, whose
+// maintenance implements server.Maintenance. It relays requests to other members, whose
 // APIs may listen on loopback only.
 type maintenance struct {
 	*operator
@@ -51,7 +51,7 @@ func (m *maintenance) SetLogLevel(ctx context.Context, caller nodeapi.Caller, no
 	return err
 }
 
-// Scrub implements server.Scrubber.
+// Scrub implements server.Maintenance.
 func (m *maintenance) Scrub(ctx context.Context, caller nodeapi.Caller, nodeID string) (*api.StorageStatus, error) {
 	return relay(ctx, m, caller, methodScrub, nodeID, m.scrub, struct{}{})
 }

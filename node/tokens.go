@@ -69,7 +69,7 @@ type tokenChain struct {
 	store *storage
 
 	mu sync.Mutex // guards times
-	// times has the results of TimeOfContext by sequence. Each could cost a download.
+	// times has the results of TimeOf by sequence. Each could cost a download.
 	times map[uint64]int64
 }
 
@@ -103,11 +103,7 @@ func (c *tokenChain) Revoked(ctx context.Context, from, to uint64) (ids []string
 	return ids, nil
 }
 
-func (c *tokenChain) TimeOf(sequence uint64) (int64, error) {
-	return c.TimeOfContext(context.Background(), sequence)
-}
-
-func (c *tokenChain) TimeOfContext(ctx context.Context, sequence uint64) (int64, error) {
+func (c *tokenChain) TimeOf(ctx context.Context, sequence uint64) (int64, error) {
 	c.mu.Lock()
 	known, ok := c.times[sequence]
 	c.mu.Unlock()

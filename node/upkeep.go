@@ -86,7 +86,7 @@ func (u *upkeep) input(ctx context.Context, state gates.State) runout.Input {
 		Use:       u.tokens.use.Uses(),
 		Anonymous: u.cfg.API.Anonymous,
 		TimeOf: func(sequence uint64) time.Time {
-			at, err := u.tokens.chain.TimeOfContext(ctx, sequence)
+			at, err := u.tokens.chain.TimeOf(ctx, sequence)
 			if err != nil {
 				return time.Time{}
 			}

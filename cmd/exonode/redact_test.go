@@ -23,6 +23,10 @@ func (p *purging) Purged(context.Context, uint64) ([]nodeapi.MemberPurge, error)
 	return p.members, nil
 }
 
+func (p *purging) ConfirmErasure(_ context.Context, _, _ uint64) (nodeapi.Confirmation, error) {
+	return nodeapi.Confirmation{Members: p.members}, nil
+}
+
 func (p *purging) Redact(context.Context, nodeapi.Caller, []uint64, string) ([]nodeapi.Redaction, error) {
 	return []nodeapi.Redaction{{Target: 5, Sequence: 9, Kept: p.kept, Stays: "the fact amount"}}, nil
 }

@@ -167,7 +167,7 @@ func (c *asking) answerFrom(ctx context.Context, e *earlier) (p api.CallPermit, 
 	case chain.SlotPending:
 		return p, c.waits(e)
 	}
-	rejection, err := calls.RejectionOf(ctx, c.entryWith, &e.last, c.TTL, c.chain.View().Gates().Rules())
+	rejection, err := calls.RejectionOf(ctx, c.entryWith, &e.last, c.TTL)
 	if err != nil {
 		return p, err
 	}

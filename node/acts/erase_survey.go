@@ -79,7 +79,7 @@ func (a *Acts) eachTarget(ctx context.Context, view *fsm.View, pending map[uint6
 
 // prefetchTargets loads what a visit of some entries will read from the archive: the entries, their causes and their requests.
 func (a *Acts) prefetchTargets(ctx context.Context, seqs []uint64) error {
-	headers, err := nodeapi.Prefetch(ctx, a.chain, seqs)
+	headers, err := a.chain.Prefetch(ctx, seqs)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (a *Acts) prefetchTargets(ctx context.Context, seqs []uint64) error {
 			related = append(related, request)
 		}
 	}
-	_, err = nodeapi.Prefetch(ctx, a.chain, related)
+	_, err = a.chain.Prefetch(ctx, related)
 	return err
 }
 

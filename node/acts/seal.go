@@ -40,6 +40,7 @@ const (
 // *api.Error or context errors.
 type Chain interface {
 	nodeapi.Reader
+	nodeapi.Prefetcher
 	// Slot returns the outcome of the event with a key, and whether there is one.
 	Slot(chain.Key) (chain.Slot, bool, error)
 	// AwaitSize returns once View covers size entries.

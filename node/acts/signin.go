@@ -31,13 +31,8 @@ type signIn struct {
 
 var _ nodeapi.UserInfoSignIn = (*Acts)(nil)
 
-// SignIn implements nodeapi.Acts.
-func (a *Acts) SignIn(ctx context.Context, idToken nodeapi.Secret) (nodeapi.SignedIn, error) {
-	return a.SignInWithAccessToken(ctx, idToken, "")
-}
-
-// SignInWithAccessToken implements nodeapi.UserInfoSignIn.
-func (a *Acts) SignInWithAccessToken(ctx context.Context, idToken, accessToken nodeapi.Secret) (nodeapi.SignedIn, error) {
+// SignIn implements nodeapi.UserInfoSignIn.
+func (a *Acts) SignIn(ctx context.Context, idToken, accessToken nodeapi.Secret) (nodeapi.SignedIn, error) {
 	if err := (idtoken.Tokens{ID: string(idToken), Access: string(accessToken)}).Check(); err != nil { // spares the leader
 		return nodeapi.SignedIn{}, notSignedIn(err)
 	}

@@ -21,15 +21,15 @@ type Rejection struct {
 }
 
 // RejectionOf returns nil unless last, the entry that ended a call's request, is a rejection or a veto. ttl is the
-// call's, and rules is the version in force. entryWith is as for Start.
-func RejectionOf(ctx context.Context, entryWith func(context.Context, chain.Key) (*chain.Entry, error), last *chain.Entry, ttl time.Duration, rules uint64) (*Rejection, error) {
+// call's. entryWith is as for Start.
+func RejectionOf(ctx context.Context, entryWith func(context.Context, chain.Key) (*chain.Entry, error), last *chain.Entry, ttl time.Duration) (*Rejection, error) {
 	h := &last.Header
 	vetoed := gates.IsVeto(h.Workspace, h.Kind)
 	if h.Kind != catalog.KindGovernanceReject && !vetoed {
 		return nil, nil
 	}
 	r := &Rejection{By: h.Principal, Until: time.Unix(0, h.Time).Add(ttl)}
-	if vetoed || rules < gates.RetractRules || last.Envelope == nil {
+	if vetoed || last.Envelope == nil {
 		return r, nil
 	}
 	var err error

@@ -6,7 +6,6 @@ import (
 
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates/about"
-	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Received reports whether the destination with a name and settings may have payloads that were erased by entry to, among
@@ -86,11 +85,7 @@ func (f *Forwarder) erasedAmong(ctx context.Context, filter chain.Filter, e eras
 // goneOtherwise reports whether an entry is known to have no redaction up to entry last, since it has a later one, or has only
 // expired. Neither may change the verdict on an earlier erasure.
 func (f *Forwarder) goneOtherwise(r *chain.Record, last uint64) bool {
-	c, ok := f.chain.(nodeapi.Redactions)
-	if !ok {
-		return false
-	}
-	by, err := c.RedactedBy(r.Sequence)
+	by, err := f.chain.RedactedBy(r.Sequence)
 	if err != nil {
 		return false
 	}

@@ -57,6 +57,7 @@ type Chain interface {
 	Grown(size uint64) <-chan struct{}
 	// Now returns the chain's time.
 	Now() time.Time
+	nodeapi.Redactions
 }
 
 // sink delivers messages to one kind of destination.

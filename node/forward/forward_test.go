@@ -67,6 +67,10 @@ func record(t testing.TB, epoch, sequence uint64, kind, payload string) chain.Re
 	return chain.Record{Sequence: sequence, Header: header, Envelope: body}
 }
 
+func (c *testChain) RedactedBy(uint64) (uint64, error) {
+	return 0, errors.New("this chain knows no redactions")
+}
+
 func (c *testChain) Extent() (epoch, size uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

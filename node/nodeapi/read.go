@@ -146,14 +146,6 @@ type Prefetcher interface {
 // PrefetchEntries is a number of entries that fit into the cache, with those that they refer to.
 const PrefetchEntries = 100
 
-// Prefetch calls Prefetcher.Prefetch if a reader has it.
-func Prefetch(ctx context.Context, r Reader, seqs []uint64) ([]chain.Header, error) {
-	if p, ok := r.(Prefetcher); ok {
-		return p.Prefetch(ctx, seqs)
-	}
-	return nil, nil
-}
-
 type scanCaller struct{}
 
 // WithScanLimit returns a context that interrupts a Reader.Scan after a time. Unlike the end of ctx, that doesn't end a

@@ -4,7 +4,6 @@ import (
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
@@ -28,9 +27,4 @@ func hashesToProto(list []chain.Hash) [][]byte {
 		out[i] = list[i][:]
 	}
 	return out
-}
-
-// RequestToProto is nodeapi.RequestToProto.
-func RequestToProto(state gates.State, r *gates.Request) *exonodev1.Request {
-	return nodeapi.RequestToProto(state, r)
 }

@@ -45,7 +45,7 @@ func (s *service) SignIn(ctx context.Context, req *exonodev1.SignInRequest) (*ex
 	if err := query.Required("id_token", req.GetIdToken(), "send the ID token of your provider, or run `exonode login`"); err != nil {
 		return nil, err
 	}
-	in, err := s.node.SignInWithAccessToken(ctx, nodeapi.Secret(req.GetIdToken()), nodeapi.Secret(req.GetAccessToken()))
+	in, err := s.node.SignIn(ctx, nodeapi.Secret(req.GetIdToken()), nodeapi.Secret(req.GetAccessToken()))
 	if call, ok := connect.CallInfoForHandlerContext(ctx); ok && err != nil && !s.cfg.Access.Open() {
 		host, _, _ := net.SplitHostPort(call.Peer().Addr)
 		err = s.cfg.Access.RecordUnauthorized(nodeapi.Caller{Credential: "oidc"}, host, err)

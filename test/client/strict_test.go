@@ -16,6 +16,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/node/ledger/seek"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
@@ -148,9 +149,9 @@ func TestWatchPolls(t *testing.T) {
 // slowScans is a node that takes longer than a heartbeat for each entry.
 type slowScans struct{ *servertest.Node }
 
-func (n slowScans) Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error] {
+func (n slowScans) Search(ctx context.Context, q seek.Query) iter.Seq2[chain.Record, error] {
 	return func(yield func(chain.Record, error) bool) {
-		for r, err := range n.Node.Scan(ctx, f, from, to, reverse) {
+		for r, err := range n.Node.Search(ctx, q) {
 			if !yield(r, cmp.Or(err, wait(ctx, 3100*time.Millisecond))) {
 				return
 			}

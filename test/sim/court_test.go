@@ -15,7 +15,6 @@ import (
 	"github.com/exonode/exonode/internal/faults"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/node/nodeapi"
-	"github.com/exonode/exonode/node/server"
 )
 
 // court is a cluster of three nodes whose genesis names principals.
@@ -149,7 +148,7 @@ func (c *court) request(at *life, seq uint64) (pending, bool) {
 		return pending{Request: new(exonodev1.Request)}, false
 	}
 	return pending{
-		server.RequestToProto(view.Gates(), &r), string(view.DecisionMessage(&r, gates.Approve)), string(view.DecisionMessage(&r, gates.Reject)),
+		nodeapi.RequestToProto(view.Gates(), &r), string(view.DecisionMessage(&r, gates.Approve)), string(view.DecisionMessage(&r, gates.Reject)),
 		func(who string) string { b, _ := view.Gates().BranchFor(&r, who); return string(b) },
 	}, true
 }

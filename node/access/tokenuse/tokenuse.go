@@ -63,8 +63,8 @@ type Chain interface {
 	Now() time.Time
 	// Tokens returns the tokens that exist after the first size entries, for the current size.
 	Tokens() (tokens []gates.Token, size uint64)
-	// TimeOfContext returns the time of an entry, in Unix nanoseconds. It waits only until ctx ends.
-	TimeOfContext(ctx context.Context, sequence uint64) (int64, error)
+	// TimeOf returns the time of an entry, in Unix nanoseconds. It waits only until ctx ends.
+	TimeOf(ctx context.Context, sequence uint64) (int64, error)
 }
 
 // Tracker records the use of tokens. It is safe for concurrent use.
@@ -146,7 +146,7 @@ func (t *Tracker) TokenUse(ctx context.Context) (map[string]nodeapi.TokenUse, er
 		u.CertificateExpires = record.Certificates[token.ID].Until
 		if u.Last == 0 {
 			// Operators must be able to list and revoke tokens even if an entry can't be read.
-			if issued, err := t.chain.TimeOfContext(ctx, token.Sequence); err != nil || issued < since {
+			if issued, err := t.chain.TimeOf(ctx, token.Sequence); err != nil || issued < since {
 				u.UnknownBefore = since
 			}
 		}
@@ -172,7 +172,7 @@ func (t *Tracker) Forgotten(ctx context.Context) (found []gates.Token) {
 			continue
 		}
 		// The status must work even if an entry can't be read.
-		if issued, err := t.chain.TimeOfContext(ctx, token.Sequence); err == nil && issued <= limit {
+		if issued, err := t.chain.TimeOf(ctx, token.Sequence); err == nil && issued <= limit {
 			found = append(found, token)
 		}
 	}

@@ -26,7 +26,7 @@ type fakeChain struct {
 
 func (c *fakeChain) Now() time.Time                  { return c.now }
 func (c *fakeChain) Tokens() ([]gates.Token, uint64) { return c.tokens, uint64(len(c.times)) }
-func (c *fakeChain) TimeOfContext(_ context.Context, seq uint64) (int64, error) {
+func (c *fakeChain) TimeOf(_ context.Context, seq uint64) (int64, error) {
 	return c.times[seq], nil
 }
 func (c *fakeChain) pass(d time.Duration) { c.now = c.now.Add(d) }

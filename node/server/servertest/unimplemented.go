@@ -32,8 +32,8 @@ func (*Node) Tell(context.Context, nodeapi.Caller, uint64, api.CallReport) (node
 	return nodeapi.Ack{}, errUnimplemented()
 }
 
-// SignInWithAccessToken implements nodeapi.UserInfoSignIn.
-func (*Node) SignInWithAccessToken(_ context.Context, _, _ nodeapi.Secret) (nodeapi.SignedIn, error) {
+// SignIn implements nodeapi.UserInfoSignIn.
+func (*Node) SignIn(_ context.Context, _, _ nodeapi.Secret) (nodeapi.SignedIn, error) {
 	return nodeapi.SignedIn{}, errUnimplemented()
 }
 

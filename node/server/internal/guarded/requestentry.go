@@ -178,5 +178,5 @@ func (e *EndedRequest) Rejection(ctx context.Context, ttl time.Duration) (*calls
 		return nil, nil
 	}
 	entries := unguarded.Entries{Node: e.reader.node}
-	return calls.RejectionOf(ctx, entries.EntryWith, e.history.Last, ttl, e.reader.View().Gates().Rules())
+	return calls.RejectionOf(ctx, entries.EntryWith, e.history.Last, ttl)
 }
