@@ -25,7 +25,7 @@ type Error struct {
 	HasSequence bool
 	// Reason tells errors with the same code apart, or is "". Read it with ReasonOf.
 	Reason Reason `json:",omitempty"`
-	// PayloadLimit is the cluster's limit in bytes, if an event's payload was TooLarge. Read it with PayloadLimitOf.
+	// PayloadLimit is the cluster's limit in bytes, if an event's payload was TooLarge.
 	PayloadLimit int64 `json:",omitempty"`
 }
 

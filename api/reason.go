@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"errors"
 )
 
@@ -74,11 +73,10 @@ const OlderRules Reason = "older_rules"
 // NotUTF8 is a reason of Malformed: convert the text to UTF-8.
 const NotUTF8 Reason = "not_utf8"
 
-// ReasonOf returns the reason of the *Error that err wraps, or "". Prefer it to Error.Reason: it also knows the
-// errors of older nodes, which send no reasons.
+// ReasonOf returns the reason of the *Error that err wraps, or "".
 func ReasonOf(err error) Reason {
 	if e, ok := errors.AsType[*Error](err); ok {
-		return cmp.Or(e.Reason, oldReason(e))
+		return e.Reason
 	}
 	return ""
 }
@@ -86,7 +84,7 @@ func ReasonOf(err error) Reason {
 // PayloadLimitOf is like ReasonOf for Error.PayloadLimit.
 func PayloadLimitOf(err error) int64 {
 	if e, ok := errors.AsType[*Error](err); ok {
-		return cmp.Or(e.PayloadLimit, oldPayloadLimit(e))
+		return e.PayloadLimit
 	}
 	return 0
 }

@@ -418,7 +418,7 @@ func TestRefusedStream(t *testing.T) {
 // TestRevoked checks that a refused caller learns that nothing was written, unless an earlier
 // attempt may have written the event.
 func TestRevoked(t *testing.T) {
-	revoked := &api.Error{Code: api.Unauthorized, Message: "the token is unknown or revoked"}
+	revoked := &api.Error{Code: api.Unauthorized, Reason: api.CredentialUnknown, Message: "the token is unknown or revoked"}
 	for _, test := range []struct {
 		name    string
 		earlier []fault
@@ -461,7 +461,7 @@ func TestTokenRunsOut(t *testing.T) {
 		n := cl.nodes[address(0)]
 		n.onMessage = func(message int, _ []*exonodev1.Event) fault {
 			if message == 1 {
-				return fault{refuse: &api.Error{Code: api.Unauthorized, Message: "the token has expired"}}
+				return fault{refuse: &api.Error{Code: api.Unauthorized, Reason: api.CredentialExpired, Message: "the token has expired"}}
 			}
 			return fault{}
 		}

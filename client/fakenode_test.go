@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -56,10 +55,9 @@ type node struct {
 type fault struct {
 	// code answers the events with an error, instead of sealing them; with
 	// from, only those from that index on.
-	code api.Code
-	from int
-	// message replaces the usual text of that error.
-	message string
+	code   api.Code
+	from   int
+	reason api.Reason
 	// sequence is the entry that the error names; 0 is none.
 	sequence uint64
 	retry    time.Duration
@@ -162,7 +160,7 @@ func (n *node) AppendStream(ctx context.Context, s *connect.BidiStream[exonodev1
 		for i, ev := range req.Events {
 			if f.code != "" && i >= f.from {
 				acks = append(acks, refusal(&api.Error{
-					Code: f.code, Message: cmp.Or(f.message, "injected"), RetryAfterMillis: f.retry.Milliseconds(), Sequence: f.sequence, HasSequence: f.sequence != 0,
+					Code: f.code, Reason: f.reason, Message: "injected", RetryAfterMillis: f.retry.Milliseconds(), Sequence: f.sequence, HasSequence: f.sequence != 0,
 				}))
 				continue
 			}

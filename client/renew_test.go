@@ -29,7 +29,7 @@ func TestRevokedAtLeader(t *testing.T) {
 		cl := newCluster(t, address(0))
 		cl.nodes[address(0)].onMessage = func(message int, _ []*exonodev1.Event) fault {
 			if message < 3 {
-				return fault{code: api.Unauthorized, message: "the token is unknown or revoked"}
+				return fault{code: api.Unauthorized, reason: api.CredentialUnknown}
 			}
 			return fault{}
 		}
@@ -91,8 +91,7 @@ func TestRenewsByReason(t *testing.T) {
 		"missing":              {"credential_missing", "reworded", true},
 		"unknown":              {"credential_unknown", "reworded", true},
 		"expired":              {"credential_expired", "reworded", true},
-		"older node":           {"", "the token has expired", true},
-		"no reason":            {"", "ann lacks a role for this call", false},
+		"no reason":            {"", "the token has expired", false},
 		"the reason overrules": {"not_approver", "the token has expired", false},
 	} {
 		t.Run(name, func(t *testing.T) {
