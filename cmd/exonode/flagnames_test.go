@@ -50,61 +50,60 @@ func TestFlagsHaveOneMeaning(t *testing.T) {
 	})
 }
 
-// renamed lists the released flags that have a new name, by former name, name and command.
-var renamed = map[[2]string][]string{
-	{"data", "data-dir"}: {
-		"audit report", "check", "cluster join", "cluster recover", "dev", "export", "policy try", "relay", "reset", "restore",
-		"serve", "trust follow", "verify",
-	},
-	{"policy", "trust"}: {
-		"anchor", "anchor verify", "audit verify", "backup verify", "evidence verify", "export", "monitor", "receipt verify",
-		"restore", "trust follow", "verify",
-	},
-	{"file", "out"}: {"receipt", "trust export"},
+// TestUnknownFlagLeadsToTheRightOne: a flag that has another meaning elsewhere is refused, with the name that was meant.
+func TestUnknownFlagLeadsToTheRightOne(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	for names, commands := range map[[2]string][]string{
+		{"data", "data-dir"}: {
+			"audit report", "check", "cluster join", "cluster recover", "dev", "export", "policy try", "relay", "reset", "restore",
+			"serve", "trust follow", "verify",
+		},
+		{"policy", "trust"}: {"anchor", "anchor verify", "backup verify", "evidence verify", "export", "monitor", "restore", "trust follow", "verify"},
+		{"file", "out"}:     {"receipt", "trust export"},
+	} {
+		for _, command := range commands {
+			status, _, stderr := typed(t, append(strings.Fields(command), "--"+names[0], "a")...)
+			want := "exonode: unknown flag: --" + names[0] + " (usage)\n  did you mean --" + names[1] + "?\n"
+			if status != cli.ExitUsage || stderr != want {
+				t.Errorf("%s --%s: status %d and %q, want %q", command, names[0], status, stderr, want)
+			}
+		}
+	}
+	if _, _, stderr := typed(t, "serve", "--file", "a"); !strings.Contains(stderr, "see `exonode serve --help`") {
+		t.Errorf("too many flags take a file to suggest them, but got %q", stderr)
+	}
 }
 
-// TestFormerNames: a former name works wherever it did, in silence, and can't contradict the new one.
-func TestFormerNames(t *testing.T) {
+// TestDataIsNoSetting: a data directory under the wrong name must not leave a command with its default directory.
+func TestDataIsNoSetting(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	config := filepath.Join(t.TempDir(), "config.yaml")
-	for names, commands := range renamed {
-		for _, command := range commands {
-			t.Run(command+" "+names[0], func(t *testing.T) {
-				check := func(want, flags, file string, env ...string) {
-					t.Helper()
-					fill := strings.NewReplacer("OLD", names[0], "NEW", names[1]).Replace
-					for pair := range slices.Chunk(env, 2) {
-						t.Setenv(cli.EnvName(fill(pair[0])), pair[1])
-						defer os.Unsetenv(cli.EnvName(fill(pair[0])))
-					}
-					if err := os.WriteFile(config, []byte(fill(file)), 0o600); err != nil {
-						t.Fatal(err)
-					}
-					got := settled(t, command, names[1], append(strings.Fields(fill(flags)), "--config", config))
-					if !strings.HasSuffix(got, fill(want)) {
-						t.Errorf("flags %q, file %q, environment %q: got %q, want %q", flags, file, env, got, fill(want))
-					}
-				}
-				check("=a", "--OLD a", "")
-				check("=a", "--OLD a --NEW a", "")
-				check(`--NEW is "b", but --OLD, its former name, is "a": give only --NEW`, "--OLD a --NEW b", "")
-				cmd, _, _ := newApp(nil, nil, nil).Root().Find(strings.Fields(command))
-				if !cmd.Flag(names[0]).Hidden {
-					t.Error("help shows the former name")
-				}
-				if cli.IsOperand(cmd.Flag(names[1])) {
-					check("unset", "", "", "OLD", "a", "NEW", "b")
-					return
-				}
-				check("=a", "", "OLD: a")
-				check("=a", "", "OLD: a\nNEW: a")
-				check("=a", "", "NEW: b", "OLD", "a")
-				check("=a", "", "OLD: b", "NEW", "a")
-				check("=a", "--OLD a", "NEW: b", "NEW", "c")
-				check("=a", "--NEW a", "OLD: b", "OLD", "c")
-				check(`NEW is "b", but OLD, its former name, is "a": give only NEW`, "", "OLD: a\nNEW: b")
-				check(`is "a": give only `+cli.EnvName(names[1]), "", "", "OLD", "a", "NEW", "b")
-			})
+	if err := os.WriteFile(config, []byte("data: a"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("EXONODE_DATA", "a")
+	eachCommand(newApp(nil, nil, nil).Root(), func(c *cobra.Command, words string) {
+		if f := c.Flag("data-dir"); f == nil || cli.IsOperand(f) {
+			return
+		}
+		for flags, want := range map[string]string{
+			"":                   "set EXONODE_DATA_DIR",
+			"--config " + config: "did you mean data-dir?",
+			"--data-dir b":       "=b",
+		} {
+			if got := settled(t, words, "data-dir", strings.Fields(flags)); !strings.HasSuffix(got, want) {
+				t.Errorf("%s %s: got %q, want %q", words, flags, got, want)
+			}
+		}
+	})
+}
+
+// TestCommandsOfReports: audit reports tell their readers to run these commands with --policy.
+func TestCommandsOfReports(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	for _, command := range []string{"receipt verify", "audit verify"} {
+		if got := settled(t, command, "trust", []string{"--policy", "a"}); got != "=a" {
+			t.Errorf("%s --policy a: --trust is %q", command, got)
 		}
 	}
 }

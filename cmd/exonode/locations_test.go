@@ -43,10 +43,12 @@ type placeInput struct {
 	command, name string
 	// form is "argument", "flag", "environment" or "config".
 	form string
-	// position is that of an argument, and flag is a flag's name or former name.
+	// position is that of an argument.
 	position int
-	flag     string
 }
+
+// flag returns the name of the input's flag, without the dashes.
+func (in placeInput) flag() string { return strings.TrimPrefix(in.name, "--") }
 
 // placeInputs lists every flag, argument and setting that help describes as a file, a directory or a location.
 func placeInputs() (all []placeInput) {
@@ -66,18 +68,12 @@ func placeInputs() (all []placeInput) {
 			if !isPlace || isShared && words != "serve" {
 				return
 			}
-			name := f.Name
-			for names, commands := range renamed {
-				if names[0] == f.Name && slices.Contains(commands, words) {
-					name = names[1]
-				}
-			}
 			forms := []string{"flag", "environment", "config"}
 			if cli.IsOperand(f) {
 				forms = forms[:1]
 			}
 			for _, form := range forms {
-				all = append(all, placeInput{command: words, name: "--" + name, form: form, flag: f.Name})
+				all = append(all, placeInput{command: words, name: "--" + f.Name, form: form})
 			}
 		})
 	})
@@ -93,12 +89,12 @@ func (in placeInput) give(t *testing.T, location string, flags ...string) cli.Lo
 		args = append(args, slices.Repeat([]string{"x"}, in.position)...)
 		args = append(args, location)
 	case "flag":
-		args = append(args, "--"+in.flag, location)
+		args = append(args, in.name, location)
 	case "environment":
-		t.Setenv(cli.EnvName(in.flag), location)
-		defer os.Unsetenv(cli.EnvName(in.flag))
+		t.Setenv(cli.EnvName(in.flag()), location)
+		defer os.Unsetenv(cli.EnvName(in.flag()))
 	case "config":
-		if err := os.WriteFile("config.yaml", fmt.Appendf(nil, "%s: %q\n", in.flag, location), 0o600); err != nil {
+		if err := os.WriteFile("config.yaml", fmt.Appendf(nil, "%s: %q\n", in.flag(), location), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		args = append(args, "--config", "config.yaml")
@@ -189,8 +185,8 @@ func TestMistakenLocations(t *testing.T) {
 
 var (
 	followInput  = placeInput{command: "backup follow", name: "LOCATION", form: "argument"}
-	outInput     = placeInput{command: "backup", name: "--out", form: "flag", flag: "out"}
-	archiveInput = placeInput{command: "serve", name: "--archive", form: "environment", flag: "archive"}
+	outInput     = placeInput{command: "backup", name: "--out", form: "flag"}
+	archiveInput = placeInput{command: "serve", name: "--archive", form: "environment"}
 )
 
 func TestNewFileInMistakenFolder(t *testing.T) {

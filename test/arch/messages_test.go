@@ -13,7 +13,6 @@ import (
 
 // readsMessages says how often each file may search, cut or compare a message, by the reason.
 var readsMessages = map[string]map[string]int{
-	"older nodes send only sentences": {"node/server/console/ui/oldnodes.js": 2},
 	"another project's error has no type": {
 		"cmd/exonode/audit/gocode/load.go": 1, "catalog/schema.go": 1, "client/errors.go": 1, "cmd/exonode/internal/cli/run.go": 1,
 		"internal/network/idtoken/verify.go": 2, "internal/text/textfile/textfile.go": 1, "internal/text/yamldoc/yamldoc.go": 2, "node/ledger/inspect.go": 1,

@@ -66,7 +66,7 @@ func TestKillAgent(t *testing.T) {
 	}
 	defer app.Close()
 	start := func() *exec.Cmd {
-		args := []string{"agent", "--data", filepath.Join(dir, "queue"), "--listen", socket, "--wait", "50ms"}
+		args := []string{"relay", "--data-dir", filepath.Join(dir, "queue"), "--listen", socket, "--wait", "50ms"}
 		for _, address := range c.Addrs() {
 			args = append(args, "--addr", address)
 		}

@@ -21,7 +21,7 @@ func dev(t *testing.T, cfg lab.Config) *cluster {
 	cfg.Principals = true
 	l := processes.New(t, cfg) // it keeps other tests from its ports
 	c := &cluster{l, t}
-	cmd := c.command("", "dev", "--data", l.Dir())
+	cmd := c.command("", "dev", "--data-dir", l.Dir())
 	cmd.Env = append(lab.Environment(), "TMPDIR="+t.TempDir()) // hides it from the user's own `exonode chaos`
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	out, err := cmd.StdoutPipe()

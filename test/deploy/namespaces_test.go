@@ -83,7 +83,7 @@ func (n *namespaces) disk(node int) string { return filepath.Join(n.dir, name(no
 
 func (n *namespaces) start(b build, nodes ...int) {
 	for _, node := range nodes {
-		cmd := n.exonode(b, node, "serve", "--name", name(node), "--data", n.disk(node), "--exit-with-stdin", fmt.Sprint("--hold-rules=", b == upgraded),
+		cmd := n.exonode(b, node, "serve", "--name", name(node), "--data-dir", n.disk(node), "--exit-with-stdin", fmt.Sprint("--hold-rules=", b == upgraded),
 			"--seeds", strings.Join([]string{ip(1), ip(2), ip(3), ip(4), ip(5)}, ","), "--api-listen=0.0.0.0:7482", "--api-insecure")
 		if node <= 3 {
 			cmd.Args = append(cmd.Args, "--bootstrap-expect=3")

@@ -60,7 +60,7 @@ func TestScenario(t *testing.T) {
 	c.lose(nodes...)
 	nodes = []int{1, 2, 3, 4, 5}
 	for _, node := range nodes {
-		restore := c.command(node, "restore", "-", "--data", c.disk(node), fmt.Sprint("--join=", node > 1))
+		restore := c.command(node, "restore", "-", "--data-dir", c.disk(node), fmt.Sprint("--join=", node > 1))
 		restore.Stdin = bytes.NewReader(backup)
 		output(t, restore)
 	}

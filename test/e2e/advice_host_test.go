@@ -46,7 +46,7 @@ func TestAdviceDiskLow(t *testing.T) {
 	t.Parallel()
 	disk := t.TempDir()
 	program := confined(t, "--mount", fmt.Sprintf("mount -t tmpfs -o size=200m tmpfs %s && fallocate -l 140m %[1]s/other", disk))
-	c := startCluster(t, lab.Config{Nodes: 1, NodeBinary: func(lab.Node) string { return program }, Args: []string{"--data", filepath.Join(disk, "data")}})
+	c := startCluster(t, lab.Config{Nodes: 1, NodeBinary: func(lab.Node) string { return program }, Args: []string{"--data-dir", filepath.Join(disk, "data")}})
 	a := c.advice(health.CodeDiskLow)
 	a.says("remove other files from it")
 	pid, err := c.PID("n1")
@@ -91,7 +91,7 @@ func TestAdviceDataEphemeral(t *testing.T) {
 	}
 	data := tempDirIn("/dev/shm", true)
 	onDisk := tempDirIn("/var/tmp", false)
-	c := startCluster(t, lab.Config{Nodes: 1, NodeArgs: func(lab.Node) []string { return []string{"--data", data, "--exit-with-stdin=false"} }})
+	c := startCluster(t, lab.Config{Nodes: 1, NodeArgs: func(lab.Node) []string { return []string{"--data-dir", data, "--exit-with-stdin=false"} }})
 	before := c.appendOne("before")
 	a := c.advice(health.CodeDataEphemeral)
 	a.says("Keep --data-dir on a disk", "stop the node, and move the directory")

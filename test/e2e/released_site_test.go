@@ -195,7 +195,7 @@ func (s *releasedSite) checkVerifiers() {
 	s.do("git", "-C", root, "archive", "--output", filepath.Join(s.files, "source.tar"), releases.Previous())
 	s.do("tar", "xf", "source.tar")
 
-	s.current("trust export --file trust.txt")
+	s.current("trust export --out trust.txt")
 	s.current("export --out all.jsonl")
 	s.current("export --workspace acme --complete --out acme.jsonl")
 	s.current("audit report --from 2020-01-01 --to 2200-01-01 --out report")

@@ -26,7 +26,7 @@ type finding struct{ Check, Result, Message, Remedy string }
 // checks runs exonode check for a new node.
 func (c *cluster) checks(ctx context.Context, h *netns.Host, args ...string) checked {
 	c.t.Helper()
-	cmd, err := c.net.Exec(ctx, h.Name(), append([]string{program, "check", "-o", "json", "--cluster", c.file, "--data", filepath.Join(c.dir, "new")}, args...)...)
+	cmd, err := c.net.Exec(ctx, h.Name(), append([]string{program, "check", "-o", "json", "--cluster", c.file, "--data-dir", filepath.Join(c.dir, "new")}, args...)...)
 	must(c.t, err)
 	out, err := cmd.Output()
 	result := checked{t: c.t, status: cmd.ProcessState.ExitCode()}

@@ -154,7 +154,7 @@ func (n *nodeAt) restart() {
 	n.c.t.Helper()
 	name := filepath.Base(n.data)
 	n.process = n.c.start(n.host.Name(), name, append([]string{
-		program, "serve", "--cluster", n.c.file, "--data", n.data, "--name", name,
+		program, "serve", "--cluster", n.c.file, "--data-dir", n.data, "--name", name,
 		"--log-level", "debug", "--exit-with-stdin",
 	}, n.args...)...)
 }

@@ -47,10 +47,6 @@ func settle(cmd *cobra.Command, path string) error {
 	}
 	var errs []error
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if isFormer(f) {
-			return
-		}
-		errs = append(errs, adoptFormer(cmd.Flags(), f))
 		if !f.Changed && f.Name != "config" && !IsOperand(f) {
 			errs = append(errs, file.apply(f))
 		}
@@ -60,34 +56,17 @@ func settle(cmd *cobra.Command, path string) error {
 
 // apply sets a flag from the environment or, failing that, from the file.
 func (c *configFile) apply(f *pflag.Flag) error {
-	type found struct {
-		name, place string
-		values      []string
+	if value, ok := os.LookupEnv(EnvName(f.Name)); ok {
+		return set(f, []string{value}, EnvName(f.Name))
 	}
-	var env, file []found
-	for _, name := range namesOf(f) {
-		if v, ok := os.LookupEnv(EnvName(name)); ok {
-			env = append(env, found{EnvName(name), EnvName(name), []string{v}})
-		}
-		if s, ok := c.settings[name]; ok && !s.unset {
-			file = append(file, found{name, c.place(s.line), s.values})
-		}
+	if f.Name == "data-dir" && os.Getenv(EnvName("data")) != "" {
+		// Other unknown variables are ignored. This one would leave the command with the wrong directory.
+		return Usagef("%s is no setting: for the data directory, set %s", EnvName("data"), EnvName(f.Name))
 	}
-	given := env
-	where := "environment"
-	if len(env) == 0 {
-		given = file
-		where = "config file " + c.path
+	if s, ok := c.settings[f.Name]; ok && !s.unset {
+		return set(f, s.values, c.place(s.line))
 	}
-	if len(given) == 0 {
-		return nil
-	}
-	first := given[0]
-	last := given[len(given)-1]
-	if err := agree(first.name, first.values, last.name, last.values); err != nil {
-		return Usagef("%s: %w", where, err)
-	}
-	return set(f, first.values, first.place)
+	return nil
 }
 
 // settingKey marks flags that the environment and the config file may set. All others are operands: they say
@@ -234,6 +213,11 @@ func (c *configFile) checkNames(root *cobra.Command) error {
 			}
 			return Usagef("%s: no flag is called %s", place, name)
 		case !isSetting:
+			for _, other := range slices.Sorted(maps.Keys(known)) {
+				if known[other] && abbreviates(name, other) {
+					return Usagef("%s: --%s can only be set on the command line: did you mean %s?", place, name, other)
+				}
+			}
 			return Usagef("%s: --%s can only be set on the command line", place, name)
 		}
 	}

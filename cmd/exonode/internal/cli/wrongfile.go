@@ -21,7 +21,7 @@ func (pr *Printer) ExplainSort(cmd *cobra.Command, err error) error {
 		name := "--" + f.Name
 		raw := name == "--file" && cmd.Flags().Changed("raw")    // takes any text
 		sent := name == "--data" && ExitStatus(err) != ExitUsage // the payload was fine
-		if isFormer(f) || f.Value.String() == f.DefValue || raw || sent {
+		if f.Value.String() == f.DefValue || raw || sent {
 			return
 		}
 		values := []string{f.Value.String()}

@@ -78,6 +78,7 @@ haven't changed. The output then says how many entries the chain had gained in b
 		},
 	}
 	cli.TrustFlag(cmd, &policyFile)
+	cli.AcceptPolicyForTrust(cmd)
 	expect.register(cmd)
 	return cmd
 }

@@ -118,7 +118,6 @@ file requires outside witnesses, use --wait witnessed.`,
 		},
 	}
 	cmd.Flags().StringVar(&file, "out", "", "`file` to write, - for standard output (default: SEQUENCE"+receipt.Suffix+")")
-	cli.Formerly(cmd.Flags(), "out", "file")
 	cmd.Flags().BoolVar(&envelope, "envelope", false, "include the payload")
 	cmd.Flags().StringVar(&wait, "wait", cli.WaitFinal, "wait until the checkpoint has this `state`: final, or witnessed (also cosigned by a quorum of outside witnesses)")
 	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions([]string{cli.WaitFinal, cli.WaitWitnessed}, cobra.ShellCompDirectiveNoFileComp))
@@ -220,6 +219,7 @@ updated file still verifies earlier receipts, and says if only retired keys have
 		},
 	}
 	cli.TrustFlag(cmd, &policyFile)
+	cli.AcceptPolicyForTrust(cmd)
 	return cmd
 }
 

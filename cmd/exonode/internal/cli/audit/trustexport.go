@@ -74,7 +74,6 @@ the cluster did before a restore or a recovery.`,
 		}),
 	}
 	cmd.Flags().StringVar(&file, "out", "", "output `file` (default: standard output)")
-	cli.Formerly(cmd.Flags(), "out", "file")
 	return cmd
 }
 

@@ -105,7 +105,6 @@ again: it continues where it stopped. Nodes refuse a half-restored directory.`,
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&dirs, "data-dir", nil, "empty data `directory` of a new node; repeatable")
-	cli.Formerly(flags, "data-dir", "data")
 	flags.StringVar(&file, "cluster", "", "cluster `file` to check; if it is missing, it is written with a new secret")
 	flags.BoolVar(&cfg.Join, "join", false, "don't create a founder, because you restore it on another host")
 	flags.StringVar(&cfg.Reason, "reason", "restored from a backup", "what happened"+cli.Permanent)

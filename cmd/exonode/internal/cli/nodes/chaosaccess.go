@@ -17,7 +17,7 @@ import (
 )
 
 // labFlags are the flags that `dev` and `chaos up` share. They are no settings: EXONODE_POLICY and
-// EXONODE_PRINCIPALS may be meant for init or verify.
+// EXONODE_PRINCIPALS may be meant for init.
 type labFlags struct {
 	policy                   string
 	principals, tls, archive bool

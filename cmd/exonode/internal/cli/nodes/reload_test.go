@@ -16,7 +16,7 @@ import (
 
 // TestEveryFileFlagIsClassified keeps the site's list complete. test/arch checks that files are followed in no other way.
 func TestEveryFileFlagIsClassified(t *testing.T) {
-	known := strings.Fields("--cluster --data-dir --data --chaos-plan --chaos-journal") // not reloaded
+	known := strings.Fields("--cluster --data-dir --chaos-plan --chaos-journal") // not reloaded
 	for _, f := range new(site).allFiles() {
 		known = append(known, strings.Fields(f.by)...)
 	}
