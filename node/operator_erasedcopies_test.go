@@ -67,7 +67,7 @@ func TestFindCopies(t *testing.T) {
 			}
 		}
 		t.Must(os.MkdirAll(filepath.Join(n.cfg.DataDir, "damaged", "1"), 0o700))
-		_, err := n.AdviseBackup(t.Context(), api.BackupReport{})
+		_, err = n.AdviseBackup(t.Context(), api.BackupReport{})
 		t.Must(err)
 
 		copies := func(seq uint64) string {
