@@ -40,3 +40,14 @@ func TestTemporaryHolderIsNoSuccessor(t *testing.T) {
 		t.Errorf("got %v, want %v", err, gates.ErrLastHolder)
 	}
 }
+
+// TestExpiredTokenIsNoSuccessor revokes a token of the last operator, whose other token lasts a minute.
+func TestExpiredTokenIsNoSuccessor(t *testing.T) {
+	before := after(t, staffed(t, gates.Production), issue("olga", "olgaother", "olga", 60))
+	revoked := after(t, before, end("olga", "olgatoken"))
+	for later, want := range map[time.Duration]error{time.Second: nil, time.Hour: gates.ErrLastHolder} {
+		if err := revoked.KeepsHolders(before, "olga", now+int64(later)); !errors.Is(err, want) {
+			t.Errorf("after %v: got %v, want %v", later, err, want)
+		}
+	}
+}

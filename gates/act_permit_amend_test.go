@@ -87,3 +87,20 @@ func TestEmergencyIsForOneEvent(t *testing.T) {
 		}
 	}
 }
+
+// TestPermitFollowsTheNewFacts amends a policy so that verdicts keep the result of a condition in place of the amount.
+// The permit must get that result too, or it has nothing in common with a report, and admits any amount.
+func TestPermitFollowsTheNewFacts(t *testing.T) {
+	s := withCalls(t, teams+`kinds: {payment.send: {facts: [amount]}}
+protect: [{what: payment.send, if: amount > 1000, by: finance}]`)
+	s, err := withPermit(t, s, submitted(s, "sven", "prod/payment.send", `{"amount":5}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s = after(t, s, enact(s, parsed(t, teams+"protect: [{what: payment.send, if: amount > 2000, by: finance}]")))
+	for payload, want := range map[string]chain.Decision{`{"amount":5}`: chain.Permit, `{"amount":5000}`: chain.Escalate} {
+		if v, _, err := judge(s, submitted(s, "sven", "prod/payment.send", payload), 10); err != nil || v.Decision != want {
+			t.Errorf("%s: got %+v, %v; want %v", payload, v, err, want)
+		}
+	}
+}

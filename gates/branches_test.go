@@ -102,3 +102,30 @@ func TestSubjectNamesTheRole(t *testing.T) {
 		}
 	}
 }
+
+// TestVoidApprovalSpeaksForNoBranch folds a grant in the judicial branch, after a judge has approved its request.
+func TestVoidApprovalSpeaksForNoBranch(t *testing.T) {
+	a := grant("olga", "nina", gates.Judge, "")
+	s := waits(t, staffed(t, gates.Production), gates.Event{Workspace: "system", Kind: a.kind, Subject: a.subject, Principal: a.by})
+	s, err := approvedBy(t, s, "anna", "jane")
+	if err != nil {
+		t.Fatal(err)
+	}
+	granted := gates.Fact{
+		Sequence: 300, Time: now, Workspace: "system", Kind: a.kind, Subject: a.subject, Principal: a.by,
+		Payload: marshal(t, a.payload), Basis: gates.Basis{Request: 10},
+	}
+	for name, test := range map[string]struct {
+		state gates.State
+		want  error
+	}{
+		"the approval counts": {s, nil},
+		"her key is revoked":  {after(t, s, disown("joel", "jane", "jane")), gates.ErrBranch},
+		"she is suspended":    {after(t, s, suspend("joel", "jane", "", "", 0)), gates.ErrBranch},
+		"she has resigned":    {after(t, s, revoke("jane", "jane", gates.Judge, "")), gates.ErrBranch},
+	} {
+		if _, err := test.state.Fold(granted); !errors.Is(err, test.want) {
+			t.Errorf("%s: got %v, want %v", name, err, test.want)
+		}
+	}
+}

@@ -117,3 +117,17 @@ func TestTeamGivesNoRole(t *testing.T) {
 		}
 	}
 }
+
+// TestProtectedRequestNeedsOthers has a policy without separation, and a requester with the role that must approve.
+func TestProtectedRequestNeedsOthers(t *testing.T) {
+	s := protected(t, teams+`environment: development
+protect: [{what: app.drop, by: sre}]
+kinds: {app.stop: {risk: high}}
+approvals: [{kind: app.drop, roles: [judge], ttl: 1d}, {kind: app.stop, roles: [judge], ttl: 1d}]`)
+	for event, want := range map[string]error{"prod/app.drop": gates.ErrOwnRequest, "prod/app.stop": nil} {
+		waiting := waits(t, s, submitted(s, "jane", event, "{}"))
+		if _, err := approvedBy(t, waiting, "jane"); !errors.Is(err, want) {
+			t.Errorf("jane approves her own %s: got %v, want %v", event, err, want)
+		}
+	}
+}
