@@ -219,3 +219,23 @@ func TestErasureAdmitsWhatStays(t *testing.T) {
 		}
 	})
 }
+
+// TestConditionAppliesToEachRedaction has a condition that the gate can't evaluate for a whole erasure. Only the redactions
+// that it selects need approval.
+func TestConditionAppliesToEachRedaction(t *testing.T) {
+	t.Parallel()
+	sim.Test(t, func(t *sim.T) {
+		p := startProtected(t, 1, parsePolicy(t, plainPolicy+`protect: [{what: chain.redact, if: "reason == 'dispute'", by: security}]`))
+		s := erasing{p.as(olga), t}
+		var all []uint64
+		for range 4 {
+			all = append(all, s.add(chain.Event{Kind: "app.order"}))
+		}
+		t.Must(only(s.Redact(t.Context(), "ticket 7", all[:2]...)))
+		request := p.waits(only(s.Redact(t.Context(), "dispute", all[2:]...)))
+		s.keeps(all, all[2:]...)
+		t.Must(p.decide(anna, request, true))
+		t.Must(only(s.Erasure(t.Context(), request)))
+		s.keeps(all)
+	})
+}

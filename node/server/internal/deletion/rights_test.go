@@ -9,14 +9,20 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/internal/timing/wait"
+	"github.com/exonode/exonode/node/ledger/ledgertest"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/deletion"
 	"github.com/exonode/exonode/node/server/internal/guardedtest"
+	"github.com/exonode/exonode/test/kit/leaderlog"
 )
 
 // clinicEraser reports that each erasure is about one entry of workspace clinic.
@@ -184,4 +190,74 @@ type ledgerCounter struct{ node *guardedtest.Node }
 
 func (c ledgerCounter) CountEvents(ctx context.Context, f chain.Filter, to uint64) (n, rest uint64, _ error) {
 	return c.node.Ledger(ctx).CountEvents(f, to)
+}
+
+// privateNode has the state of a chain that began with the newest rules, so its policy is private.
+type privateNode struct {
+	*guardedtest.Node
+	view *fsm.View
+}
+
+func (n privateNode) View() *fsm.View { return n.view }
+
+// TestPrivatePolicyStaysPrivate checks that a limited caller can neither read the periods, nor test guesses about them.
+func TestPrivatePolicyStaysPrivate(t *testing.T) {
+	machine := leaderlog.NewFSM(t, ledgertest.NewMemory(), wait.NewGrowth(0))
+	leaderlog.Of(t, gates.NewestRules, raft.Server{ID: "n1.a", Address: "n1"}).Apply(machine, 2)
+	node := privateNode{guardedtest.NewNode(t), machine.View()}
+	for workspace, want := range map[string]api.Code{"": "", "shop": api.Unauthorized} {
+		access := guardedtest.With(workspace, gates.Reader)
+		s := serviceOf(t, node.Node, access)
+		s.Reader = access.Reader(node)
+		s.ParsePolicy = func(context.Context, []byte) (gates.Policy, []byte, error) {
+			return *node.view.Gates().Policy(), nil, nil
+		}
+		if _, err := s.PreviewChange(t.Context(), api.DeletionRequest{Policy: "a right guess"}); api.CodeOf(err) != want {
+			t.Errorf("a reader of workspace %q previews an amendment: got %v, want %q", workspace, err, want)
+		}
+		if _, err := s.GetRetention(requestFor(t, 0)); api.CodeOf(err) != want {
+			t.Errorf("a reader of workspace %q asks for the periods: got %v, want %q", workspace, err, want)
+		}
+	}
+}
+
+// cleanDisks reports that one member has purged everything, and counts the searches for copies.
+type cleanDisks struct {
+	deletion.Acts
+	searches int
+}
+
+func (*cleanDisks) Purged(context.Context, uint64) ([]nodeapi.MemberPurge, error) {
+	return make([]nodeapi.MemberPurge, 1), nil
+}
+
+func (d *cleanDisks) ConfirmErasure(context.Context, uint64, uint64) (nodeapi.Confirmation, error) {
+	d.searches++
+	return nodeapi.Confirmation{Members: make([]nodeapi.MemberPurge, 1)}, nil
+}
+
+// TestSearchForCopiesNeedsRights matters because a search is costly, and its answer names the archives.
+func TestSearchForCopiesNeedsRights(t *testing.T) {
+	node := guardedtest.NewNode(t)
+	for name, test := range map[string]struct {
+		access             *guardedtest.Access
+		answered, searched bool
+	}{
+		"an operator":       {guardedtest.With("", gates.Operator), true, true},
+		"an auditor":        {guardedtest.With("", gates.Auditor), true, true},
+		"a submitter":       {guardedtest.With("", gates.Submitter), true, false},
+		"the shop's reader": {guardedtest.With("shop", gates.Reader), false, false},
+	} {
+		disks := new(cleanDisks)
+		s := serviceOf(t, node, test.access)
+		s.Acts = disks
+		s.Confirmer = disks
+		res, err := s.GetPurge(t.Context(), &exonodev1.GetPurgeRequest{FirstErased: 1, Sequence: 2})
+		if answered := len(res.GetMembers()) > 0; answered != test.answered {
+			t.Errorf("%s gets %v, %v", name, res, err)
+		}
+		if res.GetSearched() != test.searched || (disks.searches > 0) != test.searched {
+			t.Errorf("%s gets %v after %d searches", name, res, disks.searches)
+		}
+	}
 }

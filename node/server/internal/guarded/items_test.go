@@ -208,3 +208,37 @@ func TestReasonGuessesNoHiddenName(t *testing.T) {
 		}
 	})
 }
+
+// TestUseOfAPermitIsSeenWithThePermit has entries that name their operation only through the permit that they cite.
+func TestUseOfAPermitIsSeenWithThePermit(t *testing.T) {
+	node := newBuiltNode(t)
+	const operation = `{"workspace":"clinic","source":"agent","kind":"tool.execute"}`
+	entries := make(map[string]uint64)
+	for _, kind := range []string{catalog.KindGovernancePermit, catalog.KindGovernanceWarn} {
+		permit := node.act(kind, operation)
+		entries[kind] = permit
+		entries["start of "+kind] = node.act(catalog.KindGovernanceStart, `{}`, permit)
+		entries["forgoing of "+kind] = node.act(catalog.KindGovernanceForgo, `{}`, permit)
+	}
+	clinicAuditor := callerWith("carl", gates.Auditor, gates.Scope{Workspace: "clinic"})
+	auditor := callerWith("ada", gates.Auditor, gates.Scope{})
+	for who, test := range map[string]struct {
+		caller caller
+		want   bool
+	}{
+		"the clinic's auditor":                 {clinicAuditor, true},
+		"the clinic's reader":                  {callerWith("rita", gates.Reader, gates.Scope{Workspace: "clinic"}), false},
+		"the shop's auditor":                   {callerWith("sam", gates.Auditor, gates.Scope{Workspace: "shop"}), false},
+		"an auditor suspended from the shop":   {auditor.suspendedFrom(t, "shop"), true},
+		"an auditor suspended from the clinic": {auditor.suspendedFrom(t, "clinic"), false},
+	} {
+		for name, seq := range entries {
+			if got := test.caller.reads(t, node, seq); got != test.want {
+				t.Errorf("%s reads the %s: %t", who, name, got)
+			}
+		}
+	}
+	if stray := node.act(catalog.KindGovernanceStart, `{}`, node.act(catalog.KindChainEmergency, operation)); clinicAuditor.reads(t, node, stray) {
+		t.Error("the clinic's auditor reads a start that cites no permit")
+	}
+}
