@@ -3,7 +3,11 @@ package stories
 import (
 	"fmt"
 	"testing"
+	"time"
 
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/internal/faults"
+	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/test/sim"
 )
 
@@ -26,5 +30,42 @@ func TestFailedOperationKeepsItsApprovalToItself(t *testing.T) {
 		p.waits(promote(bert, unfit))
 		p.waits(promote(olga, other))
 		refuses(t, promote(olga, unfit), "can't become a voter yet")
+	})
+}
+
+// TestExpiredPermitServesNoRetry lets an approved promotion fail, and repeats it after the day that its permit lasts.
+func TestExpiredPermitServesNoRetry(t *testing.T) {
+	t.Parallel()
+	sim.Test(t, func(t *sim.T) {
+		p := startProtected(t, 1, protectingAll(t))
+		p.voters[0].Stop()
+		p.voters[0].Config.Chaos = true // so that its clock can be set
+		t.Start(p.voters[0])
+		unfit := t.AddStandby(p.voters...)
+		unfit.Config.Chaos = true
+		unfit.Config.Checkpoints.Off = true // a voter must sign checkpoints
+		unfit.Config.Cluster = p.file
+		t.Start(unfit)
+		promote := func() error { return p.as(olga).Promote(t.Context(), unfit.Process().NodeID()) }
+		setClocks := func(ahead time.Duration) {
+			plan := faults.Plan{Clock: faults.Clock{Offset: faults.Duration(ahead)}}
+			t.Must(p.voters[0].Process().Faults().Apply(plan))
+			t.Must(unfit.Process().Faults().Apply(plan))
+			// A node waits a minute before it trusts a new time. The chain's time then follows its next entry.
+			wait.For(t.Context(), 2*time.Minute)
+			tick := chain.Event{Workspace: "shop", Source: "till", ID: ahead.String(), Kind: "app.view"}
+			p.waits(only(p.as(olga).Append(t.Context(), tick)))
+		}
+		t.Await(func() error { return lacking(fmt.Sprint(promote()), []string{"requires 1 approval"}) })
+		first := p.waits(promote())
+		t.Must(p.decide(anna, first, true))
+		refuses(t, promote(), "can't become a voter yet")
+
+		setClocks(23 * time.Hour)
+		refuses(t, promote(), "can't become a voter yet")
+		setClocks(25 * time.Hour)
+		if again := p.waits(promote()); again == first {
+			t.Errorf("the promotion waits for request %d again", first)
+		}
 	})
 }
