@@ -111,6 +111,9 @@ func undeletedSeries(b *exonodev1.Backup) (out []Problem) {
 		}
 		out = append(out, Problem{CodeBackupNotDeleted, severity, "", "in " + b.GetLocation() + ", " + text, remedy})
 	}
+	if len(b.GetSeries()) == 0 && b.GetProblem() != "" { // a user's own job may report only that
+		add(true, b.GetProblem(), byHand)
+	}
 	var overdue []string
 	for _, s := range b.GetSeries() {
 		switch {

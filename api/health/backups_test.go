@@ -71,6 +71,7 @@ func TestBackupFindings(t *testing.T) {
 		"a late series":     {&exonodev1.Backup{Series: series{{Id: "a", Overdue: true}}}, CodeBackupNotDeleted, Warning, "series a is overdue"},
 		"a series stays":    {&exonodev1.Backup{Series: series{{Id: "a", Stays: "keys"}}}, CodeBackupNotDeleted, Notice, "keys"},
 		"it stays too long": {&exonodev1.Backup{Series: series{{Id: "a", Stays: "keys", Overdue: true}}}, CodeBackupNotDeleted, Warning, "keys"},
+		"only a problem":    {&exonodev1.Backup{Problem: "locked"}, CodeBackupNotDeleted, Warning, "locked"},
 	} {
 		reported := func(s *exonodev1.StatusResponse) { s.Backups = []*exonodev1.Backup{c.backup} }
 		got := Judge([]Answer{said("A", "A", "ABC", "ABC", reported)}).Problems

@@ -180,7 +180,8 @@ type Origin struct {
 	Identity *Identity
 }
 
-// Numbering returns a function that adds the suffixes of Delivery.
+// Numbering returns a function to call after Apply, for the records of one request in order. Unless the mapping takes the
+// ID from the record, equal IDs don't mean the same event. So the second record with an ID gets the suffix /2, and so on.
 func (m *Mapping) Numbering() func(*chain.Event) {
 	own := m.id.reads(".") || m.id.reads(digest)
 	uses := make(map[string]int)

@@ -43,7 +43,8 @@ type Result struct {
 	HashedID bool
 }
 
-// Convert is like Events, with the name of records that have none.
+// Convert turns the records of a request into events, in order. unnamed is the name of records that have none. It returns an
+// error if the request is too large.
 func Convert(req *Request, workspace, unnamed string) ([]Result, error) {
 	var named, all batch
 	var results []Result

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/holds"
 	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/internal/text/wording"
 	"github.com/exonode/exonode/node/erasure/erasurereport"
@@ -85,7 +86,12 @@ func (h *holding) run(cmd *cobra.Command, _ []string) error {
 		if err := checkHeld(ctx, c, filter.Kind); err != nil {
 			return err
 		}
-		placed, err := h.place(cmd.Context(), c)
+		var placed client.PlacedHold
+		if holds.Standing(h.request.Selection) && !h.dryRun {
+			placed, err = h.addStanding(ctx, c, &filter)
+		} else {
+			placed, err = h.place(cmd.Context(), c)
+		}
 		if err != nil {
 			return err
 		}
@@ -128,6 +134,20 @@ func holdBound(cmd *cobra.Command, name string, committed *int64, now time.Time)
 	}
 	*committed = t.UnixNano()
 	return 0, nil
+}
+
+// addStanding places a hold that records its filter. That needs no search, so the call keeps to --timeout, and leaves a
+// node that stalls.
+func (h *holding) addStanding(ctx context.Context, c *client.Client, f *chain.Filter) (client.PlacedHold, error) {
+	hold := client.Hold{ID: h.request.ID, Reason: h.request.Reason, Workspace: f.Workspace, Source: f.Source, Kind: f.Kind}
+	if f.TimeFrom != 0 {
+		hold.From = time.Unix(0, f.TimeFrom)
+	}
+	if f.TimeTo != 0 {
+		hold.To = time.Unix(0, f.TimeTo)
+	}
+	added, seq, err := c.AddCountedHold(ctx, hold)
+	return client.PlacedHold{ID: added.ID, Sequence: seq, Covers: added.Covers}, err
 }
 
 // place places or previews a hold on any selection. --timeout must not limit ctx.
