@@ -47,9 +47,9 @@ retain:
 
 // TestThirteenMonths runs three nodes and an archive for 396 days of an injected clock, with expiry, holds and a
 // redaction. The right payloads must then be in no file, and all others must still be there. It takes a minute,
-// so make test-full leaves it to .ci/nightly e2e.
+// so make test-full leaves it to .ci/nightly scripts.
 func TestThirteenMonths(t *testing.T) {
-	level.Nightly(t, "e2e")
+	level.Nightly(t, "scripts")
 	t.Parallel()
 	y := newYears(t)
 	y.run("trust", "export", "--out", y.in("trust.txt"))

@@ -73,7 +73,7 @@ func TestScriptsSmoke(t *testing.T) {
 
 // TestScriptsE2E runs the other scripts that start many processes.
 func TestScriptsE2E(t *testing.T) {
-	level.Nightly(t, "e2e")
+	level.Nightly(t, "scripts")
 	t.Parallel()
 	testscript.Run(t, scriptParams(t, "testdata/e2e"))
 }

@@ -79,7 +79,7 @@ func TestEveryCommandHasAProxyTest(t *testing.T) {
 
 // TestEveryCommandPassesAStrictProxy runs the scripts. It also fails if a command recovers from the proxy's refusal.
 func TestEveryCommandPassesAStrictProxy(t *testing.T) {
-	level.Nightly(t, "e2e")
+	level.Nightly(t, "scripts")
 	t.Parallel()
 	params := scriptParams(t, proxyScripts)
 	params.ContinueOnError = true
