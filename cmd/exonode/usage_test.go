@@ -13,7 +13,7 @@ func TestWrongCommandLine(t *testing.T) {
 	for line, want := range map[string]string{
 		"anchor log --trust p --once --cron x":      "--cron and --once cannot be combined",
 		"anchor log --trust p --once --interval 1h": "--interval and --once cannot be combined",
-		"cluster recover --epoch 3 --checkpoint x":   "--epoch and --checkpoint cannot be combined",
+		"cluster recover --epoch 3 --checkpoint x":  "--epoch and --checkpoint cannot be combined",
 		"receipt":             "0 arguments given, want `exonode receipt SEQUENCE",
 		"anchor verify a b":   "2 arguments given, want `exonode anchor verify URL|DIRECTORY",
 		"catalog show a b c":  "3 arguments given, want `exonode catalog show",
