@@ -12,7 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
-	"github.com/exonode/exonode/internal/text/textfile"
+	"github.com/exonode/exonode/api/intake/csvjson"
 )
 
 // carrier has the statuses that carry a Code.
@@ -115,7 +115,7 @@ func asError(err error) *Error {
 	if ce, ok := errors.AsType[*connect.Error](err); ok {
 		return fromConnect(ce)
 	}
-	switch flaw, flawed := errors.AsType[*textfile.Flaw](err); {
+	switch flaw, flawed := errors.AsType[*csvjson.Flaw](err); {
 	case flawed && flaw.TooLarge:
 		return &Error{Code: TooLarge, Message: flaw.Message, Hint: flaw.Hint}
 	case flawed && flaw.NotUTF8:

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/text/textfile"
+	"github.com/exonode/exonode/api/intake/csvjson"
 )
 
 func TestReasonTravels(t *testing.T) {
@@ -18,7 +18,7 @@ func TestReasonTravels(t *testing.T) {
 	if b, _ := json.Marshal(sent.JSON()); string(b) != `{"code":"too_large","message":"m","reason":"some","payload_limit":100}` {
 		t.Errorf("as JSON: %s", b)
 	}
-	if got := api.AsError(textfile.NotUTF8()).Reason; got != "not_utf8" {
+	if got := api.AsError(csvjson.NotUTF8()).Reason; got != "not_utf8" {
 		t.Errorf("text in another encoding has the reason %q", got)
 	}
 }

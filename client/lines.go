@@ -8,6 +8,7 @@ import (
 	"iter"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/api/intake/csvjson"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/text/textfile"
 )
@@ -18,12 +19,12 @@ type LineFormat string
 // The formats. Except for JSON, they imply LineOptions.Payloads, and blank lines are skipped.
 const (
 	// JSONLines is the default.
-	JSONLines LineFormat = textfile.JSON
+	JSONLines LineFormat = csvjson.JSON
 	// TextLines makes each line a payload of type text/plain, without its line ending.
-	TextLines LineFormat = textfile.Lines
+	TextLines LineFormat = csvjson.Lines
 	// CSVLines makes each row a JSON object of strings. The first row names the columns, and shows
 	// whether commas, semicolons, tabs or bars separate them.
-	CSVLines LineFormat = textfile.CSV
+	CSVLines LineFormat = csvjson.CSV
 )
 
 // LinePosition is where an object begins in the text that EventLines reads.
@@ -83,10 +84,10 @@ type LineOptions struct {
 // (RFC 3339), traceparent and extensions ({"name": value}). Its payload is the value of data, byte for
 // byte. If content_type isn't a JSON type, data must be a string, and the payload is its text.
 func EventLines(r io.Reader, opt LineOptions) iter.Seq2[chain.Event, error] {
-	split := textfile.Split{Format: string(opt.Format), From: textfile.Position(opt.From), Max: cmp.Or(max(opt.MaxLine, 0), textfile.DefaultMax), Growing: opt.Growing}
+	split := csvjson.Split{Format: string(opt.Format), From: csvjson.Position(opt.From), Max: cmp.Or(max(opt.MaxLine, 0), csvjson.DefaultMax), Growing: opt.Growing}
 	return func(yield func(chain.Event, error) bool) {
-		for r, err := range textfile.Records(textfile.Reader(r), split) {
-			if other, ok := errors.AsType[*textfile.FormatError](err); ok {
+		for r, err := range csvjson.Records(textfile.Reader(r), split) {
+			if other, ok := errors.AsType[*csvjson.FormatError](err); ok {
 				yield(chain.Event{}, (*FormatError)(other))
 				return
 			} else if err != nil {
@@ -114,7 +115,7 @@ func EventLines(r io.Reader, opt LineOptions) iter.Seq2[chain.Event, error] {
 }
 
 // eventOf decodes a record.
-func eventOf(r *textfile.Record, opt LineOptions) (chain.Event, error) {
+func eventOf(r *csvjson.Record, opt LineOptions) (chain.Event, error) {
 	var undecoded error
 	if r.Flaw == nil && opt.Format != TextLines && opt.Format != CSVLines {
 		var ev chain.Event
@@ -128,7 +129,7 @@ func eventOf(r *textfile.Record, opt LineOptions) (chain.Event, error) {
 	}
 	ev := chain.Event{Workspace: opt.Workspace, Source: opt.Source, Kind: opt.Kind, Payload: r.Text}
 	if opt.Format == TextLines {
-		ev.ContentType = textfile.ContentType
+		ev.ContentType = csvjson.ContentType
 	}
 	return ev, undecoded
 }

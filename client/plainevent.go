@@ -15,6 +15,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/cloudevents"
+	"github.com/exonode/exonode/api/intake/csvjson"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/internal/text/textfile"
 )
@@ -23,11 +24,11 @@ import (
 // it. It uses the defaults and Payloads of opt. The event shares line's memory. Errors are *api.Error.
 func DecodeLine(line []byte, opt LineOptions) (chain.Event, error) {
 	if !utf8.Valid(line) {
-		return chain.Event{}, api.AsError(textfile.NotUTF8())
+		return chain.Event{}, api.AsError(csvjson.NotUTF8())
 	}
 	if opt.Payloads {
 		if err := json.Unmarshal(line, new(json.RawMessage)); err != nil {
-			return chain.Event{}, &api.Error{Code: api.Malformed, Message: textfile.JSONProblem(err)}
+			return chain.Event{}, &api.Error{Code: api.Malformed, Message: csvjson.JSONProblem(err)}
 		}
 		return chain.Event{Workspace: opt.Workspace, Source: opt.Source, Kind: opt.Kind, Payload: line}, nil
 	}
@@ -73,13 +74,13 @@ func objectMembers(text []byte) ([]member, error) {
 	}
 	dec := json.NewDecoder(bytes.NewReader(text))
 	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
-		return nil, malformed("not a JSON object: %s", textfile.JSONProblem(err))
+		return nil, malformed("not a JSON object: %s", csvjson.JSONProblem(err))
 	}
 	var out []member
 	for dec.More() {
 		t, err := dec.Token()
 		if err != nil {
-			return nil, malformed("%s", textfile.JSONProblem(err))
+			return nil, malformed("%s", csvjson.JSONProblem(err))
 		}
 		name, _ := t.(string) // the decoder accepts no other token here
 		if hasMember(out, name) {
@@ -87,12 +88,12 @@ func objectMembers(text []byte) ([]member, error) {
 		}
 		m := member{name: name}
 		if err := dec.Decode(&m.value); err != nil {
-			return nil, malformed("%s", textfile.JSONProblem(err))
+			return nil, malformed("%s", csvjson.JSONProblem(err))
 		}
 		out = append(out, m)
 	}
 	if _, err := dec.Token(); err != nil {
-		return nil, malformed("%s", textfile.JSONProblem(err))
+		return nil, malformed("%s", csvjson.JSONProblem(err))
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		return nil, malformed("unexpected text after the object")

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/api/intake"
+	"github.com/exonode/exonode/api/intake/csvjson"
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 func TestHeaderOrNot(t *testing.T) {
@@ -20,7 +20,7 @@ func TestHeaderOrNot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, err := range (&intake.Source{Mapping: m}).Records(chain.Event{}, strings.NewReader(text), textfile.Split{Format: textfile.CSV, Max: 999}) {
+		for _, err := range (&intake.Source{Mapping: m}).Records(chain.Event{}, strings.NewReader(text), csvjson.Split{Format: csvjson.CSV, Max: 999}) {
 			if err != nil {
 				return strings.Contains(err.Error(), "--header")
 			}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/cloudevents"
+	"github.com/exonode/exonode/api/intake/csvjson"
 	"github.com/exonode/exonode/api/logtime"
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/chain"
@@ -53,7 +54,7 @@ type Item struct {
 	Err   error
 	// Identity is set for the records of a file.
 	Identity mapping.Identity
-	textfile.Record
+	csvjson.Record
 
 	place string // Origin.Place, unless it is the position
 	line  bool   // Origin.Line
@@ -64,7 +65,7 @@ type Item struct {
 
 // Records yields the records of a text, as events that begin as copies of base. in describes the input; the
 // mapping adds its own settings. An error ends the sequence.
-func (s *Source) Records(base chain.Event, text io.Reader, in textfile.Split) iter.Seq2[*Item, error] {
+func (s *Source) Records(base chain.Event, text io.Reader, in csvjson.Split) iter.Seq2[*Item, error] {
 	if s.Mapping != nil {
 		in.Layout = s.Mapping.Layout()
 		if !in.Certain {
@@ -72,7 +73,7 @@ func (s *Source) Records(base chain.Event, text io.Reader, in textfile.Split) it
 		}
 	}
 	return func(yield func(*Item, error) bool) {
-		for r, err := range textfile.Records(text, in) {
+		for r, err := range csvjson.Records(text, in) {
 			it := &Item{Event: base, Record: r, subject: base.Subject, time: base.ClientTime}
 			if err == nil {
 				it.Err = s.read(it, in.Format)
@@ -121,7 +122,7 @@ func (s *Source) mapRecord(it *Item, format string) error {
 		ev.ID = it.place
 		ev.ContentType = ""
 	}
-	if format == textfile.Lines {
+	if format == csvjson.Lines {
 		fields, err := s.Mapping.Fields(it.Text)
 		if err != nil {
 			return err
@@ -130,12 +131,12 @@ func (s *Source) mapRecord(it *Item, format string) error {
 		if it.line {
 			ev.Payload = fields
 		} else {
-			ev.ContentType = textfile.ContentType
+			ev.ContentType = csvjson.ContentType
 		}
 	}
 	if s.wrap != nil {
-		if ev.ContentType == textfile.ContentType {
-			ev.Payload = textfile.Quote(string(ev.Payload))
+		if ev.ContentType == csvjson.ContentType {
+			ev.Payload = csvjson.Quote(string(ev.Payload))
 			ev.ContentType = ""
 		}
 		ev.Payload = s.wrap(ev.Payload)
@@ -162,7 +163,7 @@ func (s *Source) mapRecord(it *Item, format string) error {
 
 // describe gives a record with stray bytes the workspace, kind, subject and time that it would have without them.
 func (s *Source) describe(it *Item, format string) {
-	mended := Item{Event: it.Event, Record: textfile.Record{At: it.At, Text: it.Mended}}
+	mended := Item{Event: it.Event, Record: csvjson.Record{At: it.At, Text: it.Mended}}
 	if !utf8.Valid(it.Text) {
 		mended.Text = bytes.ToValidUTF8(it.Text, []byte("\ufffd"))
 	}
@@ -229,7 +230,7 @@ func (s *Source) Text(body []byte) ([]byte, error) {
 // or not. room is the number of records that the request may still have, and is lowered.
 func (s *Source) Delivery(base chain.Event, name string, body []byte, room *int) ([]*Item, error) {
 	format := s.formatOf(name, body)
-	in := textfile.Split{Format: format, Max: len(body), Keep: true, Whole: true, Certain: format != textfile.CSV}
+	in := csvjson.Split{Format: format, Max: len(body), Keep: true, Whole: true, Certain: format != csvjson.CSV}
 	if base.ID == "" && strings.Contains(s.Mapping.File().IDFrom, "place") {
 		s.body = mapping.Digest(body)[:16] + "/"
 	}
@@ -239,7 +240,7 @@ func (s *Source) Delivery(base chain.Event, name string, body []byte, room *int)
 		if err != nil { // only the beginning of a table has these
 			return []*Item{wholeBody(base, body, err)}, nil
 		}
-		if it.Err == nil && format == textfile.JSON && it.Text[0] != '{' {
+		if it.Err == nil && format == csvjson.JSON && it.Text[0] != '{' {
 			it.Err = &api.Error{Code: api.Malformed, Message: "the record is not a JSON object"}
 		} else if it.Err == nil {
 			number(&it.Event)
@@ -258,9 +259,9 @@ func (s *Source) Delivery(base chain.Event, name string, body []byte, room *int)
 	}
 	// Only an empty list, or lines that the mapping skips, may leave nothing.
 	switch format {
-	case textfile.CSV:
+	case csvjson.CSV:
 		items = append(items, wholeBody(base, body, errors.New("the table has only one row, which counts as its header")))
-	case textfile.JSON:
+	case csvjson.JSON:
 		if err := json.NewDecoder(bytes.NewReader(body)).Decode(new(json.RawMessage)); err != nil {
 			items = append(items, wholeBody(base, body, errors.New("the body is not JSON")))
 		}
@@ -278,8 +279,8 @@ func (s *Source) formatOf(name string, body []byte) string {
 	format := s.Mapping.Format(name, head)
 	f := s.Mapping.File()
 	expectsText := f.Format != "" || f.Pattern != ""
-	if format == "" || format == textfile.Lines && !expectsText {
-		return textfile.JSON
+	if format == "" || format == csvjson.Lines && !expectsText {
+		return csvjson.JSON
 	}
 	return format
 }
@@ -294,14 +295,14 @@ func wholeBody(base chain.Event, body []byte, err error) *Item {
 	if _, ok := errors.AsType[*api.Error](err); !ok {
 		err = &api.Error{Code: api.Malformed, Message: err.Error()}
 	}
-	return &Item{Event: base, Err: err, Record: textfile.Record{At: textfile.Position{Line: 1}, Raw: body}}
+	return &Item{Event: base, Err: err, Record: csvjson.Record{At: csvjson.Position{Line: 1}, Raw: body}}
 }
 
 // Message returns the records of an event that its sender has described already, as in OTLP and CloudEvents. err
 // is the reason why that event is incomplete, or nil. With a Mapping, its payload is read like a delivery, and
 // the event supplies what the mapping doesn't.
 func (s *Source) Message(ev chain.Event, err error, room *int) ([]*Item, error) {
-	one := &Item{Event: ev, Err: err, Record: textfile.Record{Raw: ev.Payload}, place: ev.ID}
+	one := &Item{Event: ev, Err: err, Record: csvjson.Record{Raw: ev.Payload}, place: ev.ID}
 	readTime(&one.Event)
 	if s.Mapping == nil {
 		return []*Item{one}, nil
@@ -334,7 +335,7 @@ func (s *Source) hasRecords(name string, body []byte) bool {
 	switch {
 	case len(text) == 0:
 		return false
-	case s.formatOf(name, body) != textfile.JSON:
+	case s.formatOf(name, body) != csvjson.JSON:
 		return true
 	case text[0] != '{' && text[0] != '[':
 		return false

@@ -11,9 +11,9 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/intake"
+	"github.com/exonode/exonode/api/intake/csvjson"
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // sample is one form of a built-in mapping's input. testdata/NAME.txt has those of the mapping NAME:
@@ -71,7 +71,7 @@ func (s sample) read(t *testing.T, builtin string) (got []string) {
 		},
 	}}
 	ids := make(map[string]bool)
-	in := textfile.Split{Format: m.Format(s.name, []byte(s.text)), Max: len(s.text)}
+	in := csvjson.Split{Format: m.Format(s.name, []byte(s.text)), Max: len(s.text)}
 	for it, err := range source.Records(chain.Event{}, strings.NewReader(s.text), in) {
 		if err != nil {
 			t.Fatal(err)

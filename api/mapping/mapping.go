@@ -15,9 +15,9 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/cloudevents"
+	"github.com/exonode/exonode/api/intake/csvjson"
 	"github.com/exonode/exonode/api/logtime"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // Mapping is a checked Spec. It is safe for concurrent use.
@@ -26,7 +26,7 @@ type Mapping struct {
 	kind, id, subject, actor, time template
 	workspace, host                template
 	times                          logtime.Options
-	split                          textfile.Layout
+	split                          csvjson.Layout
 	table                          *regexp.Regexp
 	patterns                       []*regexp.Regexp
 	inner, varies, blank, own      []string

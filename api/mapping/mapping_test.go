@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/exonode/exonode/api/intake/csvjson"
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/chain"
-	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 func apply(spec mapping.Spec, zone *time.Location, payload string) (chain.Event, error) {
@@ -107,8 +107,8 @@ func FuzzMapping(f *testing.F) {
 		if err != nil {
 			return
 		}
-		for r := range textfile.Records(strings.NewReader(body), textfile.Split{Max: len(body), Certain: true}) {
-			if r.Check(textfile.JSON) != nil || r.Text[0] != '{' {
+		for r := range csvjson.Records(strings.NewReader(body), csvjson.Split{Max: len(body), Certain: true}) {
+			if r.Check(csvjson.JSON) != nil || r.Text[0] != '{' {
 				return
 			}
 			ev := chain.Event{Workspace: "w", Source: "s", Payload: r.Text}

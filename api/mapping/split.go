@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/internal/text/textfile"
+	"github.com/exonode/exonode/api/intake/csvjson"
 )
 
 // lineField is the field that has the whole of a line that a pattern has split.
@@ -18,7 +18,7 @@ const lineField = "line"
 // setSplit checks the settings that divide an input into records, and a line into fields.
 func (m *Mapping) setSplit() (err error) {
 	s := &m.file
-	if !slices.Contains([]string{"", textfile.JSON, textfile.CSV, textfile.Lines}, s.Format) {
+	if !slices.Contains([]string{"", csvjson.JSON, csvjson.CSV, csvjson.Lines}, s.Format) {
 		return fmt.Errorf("format is %q: choose json, csv or text", s.Format)
 	}
 	header, known := map[string]bool{"": s.Columns == "", "yes": true, "true": true, "no": false, "false": false}[s.Header]
@@ -31,7 +31,7 @@ func (m *Mapping) setSplit() (err error) {
 	case len(slices.Compact(slices.Sorted(slices.Values(columns)))) < len(columns):
 		return errors.New("columns has a name twice")
 	}
-	m.split = textfile.Layout{
+	m.split = csvjson.Layout{
 		Columns:     columns,
 		Numbered:    !header && columns == nil,
 		Renumber:    s.Header != "",
@@ -109,23 +109,23 @@ func (m *Mapping) Format(name string, head []byte) string {
 	case s.Format != "":
 		return s.Format
 	case tableName.MatchString(name):
-		return textfile.CSV
+		return csvjson.CSV
 	case jsonName.MatchString(name), m.ReadsFields() && m.patterns == nil && m.table == nil && !tabular:
-		return textfile.JSON
+		return csvjson.JSON
 	case len(head) == 0:
 		return ""
 	case jsonStart.Match(line):
-		return textfile.JSON
+		return csvjson.JSON
 	case m.table != nil && m.table.Match(head), tabular && m.patterns == nil:
-		return textfile.CSV
+		return csvjson.CSV
 	case m.patterns != nil || !m.ReadsFields():
-		return textfile.Lines
+		return csvjson.Lines
 	}
-	return textfile.JSON
+	return csvjson.JSON
 }
 
 // Layout returns how the mapping divides an input into records. It is for Exonode's own packages.
-func (m *Mapping) Layout() textfile.Layout { return m.split }
+func (m *Mapping) Layout() csvjson.Layout { return m.split }
 
 // Fields returns the payload of a line of text: a JSON object with the groups of the mapping's patterns, and
 // with the line itself. It returns nil if the mapping has no patterns. The error is an *api.Error.
@@ -156,12 +156,12 @@ func (m *Mapping) groups(line string) []byte {
 		for i, value := range values {
 			if name := re.SubexpNames()[i]; name != "" && value != "" && !slices.Contains(names, name) {
 				names = append(names, name)
-				object = fmt.Appendf(object, `"%s":%s,`, name, textfile.Quote(value))
+				object = fmt.Appendf(object, `"%s":%s,`, name, csvjson.Quote(value))
 			}
 		}
 	}
 	if object == nil {
 		return nil
 	}
-	return fmt.Appendf(object, `"%s":%s}`, lineField, textfile.Quote(line))
+	return fmt.Appendf(object, `"%s":%s}`, lineField, csvjson.Quote(line))
 }

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/exonode/exonode/internal/text/textfile"
+	"github.com/exonode/exonode/api/intake/csvjson"
 )
 
 // The values of a template, besides paths.
@@ -206,7 +206,7 @@ func (r *record) inner() *record {
 			r.below.payload = []byte(text)
 		case text == "":
 		case m.split.Columns != nil && (m.table == nil || m.table.MatchString(text)):
-			r.below.payload = textfile.Row([]byte(text), m.split.Columns)
+			r.below.payload = csvjson.Row([]byte(text), m.split.Columns)
 		default:
 			r.below.payload = m.groups(text)
 			r.below.text = cmp.Or(r.below.text, text)

@@ -1,6 +1,5 @@
 // Package textfile reads text however a person or a program saved it: with a byte order mark, in
-// UTF-16, compressed with gzip, or with Windows line endings. Records splits such a text into JSON
-// objects, rows or lines.
+// UTF-16, compressed with gzip, or with Windows line endings.
 package textfile
 
 import (
@@ -204,8 +203,8 @@ var formats = []struct{ start, what, detail string }{
 	{"\x30\x82", "is a certificate or a key in binary form (DER or PKCS #12)", "convert it to PEM"},
 }
 
-// withoutStrays removes the bytes that aren't UTF-8, unless b begins like one of formats.
-func withoutStrays(b []byte) []byte {
+// WithoutStrays removes the bytes that aren't UTF-8, unless b begins like one of formats.
+func WithoutStrays(b []byte) []byte {
 	for _, f := range formats {
 		if bytes.HasPrefix(b, []byte(f.start)) {
 			return b

@@ -8,11 +8,11 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/intake"
+	"github.com/exonode/exonode/api/intake/csvjson"
 	"github.com/exonode/exonode/api/logtime"
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
-	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // fit is what the first records say about the settings of --raw. An entry can't be corrected, and the corrected
@@ -45,11 +45,11 @@ func (f *fit) fits() bool { return f.read && len(f.unmet) == 0 && f.columns.prob
 func (r *linesRun) addToFit(f *fit, h inputRecord) {
 	syntax := string(r.state.Syntax)
 	flaw := h.Check(syntax)
-	if flaw != nil && (syntax != textfile.CSV || flaw.NotUTF8 || flaw.TooLarge) {
+	if flaw != nil && (syntax != csvjson.CSV || flaw.NotUTF8 || flaw.TooLarge) {
 		return // no setting would mend it
 	}
 	f.records++
-	if r.f.raw.Columns != "" && syntax == textfile.CSV {
+	if r.f.raw.Columns != "" && syntax == csvjson.CSV {
 		f.columns.add(h, r.mapping.Layout().Columns)
 	}
 	if f.records == 1 {
@@ -65,7 +65,7 @@ func (r *linesRun) addToFit(f *fit, h inputRecord) {
 		r.keepRefusal(f, h)
 	}
 	allMet := f.sampled && len(f.unmet) == 0
-	unmatchedLine := syntax == textfile.Lines && api.CodeOf(h.Err) == api.Malformed
+	unmatchedLine := syntax == csvjson.Lines && api.CodeOf(h.Err) == api.Malformed
 	if h.Event.Payload == nil || allMet || unmatchedLine {
 		return
 	}
@@ -93,7 +93,7 @@ func (r *linesRun) keepRefusal(f *fit, h inputRecord) {
 	e.Message = fmt.Sprintf("%v: %s", r.placeOf(&h), e.Message)
 	if needsSetting {
 		f.needs = &e
-	} else if h.Event.Payload != nil && string(r.state.Syntax) == textfile.Lines {
+	} else if h.Event.Payload != nil && string(r.state.Syntax) == csvjson.Lines {
 		e.Message += fmt.Sprintf(": %.200q", h.Text)
 	}
 	if f.refused == nil {
@@ -113,7 +113,7 @@ func (r *linesRun) unmet(f *fit, h inputRecord) ([][2]string, func() []string) {
 	if all.Each != "" && h.At.Wrapper == "" && !slices.Contains(strings.Split(all.Each, "|"), ".") {
 		unmet = slices.Insert(unmet, 0, [2]string{"each", all.Each})
 	}
-	if flags.Columns != "" && all.Inner == "" && string(r.state.Syntax) != textfile.CSV {
+	if flags.Columns != "" && all.Inner == "" && string(r.state.Syntax) != csvjson.CSV {
 		unmet = append(unmet, [2]string{"columns", string(all.Columns)})
 	}
 	base := &f.base

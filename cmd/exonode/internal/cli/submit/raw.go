@@ -13,6 +13,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/intake"
+	"github.com/exonode/exonode/api/intake/csvjson"
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
@@ -56,7 +57,7 @@ func (f *rawFlags) register(cmd *cobra.Command) {
 		flags.StringVar(setting.to, setting.name, "", setting.help)
 	}
 	flags.Var((*patterns)(&f.Pattern), "pattern", "regular `expression` whose named groups, such as (?P<user>\\S+), are the fields of a line; repeatable")
-	formats := []string{textfile.JSON, textfile.CSV, textfile.Lines}
+	formats := []string{csvjson.JSON, csvjson.CSV, csvjson.Lines}
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("mapping", cobra.FixedCompletions(mapping.Builtins(), cobra.ShellCompDirectiveDefault))
 }
@@ -88,7 +89,7 @@ func (f rawFlags) mapping(kind, file string) (*mapping.Mapping, error) {
 		return nil, cli.Usagef("--raw: %w", err)
 	case m.ReadsHeaders():
 		return nil, cli.Usagef("--raw: the mapping reads HTTP headers, which only hooks have")
-	case m.ReadsFields() && m.File().Format == textfile.Lines && m.File().Pattern == "":
+	case m.ReadsFields() && m.File().Format == csvjson.Lines && m.File().Pattern == "":
 		return nil, cli.Usagef("--raw: the mapping reads fields, which --format text doesn't have without --pattern")
 	}
 	return m, nil

@@ -12,12 +12,12 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/intake"
+	"github.com/exonode/exonode/api/intake/csvjson"
 	"github.com/exonode/exonode/api/mapping"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/logfollow"
-	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // events yields the events of records, and notes where each begins.
@@ -155,11 +155,11 @@ func (r *linesRun) read(text io.Reader, grows bool) iter.Seq2[inputRecord, error
 	}
 	first := s.Done == 0 || r.f.files != nil
 	// A log that begins later is read unattended, so its format is trusted. A table's header must still be known.
-	trusted := s.Syntax != client.LineFormat(textfile.CSV) && (r.unattended || r.f.raw.Format != "")
-	split := textfile.Split{
+	trusted := s.Syntax != client.LineFormat(csvjson.CSV) && (r.unattended || r.f.raw.Format != "")
+	split := csvjson.Split{
 		Format:  string(s.Syntax),
-		From:    textfile.Position(s.Last),
-		Max:     textfile.DefaultMax,
+		From:    csvjson.Position(s.Last),
+		Max:     csvjson.DefaultMax,
 		Growing: grows,
 		Keep:    r.f.follow,
 		Certain: r.f.follow && (!first || trusted),
@@ -195,7 +195,7 @@ func (r *linesRun) read(text io.Reader, grows bool) iter.Seq2[inputRecord, error
 
 // readError explains an error that ended the input at a line.
 func (r *linesRun) readError(err error, line uint64) error {
-	if other, ok := errors.AsType[*textfile.FormatError](err); ok {
+	if other, ok := errors.AsType[*csvjson.FormatError](err); ok {
 		return r.wrongFormatError(other)
 	}
 	if api.CodeOf(err) != "" {
@@ -222,7 +222,7 @@ func (r *linesRun) changedInputHint() string {
 }
 
 // wrongFormatError says how to submit an input that isn't JSON.
-func (r *linesRun) wrongFormatError(e *textfile.FormatError) error {
+func (r *linesRun) wrongFormatError(e *csvjson.FormatError) error {
 	if e.Command == "" {
 		return cli.Failf(cli.Code(api.Malformed), "", "%w", e)
 	}

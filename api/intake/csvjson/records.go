@@ -1,4 +1,6 @@
-package textfile
+// Package csvjson splits a text into records: the rows of a CSV file, JSON objects, or plain lines. It accepts such
+// files as people and tools really save them. It knows nothing of events: package intake maps each record.
+package csvjson
 
 import (
 	"bufio"
@@ -14,6 +16,8 @@ import (
 	"iter"
 	"regexp"
 	"unicode/utf8"
+
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // The formats that Records splits.
@@ -162,7 +166,7 @@ func (r *Record) Check(format string) *Flaw {
 	err := json.Unmarshal(r.Text, new(json.RawMessage))
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && bytes.Contains(r.Text, []byte("\n")) {
 		line := r.At.Line + uint64(bytes.Count(r.Text[:syntax.Offset], []byte("\n")))
-		return &Flaw{Message: fmt.Sprintf("malformed JSON at line %d: %v", line, Syntax(syntax))}
+		return &Flaw{Message: fmt.Sprintf("malformed JSON at line %d: %v", line, textfile.Syntax(syntax))}
 	}
 	return &Flaw{Message: JSONProblem(err)}
 }
@@ -176,7 +180,7 @@ func JSONProblem(err error) string {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "the text ends within the JSON object"
 	case errors.As(err, &syntax):
-		return fmt.Sprintf("malformed JSON at byte %d: %v", syntax.Offset, Syntax(syntax))
+		return fmt.Sprintf("malformed JSON at byte %d: %v", syntax.Offset, textfile.Syntax(syntax))
 	}
 	return err.Error()
 }

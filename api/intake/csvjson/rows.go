@@ -1,4 +1,4 @@
-package textfile
+package csvjson
 
 import (
 	"bytes"
@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"strings"
+
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // rows splits a text into lines, or into the rows of a table. It skips blank lines.
@@ -36,7 +38,7 @@ func (r *rows) next() (Record, error) {
 			return r.withRaw(p), nil
 		}
 		if first {
-			if problem := Problem(withoutStrays(p.Text)); problem != "" {
+			if problem := textfile.Problem(textfile.WithoutStrays(p.Text)); problem != "" {
 				return p, &FormatError{Problem: problem}
 			}
 			if p.Unfinished && bytes.ContainsRune(p.Text, '\r') {

@@ -1,10 +1,12 @@
-package textfile
+package csvjson
 
 import (
 	"bytes"
 	"errors"
 	"io"
 	"regexp"
+
+	"github.com/exonode/exonode/internal/text/textfile"
 )
 
 // FormatError reports an input that doesn't have the expected format.
@@ -45,7 +47,7 @@ func (o *objects) afterStrays() func() (Record, error) {
 			if o.Keep { // a stray byte must not stop a reader that keeps what it can't read
 				p.Text = bytes.ToValidUTF8(p.Text, nil)
 			}
-			if problem := Problem(p.Text); problem != "" {
+			if problem := textfile.Problem(p.Text); problem != "" {
 				return p, &FormatError{Problem: problem}
 			}
 		}

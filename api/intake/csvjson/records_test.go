@@ -1,4 +1,7 @@
-package textfile_test
+//level:full
+//race:nightly
+
+package csvjson_test
 
 import (
 	"fmt"
@@ -9,14 +12,14 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/exonode/exonode/internal/text/textfile"
+	"github.com/exonode/exonode/api/intake/csvjson"
 )
 
 // split returns the records of a text. One that can't be read shows as its bytes, after a "!".
-func split(t *testing.T, r io.Reader, s textfile.Split) (texts []string, records []textfile.Record) {
+func split(t *testing.T, r io.Reader, s csvjson.Split) (texts []string, records []csvjson.Record) {
 	t.Helper()
 	s.Keep, s.Certain = true, true
-	for r, err := range textfile.Records(r, s) {
+	for r, err := range csvjson.Records(r, s) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -33,11 +36,11 @@ var indented = regexp.MustCompile(`^\t`)
 
 // TestRecords checks each text as a whole, and again from each of its records, as a resumed import reads it.
 func TestRecords(t *testing.T) {
-	each := textfile.Split{Layout: textfile.Layout{Each: []string{"Records", "data.events", "a.b", "pages.1"}}}
-	table := func(l textfile.Layout) textfile.Split { return textfile.Split{Format: textfile.CSV, Layout: l} }
+	each := csvjson.Split{Layout: csvjson.Layout{Each: []string{"Records", "data.events", "a.b", "pages.1"}}}
+	table := func(l csvjson.Layout) csvjson.Split { return csvjson.Split{Format: csvjson.CSV, Layout: l} }
 	long := `{"x":"` + strings.Repeat("y", 300) + `"}`
 	for name, c := range map[string]struct {
-		textfile.Split
+		csvjson.Split
 		text string
 		want []string
 	}{
@@ -52,18 +55,18 @@ func TestRecords(t *testing.T) {
 		"bad records":       {each, "{\"Records\":[{\"a\":\"\xff\"},{\"a\":tru}," + long + ",{}]}", []string{"!{\"a\":\"\xff\"}", `!{"a":tru}`, "!" + long, "{}"}},
 		"stray lines":       {each, "[INFO] one\r\n[1] two\n{\"a\":\n{}", []string{"![INFO] one", "![1] two", `!{"a":`, "{}"}},
 		"comments":          {each, "# one\n{}\n// two\n", []string{"!# one", "{}", "!// two"}},
-		"broken document":   {textfile.Split{Whole: true}, "{\n\"a\": [\n{},\n{}\n}\n", []string{"!{\n\"a\": [\n{},\n{}\n}"}},
+		"broken document":   {csvjson.Split{Whole: true}, "{\n\"a\": [\n{},\n{}\n}\n", []string{"!{\n\"a\": [\n{},\n{}\n}"}},
 
-		"columns":      {table(textfile.Layout{Columns: []string{"a", "b", "c"}}), "a,b,c\n1;0,2;0,\"3\n4\"\n5,6\n1,2,3,4\n", []string{`{"a":"1;0","b":"2;0","c":"3\n4"}`, `{"a":"5","b":"6"}`, "!1,2,3,4"}},
-		"numbered":     {table(textfile.Layout{Numbered: true}), "x;y\nx;y,z\n", []string{`{"column 1":"x","column 2":"y"}`, `{"column 1":"x","column 2":"y,z"}`}},
-		"windows":      {table(textfile.Layout{LastColumn: "M"}), "#TYPE A.B\r\na,b\r\n1,2,\"x\r\ny\"\r\n3,4\r\n", []string{`{"a":"1","b":"2","M":"x\r\ny"}`, `{"a":"3","b":"4"}`}},
-		"rotated":      {textfile.Split{Format: textfile.CSV, Earlier: "a;b"}, "x;y\n1;2\n", []string{`{"a":"x","b":"y"}`, `{"a":"1","b":"2"}`}},
-		"rotated, bad": {textfile.Split{Format: textfile.CSV, Earlier: "a,b"}, "\xff\n1,1\n", []string{"!\xff", `{"a":"1","b":"1"}`}},
-		"new header":   {textfile.Split{Format: textfile.CSV, Earlier: "a,b"}, "c,a\n1,2\n", []string{`{"c":"1","a":"2"}`}},
-		"same names":   {table(textfile.Layout{Renumber: true}), "a,a\n1,2\n", []string{`{"a":"1","a 2":"2"}`}},
-		"json cell":    {table(textfile.Layout{JSONColumns: []string{"j"}}), "j,k\n\"{\"\"n\"\": 1.0}\",{}\n{x,1\n", []string{`{"j":{"n": 1.0},"k":"{}"}`, `{"j":"{x","k":"1"}`}},
+		"columns":      {table(csvjson.Layout{Columns: []string{"a", "b", "c"}}), "a,b,c\n1;0,2;0,\"3\n4\"\n5,6\n1,2,3,4\n", []string{`{"a":"1;0","b":"2;0","c":"3\n4"}`, `{"a":"5","b":"6"}`, "!1,2,3,4"}},
+		"numbered":     {table(csvjson.Layout{Numbered: true}), "x;y\nx;y,z\n", []string{`{"column 1":"x","column 2":"y"}`, `{"column 1":"x","column 2":"y,z"}`}},
+		"windows":      {table(csvjson.Layout{LastColumn: "M"}), "#TYPE A.B\r\na,b\r\n1,2,\"x\r\ny\"\r\n3,4\r\n", []string{`{"a":"1","b":"2","M":"x\r\ny"}`, `{"a":"3","b":"4"}`}},
+		"rotated":      {csvjson.Split{Format: csvjson.CSV, Earlier: "a;b"}, "x;y\n1;2\n", []string{`{"a":"x","b":"y"}`, `{"a":"1","b":"2"}`}},
+		"rotated, bad": {csvjson.Split{Format: csvjson.CSV, Earlier: "a,b"}, "\xff\n1,1\n", []string{"!\xff", `{"a":"1","b":"1"}`}},
+		"new header":   {csvjson.Split{Format: csvjson.CSV, Earlier: "a,b"}, "c,a\n1,2\n", []string{`{"c":"1","a":"2"}`}},
+		"same names":   {table(csvjson.Layout{Renumber: true}), "a,a\n1,2\n", []string{`{"a":"1","a 2":"2"}`}},
+		"json cell":    {table(csvjson.Layout{JSONColumns: []string{"j"}}), "j,k\n\"{\"\"n\"\": 1.0}\",{}\n{x,1\n", []string{`{"j":{"n": 1.0},"k":"{}"}`, `{"j":"{x","k":"1"}`}},
 		"lines": {
-			textfile.Split{Format: textfile.Lines, Layout: textfile.Layout{Skip: regexp.MustCompile(`^--$`), Continues: indented}},
+			csvjson.Split{Format: csvjson.Lines, Layout: csvjson.Layout{Skip: regexp.MustCompile(`^--$`), Continues: indented}},
 			"--\none\n\ttwo\r\n\tthree\n--\nf\xf6ur\n" + long + "\nsix\n\tseven", []string{"one\n\ttwo\n\tthree", "!f\xf6ur", "!" + long, "six\n\tseven"},
 		},
 	} {
@@ -94,13 +97,13 @@ func TestRecords(t *testing.T) {
 func TestManyBrokenLines(t *testing.T) {
 	const lines = 100_000
 	text := strings.Repeat("{\"a\":[\n", lines) + "{}\n"
-	if got, _ := split(t, strings.NewReader(text), textfile.Split{Max: len(text)}); len(got) != lines+1 || got[lines] != "{}" {
+	if got, _ := split(t, strings.NewReader(text), csvjson.Split{Max: len(text)}); len(got) != lines+1 || got[lines] != "{}" {
 		t.Errorf("%d records", len(got))
 	}
 }
 
 func TestScalarsAmongObjects(t *testing.T) {
-	got, _ := split(t, strings.NewReader(`[null,{"a":1},"x]",{},7]`), textfile.Split{Max: 99})
+	got, _ := split(t, strings.NewReader(`[null,{"a":1},"x]",{},7]`), csvjson.Split{Max: 99})
 	if fmt.Sprint(got) != `[null {"a":1} "x]" {} 7]` {
 		t.Error(got)
 	}
@@ -108,7 +111,7 @@ func TestScalarsAmongObjects(t *testing.T) {
 
 // TestGrownRecord checks that lines which a record gains after it was read become a record of their own.
 func TestGrownRecord(t *testing.T) {
-	s := textfile.Split{Format: textfile.Lines, Layout: textfile.Layout{Continues: indented}, Max: 99, Growing: true}
+	s := csvjson.Split{Format: csvjson.Lines, Layout: csvjson.Layout{Continues: indented}, Max: 99, Growing: true}
 	_, first := split(t, strings.NewReader("one\n\ttwo\n"), s)
 	s.From = first[0].At
 	if got, _ := split(t, strings.NewReader("one\n\ttwo\n\tthree\n"), s); !slices.Equal(got, []string{"one\n\ttwo", "\tthree"}) {
@@ -121,12 +124,12 @@ func FuzzRecords(f *testing.F) {
 	f.Add(uint8(1), "a,b\n1,\"2\n\"\n\"")
 	f.Add(uint8(2), "a\n\tb\n")
 	f.Fuzz(func(t *testing.T, format uint8, text string) {
-		s := textfile.Split{
-			Format: []string{textfile.JSON, textfile.CSV, textfile.Lines}[format%3], Whole: format&8 > 0,
-			Max: 40, Keep: true, Layout: textfile.Layout{Numbered: format&4 > 0, Each: []string{"Records", "a.0"}, Continues: indented},
+		s := csvjson.Split{
+			Format: []string{csvjson.JSON, csvjson.CSV, csvjson.Lines}[format%3], Whole: format&8 > 0,
+			Max: 40, Keep: true, Layout: csvjson.Layout{Numbered: format&4 > 0, Each: []string{"Records", "a.0"}, Continues: indented},
 		}
 		n := 0
-		for r := range textfile.Records(strings.NewReader(text), s) {
+		for r := range csvjson.Records(strings.NewReader(text), s) {
 			if n++; n > len(text)+1 || !strings.Contains(text, string(r.Raw)) {
 				t.Fatalf("record %d: %q", n, r.Raw)
 			}

@@ -1,4 +1,4 @@
-package textfile
+package csvjson
 
 import (
 	"bufio"
