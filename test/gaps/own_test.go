@@ -18,7 +18,7 @@ var skippedGates = []struct{ file, old, next, call string }{
 	{
 		// A new route, which forgets the gate.
 		"node/server/maintenance.go", "func postNodeKey(", `func PostQuickNodeKey(ctx context.Context, m Maintenance, q api.NodeKeyRequest) (any, error) {
-			return nil, m.(interface{ QuickNodeKey(context.Context, Caller, string) error }).QuickNodeKey(ctx, callerOf(ctx), q.NodeID)
+			return nil, m.(interface{ QuickNodeKey(context.Context, nodeapi.Caller, string) error }).QuickNodeKey(ctx, callerOf(ctx), q.NodeID)
 		}
 
 		func postNodeKey(`, "replaceKeys",
