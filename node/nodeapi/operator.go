@@ -77,7 +77,7 @@ type Refiller interface {
 	RefillArchive(context.Context, Caller, api.Refill) (api.Refilled, error)
 }
 
-// BackupAdviser is a node that remembers backups for its status. It may have a warning for the backup's writer.
+// BackupAdviser records the report of a backup for the status. It returns a warning for the backup's writer, or "".
 type BackupAdviser interface {
 	AdviseBackup(context.Context, api.BackupReport) (warning string, _ error)
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/exonode/exonode/test/kit/processes"
 )
 
-// The tests named TestPrometheus… have a real Prometheus watch a real cluster. `.ci/nightly alerts` runs them.
+// In the tests named TestPrometheus…, a real Prometheus scrapes a real cluster. `.ci/nightly alerts` runs them.
 
 const (
 	firingUndelivered = `count by (code, severity) (ALERTS{alertname="ExonodeEventsUndelivered", alertstate="firing"})`

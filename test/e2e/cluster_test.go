@@ -25,7 +25,7 @@ import (
 // patience bounds a test; it is for machines that are busy with other things.
 const patience = 4 * time.Minute
 
-// limit is patience, and more for the tests that have a nightly part of their own.
+// limit returns a test's time limit. It is longer if the test has called level.Nightly.
 func limit(t *testing.T) time.Duration {
 	if level.IsNightly(t) {
 		return 5 * patience

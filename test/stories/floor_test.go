@@ -272,7 +272,7 @@ func unpack(t *testing.T, sample string) string {
 func nodesOf(t *sim.T, dir string) []*sim.Node {
 	file, err := node.LoadClusterFile(filepath.Join(dir, "cluster.json"))
 	t.Must(err)
-	time.Sleep(time.Until(file.Genesis.Created.Add(24 * time.Hour)))
+	time.Sleep(time.Until(file.Genesis.Created.Add(24 * time.Hour))) // on virtual time, so it takes none
 	nodes := t.AddCluster(3)
 	for _, n := range nodes {
 		n.Config.Cluster = file

@@ -11,7 +11,7 @@ import (
 	"github.com/exonode/exonode/node/server/internal/visibility"
 )
 
-// unlimited lists the callers who have a role without a scope, or who may read the policy's entries.
+// unlimited lists the callers that have an unscoped role, or that may read the policy's entries.
 const unlimited = "reader auditor operator approver legislator judge submitter system-auditor curbed-auditor curbed-operator"
 
 func TestTeamsHaveTheScopeOfTheirItems(t *testing.T) {
