@@ -200,3 +200,27 @@ func TestListen(t *testing.T) {
 		}
 	}
 }
+
+// TestMapsAsANodeDoes checks that an event keeps its time through a relay, also if that isn't written as RFC 3339 asks.
+func TestMapsAsANodeDoes(t *testing.T) {
+	dir := t.TempDir()
+	address := "unix:" + filepath.Join(dir, "node")
+	node(t, address)
+	socket, _ := start(t, dir, address, relay.Config{Wait: time.Minute})
+	direct := connect(t, address)
+	want := time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC).UnixNano()
+
+	for id, target := range map[string]string{"direct": address, "relayed": socket} {
+		body := strings.Replace(plain, `"id":"1"`, `"id":"`+id+`","time":"2026-01-31 13:00:00 +0100"`, 1)
+		if status, text := post(t, target, "/v1/events", body); status != http.StatusCreated {
+			t.Fatalf("%s: status %d: %s", id, status, text)
+		}
+		head, err := direct.Head(t.Context())
+		must(t, err)
+		entry, err := direct.Get(t.Context(), head.Size-1)
+		must(t, err)
+		if entry.Header.ID != id || entry.Header.ClientTime != want {
+			t.Errorf("%s: the entry %s has the time %d, want %d", id, entry.Header.ID, entry.Header.ClientTime, want)
+		}
+	}
+}
