@@ -151,7 +151,7 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	o.askMembers(ctx, status)
 	status.Upkeep = o.upkeep.lists(ctx)
 	if status.Upkeep != nil {
-		status.Upkeep.Enforcement = operations.Assess(o.store.view().Gates(), o.upkeep.doubtfulMembers())
+		status.Upkeep.PolicyGaps = operations.GapsInForce(o.store.view().Gates())
 	}
 }
 

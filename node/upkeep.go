@@ -35,8 +35,6 @@ type upkeep struct {
 	// reported has what the other members have said of themselves, by node ID. They were asked at askedAt.
 	reported map[string]runout.Node
 	askedAt  time.Time
-	// answered is set for the members that answered then.
-	answered map[string]bool
 	// roster is the last result of Roster, since a list of requests needs it for each.
 	roster   runout.Roster
 	rosterOf rosterKey

@@ -63,18 +63,15 @@ func (u *upkeep) askNodes(ctx context.Context, maxAge time.Duration) {
 	}
 	wg.Wait()
 	reported := make(map[string]runout.Node)
-	answered := make(map[string]bool)
 	for i, id := range others {
 		reported[id] = answers[i]
 		if failures[i] != nil {
 			reported[id] = earlier[id]
 		}
-		answered[id] = failures[i] == nil
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.reported = reported
-	u.answered = answered
 }
 
 // nodes returns what is known of each member, sorted by name.

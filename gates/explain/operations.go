@@ -13,15 +13,12 @@ type Operation struct {
 	Name   string `json:"name,omitempty"`
 	Reason string `json:"reason,omitempty"`
 	Cases  []Case `json:"cases,omitempty"`
-	// Guarded is set if the operator repeats the command after its approval. Doubt then says why some members may not
-	// enforce that, or is "".
-	Guarded bool   `json:"guarded,omitempty"`
-	Doubt   string `json:"doubt,omitempty"`
+	// Guarded is set if the operator repeats the command after its approval.
+	Guarded bool `json:"guarded,omitempty"`
 }
 
-// Operations explains the operations that change something, except for submitting events. doubt says why rotations and
-// promotions may not wait, or is "". time is as for Gates.
-func Operations(s gates.State, doubt string, time int64) (list []Operation) {
+// Operations explains the operations that change something, except for submitting events. time is as for Gates.
+func Operations(s gates.State, time int64) (list []Operation) {
 	for _, o := range operations.All() {
 		if o.Way == operations.Events {
 			continue
@@ -31,10 +28,7 @@ func Operations(s gates.State, doubt string, time int64) (list []Operation) {
 			explained.Name = o.Name
 			explained.Cases = Kind(s, gates.Event{Workspace: catalog.SystemWorkspace, Kind: o.Name, Time: time}, "")
 		}
-		if operations.Guards(s.Policy(), o.Name) {
-			explained.Guarded = true
-			explained.Doubt = doubt
-		}
+		explained.Guarded = operations.Guards(s.Policy(), o.Name)
 		list = append(list, explained)
 	}
 	return list

@@ -99,20 +99,18 @@ func TestMark(t *testing.T) {
 	}
 }
 
-func TestAssess(t *testing.T) {
+func TestGapsInForce(t *testing.T) {
 	p, _ := parse(t, "protect: [{what: cluster.promote}]")
 	operator := gates.Grant{Principal: "olga", Role: gates.Operator}
 	submitter := gates.Grant{Principal: "olga", Role: gates.Submitter, Scope: gates.Scope{Workspace: operations.Workspace}}
 	for _, test := range []struct {
-		grants  []gates.Grant
-		members operations.Members
-		want    string
+		grants []gates.Grant
+		want   string
 	}{
-		{[]gates.Grant{operator, submitter}, operations.Members{}, "[]"},
-		{[]gates.Grant{operator}, operations.Members{}, "no operator can ask to promote a standby"},
-		{[]gates.Grant{operator, submitter}, operations.Members{Silent: []string{"n3"}}, "no answer from n3"},
+		{[]gates.Grant{operator, submitter}, "[]"},
+		{[]gates.Grant{operator}, "no operator can ask to promote a standby"},
 	} {
-		got := fmt.Sprint(operations.Assess(gates.Sketch(p, catalog.Set{}, test.grants), test.members).Gaps)
+		got := fmt.Sprint(operations.GapsInForce(gates.Sketch(p, catalog.Set{}, test.grants)))
 		if !strings.Contains(got, test.want) {
 			t.Errorf("got %s, want %q", got, test.want)
 		}

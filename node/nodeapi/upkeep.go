@@ -27,22 +27,16 @@ type Upkeeper interface {
 	RevokeExpired(ctx context.Context, caller Caller, id string) (uint64, error)
 }
 
-// Enforcer is a node that knows how far its cluster enforces the policy in force.
-type Enforcer interface {
-	// Enforcement asks the members, if the policy protects a guarded operation. It is safe for concurrent use.
-	Enforcement(context.Context) operations.Enforcement
-}
-
 // Upkeep has the lists of its message in exonode.proto.
 type Upkeep struct {
 	RunningOut  []runout.Item
 	Undelivered []undelivered.Report
-	Enforcement operations.Enforcement
+	PolicyGaps  []operations.Gap
 }
 
 // Nameless returns the lists for a caller who may not list tokens.
 func (u *Upkeep) Nameless() *Upkeep {
-	return &Upkeep{runout.Nameless(u.RunningOut), undelivered.Nameless(u.Undelivered), u.Enforcement}
+	return &Upkeep{runout.Nameless(u.RunningOut), undelivered.Nameless(u.Undelivered), u.PolicyGaps}
 }
 
 // upkeepToProto returns u as a message, and nil for nil.
@@ -50,8 +44,8 @@ func upkeepToProto(u *Upkeep) *exonodev1.Upkeep {
 	if u == nil {
 		return nil
 	}
-	out := &exonodev1.Upkeep{Enforcement: &exonodev1.Enforcement{Doubt: u.Enforcement.Doubt}}
-	for _, g := range u.Enforcement.Gaps {
+	out := &exonodev1.Upkeep{Enforcement: new(exonodev1.Enforcement)}
+	for _, g := range u.PolicyGaps {
 		out.Enforcement.Gaps = append(out.Enforcement.Gaps, &exonodev1.PolicyGap{Name: g.Name, Problem: g.Problem, Remedy: g.Remedy})
 	}
 	for _, i := range u.RunningOut {

@@ -49,5 +49,4 @@ type Node interface {
 	nodeapi.BackupAdviser
 	nodeapi.Tokens
 	nodeapi.Upkeeper
-	nodeapi.Enforcer
 }

@@ -2585,7 +2585,6 @@ components:
         reason: {type: string, description: Why no policy can protect it.}
         cases: {type: array, items: {$ref: '#/components/schemas/Case'}}
         guarded: {type: boolean, description: The operator repeats the call once it is approved.}
-        doubt: {type: string, description: Why some members may not enforce the cases.}
     PolicyGap:
       type: object
       description: An item of the policy that doesn't do what it says.

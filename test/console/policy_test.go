@@ -73,8 +73,6 @@ func TestPolicyOperations(t *testing.T) {
 	p.eval(nil, `void (onresize = () => document.querySelector(".operations").scrollIntoView())`)
 	p.looks("policy-operations")
 	p.eval(nil, `onresize = null`)
-	must(t, c.Kill("n3"))
-	p.sees("no answer from n3")
 	p.show("policy/change")
 	p.click("What one person can do alone")
 	p.sees("One person alone can rotate the cluster's secret")

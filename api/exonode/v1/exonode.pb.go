@@ -4001,8 +4001,6 @@ func (x *Upkeep) GetEnforcement() *Enforcement {
 // Enforcement says how far a cluster keeps the promises of its policy.
 type Enforcement struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Why rotations and promotions may not wait for approval, whatever the policy says. It is empty if every member enforces that.
-	Doubt string `protobuf:"bytes,1,opt,name=doubt,proto3" json:"doubt,omitempty"`
 	// The items of the policy in force that don't do what they say.
 	Gaps          []*PolicyGap `protobuf:"bytes,2,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4037,13 +4035,6 @@ func (x *Enforcement) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Enforcement.ProtoReflect.Descriptor instead.
 func (*Enforcement) Descriptor() ([]byte, []int) {
 	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
-}
-
-func (x *Enforcement) GetDoubt() string {
-	if x != nil {
-		return x.Doubt
-	}
-	return ""
 }
 
 func (x *Enforcement) GetGaps() []*PolicyGap {
@@ -8239,10 +8230,9 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\vrunning_out\x18\x01 \x03(\v2\x16.exonode.v1.RunningOutR\n" +
 	"runningOut\x129\n" +
 	"\vundelivered\x18\x02 \x03(\v2\x17.exonode.v1.UndeliveredR\vundelivered\x129\n" +
-	"\venforcement\x18\x03 \x01(\v2\x17.exonode.v1.EnforcementR\venforcement\"N\n" +
-	"\vEnforcement\x12\x14\n" +
-	"\x05doubt\x18\x01 \x01(\tR\x05doubt\x12)\n" +
-	"\x04gaps\x18\x02 \x03(\v2\x15.exonode.v1.PolicyGapR\x04gaps\"Q\n" +
+	"\venforcement\x18\x03 \x01(\v2\x17.exonode.v1.EnforcementR\venforcement\">\n" +
+	"\vEnforcement\x12)\n" +
+	"\x04gaps\x18\x02 \x03(\v2\x15.exonode.v1.PolicyGapR\x04gapsJ\x04\b\x01\x10\x02\"Q\n" +
 	"\tPolicyGap\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x16\n" +

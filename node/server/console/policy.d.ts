@@ -99,7 +99,7 @@ type DescribedPolicy = {
 	gaps?: { name: string; problem: string; remedy: string }[];
 };
 
-type ApiOperation = { action: string; name?: string; reason?: string; cases?: Case[]; guarded?: boolean; doubt?: string };
+type ApiOperation = { action: string; name?: string; reason?: string; cases?: Case[]; guarded?: boolean };
 
 type Proposal = { sequence: string; actor: string; workspace: string; gate: string; state: string };
 

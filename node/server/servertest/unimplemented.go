@@ -8,7 +8,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/checkpoint"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/gates/operations"
 	"github.com/exonode/exonode/node/ledger/seek"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/upkeep/runout"
@@ -137,6 +136,3 @@ func (*Node) Roster(gates.State) runout.Roster { return runout.Roster{} }
 
 // RevokeExpired implements nodeapi.Upkeeper. It knows no expired token.
 func (*Node) RevokeExpired(context.Context, nodeapi.Caller, string) (uint64, error) { return 0, nil }
-
-// Enforcement implements nodeapi.Enforcer. It finds no gap.
-func (*Node) Enforcement(context.Context) operations.Enforcement { return operations.Enforcement{} }

@@ -95,15 +95,15 @@ func (s *Service) ExplainPolicy(r *http.Request) (any, error) {
 	if s.Reader.Visibility(ctx).Governs() && !s.Reader.Limited(ctx) { // other callers may not list who has a role
 		state = now.Supposing(state)
 	}
-	enforcement := operations.Enforcement{Gaps: operations.Gaps(policy)}
+	gaps := operations.Gaps(policy)
 	if p.Hash == now.PolicyHash() {
-		enforcement = s.Node.Enforcement(ctx)
+		gaps = operations.GapsInForce(now)
 	}
 	time := s.Reader.Now().UnixNano()
 	return PolicyJSON{
 		Revision: p.Revision, Sequence: p.Sequence, Time: since, Hash: p.Hash, Document: string(document), Policy: p.Document, BuiltIn: builtIn.Encode(),
 		Gates: explain.Gates(state, api.DefaultWorkspace, time), Periods: periodsInWords(policy),
-		Operations: explain.Operations(state, enforcement.Doubt, time), Gaps: enforcement.Gaps,
+		Operations: explain.Operations(state, time), Gaps: gaps,
 	}, nil
 }
 

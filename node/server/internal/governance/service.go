@@ -40,7 +40,6 @@ type Service struct {
 type Node interface {
 	nodeapi.Calls
 	nodeapi.Tokens
-	nodeapi.Enforcer
 
 	Seal(ctx context.Context, caller nodeapi.Caller, act nodeapi.Act) (nodeapi.Ack, error)
 	Decide(ctx context.Context, caller nodeapi.Caller, d nodeapi.Decision) (seq uint64, decided bool, err error)

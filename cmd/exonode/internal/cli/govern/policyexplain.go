@@ -49,11 +49,8 @@ earlier events.` + operationsHelp(),
 			return cli.Usagef("--data is not valid JSON")
 		}
 		e.Time = time.Now().UnixNano()
-		answer := func(s gates.State, doubt func() string) error {
+		answer := func(s gates.State) error {
 			v := explanation{Kind: e.Kind}
-			if e.Workspace == catalog.SystemWorkspace && operations.Guards(s.Policy(), e.Kind) {
-				v.Doubt = doubt()
-			}
 			if given {
 				v.one(s, e, []byte(data))
 			} else {
@@ -66,14 +63,14 @@ earlier events.` + operationsHelp(),
 			if err != nil {
 				return err
 			}
-			return answer(gates.Sketch(p, catalog.Set{}, explain.Placeholder()), func() string { return "" })
+			return answer(gates.Sketch(p, catalog.Set{}, explain.Placeholder()))
 		}
 		return a.WithClient(cmd, func(ctx context.Context, c *client.Client) error {
 			s, err := sketch(ctx, c, e.Kind)
 			if err != nil {
 				return err
 			}
-			return answer(s, func() string { return enforcementDoubt(ctx, c) })
+			return answer(s)
 		})
 	}
 	flags := cmd.Flags()
@@ -173,8 +170,6 @@ func sketch(ctx context.Context, c *client.Client, kind string) (s gates.State, 
 type explanation struct {
 	Kind  string         `json:"kind"`
 	Cases []explain.Case `json:"cases"`
-	// Doubt says why the cluster may not enforce the cases.
-	Doubt string `json:"doubt,omitempty"`
 }
 
 // one explains a given event.
@@ -208,9 +203,6 @@ func (v *explanation) one(s gates.State, given gates.Event, payload []byte) {
 }
 
 func (v explanation) print(p *cli.Page) {
-	if v.Doubt != "" {
-		p.Printf("%s: the policy is %s. Otherwise:\n", v.Kind, v.Doubt)
-	}
 	asks := 0
 	for _, c := range v.Cases {
 		outcome := map[string]string{

@@ -38,7 +38,7 @@ export function operations(p) {
 	const row = (/** @type {ApiOperation} */ o) => [
 		o.action,
 		o.name && code(o.name),
-		o.cases ? [o.cases.map(needs), o.doubt && h("div", { class: "alarm" }, o.doubt)] : `never waits: ${o.reason}`,
+		o.cases ? o.cases.map(needs) : `never waits: ${o.reason}`,
 	];
 	return (
 		p.operations &&
