@@ -17,6 +17,12 @@ const (
 	NotRequester      Reason = "not_requester"      // ask the requester to withdraw the request
 )
 
+// The reasons of Unauthorized for a sign-in. The chain records only these, since the messages may quote a person's claims.
+const (
+	IDTokenInvalid      Reason = "id_token_invalid"      // get another one: this one is malformed, forged or expired
+	IdentityNotAccepted Reason = "identity_not_accepted" // the policy doesn't accept the token's issuer or claims
+)
+
 // The reasons of NotComparable say what happened to the earlier event with the ID.
 const (
 	EventErased  Reason = "event_erased"  // its payload is gone: it was redacted, has expired or is lost

@@ -162,6 +162,20 @@ func TestRejectedRecordsAreCounted(t *testing.T) {
 	expect()
 }
 
+// TestRefusedSignInRecordsNoClaim checks also the message of a leader that sends no reason.
+func TestRefusedSignInRecordsNoClaim(t *testing.T) {
+	for reason, want := range map[api.Reason]string{api.IdentityNotAccepted: "identity_not_accepted", "": "unauthorized"} {
+		w := newWatched(t, nil)
+		refusal := &api.Error{Code: api.Unauthorized, Reason: reason, Message: `its claim email is "zoe@example.com"`}
+		if err := w.RecordUnauthorized(nodeapi.Caller{Credential: "oidc"}, "192.0.2.1", refusal); !strings.Contains(err.Error(), "zoe@") {
+			t.Errorf("the caller gets %v", err)
+		}
+		if len(w.records) != 1 || strings.Contains(w.records[0], "zoe") || !strings.Contains(w.records[0], `"reason":"`+want+`"`) {
+			t.Errorf("recorded %s, want only the reason %s", w.records, want)
+		}
+	}
+}
+
 // certified returns a certificate for a key that is valid for one hour from the given time.
 func certified(t *testing.T, key ed25519.PrivateKey, from time.Time) nodeapi.Secret {
 	t.Helper()

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -45,7 +46,11 @@ func (a *Access) RecordUnauthorized(caller nodeapi.Caller, remote string, err er
 		return err
 	}
 	method, _, _ := strings.Cut(caller.Credential, ":")
-	a.note(attempt{kind: catalog.KindAuthAttempt, principal: caller.Principal, method: method, resource: remote, reason: e.Message})
+	reason := e.Message
+	if method == "oidc" { // the message may quote an email address or another claim, and nobody can erase this entry
+		reason = cmp.Or(string(e.Reason), string(e.Code))
+	}
+	a.note(attempt{kind: catalog.KindAuthAttempt, principal: caller.Principal, method: method, resource: remote, reason: reason})
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.hosts) < 4*maxAttempts || a.hosts[remote] > 0 {

@@ -87,7 +87,7 @@ func (a *Acts) identify(ctx context.Context, policy *gates.Policy, tokens idtoke
 		return who, "", err
 	}
 	if !policy.Trusts(issuer) {
-		return who, "", fmt.Errorf("the policy does not accept ID tokens of issuer %.200q", issuer)
+		return who, "", notAccepted{fmt.Errorf("the policy does not accept ID tokens of issuer %.200q", issuer)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, providerTimeout)
 	defer cancel()
@@ -109,11 +109,11 @@ func (a *Acts) identify(ctx context.Context, policy *gates.Policy, tokens idtoke
 		case (errors.Is(err, idtoken.ErrAccessRefused) || errors.Is(err, idtoken.ErrUnavailable)) && lacksOnlyGroups(policy, issuer, claims, missing):
 			unasked = ", and the leader failed to " + err.Error()
 		default:
-			return who, "", fmt.Errorf("the ID token lacks %.200s: %w", strings.Join(missing, ", "), err)
+			return who, "", notAccepted{fmt.Errorf("the ID token lacks %.200s: %w", strings.Join(missing, ", "), err)}
 		}
 	}
 	if who, err = policy.Identify(issuer, claims); err != nil {
-		return who, "", fmt.Errorf("%w%s", err, unasked)
+		return who, "", notAccepted{fmt.Errorf("%w%s", err, unasked)}
 	}
 	name := who.Item.GroupsIn()
 	switch {
@@ -157,12 +157,21 @@ func warnings(texts ...string) string {
 	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
 }
 
+// notAccepted is the error for an ID token whose issuer or claims the policy doesn't accept.
+type notAccepted struct{ error }
+
+func (e notAccepted) Unwrap() error { return e.error }
+
 func notSignedIn(err error) error {
 	if errors.Is(err, idtoken.ErrUnavailable) {
 		return &api.Error{Code: api.NotReady, Message: err.Error(), Hint: "retry later, and check that the nodes can reach the provider"}
 	}
+	reason := api.IDTokenInvalid
+	if errors.As(err, new(notAccepted)) {
+		reason = api.IdentityNotAccepted
+	}
 	return &api.Error{
-		Code: api.Unauthorized, Message: err.Error(),
+		Code: api.Unauthorized, Reason: reason, Message: err.Error(),
 		Hint: "use a current ID token that an item of the policy's sign_in accepts; `exonode login --help` explains the items",
 	}
 }

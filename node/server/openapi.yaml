@@ -1843,6 +1843,7 @@ components:
           type: string
           description: |
             Tells errors with the same code apart: credential_missing, credential_unknown, credential_expired, not_approver,
+            id_token_invalid, identity_not_accepted,
             not_requester, older_rules, event_erased, event_refused, event_sealed, node_stale, rehearsal, workspace_rate,
             too_many_denials, epoch_lost or not_utf8. docs/API.md explains them. Later versions may add more.
         message: {type: string}

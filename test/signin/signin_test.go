@@ -241,7 +241,10 @@ func (w *world) userInfo(t *testing.T) {
 	if out := tim.fails("login --access-token-file "+refused, "(?s).*no such file.*"); strings.Contains(out, refused) {
 		t.Errorf("the error repeats the token: %s", out)
 	}
-	w.founder(t, "olga").eventually("list --workspace system --kind auth.attempt -o json", "refused the access token")
+	w.founder(t, "olga").eventually("list --workspace system --kind auth.attempt -o json", "identity_not_accepted")
+	if attempts := w.founder(t, "olga").ok("list --workspace system --kind auth.attempt -o json", `(?s).*`); strings.Contains(attempts, "@") {
+		t.Errorf("a refused sign-in has recorded an address: %s", attempts)
+	}
 	w.nowhere(t, append(w.provider.accessTokens(), refused)...)
 }
 
@@ -317,7 +320,12 @@ func (w *world) refusals(t *testing.T) {
 		"this is not an ID token":             "hello",
 	} {
 		w.user(t, "stranger", "EXONODE_ID_TOKEN="+token).fails("login", reason)
+	}
+	for _, reason := range []string{"id_token_invalid", "identity_not_accepted"} {
 		w.founder(t, "olga").eventually("list --workspace system --kind auth.attempt -o json", reason)
+	}
+	if attempts := w.founder(t, "olga").ok("list --workspace system --kind auth.attempt -o json", `(?s).*`); strings.Contains(attempts, "refs/heads/fix") {
+		t.Errorf("a refused sign-in has recorded a claim: %s", attempts)
 	}
 }
 
