@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/internal/timing/wait"
 )
 
-// warnOfHashedIDs warns once of each hook whose IDs derive from content, if the policy has erasable names. Both the hooks
+// warnOfHashedIDs warns once of each hook whose IDs show a hash of their record, if the policy has erasable names. Both the hooks
 // and the policy can change at any time.
 func (s *storage) warnOfHashedIDs(ctx context.Context) error {
 	hooks := s.cfg.API.Hooks
@@ -27,7 +27,7 @@ func (s *storage) warnOfHashedIDs(ctx context.Context) error {
 			hooks = file.Hooks()
 		}
 		for _, name := range slices.Sorted(maps.Keys(hooks)) {
-			hashes := hooks[name].Mapping.HashesIDs()
+			hashes := hooks[name].Mapping.ShowsDigests()
 			if hashes && !warned[name] {
 				s.log.Warn(intake.HashedIDs, "hook", name, "remedy", intake.HashedIDsRemedy)
 			}

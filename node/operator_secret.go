@@ -91,3 +91,6 @@ func secretError(err error) error {
 	}
 	return err
 }
+
+// HookSecret implements nodeapi.HookSecrets. It changes with the cluster's secret.
+func (o *operator) HookSecret() []byte { return o.net.secret.current().HookSecret() }

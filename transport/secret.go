@@ -20,6 +20,7 @@ var base32Lower = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPad
 // BLAKE3 derive-key contexts, one for each use of the cluster's secret, and one
 // for the tag that tells clusters apart.
 const (
+	contextHooks  = "github.com/exonode/exonode 2027 secret for the IDs of hooks v1"
 	contextGossip = "github.com/exonode/exonode 2026 gossip key v1"
 	contextJoin   = "github.com/exonode/exonode 2026 join proof key v1"
 	contextTag    = "github.com/exonode/exonode 2026 cluster tag v1"
@@ -76,6 +77,9 @@ func (s Secret) IsZero() bool { return s.key == nil }
 
 // GossipKey returns the 32-byte key that encrypts gossip (AES-256).
 func (s Secret) GossipKey() []byte { return s.derive(contextGossip) }
+
+// HookSecret returns the secret from which hooks derive the key for their IDs.
+func (s Secret) HookSecret() []byte { return s.derive(contextHooks) }
 
 // String returns a placeholder.
 func (Secret) String() string { return "[secret]" }

@@ -269,6 +269,12 @@ func (s *Source) Delivery(base chain.Event, name string, body []byte, room *int)
 	return items, nil
 }
 
+// HashesDelivery reports whether the ID of a hook's record is a hash that the mapping didn't ask for: that of the record
+// if there is no id-from, or that of the whole body, which the value place contains.
+func (s *Source) HashesDelivery(it *Item) bool {
+	return s.Mapping.File().IDFrom == "" || s.body != "" && strings.Contains(it.Event.ID, s.body)
+}
+
 // formatOf returns the format of a request's body. It is text only if the mapping expects that: otherwise, broken
 // JSON would pass for a line.
 func (s *Source) formatOf(name string, body []byte) string {

@@ -130,9 +130,15 @@ func (m *Mapping) ReadsFields() bool { return m.reads(".") }
 // ReadsHeaders reports whether the mapping needs an HTTP request.
 func (m *Mapping) ReadsHeaders() bool { return m.reads(headerPrefix) }
 
-// HashesIDs reports whether a delivery's records can get IDs that are hashes of their content. In a delivery, the value
+// HashesIDs reports whether the mapping can derive IDs that are hashes of a record's content. In a delivery, the value
 // place has a hash of the body.
 func (m *Mapping) HashesIDs() bool { return m.id == nil || m.IDReadsDigest() || m.id.reads(place) }
+
+// ShowsDigests reports whether a hook can record IDs with a plain hash of a record. Hooks hide an ID that has the value place.
+func (m *Mapping) ShowsDigests() bool {
+	alwaysPlace := func(p part) bool { return len(p.values) > 0 && p.values[0] == place }
+	return m.IDReadsDigest() && !slices.ContainsFunc(m.id, alwaysPlace)
+}
 
 // IDReadsDigest reports whether IDFrom has the value digest.
 func (m *Mapping) IDReadsDigest() bool { return m.id.reads(digest) }

@@ -107,3 +107,8 @@ type ArchivePurge struct {
 func PurgeToProto(m MemberPurge) *exonodev1.MemberPurge {
 	return &exonodev1.MemberPurge{NodeId: m.NodeID, Name: m.Name, Answers: m.Answers, Gone: optionalTime(m.Gone), Problem: m.Problem}
 }
+
+// HookSecrets gives the secret with which unsigned hooks key their IDs. All nodes have the same one, and no reader knows it.
+type HookSecrets interface {
+	HookSecret() []byte
+}

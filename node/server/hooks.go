@@ -116,7 +116,7 @@ func (s *service) postHook(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithValue(r.Context(), callerKey{}, caller), s.cfg.RequestTimeout)
 	defer cancel()
-	settings := ingest.Hook{Mapping: hook.Mapping, Workspace: hook.Workspace, Source: hook.Source}
+	settings := ingest.Hook{Mapping: hook.Mapping, Workspace: hook.Workspace, Source: hook.Source, Secret: s.idSecret(&hook)}
 	outcomes, err := s.ingest.Deliver(ctx, settings, r.Header, body)
 	if err != nil {
 		s.hookFailed(name, err)
@@ -196,8 +196,17 @@ func (s *service) sender(r *http.Request) (caller nodeapi.Caller, err error) {
 	return caller, s.admit(r, caller, err, submits, true)
 }
 
+// idSecret returns the secret that keys the IDs of a verified delivery. A signed one uses its signing secret, so that a
+// replay is a duplicate for as long as its signature counts.
+func (s *service) idSecret(hook *Hook) []byte {
+	if hook.Signature != nil {
+		return []byte(hook.Signature.key)
+	}
+	return s.node.HookSecret()
+}
+
 // delivery returns the principal of a delivery, and its body. It neither decompresses nor parses the body of
-// an unknown sender.
+// an unknown sender. It sets the hook's Signature to the version that matches.
 func (s *service) delivery(w http.ResponseWriter, r *http.Request, hook *Hook) (caller nodeapi.Caller, body []byte, err error) {
 	access := s.cfg.Access
 	if hook.Signature == nil {
@@ -216,6 +225,7 @@ func (s *service) delivery(w http.ResponseWriter, r *http.Request, hook *Hook) (
 			if err != nil {
 				return err
 			}
+			hook.Signature = signature
 			return matches(body)
 		})
 	}

@@ -30,6 +30,15 @@ func (s recordSubmitter) Repeats(ctx context.Context, from *intake.Source, it *i
 	return from.Repeats(it, func() []byte { return s.payload(ctx, taken) })
 }
 
+// Taken implements ingest.Submitter.
+func (s recordSubmitter) Taken(ctx context.Context, key chain.Key) (bool, error) {
+	_, err := s.cfg.Node.Lookup(ctx, key)
+	if api.CodeOf(err) == api.NotFound {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // Answered implements ingest.Submitter.
 func (s recordSubmitter) Answered(ctx context.Context, items []*intake.Item, acks []nodeapi.Ack) {
 	var about subjects

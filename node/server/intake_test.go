@@ -59,7 +59,7 @@ func (r intakeRig) entries() (list []chain.Event) {
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		list = append(list, chain.Event{Kind: h.Kind, ID: h.ID, Subject: h.Subject, ClientTime: h.ClientTime, Extensions: h.Extensions, Payload: e.Payload})
+		list = append(list, chain.Event{Kind: h.Kind, Source: h.Source, ID: h.ID, Subject: h.Subject, ClientTime: h.ClientTime, Extensions: h.Extensions, Payload: e.Payload})
 	}
 	return list
 }
@@ -191,7 +191,8 @@ func (r intakeRig) kept() (bytes, kinds string) {
 			p.Text = string(p.Base64)
 		}
 		bytes += p.Text
-		if p.Reason == "" || !strings.HasPrefix(e.ID, mapping.Digest([]byte(p.Text))) {
+		showsDigest := strings.HasPrefix(e.ID, mapping.Digest([]byte(p.Text)))
+		if p.Reason == "" || showsDigest == (e.Source == "hook") { // only hooks key their IDs
 			r.t.Errorf("ID %s for %.200s", e.ID, e.Payload)
 		}
 	}

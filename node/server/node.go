@@ -47,6 +47,7 @@ type Node interface {
 	nodeapi.Promoter
 	nodeapi.Refiller
 	nodeapi.BackupAdviser
+	nodeapi.HookSecrets
 	nodeapi.Tokens
 	nodeapi.Upkeeper
 }

@@ -136,3 +136,6 @@ func (*Node) Roster(gates.State) runout.Roster { return runout.Roster{} }
 
 // RevokeExpired implements nodeapi.Upkeeper. It knows no expired token.
 func (*Node) RevokeExpired(context.Context, nodeapi.Caller, string) (uint64, error) { return 0, nil }
+
+// HookSecret implements nodeapi.HookSecrets.
+func (*Node) HookSecret() []byte { return []byte("the secret of every test's hooks") }

@@ -10,7 +10,7 @@ import (
 	"github.com/exonode/exonode/node"
 )
 
-// Hooks names the hooks whose IDs derive from content, if the cluster file's policy has erasable names. The finding passes,
+// Hooks names the hooks whose IDs show a hash of their record, if the cluster file's policy has erasable names. The finding passes,
 // since some senders have no other ID.
 func Hooks(cfg node.Config) []Finding {
 	policy, err := gates.DecodePolicy(cfg.Cluster.Genesis.Policy)
@@ -19,7 +19,7 @@ func Hooks(cfg node.Config) []Finding {
 	}
 	hooks := cfg.API.HookFile.Hooks()
 	names := slices.Sorted(maps.Keys(hooks))
-	names = slices.DeleteFunc(names, func(name string) bool { return !hooks[name].Mapping.HashesIDs() })
+	names = slices.DeleteFunc(names, func(name string) bool { return !hooks[name].Mapping.ShowsDigests() })
 	if len(names) == 0 {
 		return nil
 	}

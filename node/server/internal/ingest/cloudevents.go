@@ -28,6 +28,6 @@ func (s *Recorder) CloudEvents(ctx context.Context, h http.Header, results []clo
 		items = append(items, more...)
 	}
 	s.warnOfMapping(ctx, from)
-	outcomes, err := s.record(ctx, from, items, false, true)
+	outcomes, err := s.record(ctx, from, items, handling{rated: true})
 	return items, outcomes, err
 }

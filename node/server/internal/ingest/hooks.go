@@ -16,6 +16,8 @@ import (
 type Hook struct {
 	Mapping           *mapping.Mapping
 	Workspace, Source string
+	// Secret keys the IDs that derive from a record's content. It must be the same on all nodes, and unknown to readers.
+	Secret []byte
 }
 
 // Deliver records the body of a delivery.
@@ -36,7 +38,7 @@ func (s *Recorder) Deliver(ctx context.Context, hook Hook, h http.Header, body [
 	if err != nil {
 		return nil, err
 	}
-	return s.record(ctx, from, items, true, false) // without the rate, since some senders never retry
+	return s.record(ctx, from, items, handling{keep: true, idKey: newIDKey(hook.Secret)}) // without the rate, since some senders never retry
 }
 
 // unwrapped returns the JSON of a body. By default, GitHub sends it as a field of a form.

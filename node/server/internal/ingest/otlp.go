@@ -47,7 +47,7 @@ func (s *Recorder) ExportLogs(ctx context.Context, req *otlp.Request, workspace 
 		}
 		items = append(items, more...)
 	}
-	outcomes, err := s.record(ctx, from, items, true, true)
+	outcomes, err := s.record(ctx, from, items, handling{keep: true, rated: true})
 	if err != nil {
 		return nil, err
 	}

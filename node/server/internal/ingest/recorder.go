@@ -50,6 +50,8 @@ type Submitter interface {
 	// Repeats calls from.Repeats with the payload of the entry that has taken an item's ID. The caller may not be allowed to read
 	// that payload, so the results are only for Submit.
 	Repeats(ctx context.Context, from *intake.Source, it *intake.Item, taken uint64) []chain.Event
+	// Taken reports whether this node's chain has an event with a key, whatever the caller may read.
+	Taken(ctx context.Context, key chain.Key) (bool, error)
 	// Answered counts the final results of a request's records.
 	Answered(ctx context.Context, items []*intake.Item, acks []nodeapi.Ack)
 }

@@ -51,6 +51,8 @@ func (*submitter) Repeats(_ context.Context, from *intake.Source, it *intake.Ite
 	return from.Repeats(it, func() []byte { return nil })
 }
 
+func (*submitter) Taken(context.Context, chain.Key) (bool, error) { return false, nil }
+
 func (s *submitter) Answered(_ context.Context, _ []*intake.Item, acks []nodeapi.Ack) {
 	s.answered += len(acks)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
+	"slices"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/intake"
@@ -59,9 +60,18 @@ type outcome struct {
 	Unreadable *api.Error
 }
 
-// record submits a request's records in order. If keep is set, those that can't be read are recorded too.
-// If rated is set, they count towards their workspaces' rate.
-func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*intake.Item, keep, rated bool) ([]outcome, error) {
+// handling says how a route treats its records.
+type handling struct {
+	// keep is set if the records that can't be read are recorded too.
+	keep bool
+	// rated is set if the records count towards their workspaces' rate.
+	rated bool
+	// idKey, if not nil, hides the IDs that are hashes of records.
+	idKey idKey
+}
+
+// record submits a request's records in order.
+func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*intake.Item, how handling) ([]outcome, error) {
 	outcomes := make([]outcome, len(items))
 	r := round{events: make([]chain.Event, 0, len(items)), items: make([]int, 0, len(items))}
 	taken := make(map[chain.Key]bool) // by this request's unreadable events
@@ -83,7 +93,7 @@ func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*int
 	}
 	for i, it := range items {
 		switch {
-		case it.Err != nil && keep:
+		case it.Err != nil && how.keep:
 			spoilt(i, it.Err)
 		case it.Err != nil:
 			outcomes[i].Err = it.Err
@@ -94,14 +104,16 @@ func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*int
 	// Each round submits what the answers of the previous one call for. An item takes at most five.
 	for first := true; len(r.events) > 0; first = false {
 		sent := r
-		acks, err := s.Submitter.Submit(ctx, sent.events, rated)
+		acks, err := s.submit(ctx, sent, how, func(item int) bool {
+			return outcomes[item].Unreadable != nil || from.HashesDelivery(items[item])
+		})
 		if err != nil && !first {
 			return nil, nodeapi.AfterWrites(err)
 		}
 		if err != nil {
 			return nil, err
 		}
-		rated = false // a sender repeats its whole request, so the rate must not stop it halfway
+		how.rated = false // a sender repeats its whole request, so the rate must not stop it halfway
 		r = round{}
 		for n, ack := range acks {
 			i := sent.items[n]
@@ -119,7 +131,7 @@ func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*int
 				if api.CodeOf(o.Err) == api.Conflict && !conflict {
 					o.Ack = ack
 				}
-			case keep && intake.Spoilt(ack.Err):
+			case how.keep && intake.Spoilt(ack.Err):
 				spoilt(i, ack.Err)
 			case conflict:
 				o.Ack = ack
@@ -134,6 +146,24 @@ func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*int
 	}
 	s.Submitter.Answered(ctx, items, AcksOf(outcomes))
 	return outcomes, nil
+}
+
+// submit submits a round. hashed reports whether the IDs of an item's events are hashes of its record. The round keeps
+// its plain IDs, from which later rounds derive theirs.
+func (s *Recorder) submit(ctx context.Context, r round, how handling, hashed func(item int) bool) ([]nodeapi.Ack, error) {
+	if how.idKey == nil {
+		return s.Submitter.Submit(ctx, r.events, how.rated)
+	}
+	events := slices.Clone(r.events)
+	for n := range events {
+		if !hashed(r.items[n]) {
+			continue
+		}
+		if err := s.hideID(ctx, how.idKey, &events[n]); err != nil {
+			return nil, err
+		}
+	}
+	return s.Submitter.Submit(ctx, events, how.rated)
 }
 
 // bypassed returns the decision about a record that its unreadable event would avoid, or "". The leader checks an

@@ -21,8 +21,6 @@ import (
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/hookfile"
 	"github.com/exonode/exonode/cmd/exonode/internal/onboarding/enrol"
 	"github.com/exonode/exonode/gates"
-	"github.com/exonode/exonode/node/nodeapi"
-	"github.com/exonode/exonode/node/server"
 )
 
 // The values of --via.
@@ -187,7 +185,7 @@ func (s *source) add(ctx context.Context, c *client.Client) error {
 	return s.show(ctx, c, files)
 }
 
-// hashesIDs reports whether the source's settings derive IDs from content.
+// hashesIDs reports whether the source's IDs show a hash of their record.
 func (s *source) hashesIDs(files *localFiles) bool {
 	hook, _, err := s.settings.Hook(s.Name, files.dir)
 	if err != nil {
@@ -196,9 +194,7 @@ func (s *source) hashesIDs(files *localFiles) bool {
 	if s.Via != viaHook {
 		return hook.Mapping.IDReadsDigest()
 	}
-	signature, err := server.NewSignature(s.signature, nodeapi.Secret(s.secret))
-	usesSignedID := err == nil && signature.IDHeader() != "" && !s.settings.SetsID(hook, files.dir)
-	return hook.Mapping.HashesIDs() && !usesSignedID
+	return hook.Mapping.ShowsDigests()
 }
 
 // sender returns what the source needs from the cluster.

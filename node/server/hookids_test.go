@@ -1,0 +1,114 @@
+package server_test
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/exonode/exonode/api/mapping"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/server"
+	"github.com/exonode/exonode/node/server/servertest"
+)
+
+// nodeWithSecret is a node of a cluster with another secret.
+type nodeWithSecret struct {
+	*servertest.Node
+	secret string
+}
+
+func (n nodeWithSecret) HookSecret() []byte { return []byte(n.secret) }
+
+// idsAfter sends a body twice to the hook of a new cluster, and returns the IDs of its entries. If signing is "", the hook has no signature.
+func idsAfter(t *testing.T, spec mapping.Spec, clusterSecret, signing, body string) (ids []string) {
+	t.Helper()
+	m, err := mapping.New(spec, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hook := server.Hook{Mapping: m, Workspace: "default", Source: "hook"}
+	headers := map[string]string{}
+	if signing != "" {
+		if hook.Signature, err = server.NewSignature("X-Hmac", nodeapi.Secret(signing)); err != nil {
+			t.Fatal(err)
+		}
+		mac := hmac.New(sha256.New, []byte(signing))
+		mac.Write([]byte(body))
+		headers["X-Hmac"] = hex.EncodeToString(mac.Sum(nil))
+	}
+	node := servertest.New()
+	r := start(t, func(c *server.Config) {
+		c.Node = nodeWithSecret{node, clusterSecret}
+		c.Hooks = map[string]server.Hook{"h": hook}
+	})
+	for range 2 {
+		if res, text := r.do(t, "POST", "/v1/hooks/h", headers, strings.NewReader(body)); res.StatusCode != 200 {
+			t.Fatalf("status %d: %s", res.StatusCode, text)
+		}
+	}
+	for _, e := range (intakeRig{t: t, node: node}).entries() {
+		ids = append(ids, e.ID)
+	}
+	return ids
+}
+
+// TestHookIDsConfirmNoGuess checks that nobody can compute an ID from its record without a secret, and that a
+// redelivery is still a duplicate.
+func TestHookIDsConfirmNoGuess(t *testing.T) {
+	const record = `{"patient":"zoe","result":"positive"}`
+	const signing = "the sender's signing secret"
+	looksHashed := regexp.MustCompile(`[0-9a-f]{16}`)
+	for name, test := range map[string]struct {
+		spec    mapping.Spec
+		body    string
+		entries int
+	}{
+		"no id-from":           {mapping.Spec{Kind: "lab.result"}, record, 1},
+		"two equal records":    {mapping.Spec{Kind: "lab.result"}, record + "\n" + record, 2},
+		"its place":            {mapping.Spec{Kind: "lab.result", IDFrom: "{.id|place}"}, record, 1},
+		"a line of syslog":     {mapping.Spec{Builtin: "syslog"}, "<38>1 2026-01-31T12:00:00Z web sshd 7 - - Accepted password for zoe", 1},
+		"an unreadable record": {mapping.Spec{Kind: "lab.result", IDFrom: ".id"}, record + "\n" + record, 2},
+	} {
+		ids := idsAfter(t, test.spec, "one secret", "", test.body)
+		if len(ids) != test.entries || slices.ContainsFunc(ids, looksHashed.MatchString) {
+			t.Errorf("%s: the IDs are %q, want %d keyed ones", name, ids, test.entries)
+			continue
+		}
+		if again := idsAfter(t, test.spec, "one secret", "", test.body); !slices.Equal(again, ids) {
+			t.Errorf("%s: another node gives %q instead of %q", name, again, ids)
+		}
+		if guess := idsAfter(t, test.spec, "another secret", "", test.body); guess[0] == ids[0] {
+			t.Errorf("%s: the ID %s doesn't depend on the cluster's secret", name, ids[0])
+		}
+		signed := idsAfter(t, test.spec, "one secret", signing, test.body)
+		if replayed := idsAfter(t, test.spec, "another secret", signing, test.body); !slices.Equal(replayed, signed) {
+			t.Errorf("%s: after a rotation of the cluster's secret, a signed replay gets %q instead of %q", name, replayed, signed)
+		}
+		if guess := idsAfter(t, test.spec, "one secret", "another signing secret", test.body); guess[0] == signed[0] {
+			t.Errorf("%s: the ID %s doesn't depend on the signing secret", name, signed[0])
+		}
+	}
+	if ids := idsAfter(t, mapping.Spec{Kind: "lab.result", IDFrom: "{.patient|place}"}, "one secret", "", record); !slices.Equal(ids, []string{"zoe"}) {
+		t.Errorf("an ID from a field becomes %q", ids)
+	}
+}
+
+// TestRedeliveryFindsAPlainID checks a delivery that an earlier release has recorded.
+func TestRedeliveryFindsAPlainID(t *testing.T) {
+	const record = `{"patient":"zoe"}`
+	plainID := mapping.Digest([]byte(record))
+	r := startIntake(t, mapping.Spec{Kind: "lab.result"})
+	recorded := chain.Event{Workspace: "default", Source: "hook", ID: plainID, Kind: "lab.result", Payload: []byte(record), ContentType: "application/json"}
+	if _, err := r.node.Submit(t.Context(), nodeapi.Caller{Principal: "local"}, []chain.Event{recorded}); err != nil {
+		t.Fatal(err)
+	}
+	status, text := r.post("/v1/hooks/h", record)
+	if entries := r.entries(); status != 200 || len(entries) != 1 || entries[0].ID != plainID {
+		t.Errorf("status %d: %s; the entries are %v", status, text, entries)
+	}
+}
