@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/api/mapping"
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
@@ -98,17 +97,24 @@ func TestHookIDsConfirmNoGuess(t *testing.T) {
 	}
 }
 
-// TestRedeliveryFindsAPlainID checks a delivery that an earlier release has recorded.
+// TestRedeliveryFindsAPlainID checks a delivery that an earlier release has recorded. id-from: digest gives the same ID as it did.
 func TestRedeliveryFindsAPlainID(t *testing.T) {
 	const record = `{"patient":"zoe"}`
-	plainID := mapping.Digest([]byte(record))
-	r := startIntake(t, mapping.Spec{Kind: "lab.result"})
-	recorded := chain.Event{Workspace: "default", Source: "hook", ID: plainID, Kind: "lab.result", Payload: []byte(record), ContentType: "application/json"}
-	if _, err := r.node.Submit(t.Context(), nodeapi.Caller{Principal: "local"}, []chain.Event{recorded}); err != nil {
-		t.Fatal(err)
+	hooks := make(map[string]server.Hook)
+	for name, idFrom := range map[string]string{"before": "digest", "after": ""} {
+		m, err := mapping.New(mapping.Spec{Kind: "lab.result", IDFrom: idFrom}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		hooks[name] = server.Hook{Mapping: m, Workspace: "default", Source: "hook"}
 	}
-	status, text := r.post("/v1/hooks/h", record)
-	if entries := r.entries(); status != 200 || len(entries) != 1 || entries[0].ID != plainID {
-		t.Errorf("status %d: %s; the entries are %v", status, text, entries)
+	r := start(t, func(c *server.Config) { c.Hooks = hooks })
+	for _, name := range []string{"before", "after"} {
+		if res, text := r.do(t, "POST", "/v1/hooks/"+name, nil, strings.NewReader(record)); res.StatusCode != 200 {
+			t.Fatalf("%s: status %d: %s", name, res.StatusCode, text)
+		}
+	}
+	if entries := (intakeRig{t: t, node: r.node}).entries(); len(entries) != 1 || entries[0].ID != mapping.Digest([]byte(record)) {
+		t.Errorf("the entries are %v, want only the first", entries)
 	}
 }
