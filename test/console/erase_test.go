@@ -100,6 +100,25 @@ func TestEraseWithApproval(t *testing.T) {
 	p.until(`!document.body.innerText.includes("Erase…")`)
 }
 
+// The console shows the operator's reason for an erasure across workspaces, and not the fixed one that its redactions have.
+func TestReasonOfErasureAcrossWorkspaces(t *testing.T) {
+	t.Parallel()
+	o := openShop(t, reviewedPolicy, "approver", "inbox")
+	p := o.p
+	o.submitViews("shop", 2)
+	o.submitViews("trials", 2)
+	request := o.ask("operator", "redact", "--subject", "customer/7", "--reason", "ticket 12", "--yes")
+	p.show("inbox/" + request)
+	p.sees("asked: “ticket 12”")
+	o.importKey(o.keyFile("approver"))
+	p.click("Approve")
+	p.sees("Reason: “ticket 12”")
+	p.eval(nil, `document.querySelector(".pane header a").click()`) // the erasure's entry
+	p.sees("started an erasure: “ticket 12”")
+	p.show("events?workspace=system&kind=chain.erase")
+	p.until(`[...document.querySelectorAll("td.summary")].some((td) => td.textContent == "ticket 12")`)
+}
+
 func TestEraseAtOnce(t *testing.T) {
 	t.Parallel()
 	o := openShop(t, "environment: development\n", "operator", "events?text=onerror&subject=customer/7")

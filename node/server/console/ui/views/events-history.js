@@ -5,6 +5,7 @@ import { h, patch, visible } from "../dom.js";
 import { about, pages } from "../entries.js";
 import { entryLink, time } from "../format.js";
 import { failure } from "../states.js";
+import { reasonOf } from "../wording.js";
 
 /** The most effects that are shown for one entry. */
 const maxEffects = 20;
@@ -70,7 +71,7 @@ export function history(e, signal) {
 /** @param {Entry} e */
 function describe(e) {
 	const deed = e.workspace === "system" && deeds[e.kind];
-	const reason = deed && e.payload.data?.reason;
+	const reason = deed && reasonOf(e.kind, e.payload.data);
 	return deed
 		? visible(`${e.principal} ${deed}${reason ? `: “${reason}”` : ""}`)
 		: [h("code", null, e.kind), visible(` ${about(e)} by ${e.principal}`)];

@@ -2,6 +2,7 @@
 
 import { content } from "../entries.js";
 import { cut, flattened, parts } from "../outline.js";
+import { reasonOf } from "../wording.js";
 import { firstMatch, fromMatch } from "./events-marks.js";
 import { repeatsOf } from "./events-repeats.js";
 
@@ -22,7 +23,7 @@ export function summary(e, entry, patterns, time) {
 	if (e.payload.redacted) return e.payload.expired ? "(expired)" : "(erased)";
 	if (act && e.kind === "governance.escalate" && (!e.beside || act.workspace === "system")) return ""; // the node describes these
 	if (act && e.kind === "governance.deny") return excerpt(act.reasons?.join("; "));
-	if (act && /^(governance\.(approve|reject|veto|withdraw|expire)|chain\.erase)$/.test(e.kind)) return excerpt(act.reason ?? "");
+	if (act && /^(governance\.(approve|reject|veto|withdraw|expire)|chain\.erase)$/.test(e.kind)) return excerpt(reasonOf(e.kind, act));
 	if (act && /^governance\.(permit|warn)$/.test(e.kind)) return excerpt(act.command?.join(" "));
 	const { text, form } = content(entry, e.beside ? "beside" : "payload");
 	if (form === "base64") return "(binary data)";

@@ -14,7 +14,7 @@ import { elements } from "../json.js";
 import { hasFullRole, hasRole, session } from "../session.js";
 import { failure, loading, notAllowed, state } from "../states.js";
 import { folded } from "../verdict.js";
-import { titleOf, unseenOf } from "../wording.js";
+import { reasonOf, titleOf, unseenOf } from "../wording.js";
 import { decisionForm } from "./inbox-decide.js";
 import { digest } from "./inbox-digest.js";
 import { docket, governing, isMe, rivalsOf } from "./inbox-docket.js";
@@ -162,7 +162,7 @@ function lead({ request: r, event, ending, outcome, eventSequence }) {
 			),
 		];
 	}
-	const reason = event && actOf(event).reason;
+	const reason = event && reasonOf(event.kind, actOf(event));
 	if (reason) return [`${who} asked: “`, exact(reason), "”"];
 	return r.kind === "governance.permit"
 		? `${who} asked for a permit to run this operation.`
@@ -328,8 +328,12 @@ function eventSections(d, event, signal, end) {
 /** @param {v1.Event} event */
 const erases = (event) => event.workspace === "system" && event.kind === "chain.erase";
 
-/** @param {v1.Description} d @param {{count: number, reason: string, entries: string}} act @param {AbortSignal} signal @param {HTMLElement} end */
-function erasureSections({ request, ending, eventSequence, target = [] }, { count, reason, entries }, signal, end) {
+/**
+ * @param {v1.Description} d @param {{count: number, reason: string, private_reason?: string, entries: string}} act
+ * @param {AbortSignal} signal @param {HTMLElement} end
+ */
+function erasureSections({ request, ending, eventSequence, target = [] }, act, signal, end) {
+	const { count, entries } = act;
 	const onclick = () => entriesDialog(`Entries of request ${request.sequence}`, () => sequencesIn(entries));
 	const browse = hasRole(...readers)
 		? [h("button", { type: "button", class: "as-link", onclick }, "Show all entries"), ", or run:"]
@@ -341,7 +345,7 @@ function erasureSections({ request, ending, eventSequence, target = [] }, { coun
 			: hasRole(...governing)
 				? followErasure(eventSequence, signal)
 				: notAllowed("see the result", governing);
-		return [section("The erasure", h("p", null, "Reason: “", exact(reason), "”"), result, all)];
+		return [section("The erasure", h("p", null, "Reason: “", exact(reasonOf("chain.erase", act)), "”"), result, all)];
 	}
 	const starts = target.flatMap(({ name }, i) => (/^(deletes|target)$/.test(name) ? [i] : []));
 	return [
