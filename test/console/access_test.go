@@ -39,10 +39,18 @@ func openPractice(t *testing.T, view string) (*cluster, *page) {
 	return c, c.open("", view)
 }
 
-// answer downloads the page for the person, and checks that it has some texts and lacks others.
+// answer reads the rows, downloads the page for the person, and checks that it has some texts and lacks others.
 func (p *page) answer(entries string, has, lacks []string) string {
 	p.t.Helper()
-	file := p.download("Download page with " + entries)
+	p.sees("Download page with " + entries)
+	p.readRows()
+	return p.saves("Download page with "+entries, has, lacks)
+}
+
+// saves clicks a control, and checks that the file has some texts and lacks others.
+func (p *page) saves(label string, has, lacks []string) string {
+	p.t.Helper()
+	file := p.download(label)
 	for _, text := range has {
 		if !strings.Contains(file, text) {
 			p.t.Errorf("the page lacks %q:\n%s", text, file)
@@ -54,6 +62,24 @@ func (p *page) answer(entries string, has, lacks []string) string {
 		}
 	}
 	return file
+}
+
+// readRows scrolls through the rows of an access request. Observers hear of a frame in the order of their creation, so the page's
+// own has noted each row before this one does.
+func (p *page) readRows() {
+	p.t.Helper()
+	p.eval(nil, `(async () => {
+		for (const row of document.querySelectorAll(".groups tbody tr")) {
+			row.scrollIntoView({block: "end"});
+			await new Promise((resolve) => new IntersectionObserver((_, observer) => resolve(observer.disconnect())).observe(row));
+		}
+	})()`)
+}
+
+// showAllRows adds the rows for the rest of each group.
+func (p *page) showAllRows() {
+	p.t.Helper()
+	p.eval(nil, `for (let more; more = document.querySelector(".groups section > p > button"); ) more.click()`)
 }
 
 // tick clicks the checkbox whose label starts with a text.
@@ -77,6 +103,7 @@ func TestAnswerAccessRequest(t *testing.T) {
 	p.click("Add “Ravenscroft, Ottilie” (1 entry)")
 	p.sees("15 entries with")
 	p.until(`document.activeElement.matches(".workbench h2")`)
+	p.showAllRows()
 	p.fill("Title", "Ihre Auskunft "+planted)
 	p.fill("Reference", "DSR-2026/7")
 	p.looks("access")
@@ -134,7 +161,8 @@ func TestAccessRequestLimits(t *testing.T) {
 	p.show("access?person=patient/5")
 	p.sees("About this person: 1 entry")
 	p.looks("access-long")
-	display(t, p.answer("1 entry", nil, nil)).sees(long, "12345678901234567890", "deep", "one\ntwo\\u{202e}")
+	p.click("Download page with 1 entry")
+	display(t, p.download("Download with it")).sees(long, "12345678901234567890", "deep", "one\ntwo\\u{202e}")
 
 	c.chart("--subject=patient/6", "--actor=dr.who", `--data={"note":"seen by dr.who"}`)
 	c.chart("--subject=patient/6/mother", `--data={"note":"hers"}`)
@@ -161,7 +189,10 @@ func TestAccessRequestAboutOthers(t *testing.T) {
 	c.chart("--subject=patient/71", `--data={"carer":"Hugo Brandt"}`)
 	p.show("access?person=patient/71")
 	p.sees("Perhaps about two people: 1 entry", "About this person: 14 entries", "Hugo Brandt", "Show the other 2", "Add the name above")
+	p.click("Download page with 15 entries")
+	p.saves("Download without them", []string{"Patient name"}, []string{"Hugo"}) // his row is below the window
 	p.looks("access-shared")
+	p.click("Show the other 2")
 	p.answer("15 entries", []string{"see patient/71.", "Not shown"}, []string{"diabetes"})
 
 	p.fill("Person", "patient/71; patient/72; Ottilie Ravenscroft")

@@ -189,7 +189,10 @@ type ItemField = { name: string; path: string; text: string };
  */
 type Item = {
 	sequence: number;
+	id: string;
 	group: "own" | "shared" | "acted" | "none" | "other";
+	/** The ID that makes it "shared". */
+	similarID?: string;
 	/** It is "" for the cluster's own entries, whose subjects, such as "22 entries", are nobody's ID. */
 	subject: string;
 	when: Date;
@@ -202,6 +205,34 @@ type Item = {
 
 /** What the page for the person has of an entry. */
 type Showing = "full" | "brief" | "none";
+
+/** The form of an ID without a prefix. */
+type IDForm = "email" | "uuid" | "number";
+
+/** What the field's name or the words before an ID say about it. */
+type IDLabel = {
+	/** IDs with the same role stand for the same sort of thing. */
+	role: string;
+	person: boolean;
+	thing: boolean;
+	/** The ID is the value of a field that is named like an ID. */
+	idField: boolean;
+};
+
+/** An ID in a payload. */
+type Mention = IDLabel & { id: string };
+
+/** The stored form of Choices. */
+type SavedChoices = {
+	byEntry: [sequence: number, choice: [group: Item["group"], showing: Showing]][];
+	seen: [sequence: number, part: Showing][];
+	hiddenFields: string[];
+	namesActors: boolean;
+	heading?: Heading;
+};
+
+/** A stored search. first has the values with which its request began, and a later search has a higher order. */
+type SavedSearch = { values: string[]; first: string[]; order: number; choices: SavedChoices };
 
 /** The result of the search for an access request. */
 type Findings = {

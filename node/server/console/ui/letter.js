@@ -7,12 +7,12 @@ import { h } from "./dom.js";
 const maxLength = 200;
 
 /**
- * Returns the two fields, and a function that reads them. That returns nothing if a field is invalid, and says why.
- * @param {string} suggested  The title, until the officer types another.
+ * Returns the two fields, and two functions that read them. Unlike typed, read returns nothing if a field is invalid, and says why.
+ * @param {Heading} initial
  */
-export function headingFields(suggested = "") {
-	const title = textInput({ name: "title", value: suggested, placeholder: "optional" });
-	const reference = textInput({ name: "reference", placeholder: "optional" });
+export function headingFields(initial = { title: "", reference: "" }) {
+	const title = textInput({ name: "title", value: initial.title, placeholder: "optional" });
+	const reference = textInput({ name: "reference", value: initial.reference, placeholder: "optional" });
 	const element = h(
 		"div",
 		{ class: "heading", oninput: (event) => event.target.setCustomValidity("") },
@@ -20,15 +20,16 @@ export function headingFields(suggested = "") {
 		field("Reference", reference),
 		h("small", null, "These go only on the page. The chain doesn't store them."),
 	);
+	const typed = () => ({ title: title.value.trim(), reference: reference.value.trim() });
 	/** @returns {Heading | undefined} */
 	function read() {
 		for (const input of [title, reference]) {
 			input.setCustomValidity([...input.value].length > maxLength ? `Use at most ${maxLength} characters.` : "");
 			if (!input.reportValidity()) return undefined;
 		}
-		return { title: title.value.trim(), reference: reference.value.trim() };
+		return typed();
 	}
-	return { element, read };
+	return { element, typed, read };
 }
 
 /**

@@ -7,18 +7,26 @@ import { plural } from "../format.js";
 import { headingFields } from "../letter.js";
 import { cut } from "../outline.js";
 import { remarks } from "../states.js";
-import { inWords, reword, wordingOf } from "./access-choices.js";
 import { accessPage, defaultTitle, omissions } from "./access-page.js";
+import { askAboutUnseen } from "./access-unseen.js";
+import { inWords, reword, wordingOf } from "./access-words.js";
 
 /** The most kinds and fields that the panel lists. */
 const maxListed = 200;
 
 /**
- * Returns the panel, and the functions that draw it and scroll to it.
- * @param {import("./access-choices.js").Choices} choices @param {() => void} changed
+ * Returns the panel, and the functions that draw it, scroll to it, and close its question.
+ * @param {import("./access-choices.js").Choices} choices
+ * @param {(items: Item[]) => void} showEntries @param {() => void} changed
  */
-export function answerPanel(choices, changed) {
-	const heading = headingFields(defaultTitle);
+export function answerPanel(choices, showEntries, changed) {
+	const heading = headingFields(choices.heading ?? { title: defaultTitle, reference: "" });
+	heading.element.addEventListener("input", () => {
+		choices.heading = heading.typed();
+		changed();
+	});
+	/** @type {Dialog | undefined} */
+	let question;
 	const rest = h("div", { class: "report" });
 	const element = h("section", { class: "answer report", "aria-label": "The page" }, h("h2", null, "The page"), heading.element, rest);
 
@@ -75,6 +83,22 @@ export function answerPanel(choices, changed) {
 		return [...actors].slice(0, maxListed).find((actor) => shown.includes(actor));
 	}
 
+	/**
+	 * Saves the page. It has an entry that wasn't on screen only if the officer says so for this download.
+	 * @param {URLSearchParams} search @param {Findings} found
+	 */
+	function save(search, found) {
+		const typed = heading.read();
+		if (!typed) return;
+		const name = fileName("access-request", [typed.reference, ...search.getAll("person")], "html");
+		const include = () => download(name, accessPage(search, found, choices, typed));
+		const omit = () => download(name, accessPage(search, found, choices.withoutUnseen(found.items), typed));
+		const unseen = choices.unseen(found.items);
+		if (unseen.length === 0) return omit();
+		const listed = found.items.filter((item) => choices.showing(item) !== "none");
+		question = askAboutUnseen(unseen.length, listed.length, { show: () => showEntries(unseen), include, omit });
+	}
+
 	/** @param {URLSearchParams} search @param {Findings} found */
 	function draw(search, found) {
 		const listed = found.items.filter((item) => choices.showing(item) !== "none");
@@ -82,22 +106,19 @@ export function answerPanel(choices, changed) {
 		const names = new Set(withPayload.flatMap((item) => item.fields.map(({ name }) => name)));
 		const kinds = new Set(listed.map((item) => item.kind));
 		const leak = !choices.namesActors && actorInPayloads(found.items);
-		function save() {
-			const typed = heading.read();
-			if (!typed) return;
-			download(
-				fileName("access-request", [typed.reference, ...search.getAll("person")], "html"),
-				accessPage(search, found, choices, typed),
-			);
-		}
+		const unseen = choices.unseen(found.items);
 		patch(
 			rest,
 			box("Say who acted", choices.namesActors, (checked) => (choices.namesActors = checked)),
 			h("div", { class: "report", hidden: !leak }, remarks([leak && `A payload on the page still has the actor “${leak}”.`], "warning")),
 			fold("Choose payload fields", [...names].map(fieldBox)),
 			fold("Reword the kinds", [...kinds].sort().map(wording)),
-			h("button", { type: "button", class: "main", onclick: save }, `Download page with ${plural(listed.length, "entry")}`),
-			remarks(omissions(found, choices)),
+			h(
+				"button",
+				{ type: "button", class: "main", onclick: () => save(search, found) },
+				`Download page with ${plural(listed.length, "entry")}`,
+			),
+			remarks([unseen.length > 0 && `Not yet on screen: ${plural(unseen.length, "entry")}.`, ...omissions(found, choices)]),
 		);
 	}
 
@@ -105,5 +126,5 @@ export function answerPanel(choices, changed) {
 		element.scrollIntoView();
 		element.querySelector("input")?.focus({ preventScroll: true });
 	}
-	return { element, draw, reveal };
+	return { element, draw, reveal, closeQuestion: () => question?.close() };
 }

@@ -1,9 +1,4 @@
-// What the officer has decided about an access request, and the words for its entries. The screen and the page share both.
-
-import { h, visible } from "../dom.js";
-
-/** @type {Record<Showing, string>} */
-export const showings = { full: "With payload", brief: "Without payload", none: "Left out" };
+// What the officer has seen and decided about an access request.
 
 /**
  * Until the officer decides, the page has only payloads that are about the person.
@@ -11,71 +6,95 @@ export const showings = { full: "With payload", brief: "Without payload", none: 
  */
 const defaults = { own: "full", shared: "brief", acted: "brief", none: "brief", other: "none" };
 
-const timeFormat = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
+/** @type {Record<Showing, number>} */
+const extent = { none: 0, brief: 1, full: 2 };
 
-/**
- * Turns "patient_name" or "items[0].unitPrice" into words.
- * @param {string} name
- */
-export function inWords(name, separator = " › ") {
-	const words = name
-		.replace(/\[(\d+)\]/g, (_, i) => ` ${Number(i) + 1}`)
-		.replace(/(\p{Ll})(\p{Lu})(?=\p{Ll})/gu, (_, last, first) => `${last} ${first.toLowerCase()}`)
-		.replaceAll("_", " ")
-		.replaceAll(".", separator)
-		.trim();
-	return words.charAt(0).toUpperCase() + words.slice(1);
-}
-
-/**
- * The words for kinds name nobody, so the browser keeps them for the next request.
- * @param {string} kind
- */
-const wordingKey = (kind) => `wording ${kind}`;
-
-/** @param {string} kind */
-export const wordingOf = (kind) => localStorage.getItem(wordingKey(kind)) || inWords(kind, " ");
-
-/** @param {string} kind @param {string} words */
-export const reword = (kind, words) => localStorage.setItem(wordingKey(kind), words.trim());
+/** @param {Showing} a @param {Showing} b */
+const lesser = (a, b) => (extent[a] <= extent[b] ? a : b);
 
 export class Choices {
-	/** @type {Map<string, Showing>} */
-	#byEntry = new Map();
+	/**
+	 * The choices by sequence, each with the group that its entry was in.
+	 * @type {Map<number, [group: Item["group"], showing: Showing]>}
+	 */
+	#byEntry;
+	/**
+	 * How much of each entry has been on screen. A row without its whole payload counts as "brief".
+	 * @type {Map<number, Showing>}
+	 */
+	#seen;
 	/**
 	 * The names of the payload fields that are left out.
 	 * @type {Set<string>}
 	 */
-	hiddenFields = new Set();
-	namesActors = true;
+	hiddenFields;
+
+	/** @param {Partial<SavedChoices>} saved */
+	constructor(saved = {}) {
+		this.#byEntry = new Map(saved.byEntry);
+		this.#seen = new Map(saved.seen);
+		this.hiddenFields = new Set(saved.hiddenFields);
+		this.namesActors = saved.namesActors ?? true;
+		this.heading = saved.heading;
+	}
+
+	/** @returns {SavedChoices} */
+	toJSON() {
+		const { namesActors, heading } = this;
+		return { byEntry: [...this.#byEntry], seen: [...this.#seen], hiddenFields: [...this.hiddenFields], namesActors, heading };
+	}
 
 	/**
-	 * A choice ends when its entry moves to another group.
+	 * If an entry has moved to another group since the choice, the choice can only withhold.
 	 * @param {Item} item
 	 */
-	showing = (item) => this.#byEntry.get(`${item.group} ${item.sequence}`) ?? defaults[item.group];
+	showing = ({ sequence, group }) => {
+		const [chosenIn, chosen] = this.#byEntry.get(sequence) ?? [group, defaults[group]];
+		return chosenIn === group ? chosen : lesser(chosen, defaults[group]);
+	};
 
 	/** @param {Item} item @param {Showing} showing */
-	choose = (item, showing) => this.#byEntry.set(`${item.group} ${item.sequence}`, showing);
+	choose = (item, showing) => this.#byEntry.set(item.sequence, [item.group, showing]);
 
 	/**
 	 * Returns the fields that the page has of an entry.
 	 * @param {Item} item
 	 */
 	fields = (item) => (this.showing(item) === "full" ? item.fields.filter(({ name }) => !this.hiddenFields.has(name)) : []);
+
+	/** @param {Item} item */
+	seen = (item) => this.#seen.get(item.sequence) ?? "none";
+
+	/** @param {Item} item @param {Showing} part */
+	see(item, part) {
+		if (extent[part] > extent[this.seen(item)]) this.#seen.set(item.sequence, part);
+	}
+
+	/**
+	 * Returns the entries of which the page would have more than was on screen.
+	 * @param {Item[]} items
+	 */
+	unseen = (items) => items.filter((item) => extent[this.showing(item)] > extent[this.seen(item)]);
+
+	/**
+	 * Returns a copy whose page has only what was on screen.
+	 * @param {Item[]} items
+	 */
+	withoutUnseen(items) {
+		const copy = new Choices(this.toJSON());
+		for (const item of this.unseen(items)) copy.choose(item, this.seen(item));
+		return copy;
+	}
+
+	/**
+	 * Takes over what another search withholds.
+	 * @param {SavedChoices} other
+	 */
+	withholdAs(other) {
+		for (const [sequence, [group, showing]] of other.byEntry) {
+			if (extent[showing] < extent[defaults[group]]) this.#byEntry.set(sequence, [group, showing]);
+		}
+		for (const name of other.hiddenFields) this.hiddenFields.add(name);
+		this.namesActors &&= other.namesActors;
+	}
 }
-
-/**
- * Is like visible, but keeps what ordinary writing needs: line ends from Windows, soft hyphens, and the marks of Persian or Hebrew.
- * @param {string} text
- */
-export const readable = (text) => text.replaceAll("\r\n", "\n").replace(/[^\u00ad\u200c\u200e\u200f]+/g, visible);
-
-/** @param {Item} item */
-export const whenOf = ({ when }) => timeFormat.format(when);
-
-/** @param {Item} item */
-export const whatOf = ({ kind, role }) => visible(wordingOf(kind) + (role ? ` (${role})` : ""));
-
-/** @param {ItemField} field */
-export const fieldLine = ({ path, text }) => [path && h("span", null, visible(`${inWords(path)}: `)), h("bdi", null, readable(text))];

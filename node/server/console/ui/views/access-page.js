@@ -3,7 +3,7 @@
 import { h, visible } from "../dom.js";
 import { fullTime, plural } from "../format.js";
 import { withHeading } from "../letter.js";
-import { fieldLine, readable, whatOf, whenOf } from "./access-choices.js";
+import { fieldLine, readable, whatOf, whenOf } from "./access-words.js";
 import { anyOf } from "./events-filter.js";
 
 export const defaultTitle = "Your access request";

@@ -4,45 +4,73 @@ import { h, patch, visible } from "../dom.js";
 import { number, plural } from "../format.js";
 import { cut } from "../outline.js";
 import { table } from "../table.js";
-import { fieldLine, showings, whatOf, whenOf } from "./access-choices.js";
+import { fieldLine, showings, whatOf, whenOf } from "./access-words.js";
 import { subjectOffer } from "./events-people.js";
 
-/** How many rows a group shows at first, and how many more on request. */
-const [firstRows, moreRows] = [10, 200];
+/** How many rows a group shows at first. */
+const firstRows = 10;
+/** How many more rows one click shows. */
+export const moreRows = 200;
 /** A payload with more characters is folded. */
 const maxUnfolded = 400;
 
 /** @type {[group: Item["group"], title: string, advice: string][]} */
 const groups = [
 	["own", "About this person", "The person is the subject. A payload can still name others, such as a relative."],
-	["shared", "Perhaps about two people", "The person is the subject, but the payload has another ID of the same sort."],
+	["shared", "Perhaps about two people", "The person is the subject, but the payload has an ID that may be another person's."],
 	["acted", "Done by this person", "The person is the actor. The subject and the payload may be someone else's."],
 	["none", "Without a subject", "A payload names the person. Check that it names nobody else before you include it."],
 	["other", "With another subject", ""],
 ];
 
 /**
- * Returns the first entries, and the first of each other sort of payload. A rare sort is the most likely to name somebody else, so it
- * must not reach the page unseen.
- * @param {Item[]} items @param {number} first
+ * Returns the first entries, and the first of each other sort of payload. A rare sort is the most likely to name somebody else.
+ * @param {Item[]} items
  */
-function onScreen(items, first) {
+function sample(items) {
 	const sorts = new Set();
 	return items.filter(({ kind, fields }, i) => {
 		const sort = JSON.stringify([kind, ...new Set(fields.map(({ path }) => path.replace(/\[\d+\]/g, "")))]);
 		const isNew = !sorts.has(sort) && sorts.size < moreRows;
 		if (isNew) sorts.add(sort);
-		return isNew || i < first;
+		return isNew || i < firstRows;
 	});
 }
 
 /**
- * Returns the function that draws the groups.
+ * Returns the functions that draw the groups, and that bring unseen entries on screen.
  * @param {HTMLElement} root @param {import("./access-choices.js").Choices} choices
- * @param {(value: string) => void} add  Adds an ID to the search. @param {() => void} changed
+ * @param {(value: string) => void} add  Adds an ID to the search.
+ * @param {{changed: () => void, scrolled: () => void}} listeners  scrolled hears when more entries have been on screen.
  */
-export function review(root, choices, add, changed) {
-	const rowsOf = { own: firstRows, shared: firstRows, acted: firstRows, none: firstRows, other: firstRows };
+export function review(root, choices, add, { changed, scrolled }) {
+	/**
+	 * The entries that have a row, by sequence.
+	 * @type {Map<string, Item>}
+	 */
+	const rows = new Map();
+	/** @param {Item} item */
+	const hasRow = (item) => rows.has(String(item.sequence));
+	const viewport = new IntersectionObserver(noteSeen);
+
+	/** @param {Item[]} items */
+	function addRows(items) {
+		for (const item of items) rows.set(String(item.sequence), item);
+	}
+
+	/**
+	 * A row counts as seen once it is in the window, and its payload once its end is.
+	 * @param {IntersectionObserverEntry[]} observations
+	 */
+	function noteSeen(observations) {
+		if (!root.isConnected) return; // a later search has replaced it
+		for (const { target, isIntersecting } of observations) {
+			const item = rows.get(target.closest(".recorded")?.getAttribute("data-key") ?? "");
+			if (!item || !isIntersecting || target.closest("details:not([open])")) continue;
+			choices.see(item, target.matches(".end") ? "full" : "brief");
+		}
+		scrolled();
+	}
 
 	/** @param {string} label @param {Item[]} items */
 	function select(label, items) {
@@ -69,14 +97,14 @@ export function review(root, choices, add, changed) {
 		const struck = (/** @type {ItemField} */ field) => choices.showing(item) !== "none" && !kept.has(field);
 		const lines = item.fields.map((field) => h("div", null, struck(field) ? h("s", null, fieldLine(field)) : fieldLine(field)));
 		const text = lines.map((line) => line.textContent).join(", ");
-		if (text.length <= maxUnfolded) return lines;
-		return h(
-			"details",
-			{ "data-key": item.sequence },
-			h("summary", null, item.fields.every(struck) ? h("s", null, cut(text, 80)) : cut(text, 80)),
-			lines,
-		);
+		const end = h("div", { class: "end" });
+		if (text.length <= maxUnfolded) return [...lines, end];
+		const start = cut(text, 80);
+		return h("details", null, h("summary", null, item.fields.every(struck) ? h("s", null, start) : start), lines, end);
 	}
+
+	/** @param {Item} item */
+	const similarID = (item) => item.similarID && h("small", null, "Perhaps another person: ", h("bdi", null, visible(item.similarID)));
 
 	/** @param {Item} item */
 	function row(item) {
@@ -84,7 +112,7 @@ export function review(root, choices, add, changed) {
 			whenOf(item),
 			h("bdi", null, whatOf(item)),
 			h(choices.namesActors ? "bdi" : "s", null, visible(item.by)),
-			payload(item),
+			h("div", { class: "recorded", "data-key": item.sequence, tabindex: -1 }, payload(item), similarID(item)),
 			select(`Entry ${item.sequence} on the page`, [item]),
 		];
 	}
@@ -100,10 +128,12 @@ export function review(root, choices, add, changed) {
 
 	/** @param {Item[]} items @param {typeof groups[0]} group */
 	function section(items, [group, title, advice]) {
-		const shown = onScreen(items, rowsOf[group]);
+		addRows(sample(items));
+		addRows(items.filter((item) => choices.seen(item) !== "none"));
+		const shown = items.filter(hasRow);
 		const hidden = items.length - shown.length;
 		function showMore() {
-			rowsOf[group] += moreRows;
+			addRows(items.filter((item) => !hasRow(item)).slice(0, moreRows));
 			changed();
 		}
 		return h(
@@ -135,7 +165,8 @@ export function review(root, choices, add, changed) {
 		return h("button", { type: "button", class: "as-link", onclick }, `${number(items.length)} ${title.toLowerCase()}`);
 	}
 
-	return (/** @type {Item[]} */ all) => {
+	/** @param {Item[]} all */
+	function draw(all) {
 		const parts = groups.map((group) => ({ group, items: all.filter((item) => item.group === group[0]) }));
 		const filled = parts.filter(({ items }) => items.length > 0);
 		// After a search by name alone, the person's own entries are in the last group, with the button that adds their ID.
@@ -144,5 +175,24 @@ export function review(root, choices, add, changed) {
 		const sections = filled.map(({ items, group }) => section(items, group));
 		patch(root, h("p", { class: "jumps", hidden: jumps.length < 2 }, jumps), sections);
 		for (const element of root.querySelectorAll("select")) element.value = element.dataset.value ?? "";
-	};
+		viewport.disconnect();
+		for (const element of root.querySelectorAll(".recorded, .end")) viewport.observe(element);
+	}
+
+	/**
+	 * Adds rows for the first of some entries, unfolds their payloads, and scrolls to the topmost.
+	 * @param {Item[]} items
+	 */
+	function reveal(items) {
+		const first = items.slice(0, moreRows);
+		addRows(first);
+		changed();
+		const keys = new Set(first.map(({ sequence }) => String(sequence)));
+		const payloads = /** @type {NodeListOf<HTMLElement>} */ (root.querySelectorAll(".recorded"));
+		const revealed = [...payloads].filter(({ dataset }) => keys.has(dataset.key ?? ""));
+		for (const element of revealed) element.querySelector("details")?.setAttribute("open", "");
+		revealed[0]?.closest("tr")?.scrollIntoView();
+		revealed[0]?.focus({ preventScroll: true });
+	}
+	return { draw, reveal };
 }

@@ -5,13 +5,15 @@ import { actorOf, concerns, content, happened, pages, roleWords } from "../entri
 import { number } from "../format.js";
 import { flattened, parts } from "../outline.js";
 import { nodeName } from "../session.js";
-import { isID, literal } from "./events-marks.js";
+import { similarIDs } from "./access-ids.js";
+import { isID } from "./events-marks.js";
 import { peopleCounts } from "./events-people.js";
-import { repeatsOf } from "./events-repeats.js";
 
 /** The limits of a page, which the browser builds in memory. */
 const maxEntries = 20_000;
 const maxBytes = 50e6;
+/** The most levels of a payload. */
+const maxDepth = 65;
 
 const tooMany = () =>
 	new ApiError(
@@ -59,6 +61,12 @@ async function readItems(filter, signal, report) {
 		items.push(...texts.map((text) => itemOf(text, sought)));
 		report(scanned);
 	}
+	const own = items.filter(({ group }) => group === "own");
+	const similar = similarIDs(own, [...sought]);
+	for (const item of own) {
+		item.similarID = similar.get(item.sequence);
+		if (item.similarID) item.group = "shared";
+	}
 	return items.sort((a, b) => a.when.getTime() - b.when.getTime() || a.sequence - b.sequence);
 }
 
@@ -81,40 +89,6 @@ function groupOf(subject, actor, sought) {
 	return subject ? "other" : "none";
 }
 
-/** Matches what an ID shares with others of its sort: "patient/" in patient/7, or "MRN-" in MRN-0042. */
-const idPrefix = /^(?:(?<path>.*\p{L}[/:#])|\p{L}+[-_]?(?=\d))/u;
-
-/**
- * Returns two IDs of the same sort, if there are any. They may be two people's.
- * @param {string[]} values
- */
-export function rivalIDs(values) {
-	/** @type {Map<string, string>} */
-	const byPrefix = new Map();
-	for (const id of values.filter(isID)) {
-		const prefix = idPrefix.exec(id)?.[0].toLowerCase();
-		if (!prefix) continue;
-		const first = byPrefix.get(prefix) ?? id;
-		if (first.toLowerCase() !== id.toLowerCase()) return [first, id];
-		byPrefix.set(prefix, first);
-	}
-	return undefined;
-}
-
-/**
- * Reports whether a payload has an ID that looks like the subject, but isn't the person's. A merge of two charts does.
- * @param {ItemField[]} fields @param {string} subject @param {Set<string>} sought
- */
-function hasSimilarID(fields, subject, sought) {
-	const prefix = idPrefix.exec(subject);
-	if (!prefix) return false;
-	const letter = "[\\p{L}\\p{N}]";
-	const first = prefix.groups?.path ? letter : "\\d";
-	const similar = new RegExp(`(?<!${letter})${literal(prefix[0])}${first}(?:[-_.@]?${letter})*`, "giu");
-	const known = new Set([...sought].map((value) => value.toLowerCase()));
-	return fields.some(({ text }) => text.match(similar)?.some((id) => !known.has(id.toLowerCase())));
-}
-
 /** @param {string} json  An entry. @param {Set<string>} sought  The person's IDs and names. @returns {Item} */
 function itemOf(json, sought) {
 	/** @type {Entry} */
@@ -126,7 +100,8 @@ function itemOf(json, sought) {
 	const fields = fieldsOf(e, json);
 	return {
 		sequence: e.sequence,
-		group: group === "own" && hasSimilarID(fields, subject, sought) ? "shared" : group,
+		id: e.id,
+		group,
 		subject: e.workspace === "system" ? "" : subject,
 		when: new Date(happened(e)),
 		kind: event.kind,
@@ -137,7 +112,7 @@ function itemOf(json, sought) {
 }
 
 /**
- * Returns a payload's fields in full, without those that repeat the entry's other cells.
+ * Returns all of a payload's fields, in full.
  * @param {Entry} e @param {string} json @returns {ItemField[]}
  */
 function fieldsOf(e, json) {
@@ -148,10 +123,9 @@ function fieldsOf(e, json) {
 	const { text, form } = content(json, e.beside ? "beside" : "payload");
 	if (form === "base64") return whole("(binary data, which this page can't show)");
 	if (form === "text") return whole(text);
-	const repeats = repeatsOf(e, happened(e));
-	return (text[0] === "{" ? parts(text) : [["", text]]).flatMap(([name, value]) =>
-		[...flattened(String(name), value, 1, 64)]
-			.filter(([path, shown]) => !["subject", "actor", "time", "kind"].includes(repeats(path, shown) ?? ""))
-			.map(([path, shown]) => ({ name: String(name), path, text: shown })),
+	if (text[0] !== "{") return [...flattened("", text, 1, maxDepth)].map(([path, shown]) => ({ name: "", path, text: shown }));
+	// From depth 2, flattened keeps empty values.
+	return parts(text).flatMap(([name, value]) =>
+		[...flattened(String(name), value, 2, maxDepth)].map(([path, shown]) => ({ name: String(name), path, text: shown })),
 	);
 }

@@ -9,9 +9,10 @@ import { hasRole } from "../session.js";
 import { doubts, failure, loading, narrowed, notAllowed, remarks } from "../states.js";
 import { suggestions } from "../suggest.js";
 import { answerPanel } from "./access-answer.js";
-import { Choices } from "./access-choices.js";
+import { rivalIDs } from "./access-ids.js";
+import { recall } from "./access-memory.js";
 import { review } from "./access-review.js";
-import { findPerson, rivalIDs } from "./access-search.js";
+import { findPerson } from "./access-search.js";
 import { anyOf, pasteLines, personExample, personValue } from "./events-filter.js";
 import { spellingOffer } from "./events-people.js";
 
@@ -31,12 +32,6 @@ export function show(root, route, signal) {
 	let end = new AbortController();
 	signal.addEventListener("abort", () => end.abort());
 	let search = route.query;
-	let work = workbench(add);
-	/**
-	 * The IDs and names that the choices in work are for.
-	 * @type {string[]}
-	 */
-	let sought = [];
 
 	/** @param {string} value */
 	function add(value) {
@@ -67,15 +62,12 @@ export function show(root, route, signal) {
 		discard();
 		for (const [name, input] of Object.entries(inputs)) input.value = query.getAll(name).join("\n").replaceAll("\n", "; ");
 		const values = personOf(query).split("\n").filter(Boolean);
-		// The choices and the reference for one person must not pass to the next.
-		if (!sought.every((value) => values.includes(value))) work = workbench(add);
-		sought = values;
 		if (values.length === 0) inputs.person.focus();
-		else load(end.signal);
+		else load(workbench(values, add), end.signal);
 	}
 
-	/** @param {AbortSignal} current */
-	async function load(current) {
+	/** @param {ReturnType<typeof workbench>} work @param {AbortSignal} current */
+	async function load(work, current) {
 		const filter = parameters(search);
 		/** @param {unknown} error */
 		const failed = (error) => current.aborted || below.replaceChildren(failure(error, "The search didn't work") ?? "");
@@ -159,21 +151,22 @@ function advice(person, { items }) {
 }
 
 /**
- * Returns the results' element, which holds the officer's choices for one person.
- * @param {(value: string) => void} add  Adds an ID or a name to the search.
+ * Returns the element for the results of one search.
+ * @param {string[]} sought @param {(value: string) => void} add  Adds an ID or a name to the search.
  */
-function workbench(add) {
-	const choices = new Choices();
+function workbench(sought, add) {
+	const { choices, save } = recall(sought);
 	let redraw = () => {};
+	let redrawPanel = () => {};
 	const [lead, groups] = [h("div", { class: "report" }), h("div", { class: "groups" })];
-	const drawGroups = review(groups, choices, add, () => redraw());
-	const panel = answerPanel(choices, () => redraw());
+	const rows = review(groups, choices, add, { changed: () => redraw(), scrolled: () => redrawPanel() });
+	const panel = answerPanel(choices, rows.reveal, () => redraw());
 	return {
 		element: h("div", { class: "workbench" }, h("div", null, lead, groups), panel.element),
 		/** @param {URLSearchParams} search @param {Findings} found */
 		show(search, found) {
 			const offer = spellingOffer(found.spellings, add);
-			const rivals = rivalIDs(personOf(search).split("\n"));
+			const rivals = rivalIDs(sought);
 			patch(
 				lead,
 				h("h2", { tabindex: -1 }, visible(`${plural(found.items.length, "entry")} with ${anyOf(personOf(search))}`)),
@@ -186,10 +179,15 @@ function workbench(add) {
 				found.partial && narrowed("Entries"),
 				remarks([advice(personOf(search), found)]),
 			);
-			redraw = () => {
-				drawGroups(found.items);
+			redrawPanel = () => {
 				panel.draw(search, found);
+				save();
 			};
+			redraw = () => {
+				rows.draw(found.items);
+				redrawPanel();
+			};
+			panel.closeQuestion(); // an erasure has changed the entries
 			redraw();
 		},
 	};
