@@ -256,7 +256,7 @@ func TestApprovedEntry(t *testing.T) {
 
 	// Other roles are told what they lack.
 	c.run("operator", "grant", "revoke", "submitter", "reader")
-	p.show("token=" + c.token("submitter") + "&to=events")
+	p.changeUser(c.token("submitter"), "events")
 	p.sees("To see events, you need the role reader or auditor", "You are submitter")
 }
 

@@ -34,6 +34,6 @@ func TestKindsInUse(t *testing.T) {
 
 	// A caller who may not read entries can't know which kinds are used, and sees all.
 	c.run("submitter", "grant", "revoke", "submitter", "reader")
-	p.show("token=" + c.token("submitter") + "&to=policy/tool.execute")
+	p.changeUser(c.token("submitter"), "policy/tool.execute")
 	p.until(listed+` && !document.querySelector(".policy aside details")`, "app.install")
 }

@@ -183,7 +183,7 @@ func TestLabOfFive(t *testing.T) {
 	p.sees("Cut in three. n2, n4 and n5 continue.")
 	p.looks("lab-three-sides")
 
-	p.show("token=" + c.token("auditor") + "&to=lab")
+	p.changeUser(c.token("auditor"), "lab")
 	p.sees("To break the cluster, you need the role operator", "n1 and n3 cut from the others")
 	p.until(`!document.querySelector(".map [role=button], .effects :enabled, .probes :enabled")`)
 	p.looks("lab-reader")

@@ -279,8 +279,9 @@ func (c *policyCluster) amend(p *page) {
 	p.fill("Policy", "\ufeff"+first)
 	p.sees("was made from policy 1, and would undo later changes")
 
-	p.show("token=" + c.token("eve") + "&to=policy/change")
-	p.sees("To propose a policy, you need the role legislator", "was made from policy 1") // the draft stays
+	p.changeUser(c.token("eve"), "policy/change")
+	p.sees("To propose a policy, you need the role legislator")
+	p.until(`document.querySelector("textarea")?.value && !document.body.innerText.includes("was made from policy 1")`)
 	p.fill("Policy", paymentsPolicy)
 	p.sees("What would change", "To compare past verdicts, you need the role")
 }

@@ -39,7 +39,7 @@ func TestSignIn(t *testing.T) {
 	p.show("token=" + brief + "&to=events")
 	p.until(`location.hash == "#events" && sessionStorage.token == %s && localStorage.length == 0`, brief)
 	p.sees("Your token has expired", "Signed out")
-	p.until(`sessionStorage.length == 0`)
+	p.until(`Object.keys(sessionStorage).join() == "owner"`)
 	for _, r := range p.requests() {
 		if referrer, _ := r.Headers["Referer"].(string); strings.Contains(r.URL+referrer, "exo_") {
 			t.Errorf("a token is in the address or referrer of %s", r.URL)
@@ -59,15 +59,15 @@ func TestNewcomer(t *testing.T) {
 	p.click("Cancel")
 	p.sees("app.deploy: web")
 
-	// Typed text survives signing in, and a refused token.
+	// Typed text survives a refused token, but not a change of user.
 	p.show("policy/change")
-	p.fill("Policy, in YAML", "environment: prod")
+	p.fill("Policy, in YAML", "# half typed")
 	p.click("Sign in")
-	p.fill("Token", c.token("legislator"))
-	p.press(kb.Enter)
+	p.signInAsOther(c.token("legislator"))
+	p.show("policy/change")
 	p.sees("Propose")
-	p.until(`document.querySelector("textarea")?.value == "environment: prod"`)
-	p.show("token=" + c.token("bob") + "&to=inbox/" + request)
+	p.until(`document.querySelector("textarea")?.value.includes("sre") && !document.querySelector("textarea").value.includes("half typed")`)
+	p.changeUser(c.token("bob"), "inbox/"+request)
 	p.sees("Import key")
 	p.fill("Reason", "half typed")
 	p.show("token=" + c.token("bob") + "x&to=inbox/" + request)
@@ -104,8 +104,7 @@ func TestLinkToRequest(t *testing.T) {
 	p.looks("link")
 	p.click("Sign in to approve")
 	p.looks("link-sign-in")
-	p.fill("Token", c.token(approver))
-	p.press(kb.Enter)
+	p.signInAsOther(c.token(approver))
 	p.sees("rm -r src", "Import key")
 	o.importKey(o.keyFile(approver))
 	p.looks("link-signed-in")

@@ -8,6 +8,7 @@
 import { get } from "./api.js";
 import { h } from "./dom.js";
 import { drawFrame } from "./frame.js";
+import { claimTab } from "./owner.js";
 import { changes, connect, hasRole, limited, roles, session, signIn, workspaces } from "./session.js";
 import { signInForm, tokenIn } from "./signin.js";
 import { failure, loading, state } from "./states.js";
@@ -80,7 +81,8 @@ function loadStyles() {
 
 async function navigate() {
 	takeToken();
-	if (limited() && ofCluster.includes(route().view)) history.replaceState(null, "", home());
+	if (!claimTab()) return;
+	if (limited() && ofCluster.includes(route().view)) history.replaceState(history.state, "", home());
 	const to = route();
 	const task = tasks.get(to.view);
 	const link = links.find((a) => a.hash === `#${task?.under ?? to.view}`);
@@ -121,6 +123,7 @@ function prepare() {
 }
 
 function refresh() {
+	if (!claimTab()) return;
 	drawFrame();
 	const out = session.state === "signed-out";
 	if (out !== Boolean(form)) {

@@ -4,6 +4,7 @@ import { keepToken } from "./device.js";
 import { h, patch, prose, visible } from "./dom.js";
 import { ago, list, number, plural, sentence, short, time } from "./format.js";
 import { removeKey } from "./keys.js";
+import { clearAddress, clearStorage } from "./owner.js";
 import { askForToken, check, limited, nodeName, roles, session, signOut } from "./session.js";
 
 /** @param {string} selector */
@@ -119,6 +120,8 @@ tabs.onmessage = (/** @type {MessageEvent} */ { data }) => data === session.me?.
 /** Reloads the page without the token, so that nothing of the caller's data remains in it. */
 function close() {
 	signOut();
+	clearStorage();
+	clearAddress();
 	location.reload();
 }
 

@@ -3,6 +3,7 @@
 
 import { ApiError } from "./api.js";
 import { stored } from "./device.js";
+import { owner } from "./owner.js";
 import { session } from "./session.js";
 
 /**
@@ -25,13 +26,10 @@ export const noCrypto = crypto.subtle
 /** @param {string} message @param {string} hint */
 const unusable = (message, hint = "") => new ApiError("bad_key", message, hint);
 
-/** Names the caller's key for this cluster. */
-const slot = () => `${session.me?.chainId} ${session.me?.principal.name}`;
-
 /** @returns {Promise<Key | undefined>} */
-export const loadKey = () => stored("readonly", (keys) => keys.get(slot()));
+export const loadKey = () => stored("readonly", (keys) => keys.get(owner()));
 
-export const removeKey = () => stored("readwrite", (keys) => keys.delete(slot()));
+export const removeKey = () => stored("readwrite", (keys) => keys.delete(owner()));
 
 /**
  * Reports whether the cluster accepts a key's signatures from the caller.
@@ -59,7 +57,7 @@ export async function importKey(file) {
 		const candidate = await crypto.subtle.importKey("raw", bytes(publicKey), "Ed25519", false, ["verify"]);
 		if (!(await crypto.subtle.verify("Ed25519", candidate, signature, probe))) continue;
 		if (revoked) throw unusable(`The key in ${file.name} was revoked`, "choose your current key");
-		return void (await stored("readwrite", (store) => store.put({ id, key }, slot())));
+		return void (await stored("readwrite", (store) => store.put({ id, key }, owner())));
 	}
 	throw unusable(
 		`The key in ${file.name} is not registered to ${name}`,

@@ -14,6 +14,11 @@ export const session = {
 	/** @type {Me | null} */
 	me: null,
 	/**
+	 * The token for which the node returned me.
+	 * @type {string | null}
+	 */
+	identifiedBy: null,
+	/**
 	 * The node's last answer. It is null for callers without a role.
 	 * @type {Status | null}
 	 */
@@ -163,7 +168,8 @@ export function check() {
 	return (checking = choose()
 		.finally(() => (clearTimeout(timer), (session.late = false)))
 		.then(
-			(found) => token === session.token && change({ ...found, state: "connected", answered: new Date(), error: null }),
+			(found) =>
+				token === session.token && change({ ...found, identifiedBy: token, state: "connected", answered: new Date(), error: null }),
 			(error) => token === session.token && (error.status === 401 ? signOut(error) : change({ state: "lost", error })),
 		)
 		.then(() => void (checking = null)));

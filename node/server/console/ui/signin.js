@@ -2,7 +2,7 @@
 
 import { ApiError } from "./api.js";
 import { keepToken, keptToken } from "./device.js";
-import { h, patch, prose } from "./dom.js";
+import { h, patch, prose, visible } from "./dom.js";
 import { sentence } from "./format.js";
 import { check, session, signIn } from "./session.js";
 import { failure } from "./states.js";
@@ -57,7 +57,7 @@ export function signInForm() {
 					null,
 					error && !expired && prose(`${sentence(error.message)} `),
 					me && error
-						? "Sign in again to continue. What you typed is still there."
+						? visible(`Sign in again to continue. What you typed is still there, but only for ${me.principal.name}.`)
 						: location.hash.startsWith("#inbox/")
 							? `Paste your token to ${me ? "decide" : "see"} the request.`
 							: "Paste your token.",

@@ -1,6 +1,7 @@
 // The words for the entries of an access request. The screen and the page share them.
 
 import { h, visible } from "../dom.js";
+import { owner } from "../owner.js";
 
 /** @type {Record<Showing, string>} */
 export const showings = { full: "With payload", brief: "Without payload", none: "Left out" };
@@ -25,7 +26,7 @@ export function inWords(name, separator = " › ") {
  * The browser keeps the words for kinds for the same officer's next request.
  * @param {string} kind
  */
-const wordingKey = (kind) => `wording ${kind}`;
+const wordingKey = (kind) => `wording ${owner()} ${kind}`;
 
 /** @param {string} kind */
 export const wordingOf = (kind) => localStorage.getItem(wordingKey(kind)) || inWords(kind, " ");

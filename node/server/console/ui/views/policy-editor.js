@@ -17,7 +17,7 @@ function limited(text) {
 	return text;
 }
 
-/** What the reader has typed. It is kept while they look at other views, or sign in as a legislator. */
+/** What the reader has typed. It is kept while they look at other views. */
 let draft = { text: "", reason: "" };
 
 /**
