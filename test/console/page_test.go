@@ -88,6 +88,9 @@ func (p *page) observe(event any) {
 			p.t.Errorf("the browser reports: %s", e.Entry.Text)
 		}
 	case *network.EventRequestWillBeSent:
+		if name := emptyFilter(e.Request); name != "" {
+			p.t.Errorf("the page sent the empty filter %s to %s", name, e.Request.URL)
+		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.sent = append(p.sent, e.Request)

@@ -6,7 +6,7 @@
 // While no node answers, controls with the attribute data-writes are disabled.
 
 import { get } from "./api.js";
-import { h } from "./dom.js";
+import { h, visible } from "./dom.js";
 import { drawFrame } from "./frame.js";
 import { claimTab } from "./owner.js";
 import { changes, connect, hasRole, limited, roles, session, signIn, workspaces } from "./session.js";
@@ -64,6 +64,20 @@ function takeToken() {
 	signIn(tokenIn(given.get("token") ?? ""));
 }
 
+/**
+ * Refuses a search whose address has a blank filter, as the node would. A link that lacks its customer must not list all customers.
+ * @param {Route} to
+ */
+function emptyFilter({ view, query }) {
+	if (view !== "events" && view !== "access") return undefined;
+	const isBlank = (/** @type {string[]} */ [name, value]) => name !== "all" && !value.trim();
+	const blank = [...query].find(isBlank);
+	if (!blank) return undefined;
+	const filled = [...query].filter((pair) => !isBlank(pair));
+	const wider = h("a", { href: `#${view}?${new URLSearchParams(filled)}` }, "Search without it");
+	return state(visible(`The filter “${blank[0]}” in this address is empty`), wider);
+}
+
 /** @type {Promise<unknown> | undefined} */
 let styles;
 
@@ -91,17 +105,19 @@ async function navigate() {
 	const module = link && Promise.all([import(`./views/${to.view}.js`), to.view !== "overview" && loadStyles()]);
 	module?.catch(() => {}); // shown below
 	if (!session.me) return;
-	if (shown?.name === to.view && shown.update) return shown.update(to);
+	const empty = emptyFilter(to);
+	if (shown?.name === to.view && shown.update && !empty) return shown.update(to);
 	shown?.end.abort();
 	shown?.root.remove();
 	const view = (shown = {
 		name: to.view,
-		root: h("section", { class: "view", hidden: Boolean(form) }, module && loading()),
+		root: h("section", { class: "view", hidden: Boolean(form) }, module && !empty && loading()),
 		end: new AbortController(),
 		update: undefined,
 	});
 	main.append(view.root);
 	if (!module) return view.root.append(state("There is no such view", h("a", { href: "#overview" }, "Go to the overview")));
+	if (empty) return view.root.append(empty);
 	try {
 		const [{ show }] = await module;
 		view.root.replaceChildren();

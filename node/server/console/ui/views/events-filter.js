@@ -189,7 +189,7 @@ export function filterForm(search, buttons) {
 		const changed = new URLSearchParams(filter);
 		// Spaces count in the searched text. Elsewhere, they come from copying.
 		const text = name === "text" ? value : name === "person" ? personValue(value) : value.trim();
-		text ? changed.set(name, type === "datetime-local" ? new Date(value).toISOString() : text) : changed.delete(name);
+		text.trim() ? changed.set(name, type === "datetime-local" ? new Date(value).toISOString() : text) : changed.delete(name);
 		if (bounds[clockOf(filter)].includes(name)) changed.delete("last");
 		if (name === "person" && !text) changed.delete("others");
 		search(changed);
