@@ -138,6 +138,9 @@ var plain = strings.NewReplacer("[", "", "]", "", "{", "", "}", "", `"`, "", ":"
 var own = []string{"specversion", "type", "source", "id", "workspace", "effect", "causes"}
 
 func (b *builder) own(name, text string) *api.Error {
+	if text == "" && name == "workspace" { // a customer's event would land in the default workspace
+		return bad(name, "the attribute is empty: give it a value, or omit it")
+	}
 	if text == "" && name != "specversion" {
 		return nil // the same as leaving it out; finish reports the required ones
 	}

@@ -89,7 +89,7 @@ func TestStructured(t *testing.T) {
 			want: with(func(e *chain.Event) { e.Payload, e.ContentType = []byte{0xff, 0xef}, "image/png" }),
 		},
 		"empty is unset": {
-			text: head + `,"subject":"","time":"","dataschema":"","datacontenttype":"","traceparent":"","priority":"","workspace":"","effect":"","causes":""}`,
+			text: head + `,"subject":"","time":"","dataschema":"","datacontenttype":"","traceparent":"","priority":"","effect":"","causes":""}`,
 			want: minimal(),
 		},
 		"byte order mark": {text: "\ufeff" + head + `}`, want: minimal()},
@@ -132,6 +132,7 @@ func TestStructured(t *testing.T) {
 		"control character":    {text: head + ",\"x\":\"\x01\"}", field: ""},
 		"half a pair":          {text: `{"specversion":"1.0","type":"k.k","source":"/s","id":"\ud83d"}`, field: "id"},
 		"own name in capitals": {text: head + `,"Effect":"risk=1"}`, field: "Effect"},
+		"empty workspace":      {text: head + `,"workspace":""}`, field: "workspace"},
 		"workspace is object":  {text: head + `,"workspace":{}}`, field: "workspace"},
 		"too many causes":      {text: head + `,"causes":"0` + strings.Repeat(",1", chain.MaxCauses) + `"}`, field: "causes"},
 		// Decoding stops before the last attribute.

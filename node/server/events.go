@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -14,12 +13,7 @@ import (
 	"github.com/exonode/exonode/chain/entryjson"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/ingest"
-	"github.com/exonode/exonode/node/server/internal/query"
 )
-
-// workspaceHeader is the header with the workspace for events that don't name one. The query
-// parameter "workspace" has the same purpose.
-const workspaceHeader = "X-Exonode-Workspace"
 
 // pollSeconds is how often a client should ask whether an event has been approved.
 const pollSeconds = "60"
@@ -68,9 +62,8 @@ func ackStatus(a *nodeapi.Ack, async bool) int {
 // postEvents accepts CloudEvents 1.0 in structured, batched and binary mode. The response to a single
 // event is its entry or its error. The response to a batch has a result for each event.
 func (s *service) postEvents(w http.ResponseWriter, r *http.Request) error {
-	q := query.FromRequest(r)
-	workspace := cmp.Or(q.Text("workspace"), r.Header.Get(workspaceHeader))
-	if err := q.Done(); err != nil {
+	workspace, err := defaultWorkspace(r)
+	if err != nil {
 		return err
 	}
 	body, err := s.body(w, r)

@@ -24,7 +24,7 @@ const watchRoute = "GET /v1/watch"
 func (s *service) getWatch(w http.ResponseWriter, r *http.Request) error {
 	q := query.FromRequest(r)
 	req := &exonodev1.WatchRequest{Filter: q.Filter(), Form: exonodev1.EntryForm_ENTRY_FORM_RAW, NewOnly: true}
-	own := q.Bool("user_events")
+	own := q.UserEvents()
 	level := q.Text("consistency")
 	req.Stale = level == "stale"
 	if !req.Stale && level != "" && level != "linearizable" {

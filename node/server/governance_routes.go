@@ -24,7 +24,11 @@ func (s *service) postPermit(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	call.Workspace = cmp.Or(call.Workspace, r.Header.Get(workspaceHeader))
+	workspace, err := workspaceOfHeader(r.Header)
+	if err != nil {
+		return err
+	}
+	call.Workspace = cmp.Or(call.Workspace, workspace)
 	permit, err := s.governance.Ask(r.Context(), call)
 	if err == nil {
 		writeJSON(w, http.StatusOK, permit)
@@ -36,10 +40,15 @@ func (s *service) postPermit(w http.ResponseWriter, r *http.Request) error {
 func (s *service) readCall(w http.ResponseWriter, r *http.Request) (api.Call, error) {
 	var body struct {
 		api.Call
-		TTL  float64 `json:"ttl_seconds"`
-		Wait float64 `json:"wait_seconds"`
+		Workspace *string `json:"workspace"`
+		TTL       float64 `json:"ttl_seconds"`
+		Wait      float64 `json:"wait_seconds"`
 	}
 	err := s.readJSON(w, r, &body)
+	if err == nil && body.Workspace != nil {
+		body.Call.Workspace = *body.Workspace
+		err = checkWorkspaceGiven("workspace", *body.Workspace)
+	}
 	whole := func(field string, n float64) int64 {
 		if n != math.Trunc(n) && err == nil {
 			err = &api.Error{Code: api.BadField, Field: field, Message: field + " must be a whole number"}

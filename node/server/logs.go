@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -11,14 +10,12 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/otlp"
-	"github.com/exonode/exonode/node/server/internal/query"
 )
 
 // postLogs accepts OpenTelemetry logs over OTLP/HTTP.
 func (s *service) postLogs(w http.ResponseWriter, r *http.Request) error {
-	q := query.FromRequest(r)
-	workspace := cmp.Or(q.Text("workspace"), r.Header.Get(workspaceHeader))
-	if err := q.Done(); err != nil {
+	workspace, err := defaultWorkspace(r)
+	if err != nil {
 		return err
 	}
 	contentType := otlp.ContentType(r.Header)
@@ -73,7 +70,11 @@ func (s *service) logsHandler(options []connect.HandlerOption) http.Handler {
 		}
 	})
 	return connect.NewUnaryHandler(otlp.Procedure, func(ctx context.Context, req *connect.Request[otlp.Request]) (*connect.Response[otlp.Response], error) {
-		res, err := s.ingest.ExportLogs(ctx, req.Msg, req.Header().Get(workspaceHeader), req.Header())
+		workspace, err := workspaceOfHeader(req.Header())
+		if err != nil {
+			return nil, err
+		}
+		res, err := s.ingest.ExportLogs(ctx, req.Msg, workspace, req.Header())
 		return connect.NewResponse(res), err
 	}, append([]connect.HandlerOption{connect.WithInterceptors(retries)}, options...)...)
 }

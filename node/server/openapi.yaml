@@ -15,7 +15,7 @@ info:
     - Errors have a `code` for programs, and a `message` and `hint` for people.
     - After a 429 or 5XX, or without an answer, repeat the request unchanged at any node.
     - Newer nodes can add members to responses.
-    - Routes that read entries or policies refuse unknown query parameters. An empty parameter counts as absent.
+    - Routes that read entries or policies refuse unknown query parameters. They also refuse an empty filter or workspace. Other empty parameters count as absent.
     - A route for GET also answers HEAD. Other methods get 405 with the header `Allow`.
     - Limits on texts count bytes of UTF-8, so they can be stricter than `maxLength`.
 servers:
@@ -1631,7 +1631,7 @@ components:
       schema: {type: string}
     Canonical: {name: canonical, in: query, allowEmptyValue: true, description: The body is a policy's canonical form instead of a file., schema: {type: boolean}}
     IfNoneMatch: {name: If-None-Match, in: header, description: The `ETag` of an earlier response., schema: {type: string}}
-    FilterWorkspace: {name: workspace, in: query, allowEmptyValue: true, description: This exact workspace., schema: {$ref: '#/components/schemas/Workspace'}}
+    FilterWorkspace: {name: workspace, in: query, description: This exact workspace., schema: {$ref: '#/components/schemas/Workspace'}}
     FilterKind:
       name: kind
       in: query
@@ -1650,15 +1650,14 @@ components:
     FilterVerdict:
       name: verdict
       in: query
-      allowEmptyValue: true
       description: The gate's decision. `escalate`, `approval` and `waits` select requests for approval, pending or not.
       schema: {type: string, enum: [permit, permitted, warn, warned, escalate, escalated, approval, waits, deny, denied, emergency]}
-    FilterTimeFrom: {name: time_from, in: query, allowEmptyValue: true, description: The earliest time of the entry. Times lie between 1678 and 2262., schema: {$ref: '#/components/schemas/Time'}}
-    FilterTimeTo: {name: time_to, in: query, allowEmptyValue: true, description: The entry's time is before this one., schema: {$ref: '#/components/schemas/Time'}}
-    FilterEventTimeFrom: {name: event_time_from, in: query, allowEmptyValue: true, description: "Like `time_from`, for the event's own time, or the entry's if it has none.", schema: {$ref: '#/components/schemas/Time'}}
-    FilterEventTimeTo: {name: event_time_to, in: query, allowEmptyValue: true, description: "Like `time_to`, for the event's own time, or the entry's if it has none.", schema: {$ref: '#/components/schemas/Time'}}
-    FilterCause: {name: cause, in: query, allowEmptyValue: true, description: A sequence among the entry's causes., schema: {$ref: '#/components/schemas/Position'}}
-    UserEvents: {name: user_events, in: query, allowEmptyValue: true, description: "Only events outside workspace `system`, with their requests and denials.", schema: {type: boolean}}
+    FilterTimeFrom: {name: time_from, in: query, description: The earliest time of the entry. Times lie between 1678 and 2262., schema: {$ref: '#/components/schemas/Time'}}
+    FilterTimeTo: {name: time_to, in: query, description: The entry's time is before this one., schema: {$ref: '#/components/schemas/Time'}}
+    FilterEventTimeFrom: {name: event_time_from, in: query, description: "Like `time_from`, for the event's own time, or the entry's if it has none.", schema: {$ref: '#/components/schemas/Time'}}
+    FilterEventTimeTo: {name: event_time_to, in: query, description: "Like `time_to`, for the event's own time, or the entry's if it has none.", schema: {$ref: '#/components/schemas/Time'}}
+    FilterCause: {name: cause, in: query, description: A sequence among the entry's causes., schema: {$ref: '#/components/schemas/Position'}}
+    UserEvents: {name: user_events, in: query, description: "Only events outside workspace `system`, with their requests and denials.", schema: {type: boolean}}
     FilterText: {name: text, in: query, description: "A part of the payload, in any case.", schema: {type: string, maxLength: 1024}}
     FilterWhere:
       name: where
@@ -1669,7 +1668,6 @@ components:
     FilterOthers:
       name: others
       in: query
-      allowEmptyValue: true
       description: Needs `person`. `omit` leaves out the entries whose subject is someone or something else, and `only` selects them.
       schema: {type: string, enum: [omit, only]}
     FilterPerson:

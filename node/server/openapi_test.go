@@ -125,6 +125,7 @@ func TestOpenAPI(t *testing.T) {
 
 	t.Run("routes", func(t *testing.T) { checkRoutes(t, s, operations) })
 	t.Run("parameters", func(t *testing.T) { checkParameters(t, s.Handler(), operations) })
+	t.Run("empty filters", func(t *testing.T) { checkEmptyFilters(t, s.Handler(), operations) })
 	t.Run("types", func(t *testing.T) { checkTypes(t, file) })
 	t.Run("examples", func(t *testing.T) { checkExamples(t, file, validator(t, file)) })
 	t.Run("watch", func(t *testing.T) { checkWatch(t, operations["GET /v1/watch"], validator(t, file)) })

@@ -77,7 +77,7 @@ func (s *service) getEntries(r *http.Request) (any, error) {
 		Form:        exonodev1.EntryForm_ENTRY_FORM_RAW,
 	}
 	req.SequenceFrom, req.SequenceTo = q.Sequences()
-	usersOnly := q.Bool("user_events")
+	usersOnly := q.UserEvents()
 	if err := q.Done(); err != nil {
 		return nil, err
 	}
@@ -125,8 +125,8 @@ type lookupJSON struct {
 func (s *service) getLookup(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
 	req := &exonodev1.LookupRequest{
-		Workspace:   q.Text("workspace"),
-		Source:      q.Text("source"),
+		Workspace:   q.NonEmpty("workspace"),
+		Source:      q.NonEmpty("source"),
 		Id:          q.Text("id"),
 		Consistency: q.Consistency(),
 		Form:        exonodev1.EntryForm_ENTRY_FORM_RAW,

@@ -103,7 +103,7 @@ type SessionsJSON struct {
 func (s *Service) GetCalls(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
 	// Only the page token uses Text: scans ignore it.
-	list := search.Listing{Filter: chain.Filter{Text: q.Text("session")}, From: q.Uint("from", math.MaxUint64), To: q.Uint("to", math.MaxUint64), Reverse: q.Bool("reverse")}
+	list := search.Listing{Filter: chain.Filter{Text: q.NonEmpty("session")}, From: q.Uint("from", math.MaxUint64), To: q.Uint("to", math.MaxUint64), Reverse: q.Bool("reverse")}
 	limit := int(cmp.Or(q.Uint("limit", search.MaxPage), search.DefaultPage))
 	calls := []callJSON{}
 	policies := make(policies)
@@ -165,8 +165,8 @@ func (s *Service) GetSessions(r *http.Request) (any, error) {
 func (s *Service) scanCalls(ctx context.Context, q *query.Params, list search.Listing, full func() bool, take func(context.Context, *chain.Entry) (bool, error)) (out callPage, _ error) {
 	f := &list.Filter
 	f.Kind = catalog.KindGovernanceCall
-	f.Workspace = q.Text("workspace")
-	f.Principal = q.Text("principal")
+	f.Workspace = q.NonEmpty("workspace")
+	f.Principal = q.NonEmpty("principal")
 	token := q.Text("page_token")
 	c := q.Consistency()
 	if err := q.Done(); err != nil {

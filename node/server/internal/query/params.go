@@ -45,7 +45,7 @@ func FromSelection(selection map[string]string) *Params {
 	q := &Params{values: url.Values{}}
 	for name, value := range selection {
 		q.values.Set(name, value)
-		if strings.TrimSpace(value) == "" { // the empty filter would match everything
+		if isBlank(value) { // the empty filter would match everything
 			q.Fail(name, "is empty", "give it a value, or omit it")
 		}
 	}
@@ -70,13 +70,26 @@ func (q *Params) Text(name string) string {
 	return list[0]
 }
 
+// NonEmpty is like Text, for a parameter that selects entries or names a workspace. It may be absent, but not blank: a URL
+// that is built from an unset variable must not reach other entries.
+func (q *Params) NonEmpty(name string) string {
+	q.refuseBlank(name)
+	return q.Text(name)
+}
+
+// refuseBlank makes Done fail if an unread parameter is present, but blank.
+func (q *Params) refuseBlank(name string) {
+	if slices.ContainsFunc(q.values[name], isBlank) {
+		q.empty = name
+	}
+}
+
+func isBlank(value string) bool { return strings.TrimSpace(value) == "" }
+
 // lines returns the values of a parameter that can be repeated, separated by newlines.
 func (q *Params) lines(name string) string {
 	list := q.values[name]
 	delete(q.values, name)
-	if slices.Contains(list, "") {
-		q.empty = name
-	}
 	return strings.Join(list, "\n")
 }
 
@@ -129,6 +142,18 @@ func (q *Params) Bool(name string) bool {
 	}
 }
 
+// UserEvents reads the filter user_events, which the RPCs lack.
+func (q *Params) UserEvents() bool {
+	const name = "user_events"
+	given := q.values.Get(name)
+	present := q.values.Has(name)
+	only := q.Bool(name)
+	if present && given == "" && !only { // a bare name means true
+		q.empty = name
+	}
+	return only
+}
+
 func (q *Params) time(name string) *timestamppb.Timestamp {
 	text := q.Text(name)
 	if text == "" {
@@ -142,12 +167,14 @@ func (q *Params) time(name string) *timestamppb.Timestamp {
 	return timestamppb.New(t)
 }
 
-// Filter reads a parameter for each field of a filter. search.New checks the result, as it does for the RPCs.
+// Filter reads a parameter for each field of a filter, and refuses a blank one. search.New checks the result, as it does
+// for the RPCs.
 func (q *Params) Filter() *exonodev1.Filter {
 	filter := new(exonodev1.Filter)
 	message := filter.ProtoReflect()
 	for _, described := range api.FilterFields() {
 		field := message.Descriptor().Fields().ByName(protoreflect.Name(described.Name))
+		q.refuseBlank(described.Name)
 		if described.Repeats {
 			message.Set(field, protoreflect.ValueOfString(q.lines(described.Name)))
 			continue

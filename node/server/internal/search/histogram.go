@@ -57,7 +57,7 @@ func (s *Service) Histogram(r *http.Request) (any, error) {
 	ctx := r.Context()
 	q := query.FromRequest(r)
 	filter := q.Filter()
-	usersOnly := q.Bool("user_events")
+	usersOnly := q.UserEvents()
 	c := q.Consistency()
 	list := Listing{Reverse: true}
 	list.From, list.To = q.Sequences()
