@@ -18,6 +18,9 @@ type ErasureRequest struct {
 	// Selection has the filters of GET /v1/entries, and its parameters from and to, by name. They are in the body
 	// because proxies log URLs, and a search text may be personal data.
 	Selection map[string]string `json:"selection,omitempty"`
+	// AllWorkspaces makes the Go client leave out its Config.Workspace, which otherwise narrows a Selection without a
+	// workspace.
+	AllWorkspaces bool `json:"-"`
 	// Sequences names entries. If one of them can't be erased, none is.
 	Sequences []uint64 `json:"sequences,omitempty"`
 	// RestOf is the number of an erasure that is done, or of its request. It selects the entries that the erasure had to

@@ -2,6 +2,7 @@ package api
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/exonode/exonode/chain"
 )
@@ -25,4 +26,13 @@ func Selection(f chain.Filter, from, to uint64) map[string]string {
 		return nil
 	}
 	return all
+}
+
+// SelectsSystem reports whether a filter asks for entries that the workspace system has, such as redactions, requests and
+// denials. Narrowed to another workspace, it would miss them in silence.
+func SelectsSystem(f *chain.Filter) bool {
+	// This is catalog.Reserved, which clients must not import.
+	reserved := strings.HasPrefix(f.Kind, "chain.") || strings.HasPrefix(f.Kind, "governance.")
+	onlyInSystem := reserved && f.Kind != "governance.call"
+	return onlyInSystem || f.Verdict == chain.Deny || f.Verdict == chain.Escalate
 }

@@ -547,7 +547,7 @@ func (l *load) watch(cl *connection) {
 	var refused []string
 	for l.watching.Err() == nil {
 		l.renew(cl, 0)
-		for e, err := range cl.Watch(l.watching, client.WatchQuery{From: next}) {
+		for e, err := range cl.Watch(l.watching, client.WatchQuery{From: next, AllWorkspaces: true}) {
 			var lie *client.VerifyError
 			if errors.As(err, &lie) && len(refused) < 5 {
 				refused = append(refused, lie.Error())

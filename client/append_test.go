@@ -637,3 +637,23 @@ func TestConfig(t *testing.T) {
 		t.Errorf("addresses: %s", got)
 	}
 }
+
+func TestConfigQuotesNoPassword(t *testing.T) {
+	for _, address := range []string{
+		"ann:s3cret@a:1", "https://ann:s3cret@a", "ftp://ann:s3cret@a:1", "http://ann:s3cret/%zz@a:1", "s3cret@a", "ann:s3cret,s3cret@a:1",
+	} {
+		t.Setenv("EXONODE_ADDR", address)
+		_, err := client.New(client.Config{})
+		if !errors.Is(err, client.ErrAddress) || strings.Contains(err.Error(), "s3cret") {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+	c, err := client.New(client.Config{Addresses: []string{"unix:/run/exonode@1.sock"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.On("ann:s3cret@a"); err == nil || strings.Contains(err.Error(), "s3cret") {
+		t.Errorf("On: %v", err)
+	}
+}

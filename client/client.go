@@ -34,6 +34,7 @@ type Client struct {
 	away      bool       // and keeps the node from answering
 	calls     sync.Pool  // of *call
 	histories histories
+	narrowing narrowing
 
 	// current is the index of the endpoint that unary calls try first.
 	current atomic.Uint32
@@ -52,11 +53,13 @@ type Client struct {
 // New returns a client. It connects on first use, so New doesn't report unreachable nodes. The
 // caller must close the client.
 func New(cfg Config) (*Client, error) {
+	configured := cfg.Workspace // withDefaults replaces ""
 	cfg, urls, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	c := &Client{cfg: cfg, log: cfg.Logger, name: newID(cfg.Rand), audited: os.Getenv(auditrun.Env) != ""}
+	c.narrowing = narrowing{configured}
 	c.Reader = Reader{c: c, level: cfg.Consistency}
 	c.calls.New = func() any { return &call{done: make(chan struct{}, 1)} }
 	c.ctx, c.cancel = context.WithCancel(context.Background())

@@ -40,9 +40,12 @@ type Config struct {
 	// them from files. With a Transport, only their token applies.
 	Credentials Credentials
 
-	// Workspace and Source are the defaults for events without them. The default Workspace is
-	// "default".
-	Workspace, Source string
+	// Workspace is the default for events without one. It also narrows lists, watches, extracts and erasures, unless they
+	// name a workspace or set AllWorkspaces. A legal hold must do one of the two. Calls by sequence are never narrowed.
+	// If Workspace is "", events go to "default", and nothing is narrowed.
+	Workspace string
+	// Source is the default for events without one.
+	Source string
 	// Consistency is the level of reads, unless Client.At sets another.
 	Consistency Consistency
 	// Spread opens each stream to every address instead of a single one, and sends each event on the
@@ -139,6 +142,10 @@ func (cfg Config) withDefaults() (Config, []*url.URL, error) {
 	if cfg.Credentials != nil {
 		cfg.TLS = cfg.Credentials.Current().TLS
 	}
+	// A comma in a password splits its address, so check all addresses before an error quotes one.
+	if slices.ContainsFunc(cfg.Addresses, hasLogin) {
+		return cfg, nil, errLogin
+	}
 	urls := make([]*url.URL, 0, len(cfg.Addresses))
 	for _, a := range cfg.Addresses {
 		u, err := parseAddress(a, cfg.TLS != nil)
@@ -179,11 +186,23 @@ func (cfg *Config) identifies() bool {
 	return cfg.Token != nil || cfg.TLS != nil && (len(cfg.TLS.Certificates) > 0 || cfg.TLS.GetClientCertificate != nil)
 }
 
+// errLogin doesn't quote the address, which may have a password.
+var errLogin = fmt.Errorf("client: %w: it has a user name; give the credential as a token instead", ErrAddress)
+
+// hasLogin reports whether an address has a user name.
+func hasLogin(address string) bool {
+	_, isSocket := parseSocket(address)
+	return !isSocket && strings.Contains(address, "@")
+}
+
 // parseAddress parses host:port or a URL into a base URL.
 func parseAddress(a string, useTLS bool) (*url.URL, error) {
 	const hint = `want host:port ("127.0.0.1:7482"), a URL ("https://node1.example:7482") or a relay's socket ("unix:/run/exonode.sock")`
 	if u, ok := parseSocket(a); ok {
 		return u, nil
+	}
+	if hasLogin(a) {
+		return nil, errLogin
 	}
 	scheme := ""
 	switch {
@@ -200,7 +219,7 @@ func parseAddress(a string, useTLS bool) (*url.URL, error) {
 	if u.Scheme != "http" && u.Scheme != "https" {
 		return nil, fmt.Errorf("client: %w %q: scheme %q; %s", ErrAddress, a, u.Scheme, hint)
 	}
-	if u.Hostname() == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "" {
+	if u.Hostname() == "" || u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "" {
 		return nil, fmt.Errorf("client: %w %q: %s", ErrAddress, a, hint)
 	}
 	if u.Port() == "" {

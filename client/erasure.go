@@ -11,6 +11,9 @@ import (
 //
 // It reads every entry concerned, as do Erase and Erasure. Give the context a deadline that allows for that.
 func (c *Client) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api.Erasure, error) {
+	if err := c.narrowing.erasure(&r); err != nil {
+		return api.Erasure{}, err
+	}
 	return postAs[api.Erasure](ctx, c, lengthy, api.ErasurePreviewPath, func(context.Context) any { return r })
 }
 
@@ -21,6 +24,9 @@ func (c *Client) PreviewErasure(ctx context.Context, r api.ErasureRequest) (api.
 // request. Follow the erasure with Erasure, and the deletion of the bytes with Purged. A repeated call opens no second
 // request for the same entries.
 func (c *Client) Erase(ctx context.Context, r api.ErasureRequest) (api.Erasure, error) {
+	if err := c.narrowing.erasure(&r); err != nil {
+		return api.Erasure{}, err
+	}
 	return postAs[api.Erasure](ctx, c, lengthy, api.ErasuresPath, func(context.Context) any { return r })
 }
 

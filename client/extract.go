@@ -17,6 +17,8 @@ import (
 // ExtractQuery selects the entries of an extract.
 type ExtractQuery struct {
 	Filter chain.Filter
+	// AllWorkspaces selects from every workspace, although the client has a Config.Workspace.
+	AllWorkspaces bool
 	// From (inclusive) and To (exclusive) limit the sequences. To 0 means the end of the chain.
 	From, To uint64
 	// PreviousSize is the size in the last line of the previous extract. Unless it is 0, the new one has a consistency proof.
@@ -38,6 +40,9 @@ type ExtractQuery struct {
 //
 // The caller must close the result. If reading it fails, discard what you have read, and call Extract again.
 func (r Reader) Extract(ctx context.Context, q ExtractQuery) (io.ReadCloser, error) {
+	if err := r.c.narrowing.filter(&q.Filter, q.AllWorkspaces); err != nil {
+		return nil, err
+	}
 	if err := api.CheckFilterSize(&q.Filter); err != nil {
 		return nil, err
 	}

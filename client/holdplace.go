@@ -17,6 +17,8 @@ type HoldRequest struct {
 	Reason string
 	// Selection is a result of api.Selection. If it is empty, the hold covers every entry.
 	Selection map[string]string
+	// AllWorkspaces confirms a hold without a workspace. Only a client with a Config.Workspace needs that.
+	AllWorkspaces bool
 }
 
 // PlacedHold says what a hold on a selection covers.
@@ -56,6 +58,10 @@ func (c *Client) PreviewHold(ctx context.Context, r HoldRequest) (PlacedHold, er
 }
 
 func (c *Client) placeHold(ctx context.Context, r HoldRequest, preview bool) (PlacedHold, error) {
+	_, named := r.Selection["workspace"]
+	if err := c.narrowing.checkHold(named, r.AllWorkspaces); err != nil {
+		return PlacedHold{ID: r.ID}, err
+	}
 	req := &exonodev1.PlaceHoldRequest{Id: r.ID, Reason: r.Reason, Selection: r.Selection, Preview: preview}
 	res, err := invoke(ctx, c.Reader, lengthy, (*services).PlaceHold, req)
 	if err != nil {

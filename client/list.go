@@ -20,6 +20,8 @@ import (
 // ListQuery selects entries of the chain as it is when the listing starts.
 type ListQuery struct {
 	chain.Filter
+	// AllWorkspaces selects from every workspace, although the client has a Config.Workspace.
+	AllWorkspaces bool
 	// From (inclusive) and To (exclusive) limit the sequence. If To is 0, the listing ends at the
 	// head.
 	From, To uint64
@@ -36,9 +38,10 @@ type ListQuery struct {
 // List yields the matching entries in order, page by page. It ends after the last entry or after an
 // error.
 func (r Reader) List(ctx context.Context, q ListQuery) iter.Seq2[Entry, error] {
+	refusal := cmp.Or(r.c.narrowing.filter(&q.Filter, q.AllWorkspaces), checkFilter(&q.Filter))
 	return func(yield func(Entry, error) bool) {
-		if err := checkFilter(&q.Filter); err != nil {
-			yield(Entry{}, err)
+		if refusal != nil {
+			yield(Entry{}, refusal)
 			return
 		}
 		req := &exonodev1.ListRequest{
@@ -139,6 +142,8 @@ func (o *order) check(page []*exonodev1.Entry, address string) (entries []Entry,
 // WatchQuery selects entries to deliver as they are committed.
 type WatchQuery struct {
 	chain.Filter
+	// AllWorkspaces selects from every workspace, although the client has a Config.Workspace.
+	AllWorkspaces bool
 	// From is the first sequence to consider. To continue after an entry, use its sequence plus
 	// one.
 	From uint64
@@ -173,9 +178,10 @@ const watchHeartbeat = 3 * time.Second
 // the code api.Unauthorized. If a restore or recovery has dropped entries that were yielded, it has the code
 // api.Precondition.
 func (r Reader) Watch(ctx context.Context, q WatchQuery) iter.Seq2[Entry, error] {
+	refusal := cmp.Or(r.c.narrowing.filter(&q.Filter, q.AllWorkspaces), checkFilter(&q.Filter))
 	return func(yield func(Entry, error) bool) {
-		if err := checkFilter(&q.Filter); err != nil {
-			yield(Entry{}, err)
+		if refusal != nil {
+			yield(Entry{}, refusal)
 			return
 		}
 		w := watch{r: r, q: q, Position: cmp.Or(q.Position, new(Position)), whole: q.Filter == chain.Filter{}}

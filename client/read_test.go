@@ -99,7 +99,7 @@ func TestVerifiesEntries(t *testing.T) {
 						t.Errorf("list: %v", err)
 					}
 				}
-				for _, err := range c.Watch(t.Context(), client.WatchQuery{}) {
+				for _, err := range c.Watch(t.Context(), client.WatchQuery{AllWorkspaces: true}) {
 					if !errors.As(err, &v) {
 						t.Errorf("watch: %v", err)
 					}
@@ -259,7 +259,7 @@ func TestWatchOverFailures(t *testing.T) {
 			}
 		}()
 		want := uint64(2)
-		for e, err := range c.Watch(t.Context(), client.WatchQuery{From: 2}) {
+		for e, err := range c.Watch(t.Context(), client.WatchQuery{AllWorkspaces: true, From: 2}) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -280,7 +280,7 @@ func TestWatchNewOnly(t *testing.T) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			for e, err := range c.Watch(t.Context(), client.WatchQuery{NewOnly: true, Progress: func(next uint64) { progress = next }}) {
+			for e, err := range c.Watch(t.Context(), client.WatchQuery{AllWorkspaces: true, NewOnly: true, Progress: func(next uint64) { progress = next }}) {
 				if err != nil {
 					t.Error(err)
 				}
@@ -306,7 +306,7 @@ func TestWatchEndsWithContext(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		var last error
-		for _, last = range c.Watch(ctx, client.WatchQuery{}) {
+		for _, last = range c.Watch(ctx, client.WatchQuery{AllWorkspaces: true}) {
 			continue
 		}
 		if !errors.Is(last, context.DeadlineExceeded) {
@@ -317,7 +317,7 @@ func TestWatchEndsWithContext(t *testing.T) {
 			n.onRead = func(context.Context) error { return &api.Error{Code: api.NotReady, Message: "no"} }
 		}
 		var u *client.UnreachableError
-		for _, last = range c.Watch(t.Context(), client.WatchQuery{}) {
+		for _, last = range c.Watch(t.Context(), client.WatchQuery{AllWorkspaces: true}) {
 			continue
 		}
 		if !errors.As(last, &u) {
@@ -345,7 +345,7 @@ func TestWatchNamesAnUnreadableEntry(t *testing.T) {
 			}
 			first := func(outage time.Duration) error {
 				back.Store(time.Now().Add(outage).Unix())
-				for _, err := range c.Watch(t.Context(), client.WatchQuery{From: 1}) {
+				for _, err := range c.Watch(t.Context(), client.WatchQuery{AllWorkspaces: true, From: 1}) {
 					return err
 				}
 				return errors.New("the watch has ended")
@@ -378,7 +378,7 @@ func TestWatchCatchesForks(t *testing.T) {
 			fill(t, c, 100, 103)
 		}()
 		var v *client.VerifyError
-		for e, err := range c.Watch(t.Context(), client.WatchQuery{}) {
+		for e, err := range c.Watch(t.Context(), client.WatchQuery{AllWorkspaces: true}) {
 			if e.Sequence > 1 {
 				t.Fatalf("entry %d of the fork was delivered", e.Sequence)
 			}
@@ -422,7 +422,7 @@ func TestWatchCatchesGapsAndRewinds(t *testing.T) {
 			bubble(t, 6, func(t *testing.T, cl *cluster, c *client.Client) {
 				cl.nodes[address(0)].onWatch = tc.change
 				var last error
-				for _, last = range c.Watch(t.Context(), client.WatchQuery{Filter: tc.filter}) {
+				for _, last = range c.Watch(t.Context(), client.WatchQuery{AllWorkspaces: true, Filter: tc.filter}) {
 					continue
 				}
 				var v *client.VerifyError

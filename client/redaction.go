@@ -107,6 +107,8 @@ type Hold struct {
 	// Listed is the number of entries that the hold lists, or 0; see PlaceHold. A hold with a list covers only those
 	// entries. Its To is in 1970, so that its fields match no entry.
 	Listed uint64 `json:"listed,omitempty"`
+	// AllWorkspaces confirms a hold without a workspace. Only a client with a Config.Workspace needs that.
+	AllWorkspaces bool `json:"-"`
 }
 
 // CountedHold is a hold with what it covers.
@@ -149,6 +151,9 @@ func newHoldID() string {
 }
 
 func (c *Client) addHold(ctx context.Context, h Hold, count bool) (CountedHold, uint64, error) {
+	if err := c.narrowing.checkHold(h.Workspace != "", h.AllWorkspaces); err != nil {
+		return CountedHold{Hold: h}, 0, err
+	}
 	if h.ID == "" {
 		h.ID = newHoldID()
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/oklog/ulid/v2"
 
-	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chaos/lab"
 	"github.com/exonode/exonode/client"
 )
@@ -139,12 +138,15 @@ func (b *bench) readBack(ctx context.Context, admin *client.Client, c *Check) er
 // count counts the events of this run in the chain. In a cluster that this run started, these are
 // all entries except the few in workspace system.
 func (b *bench) count(ctx context.Context, admin *client.Client, head client.Head) (uint64, error) {
-	filter := chain.Filter{Source: b.acked.source}
+	q := client.ListQuery{To: head.Size, PageSize: 1000}
 	if b.lab != nil {
-		filter = chain.Filter{Workspace: "system"}
+		q.Workspace = "system"
+	} else {
+		q.Source = b.acked.source
+		q.AllWorkspaces = true
 	}
 	n := uint64(0)
-	for _, err := range admin.List(ctx, client.ListQuery{Filter: filter, To: head.Size, PageSize: 1000}) {
+	for _, err := range admin.List(ctx, q) {
 		if err != nil {
 			return 0, fmt.Errorf("count entries: %w", err)
 		}

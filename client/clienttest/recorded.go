@@ -97,7 +97,7 @@ func report(t testing.TB, change auditrun.Change) {
 
 // left reports whether the ledger gets an entry from a sequence on before ctx ends.
 func left(ctx context.Context, c *client.Client, from uint64, kinds []string) bool {
-	for e, err := range c.Watch(ctx, client.WatchQuery{From: from}) {
+	for e, err := range c.Watch(ctx, client.WatchQuery{From: from, AllWorkspaces: true}) {
 		if err != nil {
 			return false
 		}
