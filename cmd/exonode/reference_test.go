@@ -57,6 +57,9 @@ A flag marked with * is a setting. You can also give a setting in the environmen
 Name the file with ~--config~. By default, it is ~exonode/config.yaml~ in your configuration directory. One file can
 contain the settings of several commands. A key that no command knows is an error.
 
+The setting ~workspace~ also narrows ~list~, ~tail~, ~redact~ and extracts, unless you pass ~--workspace~ or ~--all-workspaces~.
+A full export and a legal hold then need one of those.
+
 A list may have spaces after its commas, as in ~EXONODE_SEEDS="a, b"~.
 
 ## Completion

@@ -9,3 +9,6 @@ run 'list --subject'
 says order.placed
 run 'list --kind'
 says order/1041
+run EXONODE_WORKSPACE
+says 'only the workspace acme is selected'
+says order.placed

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/api"
 )
@@ -17,7 +18,7 @@ var describingCommands = []string{
 // refuseEmpty refuses an empty filter or time in any command. An unset variable in a script would otherwise select everything.
 func refuseEmpty(cmd *cobra.Command, args []string) error {
 	if slices.Contains(describingCommands, cmd.CommandPath()) {
-		return nil
+		return refuseEmptyWorkspace(cmd)
 	}
 	names := []string{"from", "to", "until", "for", "expect-workspace", "expect-from", "expect-to"}
 	for _, field := range api.FilterFields() {
@@ -36,6 +37,16 @@ func refuseEmpty(cmd *cobra.Command, args []string) error {
 		return Usagef("the argument is empty: give it a value, or omit it")
 	}
 	return nil
+}
+
+// refuseEmptyWorkspace refuses an empty --workspace on the command line. A customer's events would land in the default workspace.
+func refuseEmptyWorkspace(cmd *cobra.Command) (err error) {
+	cmd.Flags().Visit(func(f *pflag.Flag) { // it skips what settle has set
+		if f.Name == "workspace" && isBlank(f.Value.String()) {
+			err = Usagef("--workspace is empty: give it a value, or omit it")
+		}
+	})
+	return err
 }
 
 func isBlank(text string) bool { return strings.TrimSpace(text) == "" }

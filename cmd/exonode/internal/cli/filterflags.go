@@ -19,12 +19,18 @@ import (
 type FilterFlags struct {
 	// values has the flags by api.FilterField.Name.
 	values map[string]*filterValue
+	// flags are those of the command.
+	flags *pflag.FlagSet
+	// allWorkspaces is --all-workspaces. narrowed is set once Narrow has applied the configured workspace.
+	allWorkspaces, narrowed bool
 }
 
 // filterValue is the flag of a filter. Unless it repeats, it refuses a second value, which would silently replace the first.
 type filterValue struct {
 	given   []string
 	repeats bool
+	// configured is the setting with the flag's name, or nil. Only --workspace has one.
+	configured *configuredWorkspace
 }
 
 // Set implements pflag.Value.
@@ -62,11 +68,17 @@ func (f *FilterFlags) Register(cmd *cobra.Command, times bool) {
 		f.values[field.Name] = value
 		cmd.Flags().Var(value, field.Flag, field.Help)
 	}
+	f.flags = cmd.Flags()
+	f.flags.BoolVar(&f.allWorkspaces, "all-workspaces", false, "select from all workspaces, even if EXONODE_WORKSPACE or the config file names one")
 	CompleteFlag(cmd, "kind", KindNames)
 }
 
-// Filter returns the filter that the flags describe. Ages count back from now.
+// Filter returns the filter that the flags describe. Ages count back from now. Before you use the filter, call Narrow or
+// RequireChoice.
 func (f *FilterFlags) Filter(now time.Time) (filter chain.Filter, err error) {
+	if f.allWorkspaces && f.flags.Changed("workspace") {
+		return filter, Usagef("use --workspace or --all-workspaces, not both")
+	}
 	for _, field := range api.FilterFields() {
 		value := f.values[field.Name]
 		if value == nil || len(value.given) == 0 {

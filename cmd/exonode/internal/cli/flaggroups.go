@@ -62,7 +62,7 @@ func flagGroup(title, names string) FlagGroup { return FlagGroup{title, strings.
 func commonFlags(names string) FlagGroup { return flagGroup("Common flags", names) }
 
 func filterGroup() FlagGroup {
-	g := FlagGroup{Title: "More filters"}
+	g := flagGroup("More filters", "all-workspaces")
 	for _, field := range api.FilterFields() {
 		g.Names = append(g.Names, field.Flag)
 	}

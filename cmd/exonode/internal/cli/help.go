@@ -19,6 +19,9 @@ const settingsHelp = `Some flags, such as --addr, are settings. A setting can al
 overrides the file. Flags that describe a single action, such as --kind of submit, work
 only on the command line.
 
+The setting workspace also narrows list, tail, redact and extracts, unless you pass
+--workspace or --all-workspaces. A full export and a legal hold then need one of those.
+
 Name the file with --config. By default, it is exonode/config.yaml in your configuration
 directory. "exonode serve --help" lists the settings of a node.`
 

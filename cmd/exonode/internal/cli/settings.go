@@ -45,6 +45,7 @@ func settle(cmd *cobra.Command, path string) error {
 	if err := file.checkNames(cmd.Root()); err != nil {
 		return err
 	}
+	file.noteWorkspace(cmd.Flags())
 	var errs []error
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if !f.Changed && f.Name != "config" && !IsOperand(f) {

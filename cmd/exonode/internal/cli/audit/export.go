@@ -49,6 +49,10 @@ With --workspace and --complete, the extract proves that it has every event of t
 workspace. You can add a period by commit time, but no other filter. The extract reaches to
 the tallies around that period, so it may have earlier and later events.
 
+If EXONODE_WORKSPACE or the config file names a workspace, filters and --complete select only
+from that one. Without them, you must pass --workspace or --all-workspaces. --data-dir,
+--archive and --tiles ignore that setting.
+
 With --archive, the command reads an archive's objects, even those that are ahead of the
 cluster's chain. After a rollback or a restore, an archive can have several histories. Name
 any object of one with --object. The command checks links and payload hashes, and counts the
@@ -99,6 +103,11 @@ command saves the evidence in DIR.fork. See docs/audit/TRANSPARENCY.md.`,
 			}
 			if err := t.Check(); err != nil {
 				return err
+			}
+			if t.Live() && archived.location == "" {
+				if err := chosen.requireChoice(cmd); err != nil {
+					return err
+				}
 			}
 			if isExtract {
 				return chosen.export(cmd, a, t.Node, tiles.policy, exportResult{File: out, From: from, To: to})

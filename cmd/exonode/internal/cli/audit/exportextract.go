@@ -67,6 +67,15 @@ func (f *extractFlags) wanted(cmd *cobra.Command, format string) (bool, error) {
 	return true, nil
 }
 
+// requireChoice refuses an export without filters if a workspace is configured. It must neither shrink in silence, nor hand
+// over other customers' entries.
+func (f *extractFlags) requireChoice(cmd *cobra.Command) error {
+	if f.complete || cli.FilterText(cmd.Flags()) != "" {
+		return nil
+	}
+	return f.filter.RequireChoice("the export")
+}
+
 // export downloads an extract to a file, and verifies it on the way.
 func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string, result exportResult) (err error) {
 	ctx := cmd.Context()
@@ -75,6 +84,10 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 	if q.Filter, err = f.filter.Selection(cmd, began); err != nil {
 		return err
 	}
+	if err := f.filter.Narrow(&q.Filter); err != nil {
+		return err
+	}
+	f.filter.NoteWorkspace(&a.Printer)
 	opts := extract.Options{AllowLaterStart: true} // the caller chooses the start
 	if opts.Trust, _, err = (&cli.TrustFlags{Policy: trust}).Read(a); err != nil {
 		return err
@@ -91,6 +104,9 @@ func (f *extractFlags) export(cmd *cobra.Command, a *cli.App, node, trust string
 		}
 		if cmd.Flags().Changed("steps") {
 			q.Steps = f.steps
+		}
+		if f.filter.Narrowed() && was.Filter["workspace"] == "" {
+			return cli.Usagef("the previous extract is of all workspaces: add --all-workspaces, or omit --previous")
 		}
 		if err := keepsFilters(cmd, was.Filter, extract.Claim(api.Selection(q.Filter, 0, 0))); err != nil {
 			return err

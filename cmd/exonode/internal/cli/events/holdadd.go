@@ -49,6 +49,9 @@ hold's --id. All holds together list at most 40,000 entries, or 50,000 if a judg
 --from and --to take a sequence, or the time at which an entry was committed. For the time at
 which its event says that it occurred, use --from-event-time and --to-event-time.
 
+If EXONODE_WORKSPACE or the config file names a workspace, you must pass --workspace or
+--all-workspaces.
+
 The command prints how many entries the hold covers now.
 
 See docs/audit/hold-and-erase.md.`,
@@ -76,6 +79,9 @@ func (h *holding) run(cmd *cobra.Command, _ []string) error {
 	from, fromErr := holdBound(cmd, "from", &filter.TimeFrom, now)
 	to, toErr := holdBound(cmd, "to", &filter.TimeTo, now)
 	if err := cmp.Or(fromErr, toErr); err != nil {
+		return err
+	}
+	if err := h.filters.RequireChoice("the hold"); err != nil {
 		return err
 	}
 	h.request.Selection = api.Selection(filter, from, to)

@@ -32,6 +32,9 @@ entries about the cluster itself, such as checkpoints. To see those, use --works
 system. To see everything, use --from 0. Nothing is left out if you use a filter other
 than a period. Files, pipes, -o csv and -o json always get every entry that matches.
 
+If EXONODE_WORKSPACE or the config file names a workspace, list shows only that one, unless
+you pass --workspace, --all-workspaces or --erasure. The same holds for tail.
+
 A terminal shows as many columns as fit. OCCURRED is the time that the event itself
 states. A * after it means that the entry was committed at least a minute earlier or
 later. Files and pipes get all columns, but there OCCURRED is filled in only for such
@@ -57,6 +60,12 @@ You can pass the output of -o json to "exonode submit".`,
 			if err := a.CheckRange(cmd, from, to); err != nil {
 				return err
 			}
+			ofErasure := cmd.Flags().Changed("erasure")
+			if !ofErasure { // an approver must see all that an erasure covers
+				if err := f.Narrow(&filter); err != nil {
+					return err
+				}
+			}
 			ctx := cmd.Context()
 			c, err := a.Connect(ctx)
 			if err != nil {
@@ -69,7 +78,6 @@ You can pass the output of -o json to "exonode submit".`,
 			if limit > 0 {
 				q.PageSize = int(min(limit+1, 1000))
 			}
-			ofErasure := cmd.Flags().Changed("erasure")
 			ofRange := cmd.Flags().Changed("from") || cmd.Flags().Changed("to")
 			browsing := a.Output == "text" && atMostPeriod(filter) && !ofErasure && !ofRange
 			eventsOnly := browsing && cli.IsTerminal(a.Stdout)
@@ -107,6 +115,8 @@ You can pass the output of -o json to "exonode submit".`,
 					}
 					if reverse {
 						a.Note("the newest %s shown; use --limit 0 for all", shown)
+					} else if f.Narrowed() {
+						a.Note("the first %s shown; use --reverse for the newest, or --limit 0 for all", shown)
 					} else {
 						a.Note("the first %s shown; use --reverse for the newest, --workspace NAME for one workspace, or --limit 0 for all", shown)
 					}
@@ -138,9 +148,12 @@ You can pass the output of -o json to "exonode submit".`,
 				a.Note("no entry matches: --to is exclusive")
 			default:
 				p.hideProgress()
-				emptySearch{r.of(c), q, partial, time.Since(began)}.explain(ctx, &a.Printer)
+				emptySearch{r.of(c), q, f.Confined(), partial, time.Since(began)}.explain(ctx, &a.Printer)
 			}
 			p.hideProgress()
+			if p.printed == 0 || cli.IsTerminal(a.Stdout) {
+				f.NoteWorkspace(&a.Printer)
+			}
 			others.note(a)
 			a.NoteDoubts(doubts.Undecided, doubts.Hints)
 			return p.finish()
@@ -196,6 +209,12 @@ them. It also fails if a restore has dropped entries that it has already printed
 			if after >= 0 && cmd.Flags().Changed("last") {
 				return cli.Usagef("use --after or --last, not both")
 			}
+			if err := f.Narrow(&filter); err != nil {
+				return err
+			}
+			if cli.IsTerminal(a.Stdout) {
+				f.NoteWorkspace(&a.Printer)
+			}
 			c, err := a.Connect(cmd.Context())
 			if err != nil {
 				return err
@@ -205,7 +224,7 @@ them. It also fails if a restore has dropped entries that it has already printed
 			if resume != "" {
 				err = resumeTail(cmd.Context(), a, a.Narrowed(r.of(c), "entries"), q, resume, cli.FilterText(cmd.Flags()))
 			} else {
-				err = tail(cmd.Context(), a, r.of(c), q, after < 0, last)
+				err = tail(cmd.Context(), a, r.of(c), q, f.Confined(), after < 0, last)
 			}
 			if cmd.Context().Err() != nil && (err == nil || cli.CodeOf(err) != string(cli.CodeFile)) {
 				return nil // users end the command this way
@@ -224,7 +243,8 @@ them. It also fails if a restore has dropped entries that it has already printed
 }
 
 // tail prints entries until ctx ends. It starts at the query's first sequence, or with the newest entries.
-func tail(ctx context.Context, a *cli.App, r client.Reader, q client.WatchQuery, newest bool, last uint64) (err error) {
+// confined is as in emptySearch.
+func tail(ctx context.Context, a *cli.App, r client.Reader, q client.WatchQuery, confined, newest bool, last uint64) (err error) {
 	p := newEntryPrinter(a, newNodeNames(ctx, r))
 	search := r.OnDoubts(a.DoubtsAtOnce(p.aside))
 	if newest {
@@ -234,7 +254,7 @@ func tail(ctx context.Context, a *cli.App, r client.Reader, q client.WatchQuery,
 			return err
 		}
 		if p.printed == 0 && last > 0 && q.Filter != (chain.Filter{}) {
-			emptySearch{r, client.ListQuery{Filter: q.Filter}, partial, time.Since(began)}.explain(ctx, &a.Printer)
+			emptySearch{r, client.ListQuery{Filter: q.Filter}, confined, partial, time.Since(began)}.explain(ctx, &a.Printer)
 		}
 	} else {
 		defer a.SampleSearch(ctx, r, client.ListQuery{Filter: q.Filter, From: q.From}, cli.Progress{})()

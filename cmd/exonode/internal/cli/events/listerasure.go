@@ -29,7 +29,7 @@ func erasureList(ctx context.Context, r client.Reader, seq uint64) (seqlist.List
 	if !ok {
 		return seqlist.List{}, &api.Error{
 			Code: api.NotFound, Message: fmt.Sprintf("entry %d is neither an erasure nor the request for one", seq),
-			Hint: "`exonode list --kind chain.erase` shows the erasures, and `exonode request list` those that wait",
+			Hint: "`exonode list --workspace system --kind chain.erase` shows the erasures, and `exonode request list` those that wait",
 		}
 	}
 	return seqlist.Parse(p.Entries, seq)

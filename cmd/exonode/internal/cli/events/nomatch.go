@@ -19,6 +19,8 @@ import (
 type emptySearch struct {
 	reader client.Reader
 	query  client.ListQuery
+	// confined limits suggestions to the filter's workspace.
+	confined bool
 	// partial says that the caller may not read all entries that could match.
 	partial bool
 	took    time.Duration
@@ -48,9 +50,13 @@ func (s emptySearch) noActors(ctx context.Context) string {
 func (s emptySearch) explain(ctx context.Context, pr *cli.Printer) {
 	ctx, cancel := context.WithTimeout(ctx, similarTimeout+s.took)
 	defer cancel()
+	within := ""
+	if s.confined {
+		within = s.query.Workspace
+	}
 	if s.partial { // a hidden entry may have the name, so none is suggested
 		pr.Note("no entry that you may read matches, but you may not read all")
-	} else if meant := similar(ctx, s.reader, s.query.Filter); meant != "" {
+	} else if meant := similar(ctx, s.reader, s.query.Filter, within); meant != "" {
 		pr.Note("no entry matches; did you mean %s?", meant)
 		return
 	} else {

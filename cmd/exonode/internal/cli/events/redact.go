@@ -58,6 +58,9 @@ limit, and you must be allowed to read everything that the filters could match. 
 that arrive later aren't covered. The chain records the entries' numbers and your reason,
 but not the filters. So keep personal data out of the reason.
 
+If EXONODE_WORKSPACE or the config file names a workspace, filters select only from that
+one, unless you pass --workspace or --all-workspaces.
+
 If redactions need approval, the command opens one request. Once that is approved, the
 cluster finishes by itself. --erasure then shows the result.
 
@@ -140,7 +143,11 @@ func (r *redacting) request(cmd *cobra.Command, args []string) (req api.ErasureR
 	case r.reason == "" && !r.dryRun:
 		return req, cli.MissingReason()
 	}
-	return req, nil
+	if selects { // without filters, the workspace alone would select all of a customer's entries
+		err = r.filters.Narrow(&filter)
+		req.Selection = api.Selection(filter, r.from, r.to)
+	}
+	return req, err
 }
 
 func (r *redacting) run(a *cli.App, cmd *cobra.Command, args []string) error {
@@ -148,6 +155,7 @@ func (r *redacting) run(a *cli.App, cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	r.filters.NoteWorkspace(&a.Printer)
 	few := len(args) > 0 && len(args) <= maxNamed && !r.dryRun // nodes of every release can do this
 	if few {
 		if err := r.confirmNamed(a, cmd, req); err != nil {

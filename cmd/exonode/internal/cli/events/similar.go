@@ -20,14 +20,14 @@ const (
 )
 
 // similar returns a name that occurs in the newest entries, if the filter has a similar one that occurs in
-// no entry at all.
-func similar(ctx context.Context, r client.Reader, f chain.Filter) string {
+// no entry at all. Unless within is "", it looks only at that workspace.
+func similar(ctx context.Context, r client.Reader, f chain.Filter, within string) string {
 	if f.Workspace == "" && f.Kind == "" && f.Source == "" && f.Principal == "" {
 		return ""
 	}
 	var workspaces, kinds, sources, principals []string
 	n := 0
-	for e, err := range r.List(ctx, client.ListQuery{Reverse: true, PageSize: similarEntries}) {
+	for e, err := range r.List(ctx, client.ListQuery{Filter: chain.Filter{Workspace: within}, Reverse: true, PageSize: similarEntries}) {
 		n++
 		if err != nil || n > similarEntries {
 			break // the suggestion is a courtesy
@@ -37,11 +37,12 @@ func similar(ctx context.Context, r client.Reader, f chain.Filter) string {
 		sources = append(sources, e.Header.Source)
 		principals = append(principals, e.Header.Principal)
 	}
-	if registered, err := r.Kinds(ctx, ""); err == nil {
+	if within == "" { // the catalog has the kinds of all workspaces
+		registered, _ := r.Kinds(ctx, "") // the suggestion is a courtesy
 		kinds = append(kinds, cli.NamesOfKinds(registered)...)
 	}
 	if beginning := f.Kind + "."; !slices.Contains(kinds, f.Kind) && slices.ContainsFunc(kinds, func(k string) bool { return strings.HasPrefix(k, beginning) }) &&
-		unused(ctx, r, chain.Filter{Kind: f.Kind}) {
+		unused(ctx, r, chain.Filter{Workspace: within, Kind: f.Kind}) {
 		return fmt.Sprintf(`"%s*"`, cli.Visible(beginning))
 	}
 	kind := f.Kind
@@ -61,9 +62,9 @@ func similar(ctx context.Context, r client.Reader, f chain.Filter) string {
 		alone chain.Filter
 	}{
 		{f.Workspace, workspaces, "", chain.Filter{Workspace: f.Workspace}},
-		{kind, kinds, rest, chain.Filter{Kind: f.Kind}},
-		{f.Source, sources, "", chain.Filter{Source: f.Source}},
-		{f.Principal, principals, "", chain.Filter{Principal: f.Principal}},
+		{kind, kinds, rest, chain.Filter{Workspace: within, Kind: f.Kind}},
+		{f.Source, sources, "", chain.Filter{Workspace: within, Source: f.Source}},
+		{f.Principal, principals, "", chain.Filter{Workspace: within, Principal: f.Principal}},
 	} {
 		slices.Sort(field.known)
 		known := slices.Compact(field.known)

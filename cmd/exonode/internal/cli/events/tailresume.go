@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"reflect"
+	"strings"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
@@ -141,6 +142,9 @@ func (s *tailState) resume(ctx context.Context, r client.Reader, path string) er
 		return cli.Usagef("--resume %s is not a state file of `exonode tail`: give the file of an earlier run, or a new name", path)
 	case old.Chain != s.Chain:
 		return cli.Usagef("--resume %s belongs to chain %s, but this cluster has chain %s: check --addr, or use a new file", path, old.Chain, s.Chain)
+	case old.Filter != s.Filter && addsWorkspace(old.Filter, s.Filter):
+		return cli.Usagef("--resume %s was begun with other filters (%s), for all workspaces: use the same ones with --all-workspaces, or a new file",
+			path, cli.OrDash(old.Filter))
 	case old.Filter != s.Filter:
 		return cli.Usagef("--resume %s was begun with other filters (%s): use the same ones, or a new file", path, cli.OrDash(old.Filter))
 	}
@@ -151,7 +155,7 @@ func (s *tailState) resume(ctx context.Context, r client.Reader, path string) er
 			return err
 		}
 		if e.Hash != old.Hash {
-			return cli.Misuse(cli.CodeFile, "find the recovery with `exonode list --kind chain.recover`, and continue before it with --after and a new file",
+			return cli.Misuse(cli.CodeFile, "find the recovery with `exonode list --workspace system --kind chain.recover`, and continue before it with --after and a new file",
 				fmt.Errorf("--resume %s: the cluster was recovered or restored without entry %d, which was already printed", path, old.Printed-1))
 		}
 		old.Epoch = s.Epoch
@@ -159,4 +163,9 @@ func (s *tailState) resume(ctx context.Context, r client.Reader, path string) er
 	}
 	*s = old
 	return nil
+}
+
+// addsWorkspace reports whether only the second of two results of cli.FilterText has a workspace.
+func addsWorkspace(was, is string) bool {
+	return !strings.Contains(was, "--workspace ") && strings.Contains(is, "--workspace ")
 }
