@@ -17,12 +17,12 @@ from ._history import Acknowledged, HistoryChange
 from ._outbox import Drained, Outbox, Restored
 from ._postgres import Backlog, PostgresOutbox
 from ._receipts import Receipt, verify_receipt
-from ._workspaces import workspace_of
+from ._workspaces import ALL_WORKSPACES, workspace_of
 
 __all__ = [
-    "Ack", "Acknowledged", "Backlog", "BatchError", "Client", "Conflict", "Denied", "Drained", "Draining",
-    "EncodingError", "Entry", "Error", "Event", "HistoryChange", "InvalidReceipt", "Listing", "NotFound", "Outbox",
-    "Pending", "PostgresOutbox", "Queued", "Receipt", "Refused", "Restored", "SettingsError", "Taken",
+    "ALL_WORKSPACES", "Ack", "Acknowledged", "Backlog", "BatchError", "Client", "Conflict", "Denied", "Drained",
+    "Draining", "EncodingError", "Entry", "Error", "Event", "HistoryChange", "InvalidReceipt", "Listing", "NotFound",
+    "Outbox", "Pending", "PostgresOutbox", "Queued", "Receipt", "Refused", "Restored", "SettingsError", "Taken",
     "Unauthorized", "Unavailable", "Watch", "verify_receipt", "workspace_of",
 ]
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import builtins
 import copy
+import dataclasses
 import json
 import math
 import threading
@@ -17,13 +18,14 @@ from ._ack import Ack
 from ._drainer import Drainer
 from ._draining import Draining
 from ._entries import Entry, Filter, Listing, Watch
-from ._errors import BatchError, Error, Pending, Unavailable, from_json
+from ._errors import BatchError, EncodingError, Error, Pending, Unavailable, from_json
 from ._events import Encoded, Event
 from ._guard import Guard, Label
 from ._history import Acknowledged, Histories, HistoryChange
 from ._outbox import Drained, Handlers, Outbox, Restored, harmless, warn_of_error, warn_of_restored
 from ._settings import File, variable
 from ._transport import Node, Transport, failure
+from ._workspaces import NOT_GIVEN, NotGiven
 
 F = TypeVar("F", bound=Callable[..., Any])
 T = TypeVar("T")
@@ -54,7 +56,8 @@ class Client:
     token, token_file: the caller's token. The client follows replacements of the file.
     tls_ca, client_cert, client_key: PEM files. They enable TLS.
     workspace, source: of events and calls. Default: "default" and "exonode-python". An ID is unique within them.
-        They don't narrow list, watch or erase: for that, call for_workspace.
+        If you set a workspace, it also narrows lists, watches, extracts and erasures, unless their filter workspace names
+        another one or is ALL_WORKSPACES. workspace=None is an error unless EXONODE_WORKSPACE has a value.
     timeout: seconds for a request, including its retries. Default: 30.
     parse_float: reads the fractions in entries' data. Pass Decimal to keep them exact.
     on_history_change: is called if acknowledgements begin to come from another chain or epoch, but at most once per
@@ -63,8 +66,8 @@ class Client:
 
     def __init__(self, addr: str | Sequence[str] | None = None, *, token: str | None = None,
                  token_file: File | None = None, tls_ca: File | None = None, client_cert: File | None = None,
-                 client_key: File | None = None, workspace: str | None = None, source: str | None = None,
-                 timeout: float | None = None, parse_float: Callable[[str], Any] = float,
+                 client_key: File | None = None, workspace: str | None | NotGiven = NOT_GIVEN,
+                 source: str | None = None, timeout: float | None = None, parse_float: Callable[[str], Any] = float,
                  on_history_change: Callable[[HistoryChange], object] | None = None) -> None:
         files = [variable(name) if given is None else given
                  for name, given in (("TLS_CA", tls_ca), ("CLIENT_CERT", client_cert), ("CLIENT_KEY", client_key))]
@@ -74,7 +77,8 @@ class Client:
         self._transport = Transport([Node(a, bearer, tls) for a in addresses], _settings.timeout(timeout),
                                     Histories(on_history_change))
         self._doubts, self._parse_float = _calls.Doubts(), parse_float
-        self.workspace: str = workspace or variable("WORKSPACE") or "default"
+        self._configured = _workspaces.configured(workspace)
+        self.workspace: str = self._configured or "default"
         # With the host's name in the source, a restarted container wouldn't find its IDs and requests.
         self.source: str = source or variable("SOURCE") or "exonode-python"
         self._bound: str | None = None
@@ -98,12 +102,18 @@ class Client:
             raise _workspaces.outside(self._bound, f"call {method} on the client that it came from")
 
     def _within(self, filters: Mapping[str, Filter]) -> dict[str, Filter]:
-        """Returns the filters with a bound client's workspace. Every selection of entries passes through here."""
+        """Returns the filters with the client's workspace. Every selection of entries passes through here."""
         if not self._bound:
-            return dict(filters)
+            return _workspaces.narrowed(filters, self._own_workspace())
         if filters.get("workspace") is not None:
             self._check_workspace(filters["workspace"])
         return {**filters, "workspace": self._bound}
+
+    def _own_workspace(self) -> str | None:
+        """Is like _workspaces.configured, but also follows assignments to the attribute workspace."""
+        if self._configured or self.workspace != "default":
+            return self.workspace
+        return self._configured
 
     def close(self) -> None:
         """Closes idle connections. Calling it is optional."""
@@ -123,7 +133,7 @@ class Client:
     def submit(self, kind: str, data: Any = None, *, id: str | None = None, subject: str | None = None,
                causes: Sequence[int] = (), time: datetime | None = None,
                attributes: Mapping[str, Any] | None = None, actor: str | int | uuid.UUID | None = None,
-               workspace: str | None = None) -> Ack:
+               workspace: str | None | NotGiven = NOT_GIVEN) -> Ack:
         """Records an event, and returns once a quorum has it on disk. Event describes the arguments.
 
         Retries never add a second entry. With an id of your own, neither does a restart of your program.
@@ -151,9 +161,13 @@ class Client:
         return [result for result in results if isinstance(result, Ack)]
 
     def _encode(self, event: Event) -> Encoded:
+        if self._bound and event.workspace is None:  # it can't reach another workspace
+            event = dataclasses.replace(event, workspace=NOT_GIVEN)
         encoded = _events.encode(event, self.workspace, self.source)
         try:
             self._check_workspace(encoded.workspace)
+            if not (event.attributes or {}).get("workspace", self.workspace):  # a node would use "default"
+                raise EncodingError("the attribute workspace is empty: give it a value, or omit it")
         except Error as error:
             error.id = encoded.id
             raise
@@ -168,7 +182,7 @@ class Client:
     def prepare(self, kind: str, data: Any = None, *, id: str | None = None, subject: str | None = None,
                 causes: Sequence[int] = (), time: datetime | None = None,
                 attributes: Mapping[str, Any] | None = None, actor: str | int | uuid.UUID | None = None,
-                workspace: str | None = None) -> str:
+                workspace: str | None | NotGiven = NOT_GIVEN) -> str:
         """Returns an event as a text for an outbox, or raises EncodingError. It takes the arguments of submit, and sends nothing.
 
         The text has an ID and the current time. If you may prepare one event twice, pass the same id and time.
@@ -264,6 +278,7 @@ class Client:
         start, stop: sequences, as in range.
         filters: workspace, source, principal, actor, subject, kind, id_prefix, verdict, cause, text, where, person,
             others, time_from, time_to, event_time_from and event_time_to, as in docs/API.md. person also takes a list.
+            workspace defaults to the client's own, if it has one. To select from all, pass ALL_WORKSPACES.
         """
         filters = self._within(filters)
         parameters: dict[str, Filter] = {"from": start, "to": stop, "reverse": "true" if reverse else None, **filters}
@@ -302,11 +317,7 @@ class Client:
         complete: also prove that no event of the workspace is missing. The only other filters are the commit times. The extract
         reaches to the tallies around them, and may wait a minute for one.
         steps: also add the changes of keys, and the log's breaks. It is implied if previous has them.
-
-        If the client has a workspace of its own, that is the default of the filter workspace.
         """
-        if self.workspace != "default":  # a client for one customer must not hand over the others' entries
-            filters.setdefault("workspace", self.workspace)
         selection = _entries.selection(start, stop, self._within(filters))
         if complete:
             selection["complete"] = "true"
@@ -330,8 +341,10 @@ class Client:
         return self._transport.retry(self._erasure(f"/v1/erasures/{sequence:d}", None))
 
     def _to_erase(self, start: int, stop: int | None, filters: Mapping[str, Filter]) -> dict[str, str]:
-        if self._bound and all(value is None for value in filters.values()):
-            raise ValueError(f"there is no filter: to erase the whole workspace, pass workspace={self._bound!r}")
+        unfiltered = all(value is None for value in filters.values())
+        has_range = bool(start) or stop is not None
+        if unfiltered and (self._bound or self._own_workspace() and not has_range):
+            raise ValueError(f"there is no filter: to erase the whole workspace, pass workspace={self.workspace!r}")
         return _entries.selection(start, stop, self._within(filters))
 
     def _erasure(self, path: str, request: object) -> Callable[[Node, float], dict[str, Any]]:

@@ -18,8 +18,9 @@ from . import _json
 from ._errors import Unauthorized, Unavailable, from_json, refuses_credential
 from ._settings import log
 from ._transport import FAILURES, Node, Transport, failure, read
+from ._workspaces import AllWorkspaces
 
-Filter = Union[str, int, UUID, datetime, Sequence[str], None]
+Filter = Union[str, int, UUID, datetime, Sequence[str], AllWorkspaces, None]
 
 _PAGE = 1000
 _LONGEST_FILTER = 4096  # bytes. A node refuses more, but it can't say so if the URL is huge.
@@ -90,8 +91,8 @@ def _person(given: Filter) -> Filter:
 def _texts(parameters: Mapping[str, Filter]) -> dict[str, str]:
     parameters = {**parameters, "person": _person(parameters.get("person"))}
     for name, value in parameters.items():
-        if value == "":  # a node would ignore the filter
-            raise ValueError(f"{name} is empty: to match every entry, pass None")
+        if value == "":  # older nodes would ignore the filter
+            raise ValueError(f"{name} is empty: give it a value, or omit it")
         if not isinstance(value, (str, int, UUID, datetime, type(None))):
             raise TypeError(f"{name} has the type {type(value).__name__}: want one text, integer, UUID or datetime")
         size = len(str(value).encode(errors="replace"))

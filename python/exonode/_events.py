@@ -12,6 +12,7 @@ from typing import Any
 
 from . import _json, _workspaces
 from ._errors import EncodingError
+from ._workspaces import NOT_GIVEN, AllWorkspaces, NotGiven
 
 
 def new_id() -> str:
@@ -35,8 +36,8 @@ class Event:
     """Further attributes of CloudEvents, such as workspace, source, effect, traceparent or datacontenttype."""
     actor: str | int | uuid.UUID | None = None
     """Who did it. Like the subject, it is permanent unless the policy has erasable_names."""
-    workspace: str | None = None
-    """Default: the client's."""
+    workspace: str | None | NotGiven = NOT_GIVEN
+    """Default: the client's. Only a client from for_workspace accepts None."""
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
@@ -92,9 +93,9 @@ def _text(event: Event, workspace: str, source: str) -> str:
                "data": None, "data_base64": None}
     if event.actor is not None:
         members["authid"] = _json.label(event.actor, "actor")
-    if event.workspace is not None:
-        if not event.workspace:  # a node would use "default"
-            raise EncodingError("workspace is empty: to use the client's, pass None")
+    if not isinstance(event.workspace, NotGiven):
+        if not event.workspace or isinstance(event.workspace, AllWorkspaces):
+            raise EncodingError(f"workspace is {event.workspace!r}: name one, or omit it to use the client's")
         members["workspace"] = event.workspace
     attributes = {**({} if event.workspace else {"workspace": workspace}), "source": source, **(event.attributes or {})}
     if taken := members.keys() & attributes.keys():

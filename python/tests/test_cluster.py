@@ -121,7 +121,7 @@ class Cluster(unittest.TestCase):
             errors = [f.exception() for f in [pool.submit(pay, Decimal("1000.01"), "s3cret") for _ in range(8)]]
         self.assertEqual([e for e in errors if not isinstance(e, exonode.Pending)], [None])
         self.assertEqual((len(ran), self.outcomes()), (1, ["succeeded"]))
-        self.assertEqual([*self.ledger.list(text="s3cret")], [])
+        self.assertEqual([*self.ledger.list(text="s3cret", workspace=exonode.ALL_WORKSPACES)], [])
 
     def test_refusals(self) -> None:
         @self.ledger.guard("payment.send", id="refused-{n}", wait=0)
@@ -156,7 +156,7 @@ class Cluster(unittest.TestCase):
             if thread.name == "exonode":
                 thread.join()
         self.assertEqual((ran, self.outcomes()), ([2], ["unknown"]))
-        self.assertEqual(len([*self.ledger.list(kind="governance.forgo")]), 1)
+        self.assertEqual(len([*self.ledger.list(kind="governance.forgo", workspace="system")]), 1)
 
     def test_receipt(self) -> None:
         ack = self.ledger.submit("order.place", {"n": 1}, actor="u7")
