@@ -26,6 +26,8 @@ export class Client {
 	#source;
 	/** @type {string | undefined} */
 	#workspace;
+	/** @type {string | undefined} Is like #workspace, but "" if EXONODE_WORKSPACE is empty. Searches must then name a workspace. */
+	#searched;
 
 	/** @param {api.ClientOptions} options @param {Client} [parent]  Only forWorkspace passes it. */
 	constructor(options = {}, parent = undefined) {
@@ -34,13 +36,15 @@ export class Client {
 			this.#writer = parent.#writer;
 			this.#source = parent.#source;
 			this.#workspace = chooseWorkspace(parent.#workspace, options);
+			this.#searched = this.#workspace;
 			return;
 		}
 		const settings = readSettings(options);
 		this.#transport = new Transport(settings);
 		this.#writer = new Writer(this.#transport, options.onHistoryChange);
 		this.#source = settings.source;
-		this.#workspace = settings.workspace;
+		this.#workspace = settings.workspace || undefined;
+		this.#searched = settings.workspace;
 	}
 
 	get workspace() {
@@ -123,22 +127,22 @@ export class Client {
 
 	/** @param {api.ListOptions} options */
 	list(options = {}) {
-		return listEntries(this.#transport, queryOf(this.#workspace, options, ["reverse", "limit"]), options);
+		return listEntries(this.#transport, queryOf(this.#searched, options, ["reverse", "limit"]), options);
 	}
 
 	/** @param {api.PageOptions} options */
 	async page(options = {}) {
-		return readPage(this.#transport, queryOf(this.#workspace, options, ["reverse", "limit", "after"]), options);
+		return readPage(this.#transport, queryOf(this.#searched, options, ["reverse", "limit", "after"]), options);
 	}
 
 	/** @param {api.Filters & api.CallOptions} options */
 	async count(options = {}) {
-		return countEntries(this.#transport, queryOf(this.#workspace, options, []), options);
+		return countEntries(this.#transport, queryOf(this.#searched, options, []), options);
 	}
 
 	/** @param {api.WatchOptions} options */
 	async watch(options = {}) {
-		const watch = new Watch(this.#transport, queryOf(this.#workspace, options, ["after", "onOutage"]), options);
+		const watch = new Watch(this.#transport, queryOf(this.#searched, options, ["after", "onOutage"]), options);
 		await watch.start();
 		return watch;
 	}
@@ -156,12 +160,12 @@ export class Client {
 
 	/** @param {api.ExtractOptions} options */
 	async extract(options = {}) {
-		return readExtract(this.#transport, this.#workspace, options);
+		return readExtract(this.#transport, this.#searched, options);
 	}
 
 	/** @param {api.ExtractOptions} options */
 	streamExtract(options = {}) {
-		return streamExtract(this.#transport, this.#workspace, options);
+		return streamExtract(this.#transport, this.#searched, options);
 	}
 
 	/** @param {api.CallOptions} options @returns {Promise<string>} */

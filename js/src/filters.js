@@ -5,7 +5,7 @@
 
 import { errorOf } from "./failures.js";
 import { callOptions, checkInteger, checkNames, label, timeText } from "./options.js";
-import { chooseWorkspace } from "./workspaces.js";
+import { searchedWorkspace } from "./workspaces.js";
 
 /** @type {Record<Exclude<keyof api.Filters, "workspace">, [parameter: string, convert: (value: unknown, name: string) => string]>} */
 const filters = {
@@ -36,14 +36,14 @@ export const filterNames = Object.keys(filters);
 const longestFilter = 4096;
 
 /**
- * @param {string | undefined} limit  The client's workspace.
+ * @param {string | undefined} limit  As for searchedWorkspace.
  * @param {api.Filters} options
  * @param {string[]} others  The method's own options.
  */
 export function queryOf(limit, options, others) {
 	checkNames(options, ["workspace", ...filterNames, ...others, ...callOptions]);
 	if (options.stop !== undefined) checkInteger(options.stop, "stop", 1); // for a node, 0 means no end
-	const workspace = chooseWorkspace(limit, options);
+	const workspace = searchedWorkspace(limit, options);
 	const query = new URLSearchParams(workspace === undefined ? {} : { workspace });
 	for (const [name, [parameter, convert]] of Object.entries(filters)) {
 		const value = Reflect.get(options, name);

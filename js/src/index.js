@@ -4,4 +4,4 @@
 export { Client } from "./client.js";
 export * from "./errors.js";
 export { PostgresOutbox } from "./postgres.js";
-export { workspaceOf } from "./workspaces.js";
+export { allWorkspaces, workspaceOf } from "./workspaces.js";

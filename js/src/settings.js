@@ -6,7 +6,7 @@
 import { tlsSource, tokenSource } from "./credentials.js";
 import { SettingsError } from "./errors.js";
 import { checkDuration, checkNames, label } from "./options.js";
-import { chooseWorkspace } from "./workspaces.js";
+import { allWorkspaces, chooseWorkspace } from "./workspaces.js";
 
 /**
  * @typedef {{name: string, secure: boolean, target: {host: string, port: number} | {socketPath: string}}} Address
@@ -24,15 +24,24 @@ export function readSettings(options) {
 	const key = options.clientKey ?? env.EXONODE_CLIENT_KEY;
 	const timeoutMs = options.timeoutMs ?? parseDuration(env.EXONODE_TIMEOUT?.trim() || "30s");
 	checkDuration(timeoutMs, "timeoutMs");
-	const inherited = env.EXONODE_WORKSPACE ? { workspace: env.EXONODE_WORKSPACE } : {};
 	return {
 		addresses: parseAddresses(options.addr ?? env.EXONODE_ADDR ?? "127.0.0.1:7482", Boolean(ca || cert)),
 		token: tokenSource(options, env),
 		tls: tlsSource(ca, cert, key),
 		timeoutMs,
-		workspace: chooseWorkspace(undefined, { ...inherited, ...options }),
+		workspace: readWorkspace(options, env.EXONODE_WORKSPACE),
 		source: label(options.source ?? (env.EXONODE_SOURCE || "exonode-js"), "source"),
 	};
+}
+
+/**
+ * Returns the client's limit, or undefined if it has none. The result is "" if it comes from a variable that is empty.
+ * @param {api.ClientOptions} options @param {string | undefined} inherited
+ */
+function readWorkspace(options, inherited) {
+	if (options.workspace === allWorkspaces) return undefined;
+	if ("workspace" in options) return chooseWorkspace(undefined, options);
+	return inherited ? chooseWorkspace(undefined, { workspace: inherited }) : inherited;
 }
 
 /** @param {string | readonly string[]} given @param {boolean} secure */

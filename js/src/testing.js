@@ -59,7 +59,7 @@ class TestLedger {
 	}
 
 	get env() {
-		const cleared = ["TOKEN", "TLS_CA", "CLIENT_CERT", "CLIENT_KEY", "WORKSPACE"].map((name) => [`EXONODE_${name}`, ""]);
+		const cleared = ["TOKEN", "TLS_CA", "CLIENT_CERT", "CLIENT_KEY"].map((name) => [`EXONODE_${name}`, ""]);
 		return { ...Object.fromEntries(cleared), EXONODE_ADDR: this.addr, EXONODE_TOKEN_FILE: this.#credential("ci.token") };
 	}
 

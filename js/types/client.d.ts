@@ -1,6 +1,6 @@
 import type { Entry, Filters, KindFilter, Listing, Matching, Page, Watch } from "./entries.js";
 import type { Unavailable } from "./errors.js";
-import type { Ack, AnyKinds, Event, EventOptions } from "./events.js";
+import type { Ack, AnyKinds, allWorkspaces, Event, EventOptions } from "./events.js";
 import type { Drained, Outbox, Restored } from "./outbox.js";
 
 /** Each setting defaults to the variable that the `exonode` command reads, such as EXONODE_TOKEN_FILE for `tokenFile`. */
@@ -17,8 +17,11 @@ export interface ClientOptions {
 	clientKey?: string | Uint8Array | undefined;
 	/** Your application's name, the same on every host. Default: "exonode-js". */
 	source?: string | undefined;
-	/** Limits the client, as `forWorkspace` does. It may be left out, but not be undefined. */
-	workspace?: string;
+	/**
+	 * Limits the client, as `forWorkspace` does. It may be left out, but not be undefined.
+	 * With `allWorkspaces`, the client has no limit, even if EXONODE_WORKSPACE is set.
+	 */
+	workspace?: string | typeof allWorkspaces;
 	/** The time for each request, including its retries. Default: 30,000. */
 	timeoutMs?: number | undefined;
 	/** Is called if acknowledgements begin to come from another chain or epoch, as after a restore. Default: a process warning. */

@@ -1,4 +1,4 @@
-import type { AnyKinds } from "./events.js";
+import type { AnyKinds, allWorkspaces } from "./events.js";
 
 /** A payload's type after it has passed through JSON. For example, a Date becomes a string. */
 export type Stored<Data> = Data extends string | number | boolean
@@ -67,8 +67,8 @@ export type Entry<Kinds = AnyKinds> = { [Kind in keyof Kinds & string]: EntryOf<
 
 /** An entry must match all filters. A range includes its start, but not its end. Times as text are in RFC 3339. */
 export interface Filters<Kind = string> {
-	/** It may be left out, but not be undefined. */
-	workspace?: string;
+	/** It may be left out, but not be undefined. A client that is limited to one workspace refuses any other, and `allWorkspaces`. */
+	workspace?: string | typeof allWorkspaces;
 	kind?: Kind | undefined;
 	actor?: string | number | undefined;
 	subject?: string | number | undefined;

@@ -48,3 +48,6 @@ export interface Ack {
  * An ID that is too long for that form, or has other characters, gets its SHA-256 hash.
  */
 export function workspaceOf(customer: string | number | bigint): string;
+
+/** Stands for every workspace, in the options of a client or of a search. */
+export const allWorkspaces: unique symbol;

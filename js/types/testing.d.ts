@@ -15,7 +15,7 @@ export interface LedgerOptions {
 export interface TestLedger {
 	/** The node's host:port. */
 	readonly addr: string;
-	/** The variables that lead your application to this ledger. They replace any credentials and workspace in the environment. */
+	/** The variables that lead your application to this ledger. They replace any credentials in the environment. */
 	readonly env: Readonly<Record<string, string>>;
 	/** Returns a client with an application's rights: it can submit and read. */
 	client<Kinds extends object = AnyKinds>(options?: ClientOptions): Client<Kinds>;

@@ -9,7 +9,7 @@ import { connect } from "node:net";
 import { Readable } from "node:stream";
 import { after, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { BatchError, Client, workspaceOf } from "exonode";
+import { allWorkspaces, BatchError, Client, workspaceOf } from "exonode";
 import { startLedger } from "exonode/testing";
 import { verifyExtract, verifyReceipt } from "exonode/verify";
 import { range, take } from "./fake.js";
@@ -115,6 +115,7 @@ test("no method of a limited client reaches another workspace", async () => {
 		for (const [name, call] of Object.entries(calls)) {
 			assert.doesNotMatch(JSON.stringify([await call({})]), /secret|default/, name);
 			await assert.rejects(call({ workspace: "other" }), { name: "Unauthorized" }, name);
+			await assert.rejects(call(Object({ workspace: allWorkspaces })), Error, name);
 			for (const workspace of [undefined, null, ""]) await assert.rejects(call(Object({ workspace })), TypeError, name);
 		}
 		await assert.rejects(own.get(sequence), { name: "NotFound" });
@@ -130,6 +131,32 @@ test("no method of a limited client reaches another workspace", async () => {
 	assert.throws(() => ledger.forWorkspace(Object({}).customer), TypeError);
 	assert.throws(() => node.client({ workspace: undefined }), TypeError);
 	assert.throws(() => ledger.list({ workspace: undefined }), TypeError);
+});
+
+test("a program can say all, and must if EXONODE_WORKSPACE is empty", async () => {
+	const subject = "said/all";
+	for (const workspace of ["first", "second"]) await ledger.submit("doc.edit", `of-${workspace}`, { workspace, subject });
+	/** @type {Record<string, (log: Client, options: import("exonode").Filters) => Promise<number>>} */
+	const searches = {
+		list: async (log, options) => (await take(log.list(options))).length,
+		page: async (log, options) => (await log.page(options)).entries.length,
+		count: (log, options) => log.count(options),
+		extract: async (log, options) => (await log.extract(options)).split('"doc.edit"').length - 1,
+		streamExtract: async (log, options) => (await take(log.streamExtract(options))).join("").split('"doc.edit"').length - 1,
+	};
+	const env = { ...node.env, EXONODE_WORKSPACE: "first" };
+	const blank = new Client({ env: { ...env, EXONODE_WORKSPACE: "" } });
+	for (const [name, search] of Object.entries(searches)) {
+		assert.equal(await search(new Client({ env }), { subject }), 1, name);
+		assert.equal(await search(new Client({ env, workspace: allWorkspaces }), { subject }), 2, name);
+		await assert.rejects(search(blank, { subject }), { name: "SettingsError", message: /EXONODE_WORKSPACE is empty/ }, name);
+		assert.equal(await search(blank, { subject, workspace: allWorkspaces }), 2, name);
+		assert.equal(await search(blank, { subject, workspace: "second" }), 1, name);
+		assert.equal(await search(blank.forWorkspace("second"), { subject }), 1, name);
+	}
+	await assert.rejects(blank.watch(), { name: "SettingsError" });
+	assert.equal((await blank.get((await blank.submit("doc.edit", 1)).sequence)).workspace, "default");
+	assert.throws(() => ledger.forWorkspace(Object(allWorkspaces).valueOf()), TypeError);
 });
 
 test("each customer's ID gets a workspace of its own", async () => {
