@@ -56,6 +56,8 @@ run --from-event-time
 [ "$(grep -c usr_7Hq2Lm "$OUT")" = 3 ] && [ "$(wc -l <"$OUT")" = 4 ] || die "the list doesn't have just Maria's three events"
 run /v1/entries
 says 'Notes by Maria'
+acme='' run /v1/entries
+says 'workspace is empty'
 run 'trust export'
 run 'verify --file'
 
