@@ -84,7 +84,7 @@ var foreign = map[string][]string{
 	"golang.org/x/oauth2":                 {"internal/network/idtoken"},
 	"golang.org/x/tools":                  {"cmd/exonode/audit", "scripts"},
 	"google.golang.org/protobuf":          {"api", "client", "node/nodeapi", "node/server"},
-	"mvdan.cc/sh":                         {"cmd/exoguard/internal/shell"},
+	"mvdan.cc/sh":                         {"cmd/internal/shell"},
 }
 
 // The packages in the pure folders are functions of their arguments: no clock, no randomness and no I/O. They compile

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
+	"github.com/exonode/exonode/cmd/internal/mask"
 	"github.com/exonode/exonode/cmd/internal/proxyflag"
 )
 

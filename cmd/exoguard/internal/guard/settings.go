@@ -14,7 +14,7 @@ import (
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/credentials"
-	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
+	"github.com/exonode/exonode/cmd/internal/mask"
 	"github.com/exonode/exonode/cmd/internal/proxyflag"
 )
 

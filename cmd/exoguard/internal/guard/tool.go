@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
+	"github.com/exonode/exonode/cmd/internal/mask"
 )
 
 // Action says what sort of thing a tool does, in the same words on every host.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
-	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
+	"github.com/exonode/exonode/cmd/internal/mask"
 	"github.com/exonode/exonode/internal/files/smallfile"
 	"github.com/exonode/exonode/internal/text/textfile"
 )

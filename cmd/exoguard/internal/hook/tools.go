@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
-	"github.com/exonode/exonode/cmd/exoguard/internal/shell"
+	"github.com/exonode/exonode/cmd/internal/shell"
 )
 
 // builtIn names the tools of all hosts, by action. No two hosts give one name different meanings.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
-	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
+	"github.com/exonode/exonode/cmd/internal/mask"
 )
 
 // cluster permits everything, except what its rules say about "KIND SUBJECT". test/mcp uses a real one.

@@ -32,7 +32,7 @@ func programName(word string) string {
 	return name
 }
 
-func parse(words []string, in stream) *call { return parseBy(usages, words, in) }
+func parse(words []string, in stream) *call { return parseBy(usages(), words, in) }
 
 // parseBy is parse with a given table of usages.
 func parseBy(usages map[string]usage, words []string, in stream) *call {

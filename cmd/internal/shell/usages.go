@@ -1,6 +1,9 @@
 package shell
 
-import "strings"
+import (
+	"strings"
+	"sync"
+)
 
 // usage says how a program or subcommand reads its arguments. Lists are separated by spaces. A program
 // without one has only flags without values, and a subcommand without one is like its program.
@@ -53,7 +56,7 @@ const (
 	exonodeFlags = "--addr --token-file --key-file --tls-ca --client-cert --client-key --proxy --config -o --output --timeout --reason --kind --data"
 )
 
-var usages = func() map[string]usage {
+var usages = sync.OnceValue(func() map[string]usage {
 	m := map[string]usage{
 		// Files
 		"rm":       {is: plain | abbreviates, same: "-R=-r --recursive=-r --force=-f --dir=-d"},
@@ -196,4 +199,4 @@ var usages = func() map[string]usage {
 	m["mysqladmin"] = usage{optional: "-p"}
 	m["sshpass"] = usage{optional: "-p"}
 	return m
-}()
+})

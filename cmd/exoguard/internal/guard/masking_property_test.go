@@ -1,4 +1,4 @@
-package mask_test
+package guard_test
 
 import (
 	"encoding/json"
@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
+	"github.com/exonode/exonode/cmd/internal/mask"
 )
 
 var (
@@ -28,7 +28,7 @@ const (
 	longPiece = 8
 )
 
-// In places, § stands for the secret. They have the form of testdata/calls.txt.
+// In places, § stands for the secret. They have the form of TestCalls's file.
 var (
 	anywhere = []string{
 		"$ ./login §", "$ ./login -- §", "$ echo '§' >> notes", "$ X=§; tool --with=$X", "$ op run -- tool §", "$ sed -i 's|OLD|§|' a",
@@ -119,13 +119,13 @@ func TestNoPieceSurvives(t *testing.T) {
 		}
 	}
 	for range *rounds {
-		for _, prefix := range mask.Prefixes {
+		for _, prefix := range mask.Prefixes() {
 			for _, place := range anywhere {
 				check(place, prefix, g.body(prefix))
 			}
 		}
 		for _, place := range append(unquoted, quoted...) {
-			prefix := mask.Prefixes[g.IntN(len(mask.Prefixes))]
+			prefix := mask.Prefixes()[g.IntN(len(mask.Prefixes()))]
 			check(place, prefix, g.body(prefix))
 			for _, alphabet := range []string{hex, base62, base64, base64URL} {
 				check(place, "", g.text(alphabet, 32+g.IntN(32)))

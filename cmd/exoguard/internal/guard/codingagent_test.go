@@ -1,4 +1,4 @@
-package shell_test
+package guard_test
 
 import (
 	"crypto/sha256"
@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
-	"github.com/exonode/exonode/cmd/exoguard/internal/shell"
+	"github.com/exonode/exonode/cmd/internal/shell"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/policyfile"
 )

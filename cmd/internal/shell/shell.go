@@ -1,5 +1,6 @@
 // Package shell works out which programs a shell script would run, and which files it would change, so that
-// a policy can judge it. It runs nothing and reads no files. exoguard calls it for every shell command of an agent.
+// a policy can judge it. It runs nothing and reads no files. exoguard calls it for every shell command of an agent,
+// and `exonode exec` to mask its command line.
 //
 // A word is a plain text. Wildcards stay as they are, and so do variables without a known value, such as $USER.
 // The unknown output of a command is written $(…).

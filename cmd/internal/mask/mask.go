@@ -1,6 +1,8 @@
 // Package mask replaces the secrets in a call's arguments before they leave the machine. It must not hide what a call
-// does, so in doubt a text stays. exoguard calls it for every call: it compiles nothing at start-up, and reads its key
-// only once it has found a secret.
+// does, so in doubt a text stays. exoguard calls it for every call, and `exonode exec` for its command line. It compiles
+// nothing at start-up, and reads its key only once it has found a secret.
+//
+// The tests of those two callers run the cases in testdata/calls.txt.
 package mask
 
 import (
@@ -31,6 +33,21 @@ type Masker struct {
 // New returns a Masker whose key is in a folder below state.
 func New(state string) *Masker { return &Masker{file: filepath.Join(state, "masking", "key")} }
 
+// NewInMemory returns a Masker with a random key that is never stored. No other Masker makes the same masks.
+func NewInMemory() *Masker { return &Masker{key: newKey()} }
+
+func newKey() []byte {
+	key := make([]byte, keySize)
+	rand.Read(key)
+	return key
+}
+
+// Prefixes returns the well-known prefixes of tokens.
+func Prefixes() []string { return slices.Clone(prefixes) }
+
+// Launchers returns the last words of the names of settings that start a program.
+func Launchers() []string { return slices.Clone(launchers) }
+
 // load returns the key. Of several processes that create it at once, one succeeds, and all read that one's.
 func (m *Masker) load() ([]byte, error) {
 	m.mu.Lock()
@@ -54,11 +71,9 @@ func (m *Masker) load() ([]byte, error) {
 
 // create writes a new key, unless another process has just done so. It returns the key that the file then has.
 func (m *Masker) create() ([]byte, error) {
-	fresh := make([]byte, keySize)
-	rand.Read(fresh)
 	err := outfile.MakeSecretDir(filepath.Dir(m.file))
 	if err == nil {
-		err = outfile.Create(m.file, fresh, 0o600)
+		err = outfile.Create(m.file, newKey(), 0o600)
 	}
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, err

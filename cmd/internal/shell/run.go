@@ -80,7 +80,7 @@ func (r *reader) run(words []string, in stream) (output string) {
 // directoryFlags returns the flags that set the working folder. git takes its own before the subcommand.
 func (c *call) directoryFlags() string {
 	if c.program == "git" && !listed("commit switch", c.operand(0)) {
-		return usages["git"].dir
+		return usages()["git"].dir
 	}
 	return c.usage.dir
 }

@@ -1,4 +1,4 @@
-package mask_test
+package guard_test
 
 import (
 	"encoding/json"
@@ -13,8 +13,8 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exoguard/internal/guard"
-	"github.com/exonode/exonode/cmd/exoguard/internal/mask"
-	"github.com/exonode/exonode/cmd/exoguard/internal/shell"
+	"github.com/exonode/exonode/cmd/internal/mask"
+	"github.com/exonode/exonode/cmd/internal/shell"
 )
 
 // Tokens are put together here, so that no scanner takes this file for a leak.
@@ -54,7 +54,7 @@ func call(t testing.TB, m *mask.Masker, tool guard.Tool) api.Call {
 
 // Each line of the file is a call. Exactly the parts in «» are masked, in every field.
 func TestCalls(t *testing.T) {
-	b, err := os.ReadFile("testdata/calls.txt")
+	b, err := os.ReadFile("../../../internal/mask/testdata/calls.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func TestCalls(t *testing.T) {
 // TestLaunchedProgramsStay puts programs in each form of each setting that starts one.
 func TestLaunchedProgramsStay(t *testing.T) {
 	names := strings.Fields("GIT_ASKPASS SUDO_ASKPASS SSH_ASKPASS_2 askPass core.askpass credential.helper credential_process apiKeyHelper BORG_PASSCOMMAND")
-	for _, word := range mask.Launchers {
+	for _, word := range mask.Launchers() {
 		names = append(names, "DB_PASSWORD_"+strings.ToUpper(word), "GIT_"+strings.ToUpper(word), "API_TOKEN_"+strings.ToUpper(word)+"_PROD", "password-"+word)
 	}
 	forms := []string{

@@ -3,11 +3,12 @@ package shell
 import (
 	"slices"
 	"strings"
+	"sync"
 )
 
 // runners are wrappers that get a second reading, which only finds their command. Unlike an entry in usages, one here
 // doesn't change the program's own flags and words, on which people's policies rely.
-var runners = func() map[string]usage {
+var runners = sync.OnceValue(func() map[string]usage {
 	m := map[string]usage{}
 	for names, u := range map[string]usage{
 		// Credentials
@@ -61,11 +62,11 @@ var runners = func() map[string]usage {
 		m[name] = usage{valued: flags, script: flags}
 	}
 	return m
-}()
+})
 
 // possibleCommands reads the commands that a runner starts, and those that any other program may start after "--".
 func (r *reader) possibleCommands(c *call, words []string) {
-	runner := parseBy(runners, words, c.in)
+	runner := parseBy(runners(), words, c.in)
 	known := runner.usage.is&wrapper != 0 || runner.usage.script != ""
 	for _, script := range runner.all(runner.usage.script) {
 		r.child(script, nil, c.in)
