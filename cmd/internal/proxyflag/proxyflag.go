@@ -5,6 +5,7 @@ package proxyflag
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"os"
@@ -22,7 +23,11 @@ type Value struct {
 	// Func is for client.Config.Proxy. It is nil if the flag is empty.
 	Func func(*http.Request) (*url.URL, error)
 	text string
+	// invalid is set once Set has failed.
+	invalid bool
 }
+
+var errInvalid = errors.New("want env, or a URL such as http://proxy.example:3128")
 
 // Set implements flag.Value.
 func (v *Value) Set(text string) error {
@@ -34,10 +39,19 @@ func (v *Value) Set(text string) error {
 	case err == nil && u.Host != "" && slices.Contains([]string{"http", "https", "socks5", "socks5h"}, u.Scheme):
 		v.Func = http.ProxyURL(u)
 	default:
-		return errors.New("want env, or a URL such as http://proxy.example:3128")
+		v.invalid = true
+		return errInvalid
 	}
 	v.text = text
 	return nil
+}
+
+// Conceal replaces the error of a flag parser, if Set caused it. Parsers quote the value, which may have a password.
+func (v *Value) Conceal(err error) error {
+	if err == nil || !v.invalid {
+		return err
+	}
+	return fmt.Errorf("--proxy is invalid: %w", errInvalid)
 }
 
 // OrEnvironment returns the proxy for a log's URL. That may be on the internet, so the environment's proxy is the default.

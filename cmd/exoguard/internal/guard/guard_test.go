@@ -55,6 +55,18 @@ func TestSettings(t *testing.T) {
 	}
 }
 
+func TestMistypedProxyIsNotQuoted(t *testing.T) {
+	const mistyped = "htp://ann:hunter2@proxy.invalid"
+	t.Setenv("EXONODE_PROXY", mistyped)
+	for _, args := range [][]string{{"--proxy", mistyped}, nil} {
+		var s Settings
+		err := s.Parse(s.Flags(0), args)
+		if err == nil || !strings.Contains(err.Error(), "--proxy") || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%q: %v", args, err)
+		}
+	}
+}
+
 func TestReasonsNameTheCause(t *testing.T) {
 	for want, err := range map[string]error{
 		"request 7 (it requires 1 approval).": &api.Error{Code: api.Escalated, Sequence: 7, Message: "it requires 1 approval: request 7"},

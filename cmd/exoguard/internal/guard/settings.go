@@ -52,7 +52,7 @@ func (s *Settings) Flags(wait time.Duration) *flag.FlagSet {
 // that it leaves out. It returns flag.ErrHelp for -h and --help.
 func (s *Settings) Parse(flags *flag.FlagSet, args []string) error {
 	if err := flags.Parse(args); err != nil {
-		return err
+		return s.Proxy.Conceal(err)
 	}
 	unset := slices.Clone(fromEnvironment)
 	flags.Visit(func(f *flag.Flag) { unset = slices.DeleteFunc(unset, func(name string) bool { return name == f.Name }) })
@@ -60,7 +60,7 @@ func (s *Settings) Parse(flags *flag.FlagSet, args []string) error {
 		variable := "EXONODE_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 		if value := os.Getenv(variable); value != "" {
 			if err := flags.Set(name, value); err != nil {
-				return fmt.Errorf("%s=%q is no value for --%s: %w", variable, value, name, err)
+				return fmt.Errorf("%s is no value for --%s: %w", variable, name, err) // the value may have a password
 			}
 		}
 	}
