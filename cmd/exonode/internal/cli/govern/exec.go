@@ -72,10 +72,12 @@ terminal, or was not read to its end. args_hash is the hash of the arguments, fo
 
 A condition in the policy can read the command line from the field "command". It can also
 read the fields of --data. The cluster records both, even if it denies the command, and
-keeps them until they are redacted. So pass secrets in the environment, on standard input
-or in files:
+keeps them until they are redacted.
 
-  sh -c './deploy --token "$TOKEN"'
+In the command line, exec masks the passwords and tokens that it recognises, as exoguard
+does. Conditions and approvers see the masks, and COMMAND gets the real values. The masked
+line then counts as the only argument in args_hash, and output_hash is omitted, so that
+neither hash confirms a guess. --data and --subject are recorded as you type them.
 
 One second after COMMAND ends, exec closes its output. If COMMAND starts a background
 process, redirect the output of that process:
@@ -128,7 +130,8 @@ func runExec(ctx context.Context, a *cli.App, f *execFlags, args []string) error
 	} else if err != nil {
 		return cli.WithStatus(exitNoCommand, cli.Failf(cli.CodeFile, "no permit was requested", "run the command: %w", err))
 	}
-	action, err := f.action(args)
+	line := maskedLine(args)
+	action, err := f.action(args, line)
 	if err != nil {
 		return err
 	}
@@ -143,7 +146,7 @@ func runExec(ctx context.Context, a *cli.App, f *execFlags, args []string) error
 	}
 	defer c.Close()
 	// Refuse now if the outcome could not be reported later.
-	sample := execution{Command: commandLine(args), OutputHash: catalog.ArgsHash(nil, "")}
+	sample := execution{Command: line, OutputHash: catalog.ArgsHash(nil, "")}
 	event, err := action.Event(client.Permit{}, sample.outcome())
 	if err != nil {
 		return cli.Misuse("", "", err)
@@ -168,9 +171,12 @@ func runExec(ctx context.Context, a *cli.App, f *execFlags, args []string) error
 		return notRun(err)
 	}
 	// From here on there is a permit. Report its outcome even if nothing was run.
-	done := execution{Command: commandLine(args)}
+	done := execution{Command: line}
 	if err == nil {
 		err = runCommand(ctx, a, path, args, &done)
+	}
+	if hasMasks(args, line) {
+		done.OutputHash = "" // the output may repeat a secret
 	}
 	if err != nil {
 		done.ExitCode = exitNotAllowed
@@ -226,11 +232,14 @@ func printReported(pr *cli.Printer, p client.Permit, ack client.Ack, done *execu
 	_ = e.Encode(map[string]any{"permit": p.Sequence, "sequence": ack.Sequence, "exit_code": done.ExitCode})
 }
 
-// action returns the action to request a permit for.
-func (f *execFlags) action(args []string) (client.Action, error) {
+// action returns the action to request a permit for. line is the masked command line.
+func (f *execFlags) action(args []string, line string) (client.Action, error) {
 	action := client.Action{
 		ID: strings.ToLower(rand.Text()), Workspace: f.workspace, Source: cmp.Or(f.source, cli.DefaultSource()),
 		Subject: cmp.Or(f.subject, filepath.Base(args[0])), TTL: f.ttl, Command: args, Payload: []byte(f.data),
+	}
+	if hasMasks(args, line) { // the node gets these, and records their hash
+		action.Command = []string{line}
 	}
 	if f.ttl < time.Second {
 		return action, cli.Usagef("--ttl is %v: want at least 1s", f.ttl)
@@ -251,7 +260,7 @@ func (f *execFlags) action(args []string) (client.Action, error) {
 			return action, cli.Usagef("--data has %s, which exec sets itself", own)
 		}
 	}
-	arguments := map[string]any{"command": commandLine(args)}
+	arguments := map[string]any{"command": line}
 	for name, value := range data {
 		arguments[name] = value
 	}

@@ -88,8 +88,8 @@ func TestSlowReader(t *testing.T) {
 
 func TestCommandIsRecordedWithoutEscapes(t *testing.T) {
 	args := []string{"echo", `<a> && \u003c`}
-	action, err := (&execFlags{ttl: time.Hour}).action(args)
-	done := execution{Command: commandLine(args)}
+	action, err := (&execFlags{ttl: time.Hour}).action(args, maskedLine(args))
+	done := execution{Command: maskedLine(args)}
 	for _, got := range [][]byte{action.Arguments, reportOf(&action, client.Permit{}, done.outcome()).Payload} {
 		if want := `"command":"echo '<a> && \\u003c'"`; err != nil || !strings.Contains(string(got), want) {
 			t.Errorf("got %s, %v; want %s", got, err, want)
