@@ -249,7 +249,7 @@ func verifyingCommands(dir string) [][]string {
 		{"backup", "verify", in("chain.backup"), "--trust", in("policy.txt")},
 		{"backup", "verify", "-", "<", in("chain.backup")},
 		{"restore", "--join", in("chain.backup"), "--trust", in("policy.txt"), "--data-dir", in("data")}, // a founder depends on the clock
-		{"audit", "report", "--file", in("chain.bin"), "--checkpoint", in("checkpoint.txt"), "--from", "2020-01-01", "--to", "2100-01-01", "--out", in("report")},
+		{"audit", "report", "--file", in("chain.bin"), "--checkpoint", in("checkpoint.txt"), "--from", "2020-01-01", "--to", "2100-01-01", "--payloads", "all", "--out", in("report")},
 		{"audit", "verify", in("report"), "--trust", in("policy.txt")},
 	}
 }

@@ -126,7 +126,7 @@ func TestThirteenMonths(t *testing.T) {
 
 	y.run("receipt", "verify", y.in("receipt"), "--trust", y.in("trust.txt"))
 	y.run("export", "--format", "binary", "--out", y.in("chain.bin"))
-	y.run("audit", "report", "--from", "2020-01-01", "--to", "2100-01-01", "--out", y.in("report"))
+	y.run("audit", "report", "--from", "2020-01-01", "--to", "2100-01-01", "--payloads", "all", "--out", y.in("report"))
 	if text := sure(os.ReadFile(y.in("report/report.md"))); !bytes.Contains(text, []byte("expired after 31 days")) {
 		t.Errorf("the report doesn't name the short period:\n%s", text)
 	}

@@ -79,7 +79,7 @@ func TestLoss(t *testing.T) {
 	must(t, os.RemoveAll(filepath.Join(c.DataDir("n3"), "ledger", "db"))) // it rebuilds its indexes
 	c.start("n3")
 	c.final("n3", c.appendOne("rebuilt").Sequence+1)
-	c.cli(0, "n1", "audit", "report", "--from", "2020-01-01", "--to", "2100-01-01", "--out", in("report"))
+	c.cli(0, "n1", "audit", "report", "--from", "2020-01-01", "--to", "2100-01-01", "--payloads", "all", "--out", in("report"))
 	c.contains(string(contents(t, in("report/report.md"))), fmt.Sprintf("entries %d to %d are recorded as lost", lost.First, lost.Last))
 
 	c.evictSoFar("third")

@@ -198,13 +198,15 @@ func (s *releasedSite) checkVerifiers() {
 	s.current("trust export --out trust.txt")
 	s.current("export --out all.jsonl")
 	s.current("export --workspace acme --complete --out acme.jsonl")
-	s.current("audit report --from 2020-01-01 --to 2200-01-01 --out report")
 	s.contains(s.old("verify --trust trust.txt"), "with the same result")
 	s.contains(s.old("verify --file all.jsonl"), "with the same result")
 	s.old("verify --file acme.jsonl --trust trust.txt --expect-workspace acme --expect-complete")
-	s.contains(s.old("audit verify report --trust trust.txt"), "byte for byte")
 	s.do("python3", "scripts/verify.py", "all.jsonl")
 	s.do("python3", "scripts/verify.py", "acme.jsonl", "--trust", "trust.txt")
+
+	// The release doesn't know this build's formats of reports, but can still write its own.
+	s.old("audit report --from 2020-01-01 --to 2200-01-01 --out report")
+	s.contains(s.current("audit verify report --trust trust.txt"), "byte for byte")
 }
 
 // checkClients runs the release's clients for Python and JavaScript. Its commands have used the one for Go.

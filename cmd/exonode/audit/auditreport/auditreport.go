@@ -27,7 +27,7 @@ const MaxSample = 1000
 
 // Parameters are what a report depends on besides the chain and its checkpoint.
 type Parameters struct {
-	// Format is Format4 or FormatPeriod2 for a new report. All that is said of FormatPeriod holds for FormatPeriod2 too.
+	// Format is Format5 or FormatPeriod3 for a new report. All that is said of FormatPeriod holds for its later versions too.
 	Format string `json:"format"`
 	// From (inclusive) and To (exclusive) are the period, by the chain's time.
 	From time.Time `json:"from"`
@@ -77,9 +77,9 @@ func (p *Parameters) Check() error {
 	f := formats[p.Format]
 	switch {
 	case f == nil:
-		problem = fmt.Sprintf("the report has format %.40q, this version writes %s", p.Format, Format4)
+		problem = fmt.Sprintf("the report has format %.40q, this version writes %s", p.Format, FormatPeriod3)
 	case !p.payloadsFitFormat():
-		problem = fmt.Sprintf("payloads is %.40q, want %s or %s, with the format %s", p.Payloads, PayloadsPeriod, PayloadsNone, FormatPeriod2)
+		problem = fmt.Sprintf("payloads is %.40q, want %s or %s, with the format %s", p.Payloads, PayloadsPeriod, PayloadsNone, FormatPeriod3)
 	case !p.From.Before(p.To):
 		problem = fmt.Sprintf("the period ends at %s, which is not after its start, %s; the end is exclusive, so a day ends at the next date", instant(p.To), instant(p.From))
 	case p.Sample < 0 || p.Sample > MaxSample:
@@ -95,7 +95,10 @@ func (p *Parameters) Check() error {
 }
 
 // hasPart reports whether the report has a part of the chain in place of a copy.
-func (p *Parameters) hasPart() bool { return p.Format == FormatPeriod || p.Format == FormatPeriod2 }
+func (p *Parameters) hasPart() bool {
+	f := formats[p.Format]
+	return f != nil && f.part
+}
 
 func (p *Parameters) payloadsFitFormat() bool {
 	if p.hasPart() {

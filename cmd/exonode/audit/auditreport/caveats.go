@@ -12,8 +12,8 @@ import (
 	"github.com/exonode/exonode/gates/operations"
 )
 
-// caveats finds where a report's files claim more approval than the chain shows. The files can't say so themselves:
-// their formats are frozen, and release 0.4.0 would refuse a new one.
+// caveats finds where a report's lists claim more approval than the chain shows. From Format5 on, the texts are among
+// a report's verified bytes. That includes the problems from operations.Gaps, which TestCaveatsAreFrozen compares.
 type caveats struct {
 	// policy is the hash of the latest policy whose gaps are in gaps.
 	policy [32]byte
@@ -44,6 +44,9 @@ func (c *collector) noteCaveats(e *chain.Entry) {
 	if h.Workspace != catalog.SystemWorkspace {
 		return
 	}
+	if seq, ok := givenBack(h); ok && c.format.fifth {
+		delete(c.caveats.unused, seq)
+	}
 	if inPeriod {
 		c.caveats.noteGaps(c.state.View().Gates())
 	}
@@ -69,7 +72,11 @@ func (x *caveats) noteGaps(s gates.State) {
 		return
 	}
 	x.policy = s.PolicyHash()
-	for _, gap := range operations.Gaps(s.Policy()) {
+	x.addGaps(s.Policy())
+}
+
+func (x *caveats) addGaps(p *gates.Policy) {
+	for _, gap := range operations.Gaps(p) {
 		if !gap.Guess && !slices.Contains(x.gaps, gap.Problem) {
 			x.gaps = append(x.gaps, gap.Problem)
 		}
@@ -108,7 +115,7 @@ func (x *caveats) perform(e *chain.Entry, policy *gates.Policy) string {
 	return fmt.Sprintf("%s by %s (entry %d)", o.Name, record.Principal, e.Header.Sequence)
 }
 
-func (x *caveats) texts() (all []string) {
+func (x *caveats) texts(f *format) (all []string) {
 	if x.unpermitted != nil {
 		all = append(all, "the report counts no exception for these protected operations, which were recorded without a permit: "+
 			strings.Join(firstOf(x.unpermitted), ", "))
@@ -120,9 +127,12 @@ func (x *caveats) texts() (all []string) {
 	for _, seq := range sorted(x.unused) {
 		requests = append(requests, number(x.unused[seq]))
 	}
-	if requests != nil {
-		all = append(all, `requests.csv says "approved and carried out" for these requests, but the report has a permit and no outcome for each: `+
-			strings.Join(firstOf(requests), ", "))
+	if requests == nil {
+		return all
 	}
-	return all
+	claim := `requests.csv says "approved and carried out" for these requests`
+	if f.fifth {
+		claim = "these requests were approved"
+	}
+	return append(all, claim+", but the report has a permit and no outcome for each: "+strings.Join(firstOf(requests), ", "))
 }

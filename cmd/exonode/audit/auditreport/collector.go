@@ -29,7 +29,9 @@ type collector struct {
 	draws  map[string]*draw
 
 	// permits were issued, and nothing has used them so far.
-	permits     map[uint64]permit
+	permits map[uint64]permit
+	// awaiting has the rows of approved requests, by their permits, until those are closed.
+	awaiting    map[uint64][]string
 	emergencies []*emergencyCase
 	asked       map[uint64]string // the details of pending requests
 	subjects    map[uint64]string // their subjects, which the folded state lacks if they are erasable
@@ -73,6 +75,7 @@ func newCollector(in *Input, p period, out Output) (*collector, error) {
 		draws:    make(map[string]*draw),
 		by:       make(map[string]uint64),
 		permits:  make(map[uint64]permit),
+		awaiting: make(map[uint64][]string),
 		deleted:  make(map[uint64]deleted),
 		queues:   make(queues),
 		caveats:  newCaveats(),

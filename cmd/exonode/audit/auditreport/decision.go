@@ -91,12 +91,42 @@ func (c *collector) requests(e *chain.Entry, before, after gates.State) {
 	for _, r := range open {
 		if _, waits := after.Request(r.Sequence); !waits {
 			if c.has(h.Sequence) {
-				c.listRequest(r, ending(e, r), h)
+				c.listEnded(r, e)
 			}
 			delete(c.asked, r.Sequence)
 			delete(c.subjects, r.Sequence)
 		}
 	}
+}
+
+// The outcomes of an approved request. Earlier formats than Format5 call every permit carried out.
+const (
+	carriedOut    = "approved and carried out"
+	notCarriedOut = "approved, and given back"
+	unreported    = "approved, but no outcome is recorded"
+)
+
+// listEnded lists a request that an entry ended. If that entry is a permit, the row waits until the permit is closed.
+func (c *collector) listEnded(r *gates.Request, e *chain.Entry) {
+	h := &e.Header
+	outcome := ending(e, r)
+	row := c.requestRow(r, outcome, h)
+	if c.format.fifth && outcome == carriedOut && gates.IsPermit(h.Workspace, h.Kind) {
+		c.awaiting[h.Sequence] = row
+		return
+	}
+	c.lists.add(listRequests, row...)
+}
+
+// listAwaiting lists the request that led to a permit, if its row is waiting.
+func (c *collector) listAwaiting(permit uint64, outcome string) {
+	row, ok := c.awaiting[permit]
+	if !ok {
+		return
+	}
+	delete(c.awaiting, permit)
+	row[slices.Index(c.format.columns[listRequests], "outcome")] = outcome
+	c.lists.add(listRequests, row...)
 }
 
 // ending says how an entry ended a request.
@@ -106,7 +136,7 @@ func ending(e *chain.Entry, r *gates.Request) string {
 	case h.Verdict != nil && h.Verdict.Request == r.Sequence && h.Verdict.Decision == chain.Deny:
 		return "approved, but refused when it was due"
 	case h.Verdict != nil && h.Verdict.Request == r.Sequence:
-		return "approved and carried out"
+		return carriedOut
 	case h.Kind == catalog.KindGovernanceExpire:
 		return "expired"
 	}
@@ -132,10 +162,12 @@ type permit struct {
 func (c *collector) allow(h *chain.Header, d *decision, after gates.State) {
 	if h.Verdict != nil && h.Verdict.Permit != 0 {
 		delete(c.permits, h.Verdict.Permit)
+		c.listAwaiting(h.Verdict.Permit, carriedOut)
 	}
-	if c.part != nil && h.Workspace == catalog.SystemWorkspace && h.Kind == catalog.KindGovernanceForgo { // the other formats ignore it
-		seq, _ := strconv.ParseUint(h.Subject, 10, 64) // it is verified
+	knowsForgo := c.format.part || c.format.fifth
+	if seq, ok := givenBack(h); ok && knowsForgo {
 		delete(c.permits, seq)
+		c.listAwaiting(seq, notCarriedOut)
 	}
 	if !gates.IsPermit(h.Workspace, h.Kind) {
 		return
@@ -151,8 +183,21 @@ func (c *collector) allow(h *chain.Header, d *decision, after gates.State) {
 	c.permits[h.Sequence] = p
 }
 
-// concludePermits names operations that should have had an outcome in the period.
+// givenBack returns the permit that an entry gives back.
+func givenBack(h *chain.Header) (permit uint64, ok bool) {
+	if h.Workspace != catalog.SystemWorkspace || h.Kind != catalog.KindGovernanceForgo {
+		return 0, false
+	}
+	permit, _ = strconv.ParseUint(h.Subject, 10, 64) // it is verified
+	return permit, true
+}
+
+// concludePermits lists the requests whose permits are still open. It also names the operations that should have had an
+// outcome in the period.
 func (c *collector) concludePermits() {
+	for _, seq := range sorted(c.awaiting) {
+		c.listAwaiting(seq, unreported)
+	}
 	for _, seq := range sorted(c.permits) {
 		if p := c.permits[seq]; c.from <= p.expires && p.expires < min(c.to, c.last.Time) {
 			c.except(checkPermits, seq, p.time, p.principal, "%s was allowed to run %s (%s), and never reported the outcome", p.principal, p.about.Kind, p.about.Subject)

@@ -24,9 +24,21 @@ func (c *collector) ofErasure(kind string, f *facts) bool {
 
 // noteEraseAct remembers an entry if it is a chain.erase.
 func (c *collector) noteEraseAct(e *chain.Entry) {
-	if h := &e.Header; h.Workspace == catalog.SystemWorkspace && h.Kind == catalog.KindChainErase {
-		c.erasures[h.Sequence] = &erasure{time: h.Time, principal: h.Principal, reason: factsOf(e).Reason, shortest: year}
+	h := &e.Header
+	if h.Workspace != catalog.SystemWorkspace || h.Kind != catalog.KindChainErase {
+		return
 	}
+	act := factsOf(e)
+	c.erasures[h.Sequence] = &erasure{time: h.Time, principal: h.Principal, reason: c.format.reason(h, &act), shortest: year}
+}
+
+// reason returns the reason that a report shows for an act. An erasure across workspaces has a fixed reason, and the
+// real one in a member of its own.
+func (f *format) reason(h *chain.Header, act *facts) string {
+	if f.fifth && h.Kind == catalog.KindChainErase && act.PrivateReason != "" {
+		return act.PrivateReason
+	}
+	return act.Reason
 }
 
 func (c *collector) concludeErasures() {

@@ -152,7 +152,7 @@ func (c *collector) periodEnds() {
 	c.atEnd = c.state.View().Gates()
 	c.before = c.atEnd
 	for _, r := range c.atEnd.Requests() {
-		c.listRequest(r, "pending at the end of the period", nil)
+		c.lists.add(listRequests, c.requestRow(r, "pending at the end of the period", nil)...)
 	}
 	if c.format.first {
 		c.lists.roles1(c.atEnd)

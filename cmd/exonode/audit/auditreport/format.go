@@ -20,6 +20,9 @@ const (
 	// checkpoint is from its middle.
 	Format4       = "exonode-audit-report/4"
 	FormatPeriod2 = "exonode-period-report/2"
+	// Format5 and FormatPeriod3 state their caveats, what became of each approved permit, and an erasure's private reason.
+	Format5       = "exonode-audit-report/5"
+	FormatPeriod3 = "exonode-period-report/3"
 )
 
 // format is a version of the report.
@@ -30,6 +33,10 @@ type format struct {
 	third bool
 	// fourth is set from Format4 on.
 	fourth bool
+	// fifth is set from Format5 on.
+	fifth bool
+	// part is set if the report has a part of the chain in place of a copy.
+	part bool
 	// columns are those of each list. Later versions only append, so the cells beyond them are dropped.
 	columns map[string][]string
 	titles  [][2]string
@@ -42,8 +49,8 @@ type format struct {
 }
 
 var formats = map[string]*format{
-	Format: format1, Format2: format2, Format3: format3, Format4: format3.withProven(),
-	FormatPeriod: formatPeriod, FormatPeriod2: formatPeriod.withProven(),
+	Format: format1, Format2: format2, Format3: format3, Format4: format4, Format5: format4.withCaveats(),
+	FormatPeriod: formatPeriod, FormatPeriod2: formatPeriod2, FormatPeriod3: formatPeriod2.withCaveats(),
 }
 
 var format2 = &format{
@@ -73,8 +80,10 @@ var format2 = &format{
 }
 
 var (
-	format3      = format2.withChanges("actor", "occurred")
-	formatPeriod = format3.withChanges("payload")
+	format3       = format2.withChanges("actor", "occurred")
+	format4       = format3.withProven()
+	formatPeriod  = format3.withChanges("payload").withPart()
+	formatPeriod2 = formatPeriod.withProven()
 )
 
 // withChanges returns a later format, with more columns in the list of changes.
@@ -87,6 +96,18 @@ func (f format) withChanges(columns ...string) *format {
 // withProven returns a later format, which says how much of the period is proven.
 func (f format) withProven() *format {
 	f.fourth = true
+	return &f
+}
+
+// withCaveats returns a later format, whose files state their caveats.
+func (f format) withCaveats() *format {
+	f.fifth = true
+	return &f
+}
+
+// withPart returns a format that has only a part of the chain.
+func (f format) withPart() *format {
+	f.part = true
 	return &f
 }
 

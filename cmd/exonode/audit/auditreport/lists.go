@@ -92,6 +92,7 @@ func (c *collector) list(e *chain.Entry, d *decision, system bool) {
 	if system {
 		name = listOf(h.Kind)
 		f = factsOf(e)
+		f.Reason = c.format.reason(h, &f)
 	}
 	if !c.format.first && gates.ActOf(h.Workspace, h.Kind).People {
 		name = listAccess
@@ -194,16 +195,18 @@ func (c *collector) listRefused(e *chain.Entry, f *facts) {
 	c.lists.add(listRefused, number(h.Sequence), stamp(h.Time), h.Kind, c.names.who(principal), attempted, reason, number(max(f.Count, 1)), f.Method, f.Remote, details)
 }
 
-// listRequest lists a request that an entry ended, or that is pending. c.before must have it.
-func (c *collector) listRequest(r *gates.Request, outcome string, by *chain.Header) {
+// requestRow returns the cells for a request that an entry ended, or that is pending. c.before must have it.
+func (c *collector) requestRow(r *gates.Request, outcome string, by *chain.Header) []string {
 	var endedAt, entry string
 	if by != nil {
 		endedAt = stamp(by.Time)
 		entry = number(by.Sequence)
 	}
 	about := c.askedIn(r)
-	c.lists.add(listRequests, number(r.Sequence), stamp(r.Opened), about.Kind, about.Subject, c.names.who(r.Actor), granted(r.Sequence, c.before).approvers, outcome,
-		endedAt, entry, r.Gate, about.Workspace, about.Source, r.ID, c.asked[r.Sequence])
+	return []string{
+		number(r.Sequence), stamp(r.Opened), about.Kind, about.Subject, c.names.who(r.Actor), granted(r.Sequence, c.before).approvers, outcome,
+		endedAt, entry, r.Gate, about.Workspace, about.Source, r.ID, c.asked[r.Sequence],
+	}
 }
 
 func (l *lists) emergency(x *emergencyCase, state string) {
@@ -234,6 +237,7 @@ type facts struct {
 	Method, Remote, Rule, Issuer, Subject, Name string
 	NodeID                                      string `json:"node_id"`
 	PeerAddr                                    string `json:"peer_addr"`
+	PrivateReason                               string `json:"private_reason"`
 	Teams                                       []string
 	Success, Allowed, Flagged                   bool
 	Grants                                      []gates.Regrant

@@ -29,6 +29,8 @@ type Report struct {
 	// Heads are the log's heads at the start and the end of the period, and at the checkpoint.
 	Heads   []Head   `json:"heads"`
 	Signers *Signers `json:"signed,omitempty"`
+	// Stated has the caveats that the files state. It is empty before Format5 and FormatPeriod3.
+	Stated []string `json:"caveats,omitempty"`
 	// Exceptions counts those of all checks.
 	Exceptions uint64 `json:"exceptions"`
 	// Decisions counts the changes, of applications, access and rules, by how they were decided.
@@ -42,7 +44,7 @@ type Report struct {
 	Part *Part `json:"part,omitempty"`
 	// Others counts the applications' payloads from outside the period that the copy of the chain has.
 	Others uint64 `json:"-"`
-	// Caveats say where the report's files claim more approval than the chain shows. No file has them, so show them too.
+	// Caveats say where the report's lists claim more approval than the chain shows. Older formats lack them, so show them too.
 	Caveats []string `json:"-"`
 
 	bounds bounds
@@ -50,6 +52,9 @@ type Report struct {
 
 // Third reports whether the report has the additions of Format3.
 func (r *Report) Third() bool { return formats[r.Format].third }
+
+// Fifth reports whether the report has the additions of Format5.
+func (r *Report) Fifth() bool { return formats[r.Format].fifth }
 
 // Log describes the chain.
 type Log struct {
@@ -83,11 +88,14 @@ type Drawn struct {
 func (c *collector) summary(p *proofs) (*Report, error) {
 	r := &Report{
 		Parameters: c.Parameters, First: c.first, Last: c.end - 1, Hash: c.head, Over: c.over(), Signers: c.signers, Decisions: c.by, Access: c.access,
-		Part: c.part, Others: c.others, Caveats: c.caveats.texts(), bounds: c.bounds,
+		Part: c.part, Others: c.others, Caveats: c.caveats.texts(c.format), bounds: c.bounds,
 		Log: Log{Name: c.genesis.ClusterName, Chain: c.genesis.ChainID, Began: stamp(c.began), Newest: stamp(c.last.Time), Entries: c.size},
 	}
 	if c.format.fourth {
 		r.Proven = new(r.proven(c.Covered, c.bounds.coveredTime))
+	}
+	if c.format.fifth {
+		r.Stated = r.Caveats
 	}
 	if s := r.Signers; s != nil && !c.format.first {
 		s.Names = make(map[string]string)

@@ -56,7 +56,8 @@ func (c *collector) writeSample(t *ticket, p *proofs, out Output) (Sample, error
 		*Sample
 		Time  string
 		Parts []part
-	}{Sample: &s}
+		Fifth bool
+	}{Sample: &s, Fifth: c.format.fifth}
 	for _, seq := range c.shown(t) {
 		rec := p.records[seq]
 		e, err := rec.Check()

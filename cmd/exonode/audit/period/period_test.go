@@ -81,7 +81,7 @@ func (c *recorded) find(kind string, after uint64) uint64 {
 // input describes a report about the entries from first to last.
 func (c *recorded) input(first, last uint64, payloads string) auditreport.Input {
 	from, to := time.Unix(0, c.entries[first].Header.Time), time.Unix(0, c.entries[last].Header.Time+1)
-	return auditreport.Input{Checkpoint: c.note, Parameters: auditreport.Parameters{Format: auditreport.FormatPeriod, From: from, To: to, Payloads: payloads}}
+	return auditreport.Input{Checkpoint: c.note, Parameters: auditreport.Parameters{Format: auditreport.FormatPeriod3, From: from, To: to, Payloads: payloads}}
 }
 
 // files is a report in memory.
@@ -130,19 +130,19 @@ func TestSameLists(t *testing.T) {
 		for first := uint64(0); first < size; first += 1 + random.Uint64N(stride) {
 			last := first + random.Uint64N(min(size-first, 1<<random.Uint64N(9)))
 			t.Run(fmt.Sprintf("%s/%d-%d", path[strings.LastIndex(path, "testdata"):], first, last), func(t *testing.T) {
-				in, want := c.input(first, last, ""), make(files)
-				in.Format, in.Sample, in.Word = auditreport.Format3, 2, "Lisbon"
-				in.Open = func() (*export.Reader, io.Closer, error) {
-					return must(export.NewReader(bytes.NewReader(c.file))), file{}, nil
+				in := c.input(first, last, "")
+				in.Format, in.Sample, in.Word = auditreport.Format5, 2, "Lisbon"
+				whole, want, err := c.whole(t, in)
+				if err != nil {
+					t.Fatal(err)
 				}
-				whole := must(auditreport.Write(t.Context(), in, want))
 				for _, in.Payloads = range []string{auditreport.PayloadsPeriod, auditreport.PayloadsNone} {
-					in.Format = auditreport.FormatPeriod
+					in.Format = auditreport.FormatPeriod3
 					r, got, err := c.report(t.Context(), &in, nil)
 					if err != nil {
 						t.Fatalf("%s: %v", in.Payloads, err)
 					}
-					if diff := cmp.Diff([]any{whole.Heads, whole.Signers, whole.Drawn, whole.Access}, []any{r.Heads, r.Signers, r.Drawn, r.Access}); diff != "" {
+					if diff := cmp.Diff([]any{whole.Heads, whole.Signers, whole.Drawn, whole.Access, whole.Stated}, []any{r.Heads, r.Signers, r.Drawn, r.Access, r.Stated}); diff != "" {
 						t.Errorf("%s (-whole +part):\n%s", in.Payloads, diff)
 					}
 					if listed := cutPayloads(got); in.Payloads == auditreport.PayloadsNone && listed != "" {

@@ -112,6 +112,6 @@ wait $node || true
 exonode cluster recover --data-dir d --grant approver=approver,submitter --reason "$text" --yes
 serve
 
-as auditor audit report --from 2026-01-01 --to 2028-01-01 --sample 1000 --word Lisbon --out report
+as auditor audit report --from 2026-01-01 --to 2028-01-01 --payloads all --sample 1000 --word Lisbon --out report
 cp report/verify/{chain.bin,checkpoint.txt} "$out"
 (cd report && find . -type f ! -name chain.bin | LC_ALL=C sort | xargs cat | sha256sum | cut -d' ' -f1) > "$out/first-format.sha256"

@@ -85,6 +85,6 @@ approve legislator2
 live 4
 refused send app shop.refund
 
-as auditor audit report --from 2026-01-01 --to 2200-01-01 --out report
+as auditor audit report --from 2026-01-01 --to 2200-01-01 --payloads all --out report
 cp report/verify/checkpoint.txt "$out"
 gzip -9n < report/verify/chain.bin > "$out/chain.bin.gz"

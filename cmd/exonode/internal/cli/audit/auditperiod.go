@@ -24,7 +24,7 @@ import (
 // erasureWait is how long a report waits for the erasures that touch its period.
 const erasureWait = 10 * time.Minute
 
-// savePeriod saves the entries of a report with --payloads, and sets the input's checkpoint.
+// savePeriod saves the entries of a report that has a part of the chain, and sets the input's checkpoint.
 func savePeriod(ctx context.Context, a *cli.App, r *reporting, dir string, in *auditreport.Input) error {
 	if other, ok := r.otherReport(); ok {
 		return copyPeriod(ctx, other, dir, in)
@@ -150,7 +150,7 @@ func indexed(ctx context.Context, s *cli.Target, count func(*chain.Record)) (_ p
 	return src, done, err
 }
 
-// otherReport returns the directory of the report whose entries --file names.
+// otherReport reports whether --file names the entries of another report. dir is where a report with that file would be.
 func (r *reporting) otherReport() (dir string, ok bool) {
 	dir = filepath.Join(filepath.Dir(r.target.File), "..")
 	_, err := os.Stat(filepath.Join(dir, auditreport.PermitsFile))
@@ -166,7 +166,7 @@ func copyPeriod(ctx context.Context, from, to string, in *auditreport.Input) err
 	same := old.Payloads == in.Payloads && old.From.Equal(in.From) && old.To.Equal(in.To)
 	onlyItsSamples := old.Payloads == auditreport.PayloadsNone && old.Sample > 0
 	if !same || onlyItsSamples {
-		return cli.Misuse(cli.CodeUsage, "pass the --from, --to and --payloads that its report.md shows, or ask the cluster's operators for a new report",
+		return cli.Misuse(cli.CodeUsage, "pass the --from and --to that its report.md shows, and omit --payloads; or ask the cluster's operators for a new report",
 			errors.New("--file has only the entries and payloads for its own report"))
 	}
 	in.Checkpoint = old.Checkpoint

@@ -1,12 +1,14 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,6 +23,11 @@ import (
 	"github.com/exonode/exonode/internal/files/outfile"
 	"github.com/exonode/exonode/internal/text/plural"
 )
+
+// payloadsAll is the value of --payloads for a report with the whole chain.
+const payloadsAll = "all"
+
+var payloadChoices = []string{auditreport.PayloadsPeriod, auditreport.PayloadsNone, payloadsAll}
 
 // reporting has the flags of audit report.
 type reporting struct {
@@ -44,10 +51,10 @@ func auditReportCommand(a *cli.App) *cobra.Command {
 
 The report includes entries of the chain, so that anyone can check it with "exonode audit
 verify". --payloads says how much the auditor gets:
-- period: the period's entries, and the other acts that its rules and access lists need.
-  No application's payload from outside the period. The cost depends on the period.
+- period (the default): the period's entries, and the other acts that its rules and access
+  lists need. No application's payload from outside the period.
 - none: the same without the period's payloads, except those of the samples.
-Without --payloads, the report has the whole chain, with the payloads of all entries.
+- all: the whole chain, with the payloads of all time.
 
 A date means midnight in UTC. For another time zone, write a time with its offset, such as
 2026-10-01T00:00+02:00. The period ends just before --to. An entry belongs to the period
@@ -58,17 +65,18 @@ With --sample 25, the report shows 25 entries of each type of change in full, wi
 receipts. Approved changes are sampled separately, and so are emergencies. The choice of
 entries depends only on the period's last entry and on --word, which the auditor chooses.
 Auditors don't need the cluster for this: they can draw samples from a report's entries,
-as in the second example. With --payloads none, they give you the word instead.
+as in the second example. The new report then has the same payloads as that one. With
+--payloads none, they give you the word instead.
 
 The report needs a checkpoint of the chain. A running cluster makes a new one. If you read
 the chain from --file or --data-dir, pass a checkpoint with --checkpoint.`,
-		Example: `  exonode audit report --from 2026-10-01 --to 2027-01-01 --payloads period --out q4
-  exonode audit report --from 2026-10-01 --to 2027-01-01 --payloads period --out q4-samples \
+		Example: `  exonode audit report --from 2026-10-01 --to 2027-01-01 --out q4
+  exonode audit report --from 2026-10-01 --to 2027-01-01 --out q4-samples \
     --sample 25 --word Lisbon --file q4/verify/entries.jsonl`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if cmd.Flags().Changed("payloads") && r.payloads != auditreport.PayloadsPeriod && r.payloads != auditreport.PayloadsNone {
-				return cli.Usagef("--payloads is %q: want period or none, or omit the flag to include the whole chain", r.payloads)
+			if cmd.Flags().Changed("payloads") && !slices.Contains(payloadChoices, r.payloads) {
+				return cli.Usagef("--payloads is %q: want period, none or all", r.payloads)
 			}
 			p, err := r.parameters()
 			if err != nil {
@@ -81,23 +89,20 @@ the chain from --file or --data-dir, pass a checkpoint with --checkpoint.`,
 	flags.StringVar(&r.from, "from", "", "start of the period: a `date` in UTC, or an RFC 3339 time")
 	flags.StringVar(&r.to, "to", "", "end of the period, exclusive: a `date` in UTC, or an RFC 3339 time")
 	flags.StringVar(&r.out, "out", "", "new `directory` for the report")
-	flags.StringVar(&r.payloads, "payloads", "", "`which` payloads of applications to include: period, or none but the samples' (default: those of the whole chain)")
+	flags.StringVar(&r.payloads, "payloads", "", "`which` payloads of applications to include: period, none but the samples', or all (default: period)")
 	r.target.Register(cmd, a, true)
 	flags.StringVar(&r.checkpoint, "checkpoint", "", "`file` with a checkpoint of the chain in --file or --data-dir")
 	flags.StringVar(&r.wait, "wait", cli.WaitFinal, "wait until the cluster's checkpoint has this `state`: final, or witnessed (also cosigned by a quorum of outside witnesses)")
 	flags.IntVar(&r.sample, "sample", 0, "`number` of samples of each type of change")
 	flags.StringVar(&r.word, "word", "", "`word` from the auditor that decides which samples are drawn")
 	_ = cmd.RegisterFlagCompletionFunc("wait", cobra.FixedCompletions([]string{cli.WaitFinal, cli.WaitWitnessed}, cobra.ShellCompDirectiveNoFileComp))
-	_ = cmd.RegisterFlagCompletionFunc("payloads", cobra.FixedCompletions([]string{auditreport.PayloadsPeriod, auditreport.PayloadsNone}, cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("payloads", cobra.FixedCompletions(payloadChoices, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
 // parameters checks the flags.
 func (r *reporting) parameters() (auditreport.Parameters, error) {
-	p := auditreport.Parameters{Format: auditreport.Format4, Sample: r.sample, Word: r.word, Payloads: r.payloads}
-	if r.payloads != "" {
-		p.Format = auditreport.FormatPeriod2
-	}
+	p := auditreport.Parameters{Format: auditreport.Format5, Sample: r.sample, Word: r.word}
 	for _, t := range []struct {
 		flag, text string
 		into       *time.Time
@@ -110,6 +115,14 @@ func (r *reporting) parameters() (auditreport.Parameters, error) {
 			return p, cli.Usagef("%s: %w", t.flag, err)
 		}
 	}
+	payloads := r.payloads
+	if payloads == "" {
+		payloads = r.defaultPayloads(&p)
+	}
+	if payloads != payloadsAll {
+		p.Format = auditreport.FormatPeriod3
+		p.Payloads = payloads
+	}
 	switch _, again := r.otherReport(); {
 	case r.out == "":
 		return p, cli.Usagef("--out is missing: name a new directory for the report")
@@ -117,10 +130,11 @@ func (r *reporting) parameters() (auditreport.Parameters, error) {
 		return p, cli.Usagef("--wait is %q: want %s or %s", r.wait, cli.WaitFinal, cli.WaitWitnessed)
 	case r.checkpoint != "" && r.target.Live():
 		return p, cli.Usagef("--checkpoint is for --file and --data-dir: a running cluster makes a new one")
-	case again && r.payloads == "":
-		return p, cli.Usagef("--file has only a part of the chain: pass the --payloads of its report")
-	case !again && r.payloads != "" && r.checkpoint == "" && !r.target.Live():
-		return p, cli.Usagef("--checkpoint is missing: --payloads proves the entries against one, such as from `exonode checkpoint`")
+	case again && payloads == payloadsAll:
+		return p, cli.Usagef("--file has only a part of the chain: omit --payloads, to keep that of its report")
+	case !again && payloads != payloadsAll && r.checkpoint == "" && !r.target.Live():
+		const hint = "get one with `exonode checkpoint`, or pass --payloads all to hand over the whole chain, with the payloads of all time"
+		return p, cli.Misuse(cli.CodeUsage, hint, errors.New("--checkpoint is missing: the report proves the period's entries against one"))
 	case r.sample > 0 && r.word == "":
 		return p, cli.Usagef("--word is missing: ask the auditor for a word, so that neither side can choose the samples")
 	case r.word != "" && r.sample == 0:
@@ -130,6 +144,29 @@ func (r *reporting) parameters() (auditreport.Parameters, error) {
 		return p, cli.Misuse(cli.CodeUsage, "", err)
 	}
 	return p, r.target.Check()
+}
+
+// defaultPayloads returns the choice of payloads if --payloads is omitted. That is the period's, unless the command
+// writes another report again. Only a draw of samples for the same period keeps a whole chain: old reports print
+// that command without the flag.
+func (r *reporting) defaultPayloads(p *auditreport.Parameters) string {
+	if r.target.File == "" {
+		return auditreport.PayloadsPeriod
+	}
+	dir, hasPart := r.otherReport()
+	other, err := auditreport.Load(os.DirFS(dir))
+	if err != nil { // the file is in no report, or copyPeriod names the damage
+		return auditreport.PayloadsPeriod
+	}
+	if hasPart {
+		return cmp.Or(other.Payloads, auditreport.PayloadsPeriod)
+	}
+	isCopy := other.Payloads == "" && filepath.Base(r.target.File) == filepath.Base(auditreport.ChainFile)
+	samePeriod := other.From.Unix() == p.From.Unix() && other.To.Unix() == p.To.Unix() // the printed command has whole seconds
+	if isCopy && samePeriod && p.Sample > 0 {
+		return payloadsAll
+	}
+	return auditreport.PayloadsPeriod
 }
 
 // writeReport writes a report. If it fails, nothing remains of it.
@@ -181,7 +218,7 @@ func writeReport(ctx context.Context, a *cli.App, r *reporting, p auditreport.Pa
 	if !report.Complete {
 		a.Note("warning: %s; the section Scope of report.md says why", shortfall(*report.Proven))
 	}
-	contents := fmt.Sprintf("the whole chain, with %s from outside the period: --payloads period leaves those out", plural.Long(report.Others, "payload"))
+	contents := fmt.Sprintf("the whole chain, with %s from outside the period", plural.Long(report.Others, "payload"))
 	if part := report.Part; part != nil {
 		contents = "no payload from outside the period; of the period's, " + part.Payloads()
 		if !part.Complete {

@@ -31,9 +31,10 @@ of the chain, and computes the report again from that copy. If the result differ
 names each difference and exits with status 1. A file that was replaced by a symbolic
 link, a pipe or a device also counts as a difference.
 
-A report that was written with --payloads has only a part of the chain. The command replays
-the period's verdicts, and checks that the period's entries have no gap. It says whether
-the earlier changes of rules and access are proven, and what it had to take as recorded.
+A report has only a part of the chain, unless it was written with --payloads all. The command
+replays the period's verdicts, and checks that the period's entries have no gap. It says
+whether the earlier changes of rules and access are proven, and what it had to take as
+recorded.
 
 A period is complete only if a checkpoint covers an entry after it. Otherwise, the first
 line says up to when it is proven. The report's authors choose the period, so state yours
@@ -113,6 +114,8 @@ type reportVerification struct {
 	files []string
 	// reach is like Proven. Without a policy, it is what the report's own checkpoint would prove.
 	reach auditreport.Proven
+	// saysHowFar is set if report.md says how much of the period is proven.
+	saysHowFar bool
 }
 
 // verifyReport computes a report again from the chain that it contains.
@@ -173,6 +176,7 @@ func verifyReport(ctx context.Context, a *cli.App, dir string, policy *checkpoin
 	if v.OK && policy != nil {
 		v.Proven = v.reach
 	}
+	v.saysHowFar = report.Proven != nil
 	v.Part = report.Part
 	v.Caveats = report.Caveats
 	return v, nil
@@ -290,8 +294,7 @@ func (v *reportVerification) print(p *cli.Page) {
 	default:
 		p.Printf("  signed     a checkpoint that satisfies the trust file covers the first %d entries, but no entry after the period\n", *v.Covered)
 	}
-	saysHowFar := v.Format == auditreport.Format4 || v.Format == auditreport.FormatPeriod2
-	if !v.reach.Complete && !saysHowFar {
+	if !v.reach.Complete && !v.saysHowFar {
 		p.Printf("  caution    report.md is from an earlier release: don't rely on it if it says that nothing is missing\n")
 	}
 	for _, text := range v.Caveats {
@@ -311,6 +314,6 @@ func (v *reportVerification) print(p *cli.Page) {
 		p.Printf("  newer      %s\n", cli.NewerText(v.Newer, "report"))
 	}
 	if v.Format == auditreport.Format {
-		p.Printf("  format     that of an earlier release, without an access review: for one, run `exonode audit report` with --file %s\n", auditreport.ChainFile)
+		p.Printf("  format     that of an earlier release, without an access review: for one, run `exonode audit report` with --payloads all --file %s\n", auditreport.ChainFile)
 	}
 }
