@@ -26,8 +26,9 @@ import (
 //
 // The content is written to a temporary file first, so nothing appears at the path if it can't be
 // completed. A regular file is then replaced in one step, and keeps its mode and owner; a new one
-// gets perm, less the umask. Symbolic links are followed. A device or a named pipe isn't replaced,
-// but receives the content.
+// gets perm, less the umask. But if perm excludes other users, they can't read the result, even if they
+// could read the old file. Symbolic links are followed. A device or a named pipe isn't replaced, but
+// receives the content.
 func Write(ctx context.Context, path string, perm fs.FileMode, write func(*os.File) error) (err error) {
 	old, err := existing(path)
 	if err != nil {
@@ -35,8 +36,10 @@ func Write(ctx context.Context, path string, perm fs.FileMode, write func(*os.Fi
 	}
 	target := followLinks(path)
 	replaces := old == nil
+	var kept fs.FileMode
 	if old != nil && old.Mode().IsRegular() {
-		perm &= old.Mode()
+		kept = keptMode(old.Mode().Perm(), perm)
+		perm &= kept
 		found, err := os.Lstat(target) // /dev/stdout may lead to a file without a name
 		replaces = err == nil && os.SameFile(found, old)
 	}
@@ -63,7 +66,7 @@ func Write(ctx context.Context, path string, perm fs.FileMode, write func(*os.Fi
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if replaces && (old == nil || keepAttributes(f, old) == nil) {
+	if replaces && (old == nil || keepAttributes(f, old, kept) == nil) {
 		err := os.Rename(name, target)
 		if err == nil {
 			Reached("renamed")
@@ -75,7 +78,20 @@ func Write(ctx context.Context, path string, perm fs.FileMode, write func(*os.Fi
 	}
 	// The file can't be replaced, for example because it is mounted or belongs to another user.
 	// Overwrite it.
+	if old.Mode().IsRegular() && kept != old.Mode().Perm() {
+		_ = os.Chmod(path, kept) // it fails for another user's file, whose readers that user has chosen
+	}
 	return copyInto(ctx, f, path, old)
+}
+
+// keptMode returns the mode for a result that replaces a file. Most files are readable by all only because of the
+// umask, so a private result doesn't keep that. Any narrower mode is someone's choice, such as for a group.
+func keptMode(old, perm fs.FileMode) fs.FileMode {
+	const othersRead = 0o004
+	if old&othersRead != 0 && perm&othersRead == 0 {
+		return old & perm
+	}
+	return old
 }
 
 // WriteBytes is Write for content in memory.

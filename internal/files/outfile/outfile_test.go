@@ -24,8 +24,12 @@ func TestWriteFile(t *testing.T) {
 	}{
 		{"new", func(*testing.T, string) map[string]string { return map[string]string{"out": "-rw-r----- new"} }, nil},
 		{"existing", func(t *testing.T, dir string) map[string]string {
-			put(t, dir, "out", 0o604)
-			return map[string]string{"out": "-rw----r-- new"}
+			put(t, dir, "out", 0o660)
+			return map[string]string{"out": "-rw-rw---- new"}
+		}, nil},
+		{"readable by all", func(t *testing.T, dir string) map[string]string {
+			put(t, dir, "out", 0o666)
+			return map[string]string{"out": "-rw-r----- new"}
 		}, nil},
 		{"link", func(t *testing.T, dir string) map[string]string {
 			put(t, dir, "target", 0o600)
@@ -76,6 +80,18 @@ func TestWriteFile(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestPublicFileKeepsItsMode(t *testing.T) {
+	dir := t.TempDir()
+	put(t, dir, "out", 0o664)
+	path := filepath.Join(dir, "out")
+	if err := WriteBytes(t.Context(), path, 0o644, []byte("new")); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(path); err != nil || info.Mode() != 0o664 {
+		t.Errorf("it is %v, %v", info, err)
 	}
 }
 

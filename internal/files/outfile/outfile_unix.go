@@ -26,8 +26,8 @@ func createAs(path, name string, perm fs.FileMode) (*os.File, error) {
 	}
 }
 
-// keepAttributes gives a file the mode and the owner of the one that it replaces.
-func keepAttributes(f *os.File, old fs.FileInfo) error {
+// keepAttributes gives a file a mode, and the owner of the one that it replaces.
+func keepAttributes(f *os.File, old fs.FileInfo, mode fs.FileMode) error {
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func keepAttributes(f *os.File, old fs.FileInfo) error {
 			return err
 		}
 	}
-	return f.Chmod(old.Mode().Perm())
+	return f.Chmod(mode)
 }
 
 // noFollow opens neither a symbolic link, nor waits for a named pipe.

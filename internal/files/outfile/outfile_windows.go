@@ -24,7 +24,7 @@ func createAs(path, name string, _ fs.FileMode) (*os.File, error) {
 }
 
 // keepAttributes does nothing: Windows has no modes, and the directory decides who has access.
-func keepAttributes(*os.File, fs.FileInfo) error { return nil }
+func keepAttributes(*os.File, fs.FileInfo, fs.FileMode) error { return nil }
 
 const noFollow = 0
 

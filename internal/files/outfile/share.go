@@ -16,15 +16,9 @@ func Share(secret string, settings fs.FileInfo) error {
 	if err != nil {
 		return err
 	}
-	return join(keepAttributes(f, secretInfo{settings}), f.Close())
-}
-
-type secretInfo struct{ fs.FileInfo }
-
-// Mode implements fs.FileInfo.
-func (i secretInfo) Mode() fs.FileMode {
-	if i.FileInfo.Mode()&0o044 == 0o040 {
-		return 0o640
+	mode := fs.FileMode(0o600)
+	if settings.Mode()&0o044 == 0o040 {
+		mode = 0o640
 	}
-	return 0o600
+	return join(keepAttributes(f, settings, mode), f.Close())
 }

@@ -74,7 +74,7 @@ func receiptCommand(a *cli.App) *cobra.Command {
 		Long: `Create a receipt: a file that proves offline that an entry is in the chain. The receipt
 contains the entry's header. With --envelope, it also contains the payload. Its format is
 C2SP tlog-proof. If the policy has made the subject and the actor erasable, only a receipt
-with --envelope proves them.
+with --envelope proves them. Since a header can name people too, only you can read the file.
 
 The recipient checks it with "exonode receipt verify", and needs a trust file from
 "exonode trust export" for that.
@@ -109,7 +109,7 @@ file requires outside witnesses, use --wait witnessed.`,
 				if file == "" {
 					file = strconv.FormatUint(seq, 10) + receipt.Suffix
 				}
-				if err := outfile.WriteBytes(ctx, file, 0o644, r.Bytes()); err != nil {
+				if err := outfile.WriteBytes(ctx, file, 0o600, r.Bytes()); err != nil {
 					return cli.Misuse(cli.CodeFile, "", fmt.Errorf("write the receipt: %w", err))
 				}
 				out := map[string]any{"file": file, "bytes": len(r.Bytes()), "sequence": seq, "size": r.Note.Checkpoint.Size}
