@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -26,7 +27,7 @@ const firstRetry = 500 * time.Millisecond
 // outsideLog is a log that a command watches from outside.
 type outsideLog struct {
 	monitor.Source
-	// url is "" for a directory, and credentials is nil then.
+	// url is "" for a directory, and credentials is nil then. It has no login, so messages may show it.
 	url         string
 	credentials client.Credentials
 }
@@ -54,15 +55,12 @@ func newLogJob(pr *cli.Printer, undone, resumed string) *cli.Job {
 // openLog returns the log at a URL or in a directory. Requests carry the token, if it is not "".
 func openLog(a *cli.App, where string, token *reread.File[string]) (*outsideLog, error) {
 	if strings.HasPrefix(where, "http://") || strings.HasPrefix(where, "https://") {
-		url := strings.TrimRight(where, "/")
-		keeper, err := a.Keeper(token, atLog(a, url))
-		if err != nil {
-			return nil, err
-		}
-		shown := &http.Client{Transport: &bearing{credentials: keeper, transports: certfile.Transports{Proxy: a.Proxy.OrEnvironment()}}, Timeout: a.Timeout}
-		return &outsideLog{&warning{HTTP: monitor.NewHTTP(url, shown, firstRetry), app: a, url: url}, url, keeper}, nil
+		return openLogAt(a, where, token)
 	}
 	info, err := os.Stat(where)
+	if err != nil && strings.Contains(where, "@") {
+		err = errors.New("there is no such directory") // it may be a mistyped URL with a password
+	}
 	if err == nil && !info.IsDir() {
 		err = fmt.Errorf("%s is a file", where)
 	}
@@ -70,6 +68,37 @@ func openLog(a *cli.App, where string, token *reread.File[string]) (*outsideLog,
 		return nil, cli.Misuse(cli.CodeFile, "use a URL that starts with http:// or https://, or a directory with the log's files", fmt.Errorf("read the log: %w", err))
 	}
 	return &outsideLog{Source: monitor.Dir(where)}, nil
+}
+
+func openLogAt(a *cli.App, address string, token *reread.File[string]) (*outsideLog, error) {
+	site, err := parseLogSite(address)
+	if err != nil {
+		return nil, err
+	}
+	keeper, err := a.Keeper(token, atLog(a, site))
+	if err != nil {
+		return nil, err
+	}
+	transport := &bearing{site: site, credentials: keeper, transports: certfile.Transports{Proxy: a.Proxy.OrEnvironment()}}
+	source := monitor.NewHTTP(site.url, &http.Client{Transport: transport, Timeout: a.Timeout}, firstRetry)
+	return &outsideLog{&warning{HTTP: source, app: a, url: site.url}, site.url, keeper}, nil
+}
+
+// logSite is a log's URL. Its login is kept apart, so that no message can have the password.
+type logSite struct {
+	url, host string
+	// login is nil if the URL had none.
+	login *url.Userinfo
+}
+
+func parseLogSite(address string) (logSite, error) {
+	u, err := url.Parse(address)
+	if err != nil { // the error quotes the URL
+		return logSite{}, cli.Usagef("the log's URL is invalid: want one such as https://log.example.com, with any password percent-encoded")
+	}
+	login := u.User
+	u.User = nil
+	return logSite{url: strings.TrimRight(u.String(), "/"), host: u.Hostname(), login: login}, nil
 }
 
 // silentAfter is how long a log may take to serve its checkpoint, before the command warns.
@@ -105,6 +134,7 @@ func (w *warning) Fetch(ctx context.Context, path string, limit int64) ([]byte, 
 
 // bearing sends requests without a body, with the current credential.
 type bearing struct {
+	site        logSite
 	credentials client.Credentials
 	transports  certfile.Transports
 }
@@ -112,20 +142,26 @@ type bearing struct {
 // RoundTrip implements http.RoundTripper.
 func (b *bearing) RoundTrip(r *http.Request) (*http.Response, error) {
 	used := b.credentials.Current()
-	res, err := present(r, used, &b.transports)
+	res, err := b.site.present(r, used, &b.transports)
 	if err == nil && !refuses(res) || !b.credentials.Renew(r.Context(), used, false) {
 		return res, err
 	}
 	if err == nil {
 		_ = res.Body.Close() // it was only read
 	}
-	return present(r, b.credentials.Current(), &b.transports)
+	return b.site.present(r, b.credentials.Current(), &b.transports)
 }
 
-func present(r *http.Request, c *client.Credential, via *certfile.Transports) (*http.Response, error) {
-	if c.Token != "" {
-		r = r.Clone(r.Context())
+// present sends a request with the token, or else with the login. Neither follows a redirect to another host.
+func (s logSite) present(r *http.Request, c *client.Credential, via *certfile.Transports) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	switch {
+	case !strings.EqualFold(r.URL.Hostname(), s.host):
+	case c.Token != "":
 		r.Header.Set("Authorization", "Bearer "+c.Token)
+	case s.login != nil:
+		password, _ := s.login.Password()
+		r.SetBasicAuth(s.login.Username(), password)
 	}
 	//exonode:exempt it only passes on a monitor's requests, with the current credential
 	return client.AskForSigns(via.For(c.TLS)).RoundTrip(r)
@@ -137,23 +173,23 @@ func refuses(res *http.Response) bool {
 }
 
 // atLog returns the probe for a log's server. It asks for a tile too, which needs more rights than the checkpoint.
-func atLog(a *cli.App, url string) renew.Probe {
+func atLog(a *cli.App, site logSite) renew.Probe {
 	return func(ctx context.Context, next, _ *client.Credential) error {
 		fresh := certfile.Transports{Proxy: a.Proxy.OrEnvironment()}
 		defer fresh.For(next.TLS).CloseIdleConnections()
 		get := func(path string) error {
-			r, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/"+path, nil)
+			r, err := http.NewRequestWithContext(ctx, http.MethodGet, site.url+"/"+path, nil)
 			if err != nil {
 				return err
 			}
-			res, err := present(r, next, &fresh)
+			res, err := site.present(r, next, &fresh)
 			if err != nil {
 				return renew.Failed(err)
 			}
 			defer res.Body.Close()
 			switch {
 			case refuses(res):
-				return fmt.Errorf("the log refuses it: GET %s: %s", r.URL.Redacted(), res.Status)
+				return fmt.Errorf("the log refuses it: GET %s: %s", r.URL, res.Status)
 			case res.StatusCode >= http.StatusInternalServerError:
 				return fmt.Errorf("%w: %s", reread.ErrUndecided, res.Status)
 			}
