@@ -115,7 +115,7 @@ To try it, run "exonode dev".`,
 		if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 			err = badValue("--"+bad.GetFlag().Name, bad.GetFlag(), bad.GetValue(), err)
 		}
-		return Misuse(CodeUsage, flagHint(cmd, err), err)
+		return Misuse(CodeUsage, flagHint(cmd, err), a.Proxy.Conceal(err))
 	})
 	root.Version = a.Version
 	root.SetVersionTemplate(a.versionText() + "\n")
