@@ -54,6 +54,9 @@ type Config struct {
 	TLS bool
 	// Args are additional arguments for every `exonode serve`.
 	Args []string
+	// Env has additional environment variables for every `exonode serve`, as NAME=VALUE. Other users can list a node's
+	// arguments, but not these.
+	Env []string
 	// NodeArgs returns additional arguments for a node. It may be nil.
 	NodeArgs func(Node) []string
 	// BasePort is the first node's port for peers. The next two ports are for gossip and the API,

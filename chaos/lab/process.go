@@ -47,7 +47,7 @@ func (l *Lab) run(name, binary string, args []string) (*process, error) {
 		return nil, fmt.Errorf("open the log of %s: %w", name, err)
 	}
 	p := &process{cmd: exec.Command(binary, args...), done: make(chan struct{})}
-	p.cmd.Env = Environment()
+	p.cmd.Env = append(Environment(), l.cfg.Env...)
 	p.cmd.Stdout = log
 	p.cmd.Stderr = log
 	// With a group of its own, the node doesn't get the terminal's Ctrl-C: this process stops it in order.

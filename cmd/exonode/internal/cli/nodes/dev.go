@@ -81,14 +81,12 @@ unless you also pass --principals.`,
 			if err != nil {
 				return err
 			}
-			if cfg.Args, err = hook.args(); err != nil {
+			if cfg.Env, err = hook.environment(); err != nil {
 				return err
 			}
-			more, err := forward.args()
-			if err != nil {
+			if cfg.Args, err = forward.args(); err != nil {
 				return err
 			}
-			cfg.Args = append(cfg.Args, more...)
 			if hooks != "" {
 				if err := checkHooks(hooks, cfg.Tokens); err != nil {
 					return err

@@ -70,13 +70,19 @@ func (f *webhookFlags) consoleURL() (string, error) {
 	return u.JoinPath(console.Prefix).String(), nil
 }
 
-// args checks the flags, and returns them for `exonode serve`.
-func (f *webhookFlags) args() ([]string, error) {
+// environment checks the flags, and returns them as variables for `exonode serve`. A chat's URL is its credential, so
+// it must not be among a node's arguments, which all users can list.
+func (f *webhookFlags) environment() ([]string, error) {
 	if _, err := f.consoleURL(); err != nil {
 		return nil, err
 	}
 	if e, err := f.endpoint(nil); e == nil {
 		return nil, err
 	}
-	return []string{"--webhook-url", f.url, "--webhook-format", f.format, "--webhook-secret-file", f.secretFile, "--console-url", f.console}, nil
+	return []string{
+		cli.EnvName("webhook-url") + "=" + f.url,
+		cli.EnvName("webhook-format") + "=" + f.format,
+		cli.EnvName("webhook-secret-file") + "=" + f.secretFile,
+		cli.EnvName("console-url") + "=" + f.console,
+	}, nil
 }
