@@ -82,6 +82,7 @@ func (h *HTTP) get(ctx context.Context, url string, limit int64) (b []byte, agai
 	if err != nil {
 		return nil, false, err
 	}
+	shown := req.URL.Redacted() // without a password
 	resp, err := h.client.Do(req)
 	if err != nil {
 		return nil, true, err
@@ -93,18 +94,18 @@ func (h *HTTP) get(ctx context.Context, url string, limit int64) (b []byte, agai
 	}
 	switch {
 	case resp.StatusCode == http.StatusNotFound && stale: // behind a load balancer, another node may have the file
-		return nil, true, fmt.Errorf("GET %s: %s, from a node that is cut off from its cluster, or behind it", url, resp.Status)
+		return nil, true, fmt.Errorf("GET %s: %s, from a node that is cut off from its cluster, or behind it", shown, resp.Status)
 	case resp.StatusCode == http.StatusNotFound, resp.StatusCode == http.StatusGone:
-		return nil, false, fmt.Errorf("GET %s: %s: %w", url, resp.Status, fs.ErrNotExist)
+		return nil, false, fmt.Errorf("GET %s: %s: %w", shown, resp.Status, fs.ErrNotExist)
 	case resp.StatusCode == http.StatusUnauthorized, resp.StatusCode == http.StatusForbidden:
-		return nil, false, fmt.Errorf("GET %s: %s: %w%s", url, resp.Status, ErrRefused, said(resp.Body))
+		return nil, false, fmt.Errorf("GET %s: %s: %w%s", shown, resp.Status, ErrRefused, said(resp.Body))
 	case resp.StatusCode == http.StatusTooManyRequests:
-		return nil, true, fmt.Errorf("GET %s: %s: %w%s", url, resp.Status, ErrThrottled, said(resp.Body))
+		return nil, true, fmt.Errorf("GET %s: %s: %w%s", shown, resp.Status, ErrThrottled, said(resp.Body))
 	case resp.StatusCode != http.StatusOK:
-		return nil, resp.StatusCode >= 500, fmt.Errorf("GET %s: %s", url, resp.Status)
+		return nil, resp.StatusCode >= 500, fmt.Errorf("GET %s: %s", shown, resp.Status)
 	}
 	if b, err = readLimited(resp.Body, limit); err != nil {
-		return nil, !errors.Is(err, errTooLarge), fmt.Errorf("GET %s: %w", url, err)
+		return nil, !errors.Is(err, errTooLarge), fmt.Errorf("GET %s: %w", shown, err)
 	}
 	return b, false, nil
 }
