@@ -324,7 +324,6 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 	}
 	run("repairs", n.store.recordRepairs)
 	run("emptied files", n.store.findEmptiedFiles)
-	run("hashed IDs", n.store.warnOfHashedIDs)
 	n.tokens.use.Begin(time.Since(n.started))
 	n.enter(Ready)
 	head := n.store.head()

@@ -269,10 +269,19 @@ func (s *Source) Delivery(base chain.Event, name string, body []byte, room *int)
 	return items, nil
 }
 
-// HashesDelivery reports whether the ID of a hook's record is a hash that the mapping didn't ask for: that of the record
-// if there is no id-from, or that of the whole body, which the value place contains.
-func (s *Source) HashesDelivery(it *Item) bool {
-	return s.Mapping.File().IDFrom == "" || s.body != "" && strings.Contains(it.Event.ID, s.body)
+// HashedID reports whether the ID of a hook's record has a hash: that of the record, or that of the whole body, which the
+// value place contains. A mapping such as {.id|digest} gives only some records such an ID.
+func (s *Source) HashedID(it *Item) bool {
+	id := it.Event.ID
+	switch {
+	case s.Mapping.File().IDFrom == "", s.body != "" && strings.Contains(id, s.body):
+		return true
+	case !s.Mapping.IDReadsDigest():
+		return false
+	case it.Former != nil:
+		return strings.Contains(id, mapping.Digest(it.Former))
+	}
+	return strings.Contains(id, mapping.Digest(it.Event.Payload))
 }
 
 // formatOf returns the format of a request's body. It is text only if the mapping expects that: otherwise, broken

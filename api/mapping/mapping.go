@@ -134,12 +134,6 @@ func (m *Mapping) ReadsHeaders() bool { return m.reads(headerPrefix) }
 // place has a hash of the body.
 func (m *Mapping) HashesIDs() bool { return m.id == nil || m.IDReadsDigest() || m.id.reads(place) }
 
-// ShowsDigests reports whether a hook can record IDs with a plain hash of a record. Hooks hide an ID that has the value place.
-func (m *Mapping) ShowsDigests() bool {
-	alwaysPlace := func(p part) bool { return len(p.values) > 0 && p.values[0] == place }
-	return m.IDReadsDigest() && !slices.ContainsFunc(m.id, alwaysPlace)
-}
-
 // IDReadsDigest reports whether IDFrom has the value digest.
 func (m *Mapping) IDReadsDigest() bool { return m.id.reads(digest) }
 

@@ -4,12 +4,14 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/exonode/exonode/api/mapping"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server"
 	"github.com/exonode/exonode/node/server/servertest"
@@ -23,8 +25,8 @@ type nodeWithSecret struct {
 
 func (n nodeWithSecret) HookSecret() []byte { return []byte(n.secret) }
 
-// idsAfter sends a body twice to the hook of a new cluster, and returns the IDs of its entries. If signing is "", the hook has no signature.
-func idsAfter(t *testing.T, spec mapping.Spec, clusterSecret, signing, body string) (ids []string) {
+// entriesAfter sends a body twice to the hook of a new cluster, and returns its entries. If signing is "", the hook has no signature.
+func entriesAfter(t *testing.T, spec mapping.Spec, clusterSecret, signing, body string) []chain.Event {
 	t.Helper()
 	m, err := mapping.New(spec, nil)
 	if err != nil {
@@ -50,7 +52,12 @@ func idsAfter(t *testing.T, spec mapping.Spec, clusterSecret, signing, body stri
 			t.Fatalf("status %d: %s", res.StatusCode, text)
 		}
 	}
-	for _, e := range (intakeRig{t: t, node: node}).entries() {
+	return intakeRig{t: t, node: node}.entries()
+}
+
+func idsAfter(t *testing.T, spec mapping.Spec, clusterSecret, signing, body string) (ids []string) {
+	t.Helper()
+	for _, e := range entriesAfter(t, spec, clusterSecret, signing, body) {
 		ids = append(ids, e.ID)
 	}
 	return ids
@@ -69,6 +76,7 @@ func TestHookIDsConfirmNoGuess(t *testing.T) {
 	}{
 		"no id-from":           {mapping.Spec{Kind: "lab.result"}, record, 1},
 		"two equal records":    {mapping.Spec{Kind: "lab.result"}, record + "\n" + record, 2},
+		"its digest":           {mapping.Spec{Kind: "lab.result", IDFrom: "{.id|digest}"}, record, 1},
 		"its place":            {mapping.Spec{Kind: "lab.result", IDFrom: "{.id|place}"}, record, 1},
 		"a line of syslog":     {mapping.Spec{Builtin: "syslog"}, "<38>1 2026-01-31T12:00:00Z web sshd 7 - - Accepted password for zoe", 1},
 		"an unreadable record": {mapping.Spec{Kind: "lab.result", IDFrom: ".id"}, record + "\n" + record, 2},
@@ -92,16 +100,39 @@ func TestHookIDsConfirmNoGuess(t *testing.T) {
 			t.Errorf("%s: the ID %s doesn't depend on the signing secret", name, signed[0])
 		}
 	}
-	if ids := idsAfter(t, mapping.Spec{Kind: "lab.result", IDFrom: "{.patient|place}"}, "one secret", "", record); !slices.Equal(ids, []string{"zoe"}) {
+	if ids := idsAfter(t, mapping.Spec{Kind: "lab.result", IDFrom: "{.patient|digest}"}, "one secret", "", record); !slices.Equal(ids, []string{"zoe"}) {
 		t.Errorf("an ID from a field becomes %q", ids)
 	}
 }
 
-// TestRedeliveryFindsAPlainID checks a delivery that an earlier release has recorded. id-from: digest gives the same ID as it did.
+// TestBuiltInHooksShowNoHash sends a sample of each built-in mapping to a hook.
+func TestBuiltInHooksShowNoHash(t *testing.T) {
+	for _, name := range mapping.Builtins() {
+		samples, err := os.ReadFile("../../api/mapping/testdata/" + name + ".txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, rest, _ := strings.Cut(string(samples), "=== ")
+		_, rest, _ = strings.Cut(rest, "\n")
+		body, _, _ := strings.Cut(rest, "\n--> ")
+		entries := entriesAfter(t, mapping.Spec{Builtin: name, TimeZone: "UTC"}, "one secret", "", body)
+		if len(entries) == 0 {
+			t.Errorf("%s: nothing was recorded", name)
+		}
+		for _, e := range entries {
+			if strings.Contains(e.ID, mapping.Digest(e.Payload)) || strings.Contains(e.ID, mapping.Digest([]byte(body))[:16]) {
+				t.Errorf("%s: the ID %s has a plain hash", name, e.ID)
+			}
+		}
+	}
+}
+
+// TestRedeliveryFindsAPlainID checks a delivery that an earlier release has recorded.
 func TestRedeliveryFindsAPlainID(t *testing.T) {
 	const record = `{"patient":"zoe"}`
+	plainID := mapping.Digest([]byte(record))
 	hooks := make(map[string]server.Hook)
-	for name, idFrom := range map[string]string{"before": "digest", "after": ""} {
+	for name, idFrom := range map[string]string{"before": "header:X-Id", "after": ""} {
 		m, err := mapping.New(mapping.Spec{Kind: "lab.result", IDFrom: idFrom}, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -110,11 +141,11 @@ func TestRedeliveryFindsAPlainID(t *testing.T) {
 	}
 	r := start(t, func(c *server.Config) { c.Hooks = hooks })
 	for _, name := range []string{"before", "after"} {
-		if res, text := r.do(t, "POST", "/v1/hooks/"+name, nil, strings.NewReader(record)); res.StatusCode != 200 {
+		if res, text := r.do(t, "POST", "/v1/hooks/"+name, map[string]string{"X-Id": plainID}, strings.NewReader(record)); res.StatusCode != 200 {
 			t.Fatalf("%s: status %d: %s", name, res.StatusCode, text)
 		}
 	}
-	if entries := (intakeRig{t: t, node: r.node}).entries(); len(entries) != 1 || entries[0].ID != mapping.Digest([]byte(record)) {
+	if entries := (intakeRig{t: t, node: r.node}).entries(); len(entries) != 1 || entries[0].ID != plainID {
 		t.Errorf("the entries are %v, want only the first", entries)
 	}
 }

@@ -105,7 +105,7 @@ func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*int
 	for first := true; len(r.events) > 0; first = false {
 		sent := r
 		acks, err := s.submit(ctx, sent, how, func(item int) bool {
-			return outcomes[item].Unreadable != nil || from.HashesDelivery(items[item])
+			return outcomes[item].Unreadable != nil || from.HashedID(items[item])
 		})
 		if err != nil && !first {
 			return nil, nodeapi.AfterWrites(err)

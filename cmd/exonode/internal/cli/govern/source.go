@@ -191,10 +191,7 @@ func (s *source) hashesIDs(files *localFiles) bool {
 	if err != nil {
 		return false
 	}
-	if s.Via != viaHook {
-		return hook.Mapping.IDReadsDigest()
-	}
-	return hook.Mapping.ShowsDigests()
+	return s.Via != viaHook && hook.Mapping.IDReadsDigest() // a hook keys its hashes
 }
 
 // sender returns what the source needs from the cluster.

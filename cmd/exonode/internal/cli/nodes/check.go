@@ -104,7 +104,6 @@ func (f *serveFlags) preflight(ctx context.Context, a *cli.App, exposed []string
 	}
 	found = append(found, preflight.Cluster(ctx, cfg, f.cluster)...)
 	if err == nil {
-		found = append(found, preflight.Hooks(cfg)...)
 		found = append(found, preflight.Archive(ctx, cfg)...) // last, since it can use up the timeout
 	}
 	return found
