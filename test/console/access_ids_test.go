@@ -18,11 +18,11 @@ const (
 )
 
 // findSimilarIDs returns the similar ID of each entry, or "-".
-const findSimilarIDs = `Promise.all([import("./views/access-ids.js"), import("./outline.js")]).then(([{similarIDs}, {flattened}]) => {
+const findSimilarIDs = `Promise.all([import("./views/access-ids.js"), import("./outline.js")]).then(async ([{similarIDs}, {flattened}]) => {
 	const [sought, entries, id] = [%s, %s, %s];
 	const fieldsOf = (json) => [...flattened("", json)].map(([path, text]) => ({path, text}));
 	const items = entries.map(([, , kind, json], sequence) => ({sequence, id, kind, subject: sought[0], by: "staff/90001", fields: fieldsOf(json)}));
-	const similar = similarIDs(items, sought);
+	const similar = await similarIDs(items, sought);
 	return items.map(({sequence}) => similar.get(sequence) ?? "-");
 })`
 
@@ -49,5 +49,27 @@ func TestSimilarIDs(t *testing.T) {
 	for _, pair := range [][2]string{{annUUID, bobUUID}, {"48213", "7"}, {"ann@example.com", "bob@example.com"}} {
 		p.show("access?person=" + pair[0] + "&person=" + pair[1])
 		p.sees("“" + pair[0] + "” and “" + pair[1] + "” may be two people")
+	}
+}
+
+// The page gets to run other tasks while the largest search is checked.
+func TestSimilarIDsYield(t *testing.T) {
+	t.Parallel()
+	p := start(t, lab.Config{Nodes: 1}).open("", "access")
+	p.sees("Answer an access request")
+	var got struct{ Tasks, Similar int }
+	p.eval(&got, `import("./views/access-ids.js").then(async ({similarIDs}) => {
+		const fields = Array.from({length: 15}, (_, i) => ({path: i ? "amount_" + i : "customer_id", text: String(48214 + i)}));
+		const items = Array.from({length: 20000}, (_, sequence) => ({sequence, id: "e", kind: "order.placed", subject: "48213", by: "", fields}));
+		const {port1, port2} = new MessageChannel();
+		let tasks = 0;
+		port1.onmessage = () => port2.postMessage(++tasks);
+		port2.postMessage(0);
+		const similar = await similarIDs(items, ["48213"]);
+		port1.close();
+		return {tasks, similar: similar.size};
+	})`)
+	if got.Tasks < 50 || got.Similar != 20000 {
+		t.Errorf("%d other tasks ran and %d entries have a similar ID, want at least 50 and 20000", got.Tasks, got.Similar)
 	}
 }

@@ -215,12 +215,14 @@ type IDLabel = {
 	role: string;
 	person: boolean;
 	thing: boolean;
+	/** The label is that of a thing's ID, such as slot_id, or of the entry's own. */
+	thingsID: boolean;
 	/** The ID is the value of a field that is named like an ID. */
 	idField: boolean;
 };
 
 /** An ID in a payload. */
-type Mention = IDLabel & { id: string };
+type Mention = IDLabel & { id: string; canonicalID: string };
 
 /** The stored form of Choices. */
 type SavedChoices = {
@@ -231,8 +233,8 @@ type SavedChoices = {
 	heading?: Heading;
 };
 
-/** A stored search. first has the values with which its request began, and a later search has a higher order. */
-type SavedSearch = { values: string[]; first: string[]; order: number; choices: SavedChoices };
+/** Stored choices. Their origins are the sorted values of each search in which they were made. */
+type SavedSearch = { origins: string[][]; order: number; choices: SavedChoices };
 
 /** The result of the search for an access request. */
 type Findings = {

@@ -65,9 +65,14 @@ export class Choices {
 	/** @param {Item} item */
 	seen = (item) => this.#seen.get(item.sequence) ?? "none";
 
-	/** @param {Item} item @param {Showing} part */
+	/**
+	 * Notes that a part of an entry is on screen, and reports whether that is new.
+	 * @param {Item} item @param {Showing} part
+	 */
 	see(item, part) {
-		if (extent[part] > extent[this.seen(item)]) this.#seen.set(item.sequence, part);
+		const isNew = extent[part] > extent[this.seen(item)];
+		if (isNew) this.#seen.set(item.sequence, part);
+		return isNew;
 	}
 
 	/**

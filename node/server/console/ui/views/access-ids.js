@@ -1,7 +1,8 @@
 // Finds IDs in a person's entries that may be another person's.
 //
 // A prefix shows what an ID such as patient/7 stands for. A UUID or a number can just as well be an order or an amount, so its label
-// decides: the field's name, or the words before it in a text.
+// decides: the field's name, or the words before it in a text. A UUID may be a person's unless its label names a thing. Numbers are
+// everywhere, so one counts only if its label names a person.
 
 import { literal } from "./events-marks.js";
 
@@ -23,19 +24,31 @@ const idPrefix = /^(?:(?<path>.*\p{L}[/:#])|\p{L}+[-_]?(?=\d))/u;
  * Returns a pattern for one of some words, or its plural.
  * @param {string} words  With spaces between them.
  */
-const oneOf = (words) => new RegExp(`^(?:${words.trim().split(/\s+/).join("|")})s?$`);
+const oneOf = (words) => new RegExp(`^(?:${words.trim().replace(/y\b/g, "(?:y|ies)").split(/\s+/).join("|")})(?:e?s)?$`);
 
-const idWord = oneOf("id uuid guid no nr num number ref reference key");
+const idWord = /^(?:id|uuid|guid|no|nr|num|number|ref|reference|key)s?$/;
 
 const personWord = oneOf(`
 	patient customer user enduser person people member account debtor creditor subscriber student citizen resident applicant guest
 	attendee participant owner holder cardholder policyholder sender recipient payer payee buyer borrower beneficiary guarantor
 	counterparty referrer spouse partner husband wife mother father child children son daughter sibling relative guardian dependant
-	dependent carer merge merged duplicate linked related other`);
+	dependent carer merge merged duplicate linked related other client employee colleague coworker worker staff contractor
+	candidate contact neighbour neighbor friend family kin parent brother sister twin caregiver roommate occupant landlord lodger
+	passenger traveller traveler visitor invitee pupil learner player donor voter claimant insured cosigner signer signatory witness
+	caller requester receiver referee individual subject consumer shopper purchaser seller lender prospect follower`);
 
 const thingWord = oneOf(`
 	order invoice payment transaction refund booking appointment ticket shipment product item cart document file message event job
 	request session trace correlation token device tenant organisation organization workspace amount total price quantity count status`);
+
+/** These words name a thing only before a word such as "id". A field "note" or "batch" can hold anything. */
+const thingBeforeID = oneOf(`
+	address line sku variant category catalogue catalog basket checkout offer quote coupon voucher discount promotion campaign plan
+	subscription contract policy claim case charge receipt bill statement transfer payout purchase sale return method card delivery
+	parcel package tracking carrier warehouse store shop site branch location room ward clinic facility department company org team
+	project slot calendar schedule reservation visit encounter episode prescription medication test result sample report service
+	course lesson form template attachment image upload export import note comment thread conversation call notification reminder
+	consent task run batch workflow process operation span causation idempotency app application installation version revision`);
 
 /** These words don't say what an ID stands for, as in "merged with" or target_id. */
 const vagueWord = oneOf(
@@ -88,12 +101,16 @@ export function rivalIDs(values) {
 	return undefined;
 }
 
+/** @param {string} word */
+const isNoun = (word) => [personWord, thingWord, thingBeforeID].some((nouns) => nouns.test(word));
+
 /** @param {string} text  Such as "payer.customerId: ". */
 const wordsIn = (text) =>
 	text
 		.replace(/(\p{Ll})(\p{Lu})/gu, "$1 $2")
 		.toLowerCase()
-		.replace(/\b(user|customer|patient|member|account)(?=id\b)/g, "$1 ")
+		.replace(/(?<!\p{L})(\p{L}+)(?=ids?(?!\p{L}))/gu, (stem) => (isNoun(stem) ? `${stem} ` : stem))
+		.replace(/contact[\s_.-](?:number|no)\b/g, "phone")
 		.match(/\p{L}+/gu) ?? [];
 
 /** @param {string[]} words */
@@ -104,7 +121,7 @@ const lastNoun = (words) => words.filter((word) => !vagueWord.test(word)).at(-1)
  * @param {string} text @param {string} kind  That of the entry. @param {boolean} inName  The text is a field's name. @returns {IDLabel}
  */
 function labelOf(text, kind, inName) {
-	const words = wordsIn(text.slice(-80));
+	const words = wordsIn(text);
 	let saysID = false;
 	while (idWord.test(words.at(-1) ?? "")) {
 		saysID = true;
@@ -116,14 +133,31 @@ function labelOf(text, kind, inName) {
 	let role = last;
 	if (last === "") role = `${kind} itself`;
 	if (vagueWord.test(last)) role = `${kind} side`;
-	return { role, person: personWord.test(noun), thing: thingWord.test(last), idField: saysID && inName };
+	const idField = saysID && inName;
+	const thingsID = (saysID && thingBeforeID.test(last)) || (idField && last === "");
+	return { role, person: personWord.test(noun), thing: thingWord.test(last), thingsID, idField };
+}
+
+/**
+ * Returns a labelOf that reads each text once. Entries of one kind repeat their labels.
+ * @returns {typeof labelOf}
+ */
+function labelCache() {
+	/** @type {Map<string, IDLabel>} */
+	const labels = new Map();
+	return (text, kind, inName) => {
+		const key = `${kind} ${inName} ${text}`;
+		const label = labels.get(key) ?? labelOf(text, kind, inName);
+		labels.set(key, label);
+		return label;
+	};
 }
 
 /**
  * Returns the IDs of one form in a field's name and text.
- * @param {ItemField} field @param {string} kind @param {IDForm} form @returns {Mention[]}
+ * @param {ItemField} field @param {string} kind @param {IDForm} form @param {typeof labelOf} readLabel @returns {Mention[]}
  */
-function mentionsIn({ path, text }, kind, form) {
+function mentionsIn({ path, text }, kind, form, readLabel) {
 	const name = `${path.replace(/\[\d+\]/g, "")}: [`;
 	const line = name + text.replace(/^\[/, "");
 	const mentions = [];
@@ -134,8 +168,8 @@ function mentionsIn({ path, text }, kind, form) {
 		const before = line.slice(end, index);
 		const continuesList = /^[\s,;]*(?:and )?$/.test(before);
 		const startsText = index <= name.length + 1; // after any "<" or "#"
-		if (!label || !continuesList) label = labelOf(before, kind, startsText);
-		mentions.push({ id, ...label });
+		if (!label || !continuesList) label = readLabel(before.slice(-80), kind, startsText);
+		mentions.push({ id, canonicalID: canonical(id), ...label });
 		end = index + id.length;
 	}
 	return mentions;
@@ -146,7 +180,7 @@ function mentionsIn({ path, text }, kind, form) {
  * @param {Mention[]} mentions @param {IDForm} form @param {Set<string>} known
  */
 function personRoles(mentions, form, known) {
-	const own = mentions.filter(({ id }) => known.has(canonical(id)));
+	const own = mentions.filter(({ canonicalID }) => known.has(canonicalID));
 	if (form !== "number") return new Set(own.map(({ role }) => role));
 	// An amount or an order's number can equal the person's by chance.
 	const [ownCounts, counts] = [countRoles(own), countRoles(mentions)];
@@ -168,7 +202,7 @@ function countRoles(mentions) {
  * @param {Mention[]} mentions
  */
 function soleAccount(mentions) {
-	const ids = mentions.filter(({ role }) => role === "account").map(({ id }) => canonical(id));
+	const ids = mentions.filter(({ role }) => role === "account").map(({ canonicalID }) => canonicalID);
 	return ids.length > 1 && new Set(ids).size === 1 ? ids[0] : undefined;
 }
 
@@ -176,10 +210,10 @@ function soleAccount(mentions) {
  * Reports whether an ID that isn't the person's may be somebody else's.
  * @param {Mention} mention @param {IDForm} form @param {Set<string>} roles  Those of the person's ID. @param {string[]} ownIDs
  */
-function mayBePerson({ id, role, person, thing, idField }, form, roles, ownIDs) {
+function mayBePerson({ id, role, person, thing, thingsID, idField }, form, roles, ownIDs) {
 	if (form === "email") return !roleAddress.test(canonical(id)) && !(role === "message" && idField);
 	const labelledAsPerson = person || roles.has(role);
-	if (form === "uuid") return labelledAsPerson || !(thing || idField);
+	if (form === "uuid") return labelledAsPerson || !(thing || thingsID);
 	const similarLength = ownIDs.some((own) => Math.abs(own.length - id.length) <= 1);
 	return labelledAsPerson && Number(id) !== 0 && (idField || similarLength);
 }
@@ -197,30 +231,63 @@ function otherWithPrefix({ subject, fields }, known) {
 	return fields.flatMap(({ path, text }) => `${path} ${text}`.match(similar) ?? []).find((id) => !known.has(canonical(id)));
 }
 
+/** How many fields are read before the page may draw and handle input. */
+const fieldsPerTask = 2000;
+
+/** Waits for a task of its own. A timer would wait a second or more in a hidden tab. */
+function nextTask() {
+	const { port1, port2 } = new MessageChannel();
+	return new Promise((resolve) => {
+		port1.onmessage = () => resolve(port1.close());
+		port2.postMessage(null);
+	});
+}
+
+/**
+ * Visits each entry, without blocking the page.
+ * @param {Item[]} items @param {AbortSignal | undefined} signal @param {(item: Item, i: number) => void} visit
+ */
+async function visitAll(items, signal, visit) {
+	let fields = 0;
+	for (const [i, item] of items.entries()) {
+		visit(item, i);
+		fields += 1 + item.fields.length;
+		if (fields < fieldsPerTask) continue;
+		fields = 0;
+		await nextTask();
+		signal?.throwIfAborted();
+	}
+}
+
 /**
  * Returns an ID that may be another person's for each entry that has one, by sequence. A merge of two charts does.
  * @param {Item[]} items  The entries whose subject is the person. @param {string[]} sought  The person's IDs and names.
+ * @param {AbortSignal} [signal]
  */
-export function similarIDs(items, sought) {
+export async function similarIDs(items, sought, signal) {
 	const known = new Set(sought.flatMap(spellings));
+	const readLabel = labelCache();
 	/** @type {Map<number, string>} */
 	const similar = new Map();
 	for (const form of forms) {
 		const ownIDs = sought.map(withoutPath).filter((id) => formOf(id) === form);
 		if (ownIDs.length === 0) continue;
-		const byItem = items.map(({ fields, kind }) => fields.flatMap((field) => mentionsIn(field, kind, form)));
-		const roles = personRoles(byItem.flat(), form, known);
-		const account = soleAccount(byItem.flat());
-		items.forEach((item, i) => {
+		/** @type {Mention[][]} */
+		const byItem = [];
+		await visitAll(items, signal, ({ fields, kind }) => byItem.push(fields.flatMap((field) => mentionsIn(field, kind, form, readLabel))));
+		const mentions = byItem.flat();
+		const roles = personRoles(mentions, form, known);
+		const account = soleAccount(mentions);
+		await visitAll(items, signal, (item, i) => {
 			const explained = [account, canonical(item.id), ...spellings(item.by)];
-			const unknown = byItem[i].filter(({ id }) => !known.has(canonical(id)) && !explained.includes(canonical(id)));
+			const unknown = byItem[i].filter(({ canonicalID }) => !known.has(canonicalID) && !explained.includes(canonicalID));
 			const other = unknown.find((mention) => mayBePerson(mention, form, roles, ownIDs));
 			if (other) similar.set(item.sequence, other.id);
 		});
 	}
-	for (const item of items) {
+	await visitAll(items, signal, (item) => {
 		const other = otherWithPrefix(item, known);
 		if (other) similar.set(item.sequence, other);
-	}
+	});
 	return similar;
 }

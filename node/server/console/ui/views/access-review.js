@@ -64,12 +64,13 @@ export function review(root, choices, add, { changed, scrolled }) {
 	 */
 	function noteSeen(observations) {
 		if (!root.isConnected) return; // a later search has replaced it
+		let seenMore = false;
 		for (const { target, isIntersecting } of observations) {
 			const item = rows.get(target.closest(".recorded")?.getAttribute("data-key") ?? "");
 			if (!item || !isIntersecting || target.closest("details:not([open])")) continue;
-			choices.see(item, target.matches(".end") ? "full" : "brief");
+			if (choices.see(item, target.matches(".end") ? "full" : "brief")) seenMore = true;
 		}
-		scrolled();
+		if (seenMore) scrolled();
 	}
 
 	/** @param {string} label @param {Item[]} items */

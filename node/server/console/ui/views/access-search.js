@@ -62,7 +62,7 @@ async function readItems(filter, signal, report) {
 		report(scanned);
 	}
 	const own = items.filter(({ group }) => group === "own");
-	const similar = similarIDs(own, [...sought]);
+	const similar = await similarIDs(own, [...sought], signal);
 	for (const item of own) {
 		item.similarID = similar.get(item.sequence);
 		if (item.similarID) item.group = "shared";
