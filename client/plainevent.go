@@ -112,6 +112,10 @@ func plainEvent(members []member) (chain.Event, error) {
 		"content_type": &ev.ContentType, "data_schema": &ev.DataSchema, "traceparent": &ev.Traceparent,
 	}
 	for _, m := range members {
+		isEmpty := string(m.value) == "null" || string(m.value) == `""`
+		if isEmpty && m.name == "workspace" { // a customer's event would land in the default workspace
+			return ev, badMember(m, "it is empty: give it a value, or omit it")
+		}
 		if string(m.value) == "null" {
 			continue // null means that the field isn't set
 		}

@@ -133,6 +133,7 @@ func TestStructured(t *testing.T) {
 		"half a pair":          {text: `{"specversion":"1.0","type":"k.k","source":"/s","id":"\ud83d"}`, field: "id"},
 		"own name in capitals": {text: head + `,"Effect":"risk=1"}`, field: "Effect"},
 		"empty workspace":      {text: head + `,"workspace":""}`, field: "workspace"},
+		"null workspace":       {text: head + `,"workspace":null}`, field: "workspace"},
 		"workspace is object":  {text: head + `,"workspace":{}}`, field: "workspace"},
 		"too many causes":      {text: head + `,"causes":"0` + strings.Repeat(",1", chain.MaxCauses) + `"}`, field: "causes"},
 		// Decoding stops before the last attribute.

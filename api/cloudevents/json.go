@@ -78,6 +78,8 @@ func (b *builder) decode(object []byte, workspace string) (chain.Event, *api.Err
 			err = bad(name, "the member appears twice")
 		case string(raw) != "null": // null is the same as unset
 			err = b.member(name, raw)
+		case name == "workspace": // a customer's event would land in the default workspace
+			err = b.own(name, "")
 		}
 		if err != nil {
 			return chain.Event{}, err

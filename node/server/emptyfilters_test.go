@@ -77,6 +77,7 @@ func TestEmptyWorkspaceRecordsNothing(t *testing.T) {
 		event  = `{"specversion":"1.0","type":"k.k","source":"s","id":"1"%s}`
 		call   = `{"source":"s","kind":"k.k"%s}`
 		member = `,"workspace":""`
+		null   = `,"workspace":null`
 	)
 	blank := map[string]string{header: ""}
 	binary := map[string]string{"Ce-Specversion": "1.0", "Ce-Type": "k.k", "Ce-Source": "s", "Ce-Id": "1", "Ce-Workspace": ""}
@@ -88,11 +89,13 @@ func TestEmptyWorkspaceRecordsNothing(t *testing.T) {
 		{"/v1/events?workspace=", structured, nil, fmt.Sprintf(event, "")},
 		{"/v1/events", structured, blank, fmt.Sprintf(event, "")},
 		{"/v1/events", structured, nil, fmt.Sprintf(event, member)},
+		{"/v1/events", structured, nil, fmt.Sprintf(event, null)},
 		{"/v1/events", "application/json", binary, "{}"},
 		{otlp.Path + "?workspace=", otlp.JSON, nil, logsOf(logRecord)},
 		{otlp.Path, otlp.JSON, blank, logsOf(logRecord)},
 		{api.PermitsPath, "application/json", blank, fmt.Sprintf(call, "")},
 		{api.PermitsPath, "application/json", nil, fmt.Sprintf(call, member)},
+		{api.PermitsPath, "application/json", nil, fmt.Sprintf(call, null)},
 	} {
 		all := map[string]string{"Content-Type": c.contentType}
 		for name, value := range c.header {

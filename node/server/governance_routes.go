@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"encoding/json"
 	"math"
 	"net/http"
 
@@ -40,14 +41,13 @@ func (s *service) postPermit(w http.ResponseWriter, r *http.Request) error {
 func (s *service) readCall(w http.ResponseWriter, r *http.Request) (api.Call, error) {
 	var body struct {
 		api.Call
-		Workspace *string `json:"workspace"`
-		TTL       float64 `json:"ttl_seconds"`
-		Wait      float64 `json:"wait_seconds"`
+		Workspace json.RawMessage `json:"workspace"`
+		TTL       float64         `json:"ttl_seconds"`
+		Wait      float64         `json:"wait_seconds"`
 	}
 	err := s.readJSON(w, r, &body)
 	if err == nil && body.Workspace != nil {
-		body.Call.Workspace = *body.Workspace
-		err = checkWorkspaceGiven("workspace", *body.Workspace)
+		body.Call.Workspace, err = workspaceOfMember(body.Workspace)
 	}
 	whole := func(field string, n float64) int64 {
 		if n != math.Trunc(n) && err == nil {

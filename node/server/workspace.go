@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"encoding/json"
 	"net/http"
 	"strings"
 
@@ -28,6 +29,15 @@ func workspaceOfHeader(h http.Header) (string, error) {
 		return "", nil
 	}
 	return values[0], checkWorkspaceGiven(workspaceHeader, values[0])
+}
+
+// workspaceOfMember returns the value of the member workspace of a JSON object. It refuses null like an empty text.
+func workspaceOfMember(value json.RawMessage) (string, error) {
+	var workspace string
+	if err := json.Unmarshal(value, &workspace); err != nil {
+		return "", &api.Error{Code: api.BadField, Field: "workspace", Message: "workspace must be a string"}
+	}
+	return workspace, checkWorkspaceGiven("workspace", workspace)
 }
 
 // checkWorkspaceGiven refuses a workspace that is present, but blank. A customer's event would otherwise land in the
