@@ -55,6 +55,19 @@ func TestSettings(t *testing.T) {
 	}
 }
 
+func TestEmptyWorkspaceIsRefused(t *testing.T) {
+	t.Setenv("EXONODE_WORKSPACE", "")
+	var s Settings
+	for _, args := range [][]string{nil, {"--workspace", ""}} {
+		if err := s.Parse(s.Flags(0), args); err == nil || !strings.Contains(err.Error(), "EXONODE_WORKSPACE is empty") {
+			t.Errorf("%q: %v", args, err)
+		}
+	}
+	if err := s.Parse(s.Flags(0), []string{"--workspace", "acme"}); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestMistypedProxyIsNotQuoted(t *testing.T) {
 	const mistyped = "htp://ann:hunter2@proxy.invalid"
 	t.Setenv("EXONODE_PROXY", mistyped)

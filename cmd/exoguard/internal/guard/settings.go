@@ -58,7 +58,8 @@ func (s *Settings) Parse(flags *flag.FlagSet, args []string) error {
 	flags.Visit(func(f *flag.Flag) { unset = slices.DeleteFunc(unset, func(name string) bool { return name == f.Name }) })
 	for _, name := range unset {
 		variable := "EXONODE_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
-		if value := os.Getenv(variable); value != "" {
+		value, isSet := os.LookupEnv(variable)
+		if value != "" || isSet && name == "workspace" {
 			if err := flags.Set(name, value); err != nil {
 				return fmt.Errorf("%s is no value for --%s: %w", variable, name, err) // the value may have a password
 			}
@@ -67,6 +68,8 @@ func (s *Settings) Parse(flags *flag.FlagSet, args []string) error {
 	switch {
 	case len(s.addresses()) == 0:
 		return errors.New("--addr is empty: give at least one node's API address, such as 127.0.0.1:7482")
+	case strings.TrimSpace(s.Workspace) == "": // a customer's calls would land in the default workspace
+		return errors.New("--workspace or EXONODE_WORKSPACE is empty: give it a value, or omit it")
 	case s.Timeout <= 0 || s.Wait < 0:
 		return errors.New("--timeout must be positive, and --wait must not be negative")
 	case (s.ClientCert == "") != (s.ClientKey == ""):

@@ -48,7 +48,12 @@ func settle(cmd *cobra.Command, path string) error {
 	file.noteWorkspace(cmd.Flags())
 	var errs []error
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if !f.Changed && f.Name != "config" && !IsOperand(f) {
+		if f.Changed || f.Name == "config" || IsOperand(f) {
+			return
+		}
+		if f.Name == "workspace" {
+			errs = append(errs, file.applyWorkspace(cmd, f))
+		} else {
 			errs = append(errs, file.apply(f))
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/exonode/exonode/api"
@@ -12,7 +13,7 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// This file applies the setting workspace to the commands that select entries. Their --workspace isn't marked as a setting,
+// This file applies the setting workspace. In the commands that select entries, --workspace isn't marked as a setting,
 // since they decide by their command line alone what to do: a bare export must not become an extract. Nor does the setting
 // enter a client's Config, so no other command is narrowed.
 
@@ -32,12 +33,35 @@ func (c *configFile) noteWorkspace(flags *pflag.FlagSet) {
 	if !ok {
 		return
 	}
+	filter.configured = c.workspace()
+}
+
+// workspace returns the setting workspace, or nil if there is none.
+func (c *configFile) workspace() *configuredWorkspace {
 	variable := EnvName("workspace")
 	if name, ok := os.LookupEnv(variable); ok {
-		filter.configured = &configuredWorkspace{name, variable}
-	} else if s, ok := c.settings["workspace"]; ok {
-		filter.configured = &configuredWorkspace{strings.Join(s.values, ","), c.place(s.line)}
+		return &configuredWorkspace{name, variable}
 	}
+	if s, ok := c.settings["workspace"]; ok {
+		return &configuredWorkspace{strings.Join(s.values, ","), c.place(s.line)}
+	}
+	return nil
+}
+
+// EmptyWorkspace is the value of submit's --workspace if the setting is blank. No workspace can have this name.
+const EmptyWorkspace = "(empty)"
+
+// applyWorkspace is apply for the --workspace of a command that writes. It refuses a blank setting, since a customer's events
+// would land in the default workspace. It leaves that to submit, whose records may name their own.
+func (c *configFile) applyWorkspace(cmd *cobra.Command, f *pflag.Flag) error {
+	configured := c.workspace()
+	if configured == nil || !isBlank(configured.name) {
+		return c.apply(f)
+	}
+	if cmd.CommandPath() == "exonode submit" {
+		return f.Value.Set(EmptyWorkspace)
+	}
+	return Misuse(CodeUsage, "give it a value, or add --workspace NAME", fmt.Errorf("%s: the workspace is empty", configured.from))
 }
 
 // unchosen returns the configured workspace, unless there is none or the command line has made its own choice. A blank

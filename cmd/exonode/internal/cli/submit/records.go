@@ -173,6 +173,9 @@ func (r *linesRun) read(text io.Reader, grows bool) iter.Seq2[inputRecord, error
 			} else if first && r.mapping != nil {
 				err = r.checkWrapper(it)
 			}
+			if err == nil {
+				err = r.f.checkWorkspace(it)
+			}
 			if first && r.mapping == nil && (err != nil || it.Err != nil) {
 				if name := recognised(r.f.file); name != "" {
 					r.a.Note("the input looks like a format that `--raw --mapping %s` knows", name)

@@ -119,9 +119,12 @@ func openRun(f *submitFlags) (*runState, error) {
 	if !f.ownSource && strings.HasPrefix(s.Source, "exonode-cli:") { // a container has a new name each time
 		f.source = s.Source
 	}
-	if s.Workspace != f.workspace || s.Source != f.source || s.Kind != f.kind || s.Payloads != f.payloads {
+	if !continuesWorkspace(s.Workspace, f.workspace) || s.Source != f.source || s.Kind != f.kind || s.Payloads != f.payloads {
 		return nil, cli.Usagef("--resume %s was begun with --workspace %q --source %q --kind %q --data-lines=%t: "+sameFlags,
 			f.resume, s.Workspace, s.Source, s.Kind, s.Payloads)
+	}
+	if s.Workspace == cli.EmptyWorkspace {
+		s.Workspace = f.workspace
 	}
 	if s.Done == 0 && s.Raw != f.raw && s.Raw.On && f.raw.On { // the run may have ended by asking for a flag
 		s.Raw = f.raw

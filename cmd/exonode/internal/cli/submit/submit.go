@@ -178,6 +178,9 @@ func (f *submitFlags) execute(cmd *cobra.Command, a *cli.App) error {
 		f.command = commandLine(cmd, "file", "run", "resume", "follow")
 		return submitLines(cmd.Context(), a, f)
 	}
+	if f.workspace == cli.EmptyWorkspace {
+		return emptyWorkspaceError("the event")
+	}
 	if cmd.Flags().Changed("id") && f.id == "" {
 		// Probably an unset variable. With a fresh id, each retry would be another event.
 		return cli.Usagef("--id is empty: set an id, or omit the flag to get a new one")
