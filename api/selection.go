@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -34,5 +35,13 @@ func SelectsSystem(f *chain.Filter) bool {
 	// This is catalog.Reserved, which clients must not import.
 	reserved := strings.HasPrefix(f.Kind, "chain.") || strings.HasPrefix(f.Kind, "governance.")
 	onlyInSystem := reserved && f.Kind != "governance.call"
-	return onlyInSystem || f.Verdict == chain.Deny || f.Verdict == chain.Escalate
+	ofCluster := strings.HasPrefix(f.Kind, "cluster.") && slices.ContainsFunc(clusterKinds, f.MatchKind)
+	return onlyInSystem || ofCluster || f.Verdict == chain.Deny || f.Verdict == chain.Escalate
+}
+
+// clusterKinds are the built-in kinds in which nodes describe their cluster. Other names under cluster.* belong to applications.
+var clusterKinds = []string{
+	"cluster.bootstrap", "cluster.config", "cluster.copy", "cluster.demote", "cluster.leader", "cluster.peer.add",
+	"cluster.peer.keys", "cluster.peer.remove", "cluster.peer.state", "cluster.promote", "cluster.repair", "cluster.rules",
+	"cluster.transfer",
 }

@@ -142,6 +142,7 @@ func TestConfiguredWorkspaceNarrowsCommands(t *testing.T) {
 	want("export --out out --kind clinic.chart --previous all.jsonl", cli.ExitUsage, "add --all-workspaces")
 	want("redact --reason x --yes", cli.ExitUsage, "say what to redact")
 	want("list --kind chain.genesis", cli.ExitUsage, "add --workspace system")
+	want("list --kind cluster.leader", cli.ExitUsage, "add --workspace system")
 	want("list --workspace system --limit 1", cli.ExitOK, "genesis")
 	for _, flags := range []string{"--source of-globez", "--workspace globez"} {
 		if text := want("list "+flags, cli.ExitOK, "no entry matches"); strings.Contains(text, "globex") {
@@ -185,4 +186,59 @@ func TestConfiguredWorkspaceLeavesTheRestWhole(t *testing.T) {
 	want("redact --subject patient/17 --all-workspaces --reason ticket --yes", "")
 	erasure := want("list --workspace system --kind chain.erase -o json", `"sequence":(\d+)`)[1]
 	want("list --erasure "+erasure, "(?s)acme.*globex")
+}
+
+func TestEmptyWorkspaceWritesNothing(t *testing.T) {
+	n := twoCustomers(t)
+	const cloudEvent = `{"specversion":"1.0","type":"clinic.note","source":"s","id":"1"`
+	files := map[string]string{
+		"blank.yaml": "workspace:",
+		"plain":      `{"kind":"clinic.note"}`,
+		"cloud":      cloudEvent + `}`,
+		"plainnull":  `{"kind":"clinic.note","workspace":null}`,
+		"plainempty": `{"kind":"clinic.note","workspace":""}`,
+		"cloudnull":  cloudEvent + `,"workspace":null}`,
+		"own":        `{"kind":"clinic.visit","workspace":"acme"}`,
+	}
+	for file, text := range files {
+		if err := os.WriteFile(file, []byte(text+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, file := range []string{"plainnull", "plainempty", "cloudnull"} {
+		if status, text := outcomeOf(t, n, "submit --file "+file); status == cli.ExitOK || !strings.Contains(text, "is empty") {
+			t.Errorf("%s: got status %d:\n%s", file, status, text)
+		}
+	}
+	refuses := func(flags string) {
+		for _, line := range []string{
+			"submit%s --kind clinic.note --data 1",
+			"submit%s --file plain",
+			"submit%s --file cloud",
+			"submit%s --file plain --data-lines --kind clinic.note",
+			"submit%s --file plain --raw --kind clinic.note",
+			"submit%s --file plain --follow --resume state",
+			"exec%s true",
+		} {
+			line = fmt.Sprintf(line, flags)
+			var stderr strings.Builder
+			args := slices.Insert(strings.Fields(line), 1, "--addr", n.Addr())
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			status := run(ctx, args, strings.NewReader(""), new(bytes.Buffer), &stderr)
+			cancel()
+			if status == cli.ExitOK || !strings.Contains(stderr.String(), "the workspace is empty") {
+				t.Errorf("%s: got status %d:\n%s", line, status, &stderr)
+			}
+		}
+	}
+	refuses(" --config blank.yaml")
+	t.Setenv("EXONODE_WORKSPACE", "")
+	refuses("")
+	if written := n.Entries("clinic.note"); len(written) != 0 {
+		t.Errorf("%d events were written", len(written))
+	}
+	succeed(t, n, "", "submit", "--file", "own", "--resume", "own.state")
+	succeed(t, n, "", "submit", "--file", "plain", "--workspace", "acme")
+	t.Setenv("EXONODE_WORKSPACE", "acme")
+	succeed(t, n, "", "submit", "--file", "own", "--resume", "own.state")
 }

@@ -2,9 +2,10 @@
 // The client's public methods. types/client.d.ts describes them.
 
 /** @import * as api from "../types/index.js" */
+/** @import { Scope } from "./filters.js" */
 
 import { countEntries, entryOf, listEntries, readPage } from "./entries.js";
-import { BatchError, ExonodeError } from "./errors.js";
+import { BatchError, ExonodeError, SettingsError } from "./errors.js";
 import { encodeEvent, eventOptions } from "./events.js";
 import { readExtract, streamExtract } from "./extracts.js";
 import { errorOf, failureOf } from "./failures.js";
@@ -26,8 +27,8 @@ export class Client {
 	#source;
 	/** @type {string | undefined} */
 	#workspace;
-	/** @type {string | undefined} Is like #workspace, but "" if EXONODE_WORKSPACE is empty. Searches must then name a workspace. */
-	#searched;
+	/** @type {Scope} Its limit is like #workspace, but "" if EXONODE_WORKSPACE is empty. Searches and events must then name a workspace. */
+	#scope;
 
 	/** @param {api.ClientOptions} options @param {Client} [parent]  Only forWorkspace passes it. */
 	constructor(options = {}, parent = undefined) {
@@ -36,7 +37,7 @@ export class Client {
 			this.#writer = parent.#writer;
 			this.#source = parent.#source;
 			this.#workspace = chooseWorkspace(parent.#workspace, options);
-			this.#searched = this.#workspace;
+			this.#scope = { limit: this.#workspace, configured: false };
 			return;
 		}
 		const settings = readSettings(options);
@@ -44,7 +45,7 @@ export class Client {
 		this.#writer = new Writer(this.#transport, options.onHistoryChange);
 		this.#source = settings.source;
 		this.#workspace = settings.workspace || undefined;
-		this.#searched = settings.workspace;
+		this.#scope = { limit: settings.workspace, configured: settings.workspace !== undefined };
 	}
 
 	get workspace() {
@@ -86,15 +87,23 @@ export class Client {
 	 * @param {api.Event[]} events @param {api.CallOptions} options
 	 */
 	async #write(events, options) {
-		const encoded = events.map((event) => encodeEvent(event, this));
+		const encoded = events.map((event) => this.#encode(event));
 		const { results, failure } = await this.#writer.write(encoded, options);
 		return encoded.map((event) => results.get(event) ?? errorFor(event, /** @type {ExonodeError} */ (failure)));
+	}
+
+	/** @param {api.Event} event */
+	#encode(event) {
+		if (this.#scope.limit === "" && !("workspace" in event)) {
+			throw new SettingsError("EXONODE_WORKSPACE is empty: give it a value, or name a workspace");
+		}
+		return encodeEvent(event, this);
 	}
 
 	/** @param {string} kind @param {unknown} data @param {api.EventOptions} options */
 	prepare(kind, data, options = {}) {
 		checkNames(options, eventOptions);
-		return encodeEvent({ ...options, kind, data, time: options.time ?? new Date() }, this).text;
+		return this.#encode({ ...options, kind, data, time: options.time ?? new Date() }).text;
 	}
 
 	/** @template Key @param {api.Outbox<Key>} outbox @param {api.DrainOnceOptions} options */
@@ -127,22 +136,22 @@ export class Client {
 
 	/** @param {api.ListOptions} options */
 	list(options = {}) {
-		return listEntries(this.#transport, queryOf(this.#searched, options, ["reverse", "limit"]), options);
+		return listEntries(this.#transport, queryOf(this.#scope, options, ["reverse", "limit"]), options);
 	}
 
 	/** @param {api.PageOptions} options */
 	async page(options = {}) {
-		return readPage(this.#transport, queryOf(this.#searched, options, ["reverse", "limit", "after"]), options);
+		return readPage(this.#transport, queryOf(this.#scope, options, ["reverse", "limit", "after"]), options);
 	}
 
 	/** @param {api.Filters & api.CallOptions} options */
 	async count(options = {}) {
-		return countEntries(this.#transport, queryOf(this.#searched, options, []), options);
+		return countEntries(this.#transport, queryOf(this.#scope, options, []), options);
 	}
 
 	/** @param {api.WatchOptions} options */
 	async watch(options = {}) {
-		const watch = new Watch(this.#transport, queryOf(this.#searched, options, ["after", "onOutage"]), options);
+		const watch = new Watch(this.#transport, queryOf(this.#scope, options, ["after", "onOutage"]), options);
 		await watch.start();
 		return watch;
 	}
@@ -160,12 +169,12 @@ export class Client {
 
 	/** @param {api.ExtractOptions} options */
 	async extract(options = {}) {
-		return readExtract(this.#transport, this.#searched, options);
+		return readExtract(this.#transport, this.#scope, options);
 	}
 
 	/** @param {api.ExtractOptions} options */
 	streamExtract(options = {}) {
-		return streamExtract(this.#transport, this.#searched, options);
+		return streamExtract(this.#transport, this.#scope, options);
 	}
 
 	/** @param {api.CallOptions} options @returns {Promise<string>} */

@@ -2,6 +2,7 @@
 // Downloads extracts. docs/FORMAT.md, section 15, has their format.
 
 /** @import * as api from "../types/index.js" */
+/** @import { Scope } from "./filters.js" */
 /** @import { Exchange } from "./exchange.js" */
 /** @import { Request, Send, Transport } from "./transport.js" */
 
@@ -26,10 +27,10 @@ const periodFilters = ["time_from", "time_to", "event_time_from", "event_time_to
 
 /**
  * Returns a whole extract. If a node fails during the download, it starts again at the next one.
- * @param {Transport} transport @param {string | undefined} limit @param {api.ExtractOptions} options
+ * @param {Transport} transport @param {Scope} scope @param {api.ExtractOptions} options
  */
-export function readExtract(transport, limit, options) {
-	const request = requestOf(limit, options);
+export function readExtract(transport, scope, options) {
+	const request = requestOf(scope, options);
 	/** @param {Send} send */
 	const download = async (send) => {
 		let text = "";
@@ -42,9 +43,9 @@ export function readExtract(transport, limit, options) {
 	return retry(transport, download, options);
 }
 
-/** @param {Transport} transport @param {string | undefined} limit @param {api.ExtractOptions} options */
-export async function* streamExtract(transport, limit, options) {
-	const request = requestOf(limit, options);
+/** @param {Transport} transport @param {Scope} scope @param {api.ExtractOptions} options */
+export async function* streamExtract(transport, scope, options) {
+	const request = requestOf(scope, options);
 	const download = await retry(transport, (send) => begin(send, request), options);
 	const forget = onAbort(options.signal, () => download.exchange.close());
 	try {
@@ -108,9 +109,9 @@ async function nextLine(exchange) {
 	return line;
 }
 
-/** @param {string | undefined} limit @param {api.ExtractOptions} options @returns {Request} */
-function requestOf(limit, options) {
-	const query = queryOf(limit, options, ["complete", "steps", "previous"]);
+/** @param {Scope} scope @param {api.ExtractOptions} options @returns {Request} */
+function requestOf(scope, options) {
+	const query = queryOf(scope, options, ["complete", "steps", "previous"]);
 	const unset = filterNames.find((name) => name in options && Reflect.get(options, name) === undefined);
 	if (unset) throw new TypeError(`${unset} is undefined, so the extract would have more entries: give it a value, or omit it`);
 	if (options.complete) query.set("complete", "true");

@@ -5,6 +5,7 @@
 
 import { errorOf } from "./failures.js";
 import { callOptions, checkInteger, checkNames, label, timeText } from "./options.js";
+import { selectsSystem } from "./systemfilters.js";
 import { searchedWorkspace } from "./workspaces.js";
 
 /** @type {Record<Exclude<keyof api.Filters, "workspace">, [parameter: string, convert: (value: unknown, name: string) => string]>} */
@@ -36,11 +37,17 @@ export const filterNames = Object.keys(filters);
 const longestFilter = 4096;
 
 /**
- * @param {string | undefined} limit  As for searchedWorkspace.
+ * @typedef {object} Scope
+ * @property {string | undefined} limit  As for searchedWorkspace.
+ * @property {boolean} configured  The limit comes from the client's options or the environment, and not from forWorkspace.
+ */
+
+/**
+ * @param {Scope} scope
  * @param {api.Filters} options
  * @param {string[]} others  The method's own options.
  */
-export function queryOf(limit, options, others) {
+export function queryOf({ limit, configured }, options, others) {
 	checkNames(options, ["workspace", ...filterNames, ...others, ...callOptions]);
 	if (options.stop !== undefined) checkInteger(options.stop, "stop", 1); // for a node, 0 means no end
 	const workspace = searchedWorkspace(limit, options);
@@ -53,6 +60,11 @@ export function queryOf(limit, options, others) {
 			throw errorOf({ code: "bad_field", field: parameter, message: `the filter ${name} has more than ${longestFilter} bytes` });
 		}
 		query.set(parameter, text);
+	}
+	const narrowed = configured && !("workspace" in options);
+	if (narrowed && workspace !== "system" && selectsSystem(query)) {
+		const problem = `the filters select entries of the workspace system, but the client's workspace is "${workspace}"`;
+		throw new TypeError(`${problem}: use a client that was created with { workspace: "system" } or { workspace: allWorkspaces }`);
 	}
 	return query;
 }

@@ -18,7 +18,7 @@ from ._ack import Ack
 from ._drainer import Drainer
 from ._draining import Draining
 from ._entries import Entry, Filter, Listing, Watch
-from ._errors import BatchError, EncodingError, Error, Pending, Unavailable, from_json
+from ._errors import BatchError, EncodingError, Error, Pending, SettingsError, Unavailable, from_json
 from ._events import Encoded, Event
 from ._guard import Guard, Label
 from ._history import Acknowledged, Histories, HistoryChange
@@ -103,6 +103,7 @@ class Client:
 
     def _within(self, filters: Mapping[str, Filter]) -> dict[str, Filter]:
         """Returns the filters with the client's workspace. Every selection of entries passes through here."""
+        _entries.check_named(filters)
         if not self._bound:
             return _workspaces.narrowed(filters, self._own_workspace())
         if filters.get("workspace") is not None:
@@ -114,6 +115,11 @@ class Client:
         if self._configured or self.workspace != "default":
             return self.workspace
         return self._configured
+
+    def _check_configured(self) -> None:
+        """Refuses to write a customer's event or call to the default workspace because a variable is empty."""
+        if not self._bound and self._configured == "" and self.workspace == "default":
+            raise SettingsError("EXONODE_WORKSPACE is empty: give it a value, or name a workspace")
 
     def close(self) -> None:
         """Closes idle connections. Calling it is optional."""
@@ -165,6 +171,8 @@ class Client:
             event = dataclasses.replace(event, workspace=NOT_GIVEN)
         encoded = _events.encode(event, self.workspace, self.source)
         try:
+            if not event.workspace and "workspace" not in (event.attributes or {}):
+                self._check_configured()
             self._check_workspace(encoded.workspace)
             if not (event.attributes or {}).get("workspace", self.workspace):  # a node would use "default"
                 raise EncodingError("the attribute workspace is empty: give it a value, or omit it")
@@ -247,6 +255,7 @@ class Client:
         patience = wait if wait is not None else 0 if on_pending else math.inf
         if not patience >= 0 or ttl is not None and not 0 < ttl < math.inf:
             raise ValueError(f"wait is {wait} and ttl is {ttl}: want positive numbers of seconds")
+        self._check_configured()
         self._check_workspace(self.workspace)
         fixed: dict[str, object] = {"kind": kind, "workspace": self.workspace, "source": self.source}
         if ttl:
@@ -279,6 +288,7 @@ class Client:
         filters: workspace, source, principal, actor, subject, kind, id_prefix, verdict, cause, text, where, person,
             others, time_from, time_to, event_time_from and event_time_to, as in docs/API.md. person also takes a list.
             workspace defaults to the client's own, if it has one. To select from all, pass ALL_WORKSPACES.
+            None is an error for subject, actor, person, principal, source and id_prefix.
         """
         filters = self._within(filters)
         parameters: dict[str, Filter] = {"from": start, "to": stop, "reverse": "true" if reverse else None, **filters}

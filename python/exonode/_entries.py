@@ -22,6 +22,7 @@ from ._workspaces import AllWorkspaces
 
 Filter = Union[str, int, UUID, datetime, Sequence[str], AllWorkspaces, None]
 
+_NAMING_FILTERS = ("subject", "actor", "person", "principal", "source", "id_prefix")
 _PAGE = 1000
 _LONGEST_FILTER = 4096  # bytes. A node refuses more, but it can't say so if the URL is huge.
 _POLL = "*/*, application/vnd.exonode.poll"
@@ -79,6 +80,13 @@ def entry(said: Mapping[str, Any]) -> Entry:
         data=base64.b64decode(payload["data_base64"]) if "data_base64" in payload else payload.get("data"),
         redacted=payload.get("redacted", False), raw=said,
         **{name: said[name] for name in ("sequence", "hash", "workspace", "source", "id", "kind", "principal")})
+
+
+def check_named(filters: Mapping[str, Filter]) -> None:
+    """Refuses None for a filter that picks out a person. A page that has lost its patient's ID must not show all patients."""
+    for name in _NAMING_FILTERS:
+        if name in filters and filters[name] is None:
+            raise ValueError(f"{name} is empty: give it a value, or omit it")
 
 
 def _person(given: Filter) -> Filter:

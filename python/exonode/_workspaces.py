@@ -19,6 +19,11 @@ _ESCAPED = string.ascii_uppercase + "."
 _SYNTAX = re.compile(r"[a-z0-9][a-z0-9._-]{0,63}")
 
 _ONLY_IN_SYSTEM = ("chain.", "governance.")
+_CLUSTER_KINDS = (
+    "cluster.bootstrap", "cluster.config", "cluster.copy", "cluster.demote", "cluster.leader", "cluster.peer.add",
+    "cluster.peer.keys", "cluster.peer.remove", "cluster.peer.state", "cluster.promote", "cluster.repair",
+    "cluster.rules", "cluster.transfer",
+)
 _VERDICTS_IN_SYSTEM = ("deny", "denied", "escalate", "escalated", "approval", "waits")
 
 
@@ -81,7 +86,13 @@ def _selects_system(filters: Mapping[str, object]) -> bool:
     kind = str(_json.simpler(filters.get("kind") or ""))
     verdict = str(_json.simpler(filters.get("verdict") or ""))
     reserved = kind.startswith(_ONLY_IN_SYSTEM) and kind != "governance.call"
-    return reserved or verdict.lower() in _VERDICTS_IN_SYSTEM
+    return reserved or _selects_cluster(kind) or verdict.lower() in _VERDICTS_IN_SYSTEM
+
+
+def _selects_cluster(kind: str) -> bool:
+    if kind.startswith("cluster.") and kind.endswith("*"):
+        return any(name.startswith(kind[:-1]) for name in _CLUSTER_KINDS)
+    return kind in _CLUSTER_KINDS
 
 
 def workspace_of(customer: str | int | uuid.UUID) -> str:

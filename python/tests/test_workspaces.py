@@ -49,7 +49,10 @@ class Workspaces(Case):
         for ledger in given, assigned, exonode.Client(self.address), exonode.Client(self.address, workspace=None):
             for send in self.selections(ledger):
                 self.assertEqual(send(), "acme")
-                self.assertEqual(send(kind="governance.call"), "acme")
+                for kind in "governance.call", "auth.attempt", "cluster.create", "cluster.job.*":
+                    self.assertEqual(send(kind=kind), "acme")
+                for kind in "cluster.leader", "cluster.peer.*":
+                    self.assertRaisesRegex(ValueError, 'workspace="system"', send, kind=kind)
                 self.assertEqual(send(workspace="globex"), "globex")
                 self.assertEqual(send(workspace=exonode.ALL_WORKSPACES), ALL)
                 self.assertEqual(send(workspace="system", kind="chain.redact"), "system")
@@ -82,7 +85,24 @@ class Workspaces(Case):
             self.assertRaisesRegex(exonode.SettingsError, "EXONODE_WORKSPACE is empty", send)
             self.assertEqual(send(workspace="acme"), "acme")
             self.assertEqual(send(workspace=exonode.ALL_WORKSPACES), ALL)
-        self.assertIn('"workspace":"default"', ledger.prepare("a.b"))
+
+    def test_an_empty_variable_writes_nothing(self) -> None:
+        os.environ["EXONODE_WORKSPACE"] = ""
+        ledger = exonode.Client(self.address)
+        for write in ledger.submit, ledger.prepare, ledger.guard:
+            self.assertRaisesRegex(exonode.SettingsError, "EXONODE_WORKSPACE is empty", write, "a.b")
+        self.assertRaisesRegex(exonode.BatchError, "EXONODE_WORKSPACE is empty", ledger.submit_many, [exonode.Event("a.b")])
+        self.assertEqual(self.seen, [])
+        self.assertIn('"workspace":"acme"', ledger.prepare("a.b", workspace="acme"))
+        self.assertIn('"workspace":"acme"', ledger.prepare("a.b", attributes={"workspace": "acme"}))
+        self.assertIn('"workspace":"default"', ledger.for_workspace("default").prepare("a.b"))
+
+    def test_a_missing_name_selects_nobody(self) -> None:
+        ledger = exonode.Client(self.address)
+        for send in self.selections(ledger) + self.selections(ledger.for_workspace("acme")):
+            for name in "subject", "actor", "person", "principal", "source", "id_prefix":
+                self.assertRaisesRegex(ValueError, f"{name} is empty", send, **{"kind": "a.b", name: None})
+        self.assertRaises(exonode.NotFound, ledger.list, kind=None, time_from=None, stop=None, limit=None)
 
     def test_a_bound_client_takes_none_but_not_all(self) -> None:
         acme = exonode.Client(self.address).for_workspace("acme")

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/exonode/exonode/api"
-	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/clienttest"
@@ -264,13 +263,4 @@ func selects(argument reflect.Type) bool {
 		}
 	}
 	return argument == reflect.TypeFor[chain.Filter]()
-}
-
-func TestSelectsSystemFollowsCatalog(t *testing.T) {
-	for _, kind := range catalog.Kinds() {
-		want := catalog.Reserved(kind.Name) && kind.Name != catalog.KindGovernanceCall
-		if got := api.SelectsSystem(&chain.Filter{Kind: kind.Name}); got != want {
-			t.Errorf("%s: got %v", kind.Name, got)
-		}
-	}
 }

@@ -155,8 +155,33 @@ test("a program can say all, and must if EXONODE_WORKSPACE is empty", async () =
 		assert.equal(await search(blank.forWorkspace("second"), { subject }), 1, name);
 	}
 	await assert.rejects(blank.watch(), { name: "SettingsError" });
-	assert.equal((await blank.get((await blank.submit("doc.edit", 1)).sequence)).workspace, "default");
+	await assert.rejects(blank.submit("doc.edit", 1), { name: "SettingsError" });
+	await assert.rejects(blank.submitMany([{ kind: "doc.edit" }]), { name: "SettingsError" });
+	assert.throws(() => blank.prepare("doc.edit", 1), { name: "SettingsError" });
+	assert.equal((await blank.get((await blank.submit("doc.edit", 1, { workspace: "second" })).sequence)).workspace, "second");
+	await blank.forWorkspace("second").submit("doc.edit", 1);
 	assert.throws(() => ledger.forWorkspace(Object(allWorkspaces).valueOf()), TypeError);
+});
+
+test("a configured workspace doesn't hide the entries of system in silence", async () => {
+	const env = { ...node.env, EXONODE_WORKSPACE: "quiet" };
+	for (const own of [new Client({ env }), node.client({ workspace: "quiet" })]) {
+		for (const kind of ["chain.genesis", "governance.*", "cluster.leader", "cluster.*"]) {
+			await assert.rejects(own.count({ kind }), /workspace: "system"/);
+			await assert.rejects(own.extract({ kind }), /workspace: "system"/);
+			assert.equal(await own.count({ kind, workspace: "quiet" }), 0);
+			assert.equal(await ledger.forWorkspace("quiet").count({ kind }), 0);
+		}
+		await assert.rejects(own.count({ verdict: "deny" }), /workspace: "system"/);
+		for (const kind of ["governance.call", "auth.attempt", "cluster.create"]) assert.equal(await own.count({ kind }), 0);
+	}
+	await assert.doesNotReject(new Client({ env, workspace: "system" }).count({ kind: "chain.genesis" }));
+});
+
+test("a filter that is null or empty selects nobody", () => {
+	for (const name of ["subject", "actor", "person", "principal", "source", "idPrefix"]) {
+		for (const value of [null, ""]) assert.throws(() => ledger.list({ [name]: value }), TypeError, name);
+	}
 });
 
 test("each customer's ID gets a workspace of its own", async () => {
