@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -77,33 +76,6 @@ func (x *extraction) awaitTallies(ctx context.Context, limit time.Duration) erro
 		x.explanations.add(seq)
 	}
 	return nil
-}
-
-// hidesSweep reports whether a record is a sweep that a complete extract leaves out. Such an extract is for one customer,
-// even if an auditor writes it.
-func (x *extraction) hidesSweep(r *chain.Record) (bool, error) {
-	if x.complete == nil {
-		return false, nil
-	}
-	e, err := r.Decode()
-	if err != nil {
-		return false, nodeapi.StoreError(err)
-	}
-	sweep, err := e.Sweep()
-	if sweep == nil {
-		return false, err
-	}
-	return namesOthers(sweep, x.search.Filter.Workspace), nil
-}
-
-// namesOthers reports whether a sweep has another workspace's rule, or a hold that isn't limited to this workspace.
-func namesOthers(sweep *chain.Sweep, workspace string) bool {
-	for _, rule := range sweep.Rules {
-		if named, _, ok := strings.Cut(rule.What, "/"); ok && named != workspace {
-			return true
-		}
-	}
-	return slices.ContainsFunc(sweep.Holds, func(h chain.SweepHold) bool { return h.Workspace != workspace })
 }
 
 func countOf(b *nodeapi.Bound) extract.Count {

@@ -341,8 +341,8 @@ func (x *extraction) explainUpTo(ctx context.Context, selected uint64) error {
 	return nil
 }
 
-// explain writes an explanation, if the caller may see it. It sees the redactions of its entries, but perhaps not sweeps and
-// losses, which tell about other workspaces.
+// explain writes an explanation, if the caller may see it and the extract doesn't omit it. That always holds for a redaction,
+// but not for sweeps and losses, which can tell about other workspaces.
 func (x *extraction) explain(ctx context.Context, seq uint64) error {
 	if slices.Contains(x.tallyEntries, seq) {
 		tally, err := x.Reader.Tally(ctx, seq)
@@ -351,7 +351,7 @@ func (x *extraction) explain(ctx context.Context, seq uint64) error {
 		}
 		return x.out.Add(&tally, extract.Marks{Explains: true})
 	}
-	r, err := x.Reader.RecordUnless(ctx, seq, x.hidesSweep)
+	r, err := x.Reader.RecordUnless(ctx, seq, x.omits)
 	if r == nil {
 		return err
 	}

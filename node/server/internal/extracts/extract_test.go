@@ -67,8 +67,17 @@ func TestExtractHasOnlyVisibleMatches(t *testing.T) {
 // The test's genesis has no tokens, so its header would confirm a guess of the first policy.
 func TestGuessableGenesisIsWithheld(t *testing.T) {
 	node := guardedtest.NewNode(t)
-	for access, want := range map[*guardedtest.Access]bool{guardedtest.With("shop", gates.Reader): false, guardedtest.With("", gates.Auditor): true} {
-		w, err := serve(t, node, access, "workspace=shop&steps")
+	for _, c := range []struct {
+		access     *guardedtest.Access
+		parameters string
+		want       bool
+	}{
+		{guardedtest.With("shop", gates.Reader), "steps", false},
+		{guardedtest.With("shop", gates.Reader), "workspace=shop&steps", false},
+		{guardedtest.With("", gates.Auditor), "workspace=shop&steps", false},
+		{guardedtest.With("", gates.Auditor), "steps", true},
+	} {
+		w, err := serve(t, node, c.access, c.parameters)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,8 +85,8 @@ func TestGuessableGenesisIsWithheld(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := r.End.Genesis != nil; got != want {
-			t.Errorf("the extract has the genesis: %t, want %t", got, want)
+		if got := r.End.Genesis != nil; got != c.want {
+			t.Errorf("%s: the extract has the genesis: %t, want %t", c.parameters, got, c.want)
 		}
 	}
 }

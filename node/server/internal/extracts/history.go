@@ -12,7 +12,7 @@ func (x *extraction) addHistory(ctx context.Context) (err error) {
 	if x.out.Claims, err = x.Reader.Breaks(ctx, x.final.Size); err != nil {
 		return err
 	}
-	header, err := x.Reader.GenesisHeader(ctx)
+	header, err := x.Reader.GenesisHeader(ctx, x.isForCustomer())
 	if header == nil {
 		return err
 	}

@@ -24,8 +24,9 @@ import (
 // Even the header of a chain.recover would let a caller test guesses about the operator's reason.
 
 // GenesisHeader returns the header of entry 0. It returns nil if that is lost, or if the caller could use it to test guesses
-// about the first policy. The random hashes of the first tokens prevent that.
-func (g *Reader) GenesisHeader(ctx context.Context) ([]byte, error) {
+// about the first policy. The random hashes of the first tokens prevent that. With forCustomer, the caller will pass
+// the header on, so its own rights don't count.
+func (g *Reader) GenesisHeader(ctx context.Context, forCustomer bool) ([]byte, error) {
 	e, err := unguarded.Entries{Node: g.node}.EntryAt(ctx, 0)
 	if isLost(err) {
 		return nil, nil
@@ -33,7 +34,7 @@ func (g *Reader) GenesisHeader(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, nodeapi.StoreError(err)
 	}
-	if g.Visibility(ctx).Covers(chain.Filter{}) {
+	if !forCustomer && g.Visibility(ctx).Covers(chain.Filter{}) {
 		return e.Record.Header, nil
 	}
 	if e.Envelope == nil {
