@@ -13,7 +13,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/chain/seqlist"
 	"github.com/exonode/exonode/fsm"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
@@ -67,7 +66,12 @@ func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targ
 			Hint:    "a hold was released, or a request has ended; check the selection again",
 		}
 	case len(s.free) > 0:
-		seq, err := a.begin(ctx, caller, s.free, s.kept, reason, s.Search)
+		if err := checkReason(reason); err != nil {
+			return api.Erasure{}, err
+		}
+		payload := newErasePayload(reason, s.workspaces)
+		payload.Search = s.Search
+		seq, err := a.begin(ctx, caller, s.free, s.kept, payload)
 		if err != nil {
 			return api.Erasure{}, err
 		}
@@ -118,18 +122,15 @@ func formatLists(free, kept []uint64) (entries, others string, _ error) {
 	}
 }
 
-// begin commits an erasure, and returns its sequence. The error is api.Escalated if it needs approval.
-func (a *Acts) begin(ctx context.Context, caller nodeapi.Caller, free, kept []uint64, reason string, search api.ErasureSearch) (uint64, error) {
+// begin adds the lists to an erasure, commits it, and returns its sequence. The error is api.Escalated if it needs approval.
+func (a *Acts) begin(ctx context.Context, caller nodeapi.Caller, free, kept []uint64, payload erasePayload) (uint64, error) {
 	entries, others, err := formatLists(free, kept)
 	if err != nil {
 		return 0, err
 	}
-	if len(reason) > gates.MaxErasureReason {
-		return 0, &api.Error{
-			Code: api.BadField, Field: "reason", Message: fmt.Sprintf("the reason has %d bytes, at most %d", len(reason), gates.MaxErasureReason),
-			Hint: "each redaction repeats it: name a ticket instead",
-		}
-	}
+	payload.Count = int64(len(free))
+	payload.Entries = entries
+	payload.Kept = others
 	// Equal calls get the same ID, so that they open one request. If the erasure with that ID has ended, it had to
 	// leave these entries, and another attempt needs a new ID.
 	sum := blake3.Sum256([]byte(entries))
@@ -151,7 +152,6 @@ func (a *Acts) begin(ctx context.Context, caller nodeapi.Caller, free, kept []ui
 		}
 		id = fmt.Sprintf("erase/%x/after/%d", sum[:16], slot.Sequence)
 	}
-	payload := erasePayload{catalog.ChainErase{Reason: reason, Count: int64(len(free)), Entries: entries, Kept: others}, search}
 	ack, err := a.seal(ctx, caller, sourceRedaction, nodeapi.Act{ID: id, Kind: catalog.KindChainErase, Payload: payload})
 	switch api.CodeOf(err) {
 	case api.Escalated:

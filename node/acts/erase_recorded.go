@@ -15,10 +15,12 @@ import (
 	"github.com/exonode/exonode/gates/about"
 )
 
-// erasePayload is the payload of a chain.erase. The fold and earlier releases ignore Search.
+// erasePayload is the payload of a chain.erase. The fold and earlier releases ignore Search and PrivateReason.
 type erasePayload struct {
 	catalog.ChainErase
 	Search api.ErasureSearch `json:"search,omitzero"`
+	// PrivateReason is the caller's reason, if the redactions must not repeat it.
+	PrivateReason string `json:"private_reason,omitempty"`
 }
 
 // recordedErasure is the payload of a chain.erase, with its request if it had one.
@@ -61,7 +63,7 @@ func (a *Acts) recordedErasure(ctx context.Context, seq uint64) (r recordedErasu
 	if err := json.Unmarshal(payload, &asked); err != nil {
 		return r, fmt.Errorf("payload of entry %d: %w", seq, err)
 	}
-	r.reason = asked.Reason
+	r.reason = cmp.Or(asked.PrivateReason, asked.Reason)
 	r.search = asked.Search
 	var entriesErr, keptErr error
 	r.entries, entriesErr = seqlist.Parse(asked.Entries, seq)

@@ -144,6 +144,7 @@ type survey struct {
 	// requests and erasures are those that already cover some targets.
 	requests, erasures []uint64
 	obstacle           error // the first one
+	workspaces         workspaces
 
 	kinds       map[[2]string]*api.ErasureKind
 	stays, left notes
@@ -157,6 +158,7 @@ func (a *Acts) survey(ctx context.Context, view *fsm.View, of nodeapi.Targets, c
 		return nil, err
 	}
 	s := &survey{kinds: map[[2]string]*api.ErasureKind{}, stays: notes{}, left: notes{}, retained: newRetained(view.Gates())}
+	s.workspaces = workspaces{}
 	s.ErasableNames = view.Gates().HadErasableNames()
 	remainders := a.newRemainders(of)
 	err = a.eachTarget(ctx, view, pending, of.Sequences, func(t *target) error {
@@ -212,6 +214,7 @@ func (s *survey) add(t *target, covered bool) {
 		s.kinds[key] = k
 	}
 	k.Count++
+	s.workspaces.add(t)
 	erasurereport.Widen(&k.First, &k.Last, time.Unix(0, h.Time).UTC())
 	erasurereport.Widen(&k.FirstHappened, &k.LastHappened, time.Unix(0, h.EventTime()).UTC())
 	if text := stays(h, t.decisions); text != "" {

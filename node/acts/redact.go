@@ -9,7 +9,6 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
-	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
@@ -28,7 +27,9 @@ func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64,
 	var todo []nodeapi.Act
 	var free, waiting []uint64
 	var erasure uint64 // one to wait for
+	in := workspaces{}
 	err = a.eachTarget(ctx, view, pending, seqs, func(t *target) error {
+		in.add(t)
 		h := &t.entry.Header
 		switch {
 		case t.redaction != 0:
@@ -51,10 +52,13 @@ func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64,
 	if err != nil {
 		return nil, err
 	}
-	fitsErasure := len(todo) > 1 && len(reason) <= gates.MaxErasureReason
+	needsErasure := len(todo) > 0 && in.several() // only an erasure can keep the reason private
+	fitsErasure := len(todo) > 1 && checkReason(reason) == nil
 	switch {
-	case fitsErasure && !a.policyCheck(view, caller, reason).oneByOne(todo):
-		erasure, err = a.begin(ctx, caller, free, nil, reason, api.ErasureSearch{})
+	case (needsErasure || fitsErasure) && !a.policyCheck(view, caller, reason).oneByOne(todo):
+		erasure, err = a.begin(ctx, caller, free, nil, newErasePayload(reason, in))
+	case needsErasure:
+		err = reasonWouldSpread()
 	case len(todo) > 0:
 		err = a.redactEach(ctx, caller, todo, len(reason))
 	case len(waiting) > 0:

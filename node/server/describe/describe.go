@@ -153,7 +153,7 @@ func Act(workspace, kind string, payload []byte) []Detail {
 		return []Detail{{"issues", issues}, {"purpose", t.CredentialName}, {"hash", t.TokenHash}}
 	}
 	if e, ok := Payload[catalog.ChainErase](kind, payload); ok {
-		return erases(&e)
+		return erases(&e, erasureReason(payload))
 	}
 	if h, ok := Payload[catalog.ChainHold](kind, payload); ok && h.Entries != "" {
 		return lists(&h)

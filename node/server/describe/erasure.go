@@ -1,6 +1,8 @@
 package describe
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"math"
 	"strings"
@@ -47,12 +49,22 @@ func listText(encoded string) string {
 	return entries
 }
 
+// erasureReason returns the reason that a person gave for an erasure. If that is private, the member reason has a fixed text.
+func erasureReason(payload []byte) string {
+	var p struct {
+		Reason  string `json:"reason"`
+		Private string `json:"private_reason"`
+	}
+	_ = json.Unmarshal(payload, &p) // the leader has checked it
+	return cmp.Or(p.Private, p.Reason)
+}
+
 // erases describes an erasure without reading its entries.
-func erases(p *catalog.ChainErase) []Detail {
+func erases(p *catalog.ChainErase, reason string) []Detail {
 	return []Detail{
 		{"erases", "the payloads of " + plural.Long(int(p.Count), "entry") + ", on every node; this can't be undone"},
 		{"entries", listText(p.Entries)},
-		{"reason", p.Reason},
+		{"reason", reason},
 		{"stays", "of every entry: its workspace, source, ID, kind, times, principal and extensions; its actor and subject too, unless they are erasable"},
 	}
 }

@@ -108,8 +108,8 @@ func Summary(e *chain.Event) string {
 	if e.Workspace != catalog.SystemWorkspace {
 		return Summarise(e.Payload)
 	}
-	if p, ok := Payload[catalog.ChainErase](e.Kind, e.Payload); ok {
-		return "irreversible; headers stay; reason: " + shorten(p.Reason, maxValue)
+	if _, ok := Payload[catalog.ChainErase](e.Kind, e.Payload); ok {
+		return "irreversible; headers stay; reason: " + shorten(erasureReason(e.Payload), maxValue)
 	}
 	p, ok := Payload[catalog.GovernancePermit](e.Kind, e.Payload)
 	if !ok || catalog.ArgsHash(p.Command, p.Data) != p.ArgsHash {
