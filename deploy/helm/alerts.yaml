@@ -1,6 +1,7 @@
 # Generated from deploy/monitoring/alerts.yaml by `make generate`. Do not edit.
 # Prometheus alert rules for one cluster. They expect a scrape job named exonode with each node's API
 # address as a target. For another cluster, copy the file, and change the names of the group and the job.
+# If Prometheus has no token, the labels destination and location have the value "(any)".
 # docs/repair/TROUBLESHOOTING.md says what to do about each value of the label code.
 groups:
   - name: exonode
@@ -215,7 +216,7 @@ groups:
         labels: {severity: warning, code: backup_overdue}
         annotations:
           summary: The backup in {{ $labels.location }} has missed five intervals.
-          description: Start `exonode backup follow` again, or read its log. If you have stopped it for good, run `exonode backup unfollow`.
+          description: Run `exonode status`, which names the location. Start `exonode backup follow` again, or read its log. If you have stopped it for good, run `exonode backup unfollow`.
 
       - alert: ExonodeBackupUnrestorable
         expr: max by (job, location) (exonode_backup_unrestorable{job="exonode"} and on (job, instance) exonode_is_leader{job="exonode"} == 1) > 0
@@ -317,21 +318,21 @@ groups:
         labels: {severity: warning, code: forward_lagging}
         annotations:
           summary: Destination {{ $labels.destination }} is more than five minutes behind.
-          description: '`exonode status` shows the last failure. The leader keeps trying, and skips no entry.'
+          description: '`exonode status` shows the destination and its last failure. The leader keeps trying, and skips no entry.'
 
       - alert: ExonodeForwardingOmitsPayloads
         expr: sum by (destination) (increase(exonode_forward_shortened_total{job="exonode"}[1h])) > 0
         labels: {severity: warning, code: forward_too_large}
         annotations:
           summary: Destination {{ $labels.destination }} got entries without their payload, since they exceed its max-size.
-          description: Raise the receiver's limit, then max-size. `exonode status` names the size that fits.
+          description: Raise the receiver's limit, then max-size. `exonode status` names the destination, and the size that fits.
 
       - alert: ExonodeForwardingSkipsEntries
         expr: sum by (destination) (increase(exonode_forward_skipped_total{job="exonode"}[1h])) > 0
         labels: {severity: warning, code: forward_skipped}
         annotations:
           summary: Destination {{ $labels.destination }} refused entries for their content or size.
-          description: The leader skipped them, and its log lists them. `exonode status` shows the last answer.
+          description: The leader skipped them, and its log lists them. `exonode status` shows the destination and its last answer.
 
       - alert: ExonodeFinalityLag
         expr: exonode_checkpoint_final_size{job="exonode"} < exonode_chain_entries{job="exonode"} offset 5m

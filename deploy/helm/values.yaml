@@ -100,4 +100,4 @@ alerts:
   enabled: false
   labels: {} # by which your Prometheus selects both
   omit: [] # names of alerts, such as ExonodeBackupOverdue
-  tokenSecret: "" # your Secret with the key token, if the nodes have the setting private-metrics
+  tokenSecret: "" # your Secret with the key token, for alerts that name destinations; the setting private-metrics requires it

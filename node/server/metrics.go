@@ -14,6 +14,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/server/internal/publicmetrics"
 )
 
 // metrics contains the server's metrics. Their labels have few values: routes, and the codes of
@@ -128,12 +129,43 @@ func (w *statusWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 // Unwrap supports http.ResponseController.
 func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// metricsHandler serves /metrics. Metrics name destinations, as the status does, so private ones need the same rights.
+// metricsHandler serves /metrics. The full metrics name destinations, as the status does, so they need the same rights.
+// Other callers get the public ones, unless the metrics are private.
 func (s *service) metricsHandler() http.Handler {
-	next := promhttp.HandlerFor(s.cfg.Registry, promhttp.HandlerOpts{})
-	if !s.cfg.PrivateMetrics {
-		return next
+	full := promhttp.HandlerFor(s.cfg.Registry, promhttp.HandlerOpts{})
+	if s.cfg.PrivateMetrics {
+		return s.privateMetrics(full)
 	}
+	public := promhttp.HandlerFor(publicmetrics.New(s.cfg.Registry), promhttp.HandlerOpts{})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.getsFullMetrics(r) {
+			full.ServeHTTP(w, r)
+		} else {
+			public.ServeHTTP(w, r)
+		}
+	})
+}
+
+// getsFullMetrics reports whether a request has a credential whose owner may see the whole status. It records no refusal,
+// since the caller still gets an answer.
+func (s *service) getsFullMetrics(r *http.Request) bool {
+	hasCertificate := r.TLS != nil && len(r.TLS.PeerCertificates) > 0
+	if r.Header.Get("Authorization") == "" && !hasCertificate {
+		return false
+	}
+	access := s.cfg.Access
+	if access.Open() {
+		return true
+	}
+	caller, err := identify(access, r)
+	if err != nil || permitted(access.Rights(), caller.Principal, needs["GET /v1/status"], true) != nil {
+		return false
+	}
+	return !s.node.Limited(context.WithValue(r.Context(), callerKey{}, caller))
+}
+
+// privateMetrics refuses the callers who may not see the whole status.
+func (s *service) privateMetrics(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, err := s.authorized(r, needs["GET /v1/status"], true)
 		if err == nil {

@@ -182,7 +182,7 @@ func TestPrometheusWellRun(t *testing.T) {
 	c.contains(c.as("operator", "token", "list", "webshop"), "expired")
 }
 
-// TestPrometheusBackups stops one of two following backups.
+// TestPrometheusBackups stops one of two following backups. Prometheus has no token, so it sees only the worse one.
 func TestPrometheusBackups(t *testing.T) {
 	level.Nightly(t, "alerts")
 	needPrometheus(t)
@@ -197,12 +197,12 @@ func TestPrometheusBackups(t *testing.T) {
 	stop := a.follow(far)
 	c.awaitSeries(far)
 	p := c.startPrometheus()
-	p.awaitSeries(`count by (location) (exonode_backup_age_seconds)`, "location="+far, "location="+near)
+	p.awaitSeries(`count by (location) (exonode_backup_age_seconds)`, "location=(any)")
+	p.neverHad(`ALERTS{alertname=~"ExonodeBackup.*"}`)
 	stop()
-	p.awaitSeries(firing, "alertname=ExonodeBackupStopped location="+far)
+	p.awaitSeries(firing, "alertname=ExonodeBackupStopped location=(any)")
 	a.follow(far)
 	p.awaitSeries(firing)
-	p.neverHad(`ALERTS{location="` + near + `"}`)
 }
 
 // clientOf returns a client that reads a principal's token file for each call.

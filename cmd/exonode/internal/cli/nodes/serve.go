@@ -196,7 +196,7 @@ func (f *serveFlags) register(cmd *cobra.Command) {
 	flags.DurationVar(&f.scrubInterval, "scrub-interval", 7*24*time.Hour, "time between the background passes that check all files")
 	flags.StringVar(&f.kubernetesAccount, "kubernetes-account", "", "`directory` with a service account's token and ca.crt; the node uses them to fetch Kubernetes' signing keys when a pod signs in")
 	flags.BoolVar(&f.publicLog, "public-log", false, "serve checkpoints and tiles without a token; they contain all headers, but no payloads")
-	flags.BoolVar(&f.privateMetrics, "private-metrics", false, "serve /metrics only to a token that has a role without a scope; metrics name each destination")
+	flags.BoolVar(&f.privateMetrics, "private-metrics", false, "serve /metrics only to a token that has a role without a scope")
 	flags.StringVar(&f.withoutToken, "without-token", "", "treat calls without a token as coming from this `principal`; works only on loopback, and is meant for development")
 	flags.StringVar(&f.logBackend, "raft-log", "", "storage for Raft's log: wal or boltdb (default: the one that the data directory already uses, or wal)")
 	flags.StringVar(&f.timing, "timing", "lan", "Raft's timeouts: lan, or loopback if all nodes run on one machine")
