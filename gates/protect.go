@@ -76,6 +76,11 @@ func (x *Protection) Selects() (workspace, kinds string) {
 	return "", x.What
 }
 
+// NamesWorkspace reports whether the item may be limited to some workspaces, by What or by its condition.
+func (x *Protection) NamesWorkspace() bool {
+	return strings.Contains(x.What, "/") || strings.Contains(x.If, "event.workspace")
+}
+
 // Matches reports whether What selects a kind in a workspace. In workspace system, it selects only
 // gated acts of callers, and only by their full name. An item that denies selects nothing there, so it
 // can't lock anyone out.

@@ -256,6 +256,9 @@ func (a *Acts) possible(p *fsm.Proposal) error {
 			return refusal(err)
 		}
 	}
+	if err := checkMemberToken(view.Gates(), p); err != nil {
+		return refusal(err)
+	}
 	if p.Kind == catalog.KindAuthGrant {
 		return checkGrant(view.Gates(), p.Payload, a.cfg.Clock().UnixNano())
 	}

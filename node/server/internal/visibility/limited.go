@@ -35,7 +35,7 @@ func (v Visibility) Limited(state gates.State) bool {
 
 // approvesEverywhere reports whether one of the teams approves an item of the protect list that names no workspace.
 func approvesEverywhere(teams []string, p *gates.Protection) bool {
-	if p.Deny != "" || strings.Contains(p.What, "/") {
+	if p.Deny != "" || p.NamesWorkspace() {
 		return false
 	}
 	if len(p.By) == 0 { // any team approves it, but only items for events count

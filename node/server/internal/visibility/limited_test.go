@@ -24,6 +24,8 @@ func TestTeamsHaveTheScopeOfTheirItems(t *testing.T) {
 		"{what: shop/app.deploy, by: ours}":      false,
 		"{what: app.deploy, deny: never}":        false,
 		"{what: chain.redact}":                   false,
+
+		`{what: app.deploy, if: "event.workspace == 'shop'", by: ours}`: false,
 	} {
 		callers := unlimited
 		if everywhere {

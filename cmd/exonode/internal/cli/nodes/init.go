@@ -66,8 +66,11 @@ A principal is a person or service that may call the cluster. init writes each p
 token and signing key to the directory --credentials.
 
 If the policy has "protect" or "teams", init creates a principal for each person that it
-names. These members may submit events and read entries. If nobody has one of the roles,
-init creates a further principal with that role. The role emergency is the exception.
+names. These members may submit and read events. If an item of "protect" names a workspace,
+as "acme/*" does, they may submit and read only the events that their teams approve.
+
+If nobody has one of the roles, init creates a further principal with that role. The role
+emergency is the exception.
 
 Members who can sign in with "exonode login" get no files. If an item of "sign_in" names a
 principal, such as ci, that principal gets no files either. It may submit events.`,

@@ -21,6 +21,8 @@ type Founder struct {
 	Name string
 	// Roles include a gates.TeamRole for each team that the policy lists the founder in.
 	Roles []gates.Role
+	// Scopes are those in which the founder has memberRoles, if Roles lacks them.
+	Scopes []gates.Scope
 	// SignsIn is set if the founder gets no token and no key, because it signs in with OpenID Connect.
 	SignsIn bool
 	// Asks is set if the founder is a submitter only in operations.Workspace, to ask for protected operations.
@@ -71,11 +73,11 @@ func For(policy *gates.Policy, everyRole bool, named []Founder) []Founder {
 	withFiles := len(all)
 	for _, t := range policy.Teams {
 		for _, name := range t.Members {
-			add(name, gates.Submitter, gates.Reader)
 			add(name, gates.TeamRole(t.Name))
 		}
 	}
 	for i := withFiles; i < len(all); i++ {
+		all[i] = withMemberRoles(policy, all[i])
 		all[i].SignsIn = policy.SignsIn(all[i].Name) || slices.ContainsFunc(policy.SignIn, func(in gates.SignIn) bool { return in.Principal == all[i].Name })
 	}
 	for _, item := range policy.Asking() {
@@ -178,6 +180,11 @@ func AddToGenesis(g *fsm.Genesis, founders []Founder) ([]Credentials, error) {
 				add(&g.Grants, gates.FirstGrant{Principal: f.Name, Role: r})
 			}
 		}
+		for _, scope := range f.Scopes {
+			for _, r := range memberRoles {
+				add(&g.Grants, gates.FirstGrant{Principal: f.Name, Role: r, Scope: scope.String()})
+			}
+		}
 		if f.Asks {
 			add(&g.Grants, gates.FirstGrant{Principal: f.Name, Role: gates.Submitter, Scope: "workspace=" + operations.Workspace})
 		}
@@ -211,6 +218,9 @@ func RolesOf(f Founder) string {
 		roles = []string{"every role"}
 	} else if len(roles) == all-1 && !f.Has(gates.Responder) {
 		roles = []string{"every role except " + string(gates.Responder)}
+	}
+	for _, scope := range f.Scopes {
+		roles = append(roles, "submitter and reader of "+scope.String())
 	}
 	if f.Asks {
 		roles = append(roles, "submitter in workspace "+operations.Workspace+" (to ask for protected operations)")
