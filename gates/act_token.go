@@ -140,8 +140,8 @@ func (s *State) speaksFor(by, gate, principal string) error {
 		return fmt.Errorf("%w: %.80s is not an operator, or is suspended", ErrNotAllowed, by)
 	}
 	for _, g := range s.grantsOf(principal) {
-		if err := s.operates(by, gate, g.Scope); err != nil {
-			return err
+		if !s.gives(by, g.Scope) { // the error doesn't name the scope, which may be another customer's
+			return fmt.Errorf("%w: %.80s is not an operator for all roles of %.80s", ErrNotAllowed, by, principal)
 		}
 	}
 	return nil

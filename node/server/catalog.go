@@ -72,8 +72,8 @@ func (s *service) RetireKind(ctx context.Context, req *exonodev1.RetireKindReque
 	return &exonodev1.RetireKindResponse{Sequence: seq}, err
 }
 
-// usesKinds returns a function that reports whether a limited caller has a use for a kind: it is built in, the caller may
-// submit it, or an event within one of the caller's scopes has it.
+// usesKinds returns a function that reports whether a limited caller has a use for a kind: it is built in, it is
+// meant for the caller to submit, or an event within one of the caller's scopes has it.
 func (g *guardedNode) usesKinds(ctx context.Context) func(*catalog.Kind) bool {
 	view := g.View()
 	who := callerOf(ctx).Principal
@@ -88,10 +88,8 @@ func (g *guardedNode) usesKinds(ctx context.Context) func(*catalog.Kind) bool {
 		if !s.Covers(gates.Scope{Workspace: s.Workspace, Kind: k.Name, Source: s.Source}) {
 			return false
 		}
-		if x.Role == gates.Submitter {
-			if k.SchemaVersion > 0 || declares(view.Gates().Policy(), s.Workspace, k.Name) {
-				return true
-			}
+		if x.Role == gates.Submitter && isMeantFor(view.Gates().Policy(), s, k.Name) {
+			return true
 		}
 		f := chain.Filter{Workspace: s.Workspace, Kind: k.Name, Source: s.Source}
 		_, found, _ := unguarded.FirstMatch(ctx, g.Node, seek.Query{Filter: f, To: view.Head().Size, Reverse: true})
@@ -103,9 +101,14 @@ func (g *guardedNode) usesKinds(ctx context.Context) func(*catalog.Kind) bool {
 	}
 }
 
-// declares reports whether a policy names a kind for a workspace, and not only for others. "" stands for any.
-func declares(p *gates.Policy, workspace, kind string) bool {
-	declared := func(k gates.DeclaredKind) bool { return k.Name == kind }
-	protected := func(x gates.Protection) bool { return x.What == kind || x.What == workspace+"/"+kind }
-	return workspace == "" || slices.ContainsFunc(p.Kinds, declared) || slices.ContainsFunc(p.Protect, protected)
+// isMeantFor reports whether a kind that a submitter's scope covers can be shown before it occurs there. All workspaces
+// share the catalog, so a scope with only a workspace also covers the kinds that were registered for other customers.
+func isMeantFor(p *gates.Policy, s gates.Scope, kind string) bool {
+	if s.Workspace == "" || s.Kind != "" {
+		return true
+	}
+	if _, replacesBuiltIn := catalog.Lookup(kind); replacesBuiltIn {
+		return true
+	}
+	return slices.ContainsFunc(p.Protect, func(x gates.Protection) bool { return x.What == kind || x.What == s.Workspace+"/"+kind })
 }
