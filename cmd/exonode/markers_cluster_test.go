@@ -36,7 +36,7 @@ const sharedPerson = "user/7"
 // lastKind is the kind of acme's last event, and the subject of its last request. Watches end at it.
 const lastKind = "test.end"
 
-// plantedMarkers are sorted.
+// plantedMarkers are in the policy, the destinations and the chain.
 var plantedMarkers = strings.Fields(`
 	private-actor private-arguments private-case private-condition private-denial private-deputy private-destination
 	private-directory private-erased private-erasure private-hold private-id private-kind private-list private-location
@@ -77,8 +77,10 @@ func startMarkedCluster(t *testing.T) *markedCluster {
 	t.Setenv("XDG_CONFIG_HOME", c.dir)
 	c.start(t)
 	c.addPeople(t)
-	c.addEvents(t)
+	// The erasures come first. The search for forwarded copies knows only a range of entries, so the operator's result
+	// of a later erasure would also list the destinations of those that were erased within its range.
 	c.addErasures(t)
+	c.addEvents(t)
 	c.addRequests(t)
 	c.must(t, "operator", "hold add --workspace private-workspace --kind shop.pay --id private-hold --reason private-case --yes")
 	c.must(t, "operator", "hold add --workspace private-workspace --subject private-subject --kind shop.note --id private-list --reason private-case --yes")

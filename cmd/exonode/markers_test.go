@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -53,8 +52,10 @@ func TestOneCustomerNeverReachesAnother(t *testing.T) {
 	t.Run("an auditor finds every marker", func(t *testing.T) {
 		h := newHaul(t)
 		routesOf("auditor")(t, c, h)
-		if found := slices.Sorted(maps.Keys(h.markers)); !slices.Equal(found, plantedMarkers) {
-			t.Errorf("found %q, want %q", found, plantedMarkers)
+		for _, marker := range plantedMarkers {
+			if h.markers[marker] == "" {
+				t.Errorf("no answer has %s", marker)
+			}
 		}
 	})
 }

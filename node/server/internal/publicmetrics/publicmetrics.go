@@ -15,7 +15,7 @@ const hidden = "(any)"
 
 // publicLabels have values that the program defines, or that name a node.
 var publicLabels = []string{
-	"build", "code", "go_version", "kind", "level", "member", "outcome", "part", "reason", "result", "route", "tier", "version", "what",
+	"build", "code", "go_version", "kind", "level", "member", "member_id", "outcome", "part", "reason", "result", "route", "tier", "version", "what",
 }
 
 // Gatherer gathers the public form of some metrics. It is safe for concurrent use.
