@@ -1332,7 +1332,9 @@ paths:
       operationId: getMetrics
       tags: [monitoring]
       summary: Get the node's metrics
-      description: If the operator has made the metrics private, this requires a token that has a role without a scope.
+      description: >-
+        The labels `destination`, `location` and `rule` have the value `(any)`, unless the request has a token with a role without
+        a scope. If the operator has made the metrics private, the route requires such a token.
       security: []
       responses:
         "200":
