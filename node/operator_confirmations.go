@@ -62,12 +62,12 @@ func (o *operator) Purged(ctx context.Context, sequence uint64) (answers []nodea
 }
 
 // ConfirmErasure implements nodeapi.ErasureConfirmer.
-func (o *operator) ConfirmErasure(ctx context.Context, first, last uint64) (nodeapi.Confirmation, error) {
+func (o *operator) ConfirmErasure(ctx context.Context, first, last uint64, workspaces []string) (nodeapi.Confirmation, error) {
 	stated, err := o.confirmations.Of(ctx, last)
 	if err != nil {
 		return nodeapi.Confirmation{}, err
 	}
-	c := nodeapi.Confirmation{Deleted: stated.Deleted, Entry: stated.Entry, Copies: o.findCopies(ctx, first, last, &stated)}
+	c := nodeapi.Confirmation{Deleted: stated.Deleted, Entry: stated.Entry, Copies: o.findCopies(ctx, first, last, workspaces, &stated)}
 	for _, m := range stated.Members {
 		if !m.Late || stated.Deleted.IsZero() {
 			c.Members = append(c.Members, m.Purge())

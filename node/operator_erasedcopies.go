@@ -18,6 +18,7 @@ import (
 	"github.com/exonode/exonode/node/erasure/backupreports"
 	"github.com/exonode/exonode/node/erasure/confirmations"
 	"github.com/exonode/exonode/node/erasure/erasurereport"
+	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
@@ -76,13 +77,13 @@ func (o *operator) FindCopies(ctx context.Context, first, last uint64, members [
 		answers.Members = append(answers.Members, confirmations.Member{NodeID: m.NodeID, Name: m.Name, Gone: m.Gone, Problem: m.Problem})
 	}
 	answers.Deleted, _ = erasurereport.Deleted(nodeapi.GoneTimes(members))
-	return o.findCopies(ctx, first, last, &answers)
+	return o.findCopies(ctx, first, last, nil, &answers)
 }
 
 // findCopies is FindCopies for a statement. If the chain has recorded the statement, the result adds only what
-// has been learnt since.
-func (o *operator) findCopies(ctx context.Context, first, last uint64, stated *confirmations.Statement) nodeapi.Copies {
-	s := copySearch{operator: o, first: first, last: last, stated: stated, incomplete: stated.Unread, nodes: make(map[string]bool)}
+// has been learnt since. workspaces is as in ConfirmErasure.
+func (o *operator) findCopies(ctx context.Context, first, last uint64, workspaces []string, stated *confirmations.Statement) nodeapi.Copies {
+	s := copySearch{operator: o, first: first, last: last, workspaces: workspaces, stated: stated, incomplete: stated.Unread, nodes: make(map[string]bool)}
 	ctx, cancel := context.WithTimeout(ctx, copySearchTime)
 	defer cancel()
 
@@ -124,6 +125,7 @@ type copySearch struct {
 	*operator
 	nodeapi.Copies
 	first, last uint64
+	workspaces  []string
 	stated      *confirmations.Statement
 	// nodes has the IDs of the nodes that may have run at entry first, and whose settings of that time are still unknown.
 	nodes map[string]bool
@@ -328,6 +330,7 @@ func (s *copySearch) configurations(ctx context.Context) (archives []string) {
 	if s.incomplete {
 		s.addKnownDestinations(sources)
 	}
+	erasure := sync.OnceValue(func() forward.Erasure { return s.erasure(ctx) })
 	for _, source := range slices.Sorted(maps.Keys(sources)) {
 		if location, ok := strings.CutPrefix(source, archiveSource); ok {
 			archives = append(archives, location)
@@ -337,28 +340,39 @@ func (s *copySearch) configurations(ctx context.Context) (archives []string) {
 		if !ok {
 			continue
 		}
-		may, confirmed := s.received(ctx, name, settings)
-		switch {
-		case may && confirmed:
+		switch s.received(ctx, name, settings, erasure()) {
+		case forward.Confirmed:
 			s.addRemainder(erasurereport.Forwarded, "the destination %s at %s, to which the entries were forwarded", name, target)
-		case may:
+		case forward.Unconfirmed:
 			s.addRemainder(erasurereport.Forwarded, "the destination %s at %s, if it got entries that it has not confirmed", name, target)
+		case forward.Unattributed:
+			s.addRemainder(erasurereport.Forwarded, "destinations of other workspaces, if you also selected entries there: redact one such entry again to see them")
+		case forward.NotSent:
 		}
 	}
 	return archives
 }
 
-// received reports whether a destination may have the payloads, and whether it has confirmed that.
-func (s *copySearch) received(ctx context.Context, name, settings string) (may, confirmed bool) {
-	names := s.store.view().Gates().HadErasableNames()
-	may, confirmed = s.forwarder.Received(ctx, name, settings, s.first, s.last, names)
-	if may || s.restored == 0 {
-		return may, confirmed
+// erasure describes the erased entries for the forwarder. It reads the chain.
+func (s *copySearch) erasure(ctx context.Context) forward.Erasure {
+	return forward.Erasure{
+		First: s.first,
+		Last:  s.last,
+		Names: s.store.view().Gates().HadErasableNames(),
+		Scope: s.operator.acts.ScopeOf(ctx, s.first, s.last, s.workspaces),
+	}
+}
+
+// received says whether a destination may have the payloads.
+func (s *copySearch) received(ctx context.Context, name, settings string, e forward.Erasure) forward.Delivery {
+	delivery := s.forwarder.Received(ctx, name, settings, e)
+	if delivery >= forward.Unconfirmed || s.restored == 0 {
+		return delivery
 	}
 	if s.restored < s.last { // the lost entries may have recorded other settings, while the payloads still existed
-		return true, false
+		return s.forwarder.MayHaveSelected(name, settings, e)
 	}
-	return s.forwarder.SelectsErased(ctx, name, settings, s.first, s.last, names), false
+	return max(delivery, s.forwarder.SelectsErased(ctx, name, settings, e))
 }
 
 // sourcesInChain returns the settings that nodes had between the first entry and the last redaction: see recordedSources.

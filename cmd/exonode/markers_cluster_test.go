@@ -77,10 +77,8 @@ func startMarkedCluster(t *testing.T) *markedCluster {
 	t.Setenv("XDG_CONFIG_HOME", c.dir)
 	c.start(t)
 	c.addPeople(t)
-	// The erasures come first. The search for forwarded copies knows only a range of entries, so the operator's result
-	// of a later erasure would also list the destinations of those that were erased within its range.
-	c.addErasures(t)
 	c.addEvents(t)
+	c.addErasures(t) // they lie between acme's events and their erasure
 	c.addRequests(t)
 	c.must(t, "operator", "hold add --workspace private-workspace --kind shop.pay --id private-hold --reason private-case --yes")
 	c.must(t, "operator", "hold add --workspace private-workspace --subject private-subject --kind shop.note --id private-list --reason private-case --yes")

@@ -23,7 +23,7 @@ func (p *purging) Purged(context.Context, uint64) ([]nodeapi.MemberPurge, error)
 	return p.members, nil
 }
 
-func (p *purging) ConfirmErasure(_ context.Context, _, _ uint64) (nodeapi.Confirmation, error) {
+func (p *purging) ConfirmErasure(_ context.Context, _, _ uint64, _ []string) (nodeapi.Confirmation, error) {
 	return nodeapi.Confirmation{Members: p.members}, nil
 }
 

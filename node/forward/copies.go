@@ -8,59 +8,110 @@ import (
 	"github.com/exonode/exonode/gates/about"
 )
 
-// Received reports whether the destination with a name and settings may have payloads that were erased by entry to, among
-// the entries [from, to). confirmed is false if only a batch that it didn't confirm could have had them. If this node
-// doesn't know the settings, or can't read the entries, the position alone decides.
-//
-// names is set if subjects and actors may have been erased too, which even a
-// destination without payloads gets.
-func (f *Forwarder) Received(ctx context.Context, name, settings string, from, to uint64, names bool) (may, confirmed bool) {
+// Erasure describes erased payloads among the entries [First, Last).
+type Erasure struct {
+	// First is the first erased entry, and Last the newest redaction.
+	First, Last uint64
+	// Names is set if subjects and actors may have been erased too, which even a destination without payloads gets.
+	Names bool
+	Scope Scope
+}
+
+// Scope tells the entries of an erasure from those of other erasures in the same range.
+type Scope interface {
+	// Includes reports whether an erased entry is in the scope.
+	Includes(*chain.Entry) bool
+	// Reaches reports whether the scope is known to have entries in a workspace.
+	Reaches(workspace string) bool
+	// Partial reports whether the erasure may have had entries outside the scope.
+	Partial() bool
+}
+
+// Delivery says what a destination may have got of an erasure's entries. The values are in order of certainty.
+type Delivery int
+
+const (
+	// NotSent means that it got none of them.
+	NotSent Delivery = iota
+	// Unattributed means that it may have erased entries, which aren't known to be this erasure's. It may belong to another
+	// customer, so a result must not name it.
+	Unattributed
+	// Unconfirmed means that only a batch that it didn't confirm could have had them.
+	Unconfirmed
+	// Confirmed means that it has confirmed them.
+	Confirmed
+)
+
+// deliveryOf returns the delivery of an entry to a destination that has confirmed the entries before next.
+func deliveryOf(seq, next uint64) Delivery {
+	if seq < next {
+		return Confirmed
+	}
+	return Unconfirmed
+}
+
+// Received says whether the destination with a name and settings may have an erasure's payloads. If this node doesn't
+// know the settings, the position alone decides.
+func (f *Forwarder) Received(ctx context.Context, name, settings string, e Erasure) Delivery {
 	next, err := f.Get()[name].resume(ctx, f.chain)
 	if err != nil {
-		next = to
+		next = e.Last
 	}
-	return f.received(ctx, name, settings, erasure{from, to, names}, next)
+	return f.received(ctx, name, settings, e, next)
 }
 
 // SelectsErased is like Received for a destination whose position is lost, as after a restore. It may have got every
 // entry that its settings select.
-func (f *Forwarder) SelectsErased(ctx context.Context, name, settings string, from, to uint64, names bool) bool {
-	may, _ := f.received(ctx, name, settings, erasure{from, to, names}, to)
-	return may
+func (f *Forwarder) SelectsErased(ctx context.Context, name, settings string, e Erasure) Delivery {
+	return min(f.received(ctx, name, settings, e, e.Last), Unconfirmed)
 }
 
-// erasure has the first erased entry and the last redaction. names is as in Received.
-type erasure struct {
-	first, last uint64
-	names       bool
+// MayHaveSelected is like SelectsErased if the records of the destination's settings may be lost too.
+func (f *Forwarder) MayHaveSelected(name, settings string, e Erasure) Delivery {
+	if d := f.destinationWith(name, settings); d != nil && e.isForOthers(d.selection.Filter()) {
+		return Unattributed
+	}
+	return Unconfirmed
 }
 
 // end returns the end of the entries that a destination may have got, if it has confirmed those before next.
-func (e erasure) end(next uint64) uint64 {
-	return min(e.last, next+objectWindow) // no unconfirmed batch reaches further
+func (e Erasure) end(next uint64) uint64 {
+	return min(e.Last, next+objectWindow) // no unconfirmed batch reaches further
+}
+
+// isForOthers reports whether a filter is limited to a workspace that the erasure isn't known to reach.
+func (e Erasure) isForOthers(filter chain.Filter) bool {
+	return filter.Workspace != "" && !e.Scope.Reaches(filter.Workspace)
 }
 
 // received is Received for a destination that has confirmed the entries before next.
-func (f *Forwarder) received(ctx context.Context, name, settings string, e erasure, next uint64) (may, confirmed bool) {
-	if e.end(next) <= e.first {
-		return false, false
+func (f *Forwarder) received(ctx context.Context, name, settings string, e Erasure, next uint64) Delivery {
+	if e.end(next) <= e.First {
+		return NotSent
 	}
+	d := f.destinationWith(name, settings)
+	if d == nil {
+		return deliveryOf(e.First, next)
+	}
+	if !d.format.payloads && !e.Names {
+		return NotSent
+	}
+	filter := d.selection.Filter()
+	if e.Names { // an erased entry no longer matches these
+		filter.Subject = ""
+		filter.Actor = ""
+	}
+	return f.erasedAmong(ctx, filter, e, next)
+}
+
+// destinationWith returns the destination with a name and settings, or nil.
+func (f *Forwarder) destinationWith(name, settings string) *Destination {
 	for _, s := range f.allStreams() {
-		d, _ := s.destination()
-		if d == nil || d.Name != name || !sameEntries(d.Settings, settings) {
-			continue
+		if d, _ := s.destination(); d != nil && d.Name == name && sameEntries(d.Settings, settings) {
+			return d
 		}
-		if !d.format.payloads && !e.names {
-			return false, false
-		}
-		filter := d.selection.Filter()
-		if e.names { // an erased entry no longer matches these
-			filter.Subject = ""
-			filter.Actor = ""
-		}
-		return f.erasedAmong(ctx, filter, e, next)
 	}
-	return true, e.first < next
+	return nil
 }
 
 // sameEntries reports whether two digests of settings select the same payloads.
@@ -69,17 +120,34 @@ func sameEntries(a, b string) bool {
 }
 
 // erasedAmong is received for a destination with a filter.
-func (f *Forwarder) erasedAmong(ctx context.Context, filter chain.Filter, e erasure, next uint64) (may, confirmed bool) {
-	for r, err := range f.chain.Scan(ctx, filter, e.first, e.end(next), false) {
+func (f *Forwarder) erasedAmong(ctx context.Context, filter chain.Filter, e Erasure, next uint64) Delivery {
+	unread := deliveryOf(e.First, next)
+	if e.isForOthers(filter) {
+		unread = Unattributed
+	}
+	found := NotSent
+	for r, err := range f.chain.Scan(ctx, filter, e.First, e.end(next), false) {
 		if err != nil {
-			return true, e.first < next
+			return unread
 		}
-		if mayBeErased(&r) && !f.goneOtherwise(&r, e.last) {
-			return true, r.Sequence < next
+		entry, err := r.Decode()
+		if err != nil {
+			return unread
+		}
+		if !mayBeErased(&entry) || f.goneOtherwise(&r, e.Last) {
+			continue
+		}
+		if e.Scope.Includes(&entry) {
+			return deliveryOf(r.Sequence, next)
+		}
+		if e.Scope.Partial() {
+			found = Unattributed
 		}
 	}
-	cutShort := ctx.Err() != nil
-	return cutShort, e.first < next
+	if ctx.Err() != nil { // it may have ended the scan
+		return unread
+	}
+	return found
 }
 
 // goneOtherwise reports whether an entry is known to have no redaction up to entry last, since it has a later one, or has only
@@ -92,12 +160,7 @@ func (f *Forwarder) goneOtherwise(r *chain.Record, last uint64) bool {
 	return by > last || by == 0 && f.expired(r)
 }
 
-// mayBeErased reports whether an entry lacks its payload, or that of the event that it requests. It also reports true
-// if the entry doesn't decode.
-func mayBeErased(r *chain.Record) bool {
-	e, err := r.Decode()
-	if err != nil || e.Envelope == nil {
-		return true
-	}
-	return about.IsRequest(&e.Header) && e.Beside == nil
+// mayBeErased reports whether an entry lacks its payload, or that of the event that it requests.
+func mayBeErased(e *chain.Entry) bool {
+	return e.Envelope == nil || about.IsRequest(&e.Header) && e.Beside == nil
 }

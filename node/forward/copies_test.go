@@ -1,12 +1,57 @@
 package forward
 
 import (
+	"context"
 	"math"
 	"testing"
 	"testing/synctest"
 
 	"github.com/exonode/exonode/chain"
 )
+
+// workspaceScope is the scope of an erasure in one workspace.
+type workspaceScope struct {
+	workspace string
+	partial   bool
+}
+
+// ownScope has all entries of a testChain.
+var ownScope = workspaceScope{workspace: "app"}
+
+func (s workspaceScope) Includes(e *chain.Entry) bool { return s.Reaches(e.Header.Workspace) }
+
+func (s workspaceScope) Reaches(workspace string) bool { return workspace == s.workspace }
+
+func (s workspaceScope) Partial() bool { return s.partial }
+
+func TestOnlyAnErasuresOwnEntriesNameADestination(t *testing.T) {
+	for name, c := range map[string]struct {
+		scope    workspaceScope
+		filter   string
+		cutShort bool
+		want     Delivery
+	}{
+		"its own entry":               {scope: ownScope, filter: "app", want: Confirmed},
+		"another erasure's":           {scope: workspaceScope{workspace: "shop"}, filter: "app", want: NotSent},
+		"perhaps another erasure's":   {scope: workspaceScope{workspace: "shop", partial: true}, filter: "app", want: Unattributed},
+		"unread, its own workspace":   {scope: workspaceScope{workspace: "shop"}, filter: "shop", cutShort: true, want: Confirmed},
+		"unread, all workspaces":      {scope: workspaceScope{workspace: "shop"}, cutShort: true, want: Confirmed},
+		"unread, a foreign workspace": {scope: ownScope, filter: "shop", cutShort: true, want: Unattributed},
+	} {
+		entries := newChain(t)
+		entries.add("chart.view", "{}")
+		entries.records[0].Envelope = nil
+		ctx, cancel := context.WithCancel(t.Context())
+		if c.cutShort {
+			cancel()
+		}
+		f := &Forwarder{chain: entries}
+		if got := f.erasedAmong(ctx, chain.Filter{Workspace: c.filter}, Erasure{Last: 1, Scope: c.scope}, 1); got != c.want {
+			t.Errorf("%s: got %d, want %d", name, got, c.want)
+		}
+		cancel()
+	}
+}
 
 // TestReceivedNames checks that an erasure names a destination that got only the names, even if it selected by them.
 func TestReceivedNames(t *testing.T) {
@@ -20,7 +65,7 @@ func TestReceivedNames(t *testing.T) {
 		d, _ := f.allStreams()[0].destination()
 		d.format.payloads = false
 		for _, names := range []bool{false, true} {
-			if may, _ := f.Received(t.Context(), d.Name, d.Settings, 0, 1, names); may != names {
+			if may := f.Received(t.Context(), d.Name, d.Settings, Erasure{Last: 1, Names: names, Scope: ownScope}) != NotSent; may != names {
 				t.Errorf("erasable names: %t, but the destination may have a copy: %t", names, may)
 			}
 		}
@@ -55,7 +100,7 @@ func TestLaterDeletionsNameNoDestination(t *testing.T) {
 		c.add("chart.view", "{}", "{}", "{}", "{}", "{}")
 		c.records[0].Envelope = nil
 		f := &Forwarder{chain: c.erasedChain}
-		if may, _ := f.erasedAmong(t.Context(), chain.Filter{}, erasure{last: last}, last); may != c.want {
+		if may := f.erasedAmong(t.Context(), chain.Filter{}, Erasure{Last: last, Scope: ownScope}, last) != NotSent; may != c.want {
 			t.Errorf("%s: got %t", name, may)
 		}
 	}

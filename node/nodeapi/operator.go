@@ -44,8 +44,9 @@ type MemberPurge struct {
 
 // ErasureConfirmer is a node that reads an erasure's confirmation from the chain, and asks the members only if there is none.
 type ErasureConfirmer interface {
-	// ConfirmErasure is about the entries from first on that were redacted up to entry last.
-	ConfirmErasure(ctx context.Context, first, last uint64) (Confirmation, error)
+	// ConfirmErasure is about the entries from first on that were redacted up to entry last. workspaces has those of all
+	// these entries, or is empty if the caller doesn't know them.
+	ConfirmErasure(ctx context.Context, first, last uint64, workspaces []string) (Confirmation, error)
 }
 
 // Confirmation says whether the members have deleted some payloads, and where else those are.

@@ -91,7 +91,7 @@ func (*Node) BlockedErasures(context.Context, func(*chain.Entry) bool) ([]nodeap
 }
 
 // ConfirmErasure implements nodeapi.ErasureConfirmer.
-func (*Node) ConfirmErasure(_ context.Context, _, _ uint64) (nodeapi.Confirmation, error) {
+func (*Node) ConfirmErasure(_ context.Context, _, _ uint64, _ []string) (nodeapi.Confirmation, error) {
 	return nodeapi.Confirmation{}, errUnimplemented()
 }
 

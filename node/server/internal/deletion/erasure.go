@@ -56,14 +56,14 @@ func (s *Service) erase(ctx context.Context, req api.ErasureRequest, preview boo
 	if err != nil {
 		return api.Erasure{}, err
 	}
-	if len(req.Selection) == 0 { // the caller may read all entries of a selection
-		s.Reader.Visibility(ctx).HideKinds(&e)
-	}
 	e.NameWarning = warning
 	if e.Sequence == 0 {
 		s.judge(ctx, &e)
 	} else { // the members have only just begun, so don't wait for them
 		erasurereport.Judge(&e, erasurereport.Copies{})
+	}
+	if len(req.Selection) == 0 { // the caller may read all entries of a selection
+		s.Reader.Visibility(ctx).HideKinds(&e)
 	}
 	return e, nil
 }

@@ -20,7 +20,7 @@ const (
 	judgeListWithin = 3 * time.Second
 )
 
-// judge asks the members about an erasure, and sets its verdict.
+// judge asks the members about an erasure, and sets its verdict. It needs all of e.Kinds, so hide them only afterwards.
 func (s *Service) judge(ctx context.Context, e *api.Erasure) {
 	var copies erasurereport.Copies
 	if erasurereport.Redacted(e) {
@@ -30,7 +30,13 @@ func (s *Service) judge(ctx context.Context, e *api.Erasure) {
 }
 
 func (s *Service) copiesOf(ctx context.Context, e *api.Erasure) (copies erasurereport.Copies) {
-	c, err := s.Confirmer.ConfirmErasure(ctx, e.FirstErased, e.LastRedaction)
+	var workspaces []string
+	for _, k := range e.Kinds {
+		if k.Erased > 0 {
+			workspaces = append(workspaces, k.Workspace)
+		}
+	}
+	c, err := s.Confirmer.ConfirmErasure(ctx, e.FirstErased, e.LastRedaction, workspaces)
 	if err != nil { // without confirmations, the erasure is pending
 		return copies
 	}

@@ -54,7 +54,7 @@ func (s *Service) GetPurge(ctx context.Context, req *exonodev1.GetPurgeRequest) 
 	if resp.Searched {
 		searching, cancel := context.WithTimeout(ctx, limit.AnswerWithin(ctx, time.Minute))
 		defer cancel()
-		found, err = s.Confirmer.ConfirmErasure(searching, req.GetFirstErased(), req.GetSequence())
+		found, err = s.Confirmer.ConfirmErasure(searching, req.GetFirstErased(), req.GetSequence(), nil)
 	} else {
 		found.Members, err = s.Acts.Purged(ctx, req.GetSequence())
 	}

@@ -231,7 +231,7 @@ func (*cleanDisks) Purged(context.Context, uint64) ([]nodeapi.MemberPurge, error
 	return make([]nodeapi.MemberPurge, 1), nil
 }
 
-func (d *cleanDisks) ConfirmErasure(context.Context, uint64, uint64) (nodeapi.Confirmation, error) {
+func (d *cleanDisks) ConfirmErasure(context.Context, uint64, uint64, []string) (nodeapi.Confirmation, error) {
 	d.searches++
 	return nodeapi.Confirmation{Members: make([]nodeapi.MemberPurge, 1)}, nil
 }

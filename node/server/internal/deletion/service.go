@@ -59,7 +59,7 @@ type ErasureHistory interface {
 
 // Confirmer knows which erasures the members have confirmed.
 type Confirmer interface {
-	ConfirmErasure(ctx context.Context, first, last uint64) (nodeapi.Confirmation, error)
+	ConfirmErasure(ctx context.Context, first, last uint64, workspaces []string) (nodeapi.Confirmation, error)
 }
 
 // HoldLister places holds that list their entries.
