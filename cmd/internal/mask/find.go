@@ -95,6 +95,7 @@ func find(s string, env bool) (found []span) {
 		if word == "" || len(word) == 1 && !strings.HasPrefix(s[i:], "1//0") {
 			continue
 		}
+		identifiedBy := len(word) == 2 && strings.EqualFold(word, "by") && followsIdentified(s, i)
 		var at, whole span // if the whole can't be masked, its first part still can
 		switch {
 		case strings.HasPrefix(s[end:], "://"):
@@ -102,12 +103,12 @@ func find(s string, env bool) (found []span) {
 			whole = rawPassword(s, end+3)
 		case word == "-----BEGIN":
 			found, end = privateKey(s, end, found)
-		case i >= valueEnd:
+		case i >= valueEnd, identifiedBy: // BY isn't the value of caching_sha2_password
 			name := word
 			switch {
 			case i-nameEnd < 32 && strings.EqualFold(word, "value"): // as in "name: DB_PASSWORD, value: x"
 				name = "password"
-			case len(word) == 2 && strings.EqualFold(s[max(0, i-11):end], "identified by"): // SQL
+			case identifiedBy:
 				name = "password"
 			case word == "key" && i > 0 && among(s[i-1], "?&"):
 				name = "?key"
@@ -149,6 +150,16 @@ func find(s string, env bool) (found []span) {
 		}
 	}
 	return found
+}
+
+// followsIdentified reports whether SQL's IDENTIFIED, or IDENTIFIED WITH and a plugin, precedes i.
+func followsIdentified(s string, i int) bool {
+	words := strings.Fields(strings.ToLower(s[max(0, i-64):i]))
+	n := len(words)
+	if n >= 3 && words[n-2] == "with" {
+		n -= 2
+	}
+	return n > 0 && strings.HasSuffix(words[n-1], "identified")
 }
 
 // opaque reports whether a text can hardly be a word or a name that means something to a program or a person.

@@ -88,15 +88,20 @@ func masked(key []byte, secret string) string {
 	return fmt.Sprintf("%s[masked:%x]", prefixOf(secret), mac.Sum(nil)[:8])
 }
 
-// Hash returns a hash as it may be recorded. If one of the texts behind it has a secret, readers could test their
-// guesses against the hash, so it is masked too. Without the key, that mask has no digest.
-func (m *Masker) Hash(hash string, texts ...[]byte) string {
-	if m == nil || !slices.ContainsFunc(texts, hasSecret) {
-		return hash
-	}
+// Text returns the mask for a text that is known to be a secret. Without the key, that mask has no digest.
+func (m *Masker) Text(secret string) string {
 	key, err := m.load()
 	if err != nil {
 		return "[masked]"
 	}
-	return masked(key, hash)
+	return masked(key, secret)
+}
+
+// Hash returns a hash as it may be recorded. If one of the texts behind it has a secret, readers could test their
+// guesses against the hash, so it is masked too.
+func (m *Masker) Hash(hash string, texts ...[]byte) string {
+	if m == nil || !slices.ContainsFunc(texts, hasSecret) {
+		return hash
+	}
+	return m.Text(hash)
 }

@@ -1,11 +1,10 @@
 package govern
 
 import (
+	"crypto/rand"
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/exonode/exonode/cmd/internal/mask"
 	"github.com/exonode/exonode/cmd/internal/shell"
@@ -17,78 +16,81 @@ const anyFolder = "/"
 // maskedLine returns the command line that exec records: as typed in a shell, but with masks in place of its secrets.
 // Each run has a request of its own, so the masks need no key that outlives it.
 //
-// The masker reads lines as people type them, and takes the quotes for a sign of where a secret ends. But a shell has
-// removed the user's quotes, and commandLine sets its own.
+// Secret values are first replaced by a plain word, so that their characters don't matter. The masker then reads the
+// line for the other secrets, such as those in scripts.
 func maskedLine(args []string) string {
 	m := mask.NewInMemory()
-	args = slices.Clone(args)
-	for i := 1; i < len(args); i++ {
-		arg := strings.ToValidUTF8(args[i], "\uFFFD")
-		quotedScript := strings.Contains(arg, "'") && strings.ContainsAny(arg, blanks)
+	word := strings.ToLower(rand.Text())
+	plain := replaceValues(args, word)
+	var calls []scriptCall
+	if !slices.Equal(plain, args) { // another argument may repeat a replaced value
+		calls = append(calls, callOf(args))
+	}
+	for i := 1; i < len(plain); i++ {
+		arg := strings.ToValidUTF8(plain[i], "\uFFFD")
+		quotedScript := strings.Contains(arg, "'") && strings.ContainsAny(arg, " \t\n")
 		if quotedScript { // mask it before its own quotes are escaped
-			args[i] = maskScript(m, arg, shell.Read(arg, anyFolder))
+			plain[i] = maskLast(m, scriptCall{arg, shell.Read(arg, anyFolder).Commands})
 		}
 	}
-	typed, names := quoteValues(args)
-	line := maskScript(m, typed, shell.ReadArgs(args, anyFolder))
-	if line == typed {
-		return commandLine(args)
-	}
-	for _, name := range names { // conditions expect the quotes of commandLine
-		line = strings.Replace(line, " "+name+"'", " '"+name, 1)
-	}
-	return line
+	line := maskLast(m, append(calls, callOf(plain))...)
+	return strings.ReplaceAll(line, word, m.Text(word))
 }
 
-const blanks = " \t\n"
-
-// quoteValues is like commandLine, but writes --password='a b' instead of '--password=a b'. It also returns the names
-// that it has left outside the quotes.
-func quoteValues(args []string) (line string, names []string) {
-	words := []string{commandLine(args[:1])}
-	setsVariables := false
-	for i := 1; i < len(args); i++ {
-		previous := args[i-1]
-		setsVariables = previous == "env" || previous == "sudo" || setsVariables && strings.Contains(previous, "=")
-		word := commandLine(args[i : i+1])
-		name := nameOfValue(args[i], setsVariables)
-		if name != "" && word[0] == '\'' {
-			word = name + "'" + strings.TrimPrefix(word, "'"+name)
-			names = append(names, name)
+// replaceValues returns a copy of the arguments with a word in place of each secret value. A token keeps its prefix.
+func replaceValues(args []string, word string) []string {
+	values := mask.Values(args)
+	args = slices.Clone(args)
+	for _, v := range slices.Backward(values) {
+		arg := args[v.Arg]
+		replaced := slices.Clone(args)
+		replaced[v.Arg] = arg[:v.Start] + v.Prefix + word + arg[v.End:]
+		commands := shell.ReadArgs(replaced, anyFolder).Commands
+		samePrograms := slices.EqualFunc(commands, shell.ReadArgs(args, anyFolder).Commands, func(a, b shell.Command) bool {
+			return a.Program == b.Program
+		})
+		if samePrograms && (!v.ByProgram || takesPassword(args, v)) {
+			args = replaced
 		}
-		words = append(words, word)
 	}
-	return strings.Join(words, " "), names
+	return args
 }
 
-var (
-	flagName     = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(--[\w.-]+=|-[a-z][a-z-]{3,}=|-p)`) })
-	variableName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Z][A-Z0-9_]{2,}=`) })
-)
-
-// nameOfValue returns the start of an argument whose rest is one value, such as --password=, -p or PGPASSWORD=.
-// Otherwise, it returns "". setsVariables says that the argument follows env, where it can't be a script.
-func nameOfValue(arg string, setsVariables bool) string {
-	if name := flagName().FindString(arg); name != "" {
-		return name
+// takesPassword reports whether the command that gets a value takes it as a password. In sshpass -f FILE ssh -p 22, it doesn't.
+func takesPassword(args []string, v mask.Value) bool {
+	const marker = "the-value-in-question"
+	marked := slices.Clone(args)
+	marked[v.Arg] = args[v.Arg][:v.Start] + marker
+	for _, c := range slices.Backward(shell.ReadArgs(marked, anyFolder).Commands) {
+		if slices.Contains(c.Args, marked[v.Arg]) {
+			own := append(strings.Fields(c.Words), args[v.Arg-1], args[v.Arg])
+			return slices.ContainsFunc(mask.Values(own), func(found mask.Value) bool { return found.Arg == len(own)-1 })
+		}
 	}
-	if strings.ContainsAny(arg, blanks) && !setsVariables { // as in ssh host 'TOKEN=x ./deploy'
-		return ""
-	}
-	return variableName().FindString(arg)
+	return true
 }
 
-// maskScript masks a script as exoguard does. The masker needs the parsed commands, so that it doesn't hide what runs.
-func maskScript(m *mask.Masker, text string, parsed shell.Script) string {
-	call := struct {
-		Command  string          `json:"command"`
-		Commands []shell.Command `json:"commands"`
-	}{text, parsed.Commands}
-	var object json.RawMessage
-	object, _ = json.Marshal(call)    // texts always encode
-	_ = m.JSON(&object)               // it fails only without a key
-	_ = json.Unmarshal(object, &call) // only texts have changed
-	return call.Command
+// scriptCall is a script as exoguard gives it to the masker, which needs the parsed commands so that it doesn't hide what runs.
+type scriptCall struct {
+	Command  string          `json:"command"`
+	Commands []shell.Command `json:"commands"`
+}
+
+func callOf(args []string) scriptCall {
+	return scriptCall{commandLine(args), shell.ReadArgs(args, anyFolder).Commands}
+}
+
+// maskLast returns the last script, with masks in place of the secrets of all.
+func maskLast(m *mask.Masker, calls ...scriptCall) string {
+	objects := make([]*json.RawMessage, len(calls))
+	for i, call := range calls {
+		objects[i] = new(json.RawMessage)
+		*objects[i], _ = json.Marshal(call) // texts always encode
+	}
+	_ = m.JSON(objects...) // it fails only without a key
+	var last scriptCall
+	_ = json.Unmarshal(*objects[len(objects)-1], &last) // only texts have changed
+	return last.Command
 }
 
 // hasMasks reports whether the result of maskedLine differs from the command.

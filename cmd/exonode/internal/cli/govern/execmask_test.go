@@ -86,37 +86,76 @@ func TestArgumentsAreMasked(t *testing.T) {
 		{"mysql", "-p«hunter2»", "-e", "select 'a'"},
 		{"curl", "-d", `{"password": "«hunter2»", "name": "O'Brien"}`, "https://example.com"},
 		{"ssh", "db", "PGPASSWORD='«correct horse 9»' psql"},
+		{"mysql", "--password", "«Xk9&mQ2vL»"},
+		{"psql", "-c", "ALTER USER a PASSWORD '«S3cret»'"},
+		{"psql", "-c", "ALTER USER a PASSWORD '«$3 it''s»' VALID UNTIL 'infinity'"},
+		{"mysql", "-e", "CREATE USER 'a'@'%' IDENTIFIED BY '«x»'; DROP TABLE b"},
+		{"curl", "-d", "user=ann&password=«S3 cret»&amount=9000", "https://example.com"},
+		{"curl", "-d", `{"password": "«$3 c\"ret»", "amount": "9000"}`, "https://example.com"},
+		{"sqlcmd", "Server=x;Password=«S3 cret»;Database=d"},
+		{"env", "STRIPE_KEY=«aB3dE6gH9(x y»", "./pay"},
+		{"env", "PASSWORD=«Sup3rS3cret»", "./login", "«Sup3rS3cret»"},
+		{"env", "PGPASSWORD=«psql»", "psql"},
+		{"ssh", "-t", "db", "TOKEN=«hunter2» deploy live"},
+		{"sudo", "./remotely", "TOKEN=«hunter2» deploy live"},
+		{"sh", "-c", "TOKEN=«hunter2»;reboot"},
+		{"node", "-e", `password="«hunter2»";run()`},
 		{"echo", "it's \xff\xfe", "--a=\xff\xfe"},
 	} {
 		checkMasks(t, args...)
 	}
 }
 
-// TestRandomPasswordsAreMasked has passwords with punctuation, which the command line must quote.
-func TestRandomPasswordsAreMasked(t *testing.T) {
-	const keyboard = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ!#$%&()*+,-./:;<=>?@[]^_{|}~"
-	const tries, longPiece = 100, 8
+// TestWholeValuesAreMasked puts awkward and random passwords in each place. Spaces separate arguments, and · is a space in one.
+func TestWholeValuesAreMasked(t *testing.T) {
+	const keyboard = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ!#$%&()*+,-./:;<=>?@[]^_{|}~ '\"`\\é"
+	passwords := []string{"x", "123456789", "secret", "S3 cret", "$3cretX9", "$S3cret", "Xk9&mQ2vL", "a;reboot", "$(id)", "/S3cret", "-S3cret", "a\nb"}
 	random := rand.New(rand.NewPCG(1, 2))
+	keys := []rune(keyboard)
+	for range 100 {
+		password := make([]rune, 6+random.IntN(19))
+		for i := range password {
+			password[i] = keys[random.IntN(len(keys))]
+		}
+		passwords = append(passwords, string(password))
+	}
 	for _, place := range []string{
-		"env DB_PASSWORD=§ ./migrate", "docker run -e DB_PASSWORD=§ db", "tool --api-key §", "tool --password=§", "tool -password=§",
-		"mysql -p§ shop", "sshpass -p § ssh host", "curl -u ann:§ localhost", "psql postgres://app:§@db.example.com:5432/shop",
+		"env DB_PASSWORD=§ ./migrate", "env -i PGPASSWORD=§ psql", "/usr/bin/env -u HOME A=1 PGPASSWORD=§ psql", "sudo -u ann PGPASSWORD=§ psql",
+		"docker run -e DB_PASSWORD=§ db", "docker run --env=DB_PASSWORD=§ db", "docker login -u ann -p § example.com", "make deploy API_TOKEN=§",
+		"tool --api-key §", "tool --token §", "tool --password=§", "tool -password=§", "java -Ddb.password=§ -jar a.jar", "terraform apply -var db_password=§",
+		"mysql -p§ shop", "sudo -E mysql -u root -p§", "mysql --password=§", "sshpass -p § ssh -p 22 host", "redis-cli -a § ping",
+		"curl -d a&b -u ann:§ localhost", "curl -H Authorization:·Bearer·§ localhost", "kubectl create secret generic db --from-literal=password=§",
+		"psql postgres://app:§@db.example.com:5432/shop",
 	} {
-		var leaks []string
-		for range tries {
-			password := make([]byte, 12+random.IntN(13))
-			for i := range password {
-				password[i] = keyboard[random.IntN(len(keyboard))]
+		for _, password := range passwords {
+			args := strings.Fields(place)
+			var hidden []string
+			for i, arg := range args {
+				arg = strings.ReplaceAll(arg, "·", " ")
+				args[i] = strings.ReplaceAll(arg, "§", password)
+				hidden = append(hidden, strings.ReplaceAll(arg, "§", "HIDDEN"))
 			}
-			line := maskedLine(strings.Fields(strings.ReplaceAll(place, "§", string(password))))
-			for i := range len(password) - longPiece + 1 {
-				if strings.Contains(line, string(password[i:i+longPiece])) {
-					leaks = append(leaks, line)
-					break
-				}
+			if got := masks.ReplaceAllString(maskedLine(args), "HIDDEN"); got != commandLine(hidden) {
+				t.Errorf("%s\n got %s", commandLine(args), got)
 			}
 		}
-		if len(leaks) > 2 { // by chance, a password can look like a flag, or like two fields
-			t.Errorf("of %d passwords, these show a part:\n%s", tries, strings.Join(leaks, "\n"))
+	}
+}
+
+func TestOrdinaryCommandsStay(t *testing.T) {
+	for _, line := range []string{
+		"docker run --name mongo -p 27017:27017 -e ALLOW_EMPTY_PASSWORD=yes -e DB_PASSWORD mongo", "docker exec mongo mkdir -p a",
+		"sshpass -f file ssh -p 22 host", "mysql -u root -p shop", "psql --password shop", "psql --password host=db·dbname=shop",
+		"tool --reset-password --verbose", "tool --max-token 100 --auth none --sort-key name", "tool --private-key certs/a.pem",
+		"env DB_PASSWORD=/run/secrets/db GIT_ASKPASS=ask git push", "git commit -m token=·is·parsed", "grep -r password=.* src",
+		"curl http://localhost:3000/a?mail=ann@example.com", "sudo --password reboot", "env PASSWORD=reboot sh -c $PASSWORD",
+	} {
+		args := strings.Fields(line)
+		for i := range args {
+			args[i] = strings.ReplaceAll(args[i], "·", " ")
+		}
+		if got := maskedLine(args); got != commandLine(args) {
+			t.Errorf("%s\n got %s", commandLine(args), got)
 		}
 	}
 }
