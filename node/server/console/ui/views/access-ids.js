@@ -121,14 +121,14 @@ const lastNoun = (words) => words.filter((word) => !vagueWord.test(word)).at(-1)
  * @param {string} text @param {string} kind  That of the entry. @param {boolean} inName  The text is a field's name. @returns {IDLabel}
  */
 function labelOf(text, kind, inName) {
-	const words = wordsIn(text);
+	const terms = wordsIn(text);
 	let saysID = false;
-	while (idWord.test(words.at(-1) ?? "")) {
+	while (idWord.test(terms.at(-1) ?? "")) {
 		saysID = true;
-		words.pop();
+		terms.pop();
 	}
-	const last = words.at(-1) ?? "";
-	const noun = lastNoun(words) ?? lastNoun(wordsIn(kind)) ?? "";
+	const last = terms.at(-1) ?? "";
+	const noun = lastNoun(terms) ?? lastNoun(wordsIn(kind)) ?? "";
 	// A field such as "id" has another meaning in each kind. "from" and "to" share theirs.
 	let role = last;
 	if (last === "") role = `${kind} itself`;
