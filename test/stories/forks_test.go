@@ -20,6 +20,10 @@ import (
 	"github.com/exonode/exonode/test/sim"
 )
 
+// noSnapshots is a value of SnapshotLogs that these tests never reach. A node whose store will be forged needs it: a
+// snapshot would contradict the forged entries, and the node would refuse to start.
+const noSnapshots = 1 << 20
+
 // forkAt stops a node, and changes one of its entries. The node then remembers that it has signed that history.
 func forkAt(t *sim.T, n *sim.Node, sequence uint64) {
 	t.Helper()
@@ -35,7 +39,10 @@ func forkAt(t *sim.T, n *sim.Node, sequence uint64) {
 func TestForkedAndShorter(t *testing.T) {
 	t.Parallel()
 	sim.Test(t, func(t *sim.T) {
-		n := t.StartCluster(3)[2]
+		nodes := t.AddCluster(3)
+		n := nodes[2]
+		n.Config.Storage.SnapshotLogs = noSnapshots
+		t.Start(nodes...)
 		t.Await(func() error {
 			if n.Process().View().Rules() < gates.NewestRules || entries(t, n, catalog.KindChainCheckpoint) == nil {
 				return errors.New("the chain lacks the newest rules, or its first checkpoint")
@@ -110,6 +117,7 @@ func TestForkedWhileAway(t *testing.T) {
 			n.Config.Storage.SnapshotLogs = 16
 		}
 		away, honest, forger := nodes[0], nodes[1], nodes[2]
+		forger.Config.Storage.SnapshotLogs = noSnapshots
 		t.Start(nodes...)
 		awaitKeys(t, nodes)
 		origin := final(t, away, submit(t, away, 1)).Checkpoint.Origin
@@ -118,6 +126,7 @@ func TestForkedWhileAway(t *testing.T) {
 		at := submit(t, honest, beyondLog)
 		final(t, honest, at)
 		forkAt(t, forger, at)
+		forger.Config.Storage.SnapshotLogs = 16
 
 		// While no leader proposes checkpoints, the forger doesn't learn of its fork.
 		honest.Stop()
