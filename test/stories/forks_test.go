@@ -43,6 +43,7 @@ func TestForkedAndShorter(t *testing.T) {
 		n := nodes[2]
 		n.Config.Storage.SnapshotLogs = noSnapshots
 		t.Start(nodes...)
+		t.AwaitWhole()
 		t.Await(func() error {
 			if n.Process().View().Rules() < gates.NewestRules || entries(t, n, catalog.KindChainCheckpoint) == nil {
 				return errors.New("the chain lacks the newest rules, or its first checkpoint")
