@@ -182,7 +182,7 @@ func (r *run) replica(ctx context.Context, admin *client.Client, addr string, si
 		_, _ = digest.Write(binary.BigEndian.AppendUint64(nil, uint64(len(b)))) // never fails
 		_, _ = digest.Write(b)
 	}
-	for e, err := range reader.List(ctx, client.ListQuery{To: size}) {
+	for e, err := range reader.List(ctx, client.ListQuery{To: size, AllWorkspaces: true}) {
 		if err != nil {
 			return nil, nil, err
 		}
