@@ -78,7 +78,11 @@ func (x *Protection) Selects() (workspace, kinds string) {
 
 // NamesWorkspace reports whether the item may be limited to some workspaces, by What or by its condition.
 func (x *Protection) NamesWorkspace() bool {
-	return strings.Contains(x.What, "/") || strings.Contains(x.If, "event.workspace")
+	if strings.Contains(x.What, "/") {
+		return true
+	}
+	c, err := facts.Parse(x.If)
+	return err == nil && c.ReadsWorkspace()
 }
 
 // Matches reports whether What selects a kind in a workspace. In workspace system, it selects only

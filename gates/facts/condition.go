@@ -77,6 +77,11 @@ func (c *Condition) ReadsSubject() bool {
 	return c.header() && c.name == subjectName || slices.ContainsFunc(c.operands, (*Condition).ReadsSubject)
 }
 
+// ReadsWorkspace reports whether the condition names the workspace.
+func (c *Condition) ReadsWorkspace() bool {
+	return c.header() && c.name == headerPrefix+"workspace" || slices.ContainsFunc(c.operands, (*Condition).ReadsWorkspace)
+}
+
 // header reports whether name is a field of the Header.
 func (c *Condition) header() bool { return c.variable == 0 && strings.HasPrefix(c.name, headerPrefix) }
 

@@ -181,7 +181,7 @@ func (c *policyCluster) verdicts(p *page) {
 
 // access checks that the routes show each caller only what it may read.
 func (c *policyCluster) access() {
-	for _, who := range []string{"approver", "eve"} {
+	for _, who := range []string{"approver", "submitter"} { // eve has no role
 		c.run(who, "grant", "revoke", who, "reader")
 	}
 	stricter := strings.Replace(paymentsPolicy, "1000", "500", 1)
@@ -279,7 +279,7 @@ func (c *policyCluster) amend(p *page) {
 	p.fill("Policy", "\ufeff"+first)
 	p.sees("was made from policy 1, and would undo later changes")
 
-	p.changeUser(c.token("eve"), "policy/change")
+	p.changeUser(c.token("submitter"), "policy/change")
 	p.sees("To propose a policy, you need the role legislator")
 	p.until(`document.querySelector("textarea")?.value && !document.body.innerText.includes("was made from policy 1")`)
 	p.fill("Policy", paymentsPolicy)

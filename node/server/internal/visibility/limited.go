@@ -9,6 +9,7 @@ import (
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/policyfile"
 )
 
 // This file says what a limited caller sees of the policy, people, kinds and nodes. All workspaces share them.
@@ -30,12 +31,16 @@ func (v Visibility) Limited(state gates.State) bool {
 	if teams == nil {
 		return true
 	}
-	return !slices.ContainsFunc(state.Policy().Protect, func(p gates.Protection) bool { return approvesEverywhere(teams, &p) })
+	items := state.Policy().Asking()
+	if policyfile.SeparatesCustomers(state.Policy()) { // any condition may then choose a customer
+		items = slices.DeleteFunc(items, func(p gates.Protection) bool { return p.If != "" })
+	}
+	return !slices.ContainsFunc(items, func(p gates.Protection) bool { return approvesEverywhere(teams, &p) })
 }
 
 // approvesEverywhere reports whether one of the teams approves an item of the protect list that names no workspace.
 func approvesEverywhere(teams []string, p *gates.Protection) bool {
-	if p.Deny != "" || p.NamesWorkspace() {
+	if p.NamesWorkspace() {
 		return false
 	}
 	if len(p.By) == 0 { // any team approves it, but only items for events count

@@ -26,6 +26,10 @@ func TestTeamsHaveTheScopeOfTheirItems(t *testing.T) {
 		"{what: chain.redact}":                   false,
 
 		`{what: app.deploy, if: "event.workspace == 'shop'", by: ours}`: false,
+
+		`{what: a.b, if: tenant == 1, by: ours}`:                                           true,
+		`{what: a.b, if: tenant == 1, by: ours}, {what: a.b, if: tenant == 2, by: theirs}`: false,
+		`{what: a.b, if: tenant == 1, by: ours}, {what: "other/*", by: theirs}`:            false,
 	} {
 		callers := unlimited
 		if everywhere {

@@ -66,8 +66,8 @@ A principal is a person or service that may call the cluster. init writes each p
 token and signing key to the directory --credentials.
 
 If the policy has "protect" or "teams", init creates a principal for each person that it
-names. These members may submit and read events. If an item of "protect" names a workspace,
-as "acme/*" does, they may submit and read only the events that their teams approve.
+names. These members may submit and read events. If "protect" keeps customers apart, as an
+item for "acme/*" does, they may submit and read at most the events that their teams approve.
 
 If nobody has one of the roles, init creates a further principal with that role. The role
 emergency is the exception.
@@ -382,6 +382,9 @@ Give each principal its two files, and keep no copy. Commands read the token fro
 
 // newClusterFile generates a secret, a chain ID and the first principals' credentials.
 func newClusterFile(name string, policy *gates.Policy, principals []founders.Founder) (*node.ClusterFile, []founders.Credentials, error) {
+	if err := policyfile.CheckCustomers(policy); err != nil {
+		return nil, nil, cli.Misuse(cli.CodeUsage, "name your own team in that item, as in `by: staff`, and list its members, as in `teams: {staff: [sam, sue]}`", err)
+	}
 	secret, err := transport.NewSecret()
 	if err != nil {
 		return nil, nil, err

@@ -33,6 +33,15 @@ func TestMembersReadWhatTheyApprove(t *testing.T) {
 		globex + `{what: chain.redact, by: acme}`:                       nothing,
 		globex + `{what: "acme/*", deny: never}`:                        nothing,
 		`{what: app.deploy, if: "event.workspace == 'acme'", by: acme}`: nothing,
+
+		`{what: app.deploy, if: "event['workspace'] == 'acme'", by: acme}`:        nothing,
+		globex + `{what: app.deploy, if: "event.source == 'acme-app'", by: acme}`: nothing,
+		globex + `{what: "acme/*", if: amount > 1, by: acme}`:                     nothing + of + "workspace=acme",
+
+		`{what: a.b, if: tenant == 1, by: acme}, {what: a.b, if: tenant == 2, by: globex}`: nothing,
+		`{what: a.b, if: tenant == 1, by: acme}, {what: a.b, if: tenant == 2, by: acme}`:   everything,
+		`{what: a.b, if: "note == 'event.workspace'", by: acme}`:                           everything,
+		`{what: pay.send}, {what: prod/pay.x, deny: never}`:                                everything,
 	} {
 		policy := compile(t, teams+"protect: ["+items+"]")
 		all := For(policy, false, nil)
