@@ -65,6 +65,8 @@ type Erasure struct {
 	Request  uint64 `json:"request,omitempty"`
 	Sequence uint64 `json:"sequence,omitempty"`
 	Reason   string `json:"reason,omitempty"`
+	// ReasonIsPrivate is set if the redactions have a fixed text instead of the reason.
+	ReasonIsPrivate bool `json:"reason_is_private,omitempty"`
 	// Problem says why an erasure that is running can't go on for now, or is "".
 	Problem string `json:"problem,omitempty"`
 	// Size is the number of entries that the chain had. To erase exactly what a preview showed, set the selection's "to" to it.

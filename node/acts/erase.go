@@ -43,6 +43,10 @@ func (a *Acts) plan(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targe
 	if err != nil {
 		return nil, err
 	}
+	s.ReasonIsPrivate, err = a.isReasonPrivate(ctx, of, s.workspaces)
+	if err != nil {
+		return nil, err
+	}
 	repeated := s.Erased > 0 && len(s.free) == 0
 	if repeated && s.ErasableNames && of.ByName { // the entries that no longer match may be the last to leave the disks
 		s.LastRedaction, err = a.newestRedaction(ctx, s.LastRedaction)
@@ -69,7 +73,7 @@ func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targ
 		if err := checkReason(reason); err != nil {
 			return api.Erasure{}, err
 		}
-		payload := newErasePayload(reason, s.workspaces)
+		payload := newErasePayload(reason, s.ReasonIsPrivate)
 		payload.Search = s.Search
 		seq, err := a.begin(ctx, caller, s.free, s.kept, payload)
 		if err != nil {
@@ -213,6 +217,7 @@ func (a *Acts) Erasure(ctx context.Context, seq uint64) (api.Erasure, error) {
 			e.State = api.ErasureRunning
 			e.Request = r.request
 			e.Reason = r.reason
+			e.ReasonIsPrivate = r.reasonIsPrivate
 			e.Size = view.Head().Size
 			err = a.progress(ctx, &e, r.entries)
 			return e, err
@@ -233,6 +238,7 @@ func (a *Acts) Erasure(ctx context.Context, seq uint64) (api.Erasure, error) {
 	s.Request = r.request
 	s.Sequence = e.Sequence
 	s.Reason = r.reason
+	s.ReasonIsPrivate = r.reasonIsPrivate
 	s.Rest = since.rest
 	s.Later = since.later
 	s.OwnRedaction = since.ownRedaction

@@ -1,11 +1,15 @@
 package acts
 
 import (
+	"context"
 	"fmt"
+	"maps"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/gates/operations"
+	"github.com/exonode/exonode/node/nodeapi"
 )
 
 // Each redaction repeats its erasure's reason, and the readers of the redacted event see it. So a reason that was written
@@ -27,11 +31,30 @@ func (w workspaces) add(t *target) {
 
 func (w workspaces) several() bool { return len(w) > 1 }
 
-// newErasePayload returns the payload of an erasure in some workspaces, without its lists.
-func newErasePayload(reason string, in workspaces) erasePayload {
+// isReasonPrivate reports whether an erasure's reason may be about other workspaces than a redaction's own. matched has those
+// of the targets. Unless the caller chose the workspace or each entry, it wrote the reason for all workspaces of the ledger.
+func (a *Acts) isReasonPrivate(ctx context.Context, of nodeapi.Targets, matched workspaces) (bool, error) {
+	if of.Named || of.InOneWorkspace {
+		return matched.several(), nil
+	}
+	names, err := a.chain.WorkspaceNames(ctx, "")
+	if err != nil {
+		return false, err
+	}
+	all := maps.Clone(matched) // a workspace that has only requests isn't in the index
+	for _, name := range names {
+		if name != catalog.SystemWorkspace && name != operations.Workspace {
+			all[name] = true
+		}
+	}
+	return all.several(), nil
+}
+
+// newErasePayload returns the payload of an erasure, without its lists.
+func newErasePayload(reason string, private bool) erasePayload {
 	var p erasePayload
 	p.Reason = reason
-	if in.several() {
+	if private {
 		p.Reason = sharedReason
 		p.PrivateReason = reason
 	}

@@ -30,8 +30,8 @@ type recordedErasure struct {
 	search        api.ErasureSearch
 	key           chain.Key
 	request       uint64
-	// spansWorkspaces is set if it was about several workspaces, counting the entries that were already erased.
-	spansWorkspaces bool
+	// reasonIsPrivate is set if it may have been about several workspaces, counting the entries that were already erased.
+	reasonIsPrivate bool
 	// time is that of the entry that was read.
 	time time.Time
 }
@@ -66,7 +66,7 @@ func (a *Acts) recordedErasure(ctx context.Context, seq uint64) (r recordedErasu
 		return r, fmt.Errorf("payload of entry %d: %w", seq, err)
 	}
 	r.reason = cmp.Or(asked.PrivateReason, asked.Reason)
-	r.spansWorkspaces = asked.PrivateReason != ""
+	r.reasonIsPrivate = asked.PrivateReason != ""
 	r.search = asked.Search
 	var entriesErr, keptErr error
 	r.entries, entriesErr = seqlist.Parse(asked.Entries, seq)

@@ -76,7 +76,7 @@ func (a *Acts) fillScope(ctx context.Context, s *ErasureScope, first, last uint6
 		if err != nil {
 			return err
 		}
-		s.partial = s.partial || r.spansWorkspaces
+		s.partial = s.partial || r.reasonIsPrivate
 		if !r.lists(first) || !r.lists(lastTarget) {
 			continue
 		}

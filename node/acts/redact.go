@@ -56,7 +56,7 @@ func (a *Acts) Redact(ctx context.Context, caller nodeapi.Caller, seqs []uint64,
 	fitsErasure := len(todo) > 1 && checkReason(reason) == nil
 	switch {
 	case (needsErasure || fitsErasure) && !a.policyCheck(view, caller, reason).oneByOne(todo):
-		erasure, err = a.begin(ctx, caller, free, nil, newErasePayload(reason, in))
+		erasure, err = a.begin(ctx, caller, free, nil, newErasePayload(reason, in.several()))
 	case needsErasure:
 		err = reasonWouldSpread()
 	case len(todo) > 0:

@@ -41,6 +41,7 @@ const (
 type Chain interface {
 	nodeapi.Reader
 	nodeapi.Prefetcher
+	nodeapi.NameIndex
 	// Slot returns the outcome of the event with a key, and whether there is one.
 	Slot(chain.Key) (chain.Slot, bool, error)
 	// AwaitSize returns once View covers size entries.

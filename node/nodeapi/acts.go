@@ -96,6 +96,8 @@ type Targets struct {
 	AtMost *int
 	// Named is set if the caller named each entry. If one can't be erased, none is.
 	Named bool
+	// InOneWorkspace is set if the selection names a workspace of events.
+	InOneWorkspace bool
 	// Searched is set if the entries were selected by their payloads. An entry of the cluster's own then has something that
 	// the caller wants gone.
 	Searched bool

@@ -2073,6 +2073,7 @@ components:
         kinds: {type: array, items: {$ref: '#/components/schemas/ErasureKind'}}
         stays: {type: array, items: {$ref: '#/components/schemas/ErasureNote'}, description: What headers keep of the events.}
         left: {type: array, items: {$ref: '#/components/schemas/ErasureNote'}, description: "The payloads that remain, and why."}
+        reason_is_private: {type: boolean, description: The redactions have a fixed text instead of the reason.}
         erasable_names: {type: boolean, description: A policy of the chain has made actors and subjects erasable.}
         kept_names: {$ref: '#/components/schemas/Count', description: "With erasable_names, the entries whose actor or subject stays anyway."}
         own: {$ref: '#/components/schemas/Count', description: "The cluster's own entries that match, such as denials. They stay."}

@@ -65,6 +65,7 @@ func (s *Service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 		to = size
 	}
 	t.Size = size
+	t.InOneWorkspace = sought.Filter.Workspace != "" && sought.Filter.Workspace != catalog.SystemWorkspace
 	t.Searched = sought.ReadsPayloads()
 	t.ByName = cmp.Or(sought.Filter.Actor, sought.Filter.Subject, sought.Filter.Person) != ""
 	sought.CollectPeople()

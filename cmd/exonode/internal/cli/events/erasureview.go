@@ -112,7 +112,15 @@ func printPreview(p *cli.Page, e *api.Erasure) {
 	printNames(p, e)
 	printRetained(p, e)
 	printList(p, "not to be erased now", noteLines(e.Left))
-	printList(p, "stays in the chain", append(remains(e), "your reason, which the readers of each of these entries can see"))
+	printList(p, "stays in the chain", append(remains(e), reasonLine(e)))
+}
+
+// reasonLine says who can see an erasure's reason.
+func reasonLine(e *api.Erasure) string {
+	if e.ReasonIsPrivate {
+		return "your reason, which only the erasure's approvers and the readers of workspace system can see"
+	}
+	return "your reason, which the readers of each of these entries can see"
 }
 
 // printNames says what becomes of actors and subjects, if they are erasable.
