@@ -89,7 +89,8 @@ class Workspaces(Case):
     def test_an_empty_variable_writes_nothing(self) -> None:
         os.environ["EXONODE_WORKSPACE"] = ""
         ledger = exonode.Client(self.address)
-        for write in ledger.submit, ledger.prepare, ledger.guard:
+        writers: list[Callable[[str], object]] = [ledger.submit, ledger.prepare, ledger.guard]
+        for write in writers:
             self.assertRaisesRegex(exonode.SettingsError, "EXONODE_WORKSPACE is empty", write, "a.b")
         self.assertRaisesRegex(exonode.BatchError, "EXONODE_WORKSPACE is empty", ledger.submit_many, [exonode.Event("a.b")])
         self.assertEqual(self.seen, [])
