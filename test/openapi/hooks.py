@@ -24,7 +24,7 @@ REFUSALS = [
     ("POST /v1/policy/.*", "leave out the parameter canonical"),
     # Texts with a grammar of their own
     ("(GET|POST) /v1/(entries|histogram|extract)", '"field":"(where|page_token|kind|person)"|between the years 1678 and 2262'),
-    ("(GET|POST) /v1/extract", 'is empty|"field":"keep"'),  # /v1/entries shares the parameters, and takes empty ones
+    ("(GET|POST) /v1/extract", '"field":"keep"'),
     ("(GET|POST) /v1/extract", "(with the filter [a-z_]+|of sequences|without a workspace|workspace system|begun, so it) can't be proven complete"),
     ("POST /v1/erasure.*", "query parameter .* is (unknown|empty)|neither a text nor a number"),  # the names in a selection
     ("POST /v1/erasure.*", "cannot unmarshal number"),  # such as 5.0
@@ -54,6 +54,8 @@ def filter_failure(_context: Any, failure: Any, case: Any, response: Any) -> boo
     """Returns whether a failure is a disagreement between the file and the node."""
     route, kind = case.operation.label, type(failure).__name__
     if kind == "RejectedPositiveData":
+        if "is empty" in response.text and any(str(value).isspace() for value in [*case.query.values(), *case.headers.values()]):
+            return False  # a filter or workspace of only spaces counts as empty
         return not any(re.fullmatch(routes, route) and re.search(reason, response.text) for routes, reason in REFUSALS)
     if kind == "AcceptedNegativeData" and route == "POST /v1/events":
         return response.status_code not in (207, 413)  # these refuse some events of a batch, or all
