@@ -24,7 +24,7 @@ REFUSALS = [
     ("POST /v1/policy/.*", "leave out the parameter canonical"),
     # Texts with a grammar of their own
     ("(GET|POST) /v1/(entries|histogram|extract)", '"field":"(where|page_token|kind|person)"|between the years 1678 and 2262'),
-    ("(GET|POST) /v1/extract", '"field":"keep"'),
+    ("(GET|POST) /v1/extract", '(at_least|consistency) is empty|"field":"keep"'),  # other routes share those two, and take empty ones
     ("(GET|POST) /v1/extract", "(with the filter [a-z_]+|of sequences|without a workspace|workspace system|begun, so it) can't be proven complete"),
     ("POST /v1/erasure.*", "query parameter .* is (unknown|empty)|neither a text nor a number"),  # the names in a selection
     ("POST /v1/erasure.*", "cannot unmarshal number"),  # such as 5.0
@@ -59,7 +59,14 @@ def filter_failure(_context: Any, failure: Any, case: Any, response: Any) -> boo
         return not any(re.fullmatch(routes, route) and re.search(reason, response.text) for routes, reason in REFUSALS)
     if kind == "AcceptedNegativeData" and route == "POST /v1/events":
         return response.status_code not in (207, 413)  # these refuse some events of a batch, or all
+    if kind == "AcceptedNegativeData":
+        return not any(exceeds_int64(value) for value in case.query.values())
     return True
+
+
+def exceeds_int64(value: Any) -> bool:
+    """Returns whether a value is a position that only the format forbids. Positions are unsigned, but generators need int64."""
+    return bool(re.fullmatch("[0-9]{19,20}", str(value))) and 1 << 63 <= int(value) < 1 << 64
 
 
 def before_call(_context: Any, case: Any, _kwargs: Any) -> None:
