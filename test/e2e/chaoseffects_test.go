@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -196,8 +195,6 @@ steps:
 - {at: 14s, do: hang-connects any, for: 1s}
 `
 
-var busyRuns = flag.Int("busy-runs", 6, "number of runs in TestChaosBesideBusyLoops")
-
 // TestChaosBesideBusyLoops checks that a busy machine causes no contradiction. It may well fail a run's other checks.
 func TestChaosBesideBusyLoops(t *testing.T) {
 	level.Nightly(t, "chaos-busy")
@@ -206,7 +203,7 @@ func TestChaosBesideBusyLoops(t *testing.T) {
 		must(t, loop.Start())
 		t.Cleanup(func() { _ = loop.Wait() }) // the end of the test has killed it
 	}
-	for seed := 1; seed <= *busyRuns; seed++ {
+	for seed := 1; seed <= 20; seed++ {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			t.Parallel()
 			scenario := cmp.Or(map[int]string{1: "partitions", 2: "links"}[seed%10], allMeasured)
