@@ -54,19 +54,10 @@ def filter_failure(_context: Any, failure: Any, case: Any, response: Any) -> boo
     """Returns whether a failure is a disagreement between the file and the node."""
     route, kind = case.operation.label, type(failure).__name__
     if kind == "RejectedPositiveData":
-        if "is empty" in response.text and any(str(value).isspace() for value in [*case.query.values(), *case.headers.values()]):
-            return False  # a filter or workspace of only spaces counts as empty
         return not any(re.fullmatch(routes, route) and re.search(reason, response.text) for routes, reason in REFUSALS)
     if kind == "AcceptedNegativeData" and route == "POST /v1/events":
         return response.status_code not in (207, 413)  # these refuse some events of a batch, or all
-    if kind == "AcceptedNegativeData":
-        return not any(exceeds_int64(value) for value in case.query.values())
     return True
-
-
-def exceeds_int64(value: Any) -> bool:
-    """Returns whether a value is a position that only the format forbids. Positions are unsigned, but generators need int64."""
-    return bool(re.fullmatch("[0-9]{19,20}", str(value))) and 1 << 63 <= int(value) < 1 << 64
 
 
 def before_call(_context: Any, case: Any, _kwargs: Any) -> None:
