@@ -65,7 +65,7 @@ type Erasure struct {
 	Request  uint64 `json:"request,omitempty"`
 	Sequence uint64 `json:"sequence,omitempty"`
 	Reason   string `json:"reason,omitempty"`
-	// ReasonIsPrivate is set if the redactions have a fixed text instead of the reason.
+	// ReasonIsPrivate reports whether customers see a fixed text in their redactions, rather than Reason.
 	ReasonIsPrivate bool `json:"reason_is_private,omitempty"`
 	// Problem says why an erasure that is running can't go on for now, or is "".
 	Problem string `json:"problem,omitempty"`
