@@ -791,11 +791,11 @@ paths:
         Lists what the caller may see. A page ends after about a second, even if it is empty: continue while it has a
         `next_page_token`.
       parameters:
-        - {name: session, in: query, description: "This exact session. Pass `principal` too, since callers name their own sessions.", schema: {type: string, minLength: 1}}
+        - {name: session, in: query, description: "This exact session. Pass `principal` too, since callers name their own sessions.", schema: {type: string, minLength: 1, pattern: &notBlank "[^\t-\r \x85\xa0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000]"}}
         - {name: from, in: query, allowEmptyValue: true, description: The first sequence., schema: {$ref: '#/components/schemas/Position'}}
         - {name: to, in: query, allowEmptyValue: true, description: The sequence after the last one. 0 is the end of the chain., schema: {$ref: '#/components/schemas/Position'}}
         - {name: reverse, in: query, allowEmptyValue: true, description: Start with the newest call., schema: {type: boolean}}
-        - {name: workspace, in: query, description: This exact workspace., schema: {type: string, minLength: 1}}
+        - {name: workspace, in: query, description: This exact workspace., schema: {type: string, minLength: 1, pattern: *notBlank}}
         - {$ref: '#/components/parameters/FilterPrincipal'}
         - {name: limit, in: query, allowEmptyValue: true, description: The size of a page. 0 is 100., schema: {type: integer, minimum: 0, maximum: 1000}, example: 20}
         - {name: page_token, in: query, description: "The previous page's `next_page_token`. The other parameters must stay the same.", schema: {type: string}}
@@ -821,7 +821,7 @@ paths:
       summary: List the sessions of recent calls, the most recently active first
       description: A page covers at most 5,000 calls that the caller may see. A session with older calls is on later pages too.
       parameters:
-        - {name: workspace, in: query, description: This exact workspace., schema: {type: string, minLength: 1}}
+        - {name: workspace, in: query, description: This exact workspace., schema: {type: string, minLength: 1, pattern: *notBlank}}
         - {$ref: '#/components/parameters/FilterPrincipal'}
         - {name: limit, in: query, allowEmptyValue: true, description: The size of a page. 0 is 100., schema: {type: integer, minimum: 0, maximum: 1000}, example: 20}
         - {name: page_token, in: query, description: "The previous page's `next_page_token`. The other parameters must stay the same.", schema: {type: string}}
@@ -847,7 +847,7 @@ paths:
       summary: Find out what became of an event
       description: Requires a role that reads entries. An unused ID gets 404 if the caller may read the whole source, and otherwise 403.
       parameters:
-        - {name: workspace, in: query, description: The event's workspace., schema: {type: string, minLength: 1, default: default}}
+        - {name: workspace, in: query, description: The event's workspace., schema: {type: string, minLength: 1, pattern: *notBlank, default: default}}
         - {name: source, in: query, required: true, description: The event's source., schema: {type: string, minLength: 1}, example: /agents/a1}
         - {name: id, in: query, required: true, description: The event's ID., schema: {type: string, minLength: 1}, example: spawn-1}
         - {$ref: '#/components/parameters/Consistency'}
@@ -1620,12 +1620,12 @@ components:
         The sequence that a `session` read must see, such as that of your last event. The node waits up to 30 s for
         it, and then answers 503 with the code `behind`. A `linearizable` read refuses it with 400.
       schema: {$ref: '#/components/schemas/Position'}
-    DefaultWorkspace: {name: workspace, in: query, description: The workspace of events that name none. It is checked as part of those events., schema: {type: string, minLength: 1}}
+    DefaultWorkspace: {name: workspace, in: query, description: The workspace of events that name none. It is checked as part of those events., schema: {type: string, minLength: 1, pattern: *notBlank}}
     WorkspaceHeader:
       name: X-Exonode-Workspace
       in: header
       description: The workspace of events that name none, unless the query has one.
-      schema: {type: string, minLength: 1}
+      schema: {type: string, minLength: 1, pattern: *notBlank}
     Mapping:
       name: X-Exonode-Mapping
       in: header
@@ -1640,15 +1640,15 @@ components:
       description: A kind, the type of a CloudEvent, or a prefix with a trailing `*`.
       schema: {type: string, minLength: 1, pattern: '^[^*,;|]*\*?$'}
       example: agent.*
-    FilterSource: {name: source, in: query, description: This exact source., schema: {$ref: '#/components/schemas/Text', minLength: 1, maxLength: 512}}
-    FilterPrincipal: {name: principal, in: query, description: This exact principal., schema: {type: string, minLength: 1}}
+    FilterSource: {name: source, in: query, description: This exact source., schema: {$ref: '#/components/schemas/Text', minLength: 1, pattern: *notBlank, maxLength: 512}}
+    FilterPrincipal: {name: principal, in: query, description: This exact principal., schema: {type: string, minLength: 1, pattern: *notBlank}}
     FilterSubject:
       name: subject
       in: query
       description: This exact subject, also of an operation that was permitted, denied or held for approval.
-      schema: {$ref: '#/components/schemas/Text', minLength: 1, maxLength: 1024}
-    FilterActor: {name: actor, in: query, description: "This exact actor, which is the event's attribute `authid`.", schema: {$ref: '#/components/schemas/Text', minLength: 1, maxLength: 4096}}
-    FilterIdPrefix: {name: id_prefix, in: query, description: The beginning of the ID., schema: {$ref: '#/components/schemas/Text', minLength: 1, maxLength: 256}}
+      schema: {$ref: '#/components/schemas/Text', minLength: 1, pattern: *notBlank, maxLength: 1024}
+    FilterActor: {name: actor, in: query, description: "This exact actor, which is the event's attribute `authid`.", schema: {$ref: '#/components/schemas/Text', minLength: 1, pattern: *notBlank, maxLength: 4096}}
+    FilterIdPrefix: {name: id_prefix, in: query, description: The beginning of the ID., schema: {$ref: '#/components/schemas/Text', minLength: 1, pattern: *notBlank, maxLength: 256}}
     FilterVerdict:
       name: verdict
       in: query
@@ -1660,12 +1660,12 @@ components:
     FilterEventTimeTo: {name: event_time_to, in: query, description: "Like `time_to`, for the event's own time, or the entry's if it has none.", schema: {$ref: '#/components/schemas/Time'}}
     FilterCause: {name: cause, in: query, description: A sequence among the entry's causes., schema: {$ref: '#/components/schemas/Position'}}
     UserEvents: {name: user_events, in: query, description: "Only events outside workspace `system`, with their requests and denials.", schema: {type: boolean}}
-    FilterText: {name: text, in: query, description: "A part of the payload, in any case.", schema: {type: string, minLength: 1, maxLength: 1024}}
+    FilterText: {name: text, in: query, description: "A part of the payload, in any case.", schema: {type: string, minLength: 1, pattern: *notBlank, maxLength: 1024}}
     FilterWhere:
       name: where
       in: query
       description: A condition on a JSON payload. docs/API.md has the operators.
-      schema: {type: string, minLength: 1}
+      schema: {type: string, minLength: 1, pattern: *notBlank}
       example: data.pid > 100
     FilterOthers:
       name: others
@@ -1676,7 +1676,7 @@ components:
       name: person
       in: query
       description: A whole ID, name or email address in the actor, subject or payload. For any of several, separate them by newlines, or repeat the parameter.
-      schema: {type: string, minLength: 1, maxLength: 4096}
+      schema: {type: string, minLength: 1, pattern: *notBlank, maxLength: 4096}
 
   headers:
     ETag: {required: true, description: The value for `If-None-Match`., schema: {type: string}}
@@ -1812,7 +1812,7 @@ components:
 
   schemas:
     Count: {type: integer, format: int64, minimum: 0}
-    Position: {type: integer, format: int64, minimum: 0, maximum: 18446744073709551615}
+    Position: {type: integer, format: int64, minimum: 0, maximum: 9223372036854775807}
     Time: {type: string, format: date-time}
     Hash: {type: string, pattern: '^[0-9a-f]{64}$'}
     ChainId: {type: string, pattern: '^[0-9a-f]{32}$'}

@@ -2,7 +2,6 @@ package deletion
 
 import (
 	"context"
-	"math"
 	"net/http"
 	"slices"
 
@@ -85,7 +84,7 @@ func (s *Service) targetsOrRest(ctx context.Context, req *api.ErasureRequest) (n
 // GetErasures lists erasures.
 func (s *Service) GetErasures(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
-	to := q.Uint("to", math.MaxUint64)
+	to := q.Position("to")
 	if err := q.Done(); err != nil {
 		return nil, err
 	}

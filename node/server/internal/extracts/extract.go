@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -110,7 +109,7 @@ func (x *extraction) prepare(r *http.Request, v visibility.Visibility) (err erro
 	x.witnessed = q.Bool("witnessed")
 	consistency := q.Consistency()
 	from, to := q.Sequences()
-	x.previous = q.Uint("previous_size", math.MaxInt64)
+	x.previous = q.Position("previous_size")
 	if err := q.Done(); err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"time"
 
@@ -103,7 +102,7 @@ type SessionsJSON struct {
 func (s *Service) GetCalls(r *http.Request) (any, error) {
 	q := query.FromRequest(r)
 	// Only the page token uses Text: scans ignore it.
-	list := search.Listing{Filter: chain.Filter{Text: q.NonEmpty("session")}, From: q.Uint("from", math.MaxUint64), To: q.Uint("to", math.MaxUint64), Reverse: q.Bool("reverse")}
+	list := search.Listing{Filter: chain.Filter{Text: q.NonEmpty("session")}, From: q.Position("from"), To: q.Position("to"), Reverse: q.Bool("reverse")}
 	limit := int(cmp.Or(q.Uint("limit", search.MaxPage), search.DefaultPage))
 	calls := []callJSON{}
 	policies := make(policies)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math"
 	"net/http"
 
 	"github.com/exonode/exonode/api"
@@ -57,7 +56,7 @@ func (s *Service) ExplainPolicy(r *http.Request) (any, error) {
 	ctx := r.Context()
 	q := query.FromRequest(r)
 	past := q.Unread().Get("at") != ""
-	at := q.Uint("at", math.MaxUint64)
+	at := q.Position("at")
 	c := q.Consistency()
 	if err := q.Done(); err != nil {
 		return nil, err

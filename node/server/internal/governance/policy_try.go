@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"math"
 	"net/http"
 	"sync"
 	"time"
@@ -66,7 +65,7 @@ type tryChange struct {
 // The response has one JSON object per line, so that callers can show progress.
 func (s *Service) TryPolicy(w http.ResponseWriter, r *http.Request) error {
 	q := query.FromRequest(r)
-	to := q.Uint("to", math.MaxUint64)
+	to := q.Position("to")
 	c, err := s.readCandidate(r, q)
 	if err != nil {
 		return err

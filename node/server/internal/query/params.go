@@ -106,10 +106,14 @@ func (q *Params) Uint(name string, limit uint64) uint64 {
 	return n
 }
 
+// Position returns a position in the chain, or 0 if the parameter is absent. Positions fit a signed integer, as the OpenAPI
+// file says, since generated clients have no larger type.
+func (q *Params) Position(name string) uint64 { return q.Uint(name, math.MaxInt64) }
+
 // Sequence returns nil if the parameter is absent or empty.
 func (q *Params) Sequence(name string) *uint64 {
 	given := q.values.Get(name) != ""
-	n := q.Uint(name, math.MaxUint64)
+	n := q.Position(name)
 	if given {
 		return &n
 	}
@@ -119,8 +123,8 @@ func (q *Params) Sequence(name string) *uint64 {
 // Sequences returns the parameters from and to. The RPC accepts a range that ends before it starts, because programs
 // compute their ranges from heads that can be stale.
 func (q *Params) Sequences() (from, to uint64) {
-	from = q.Uint("from", math.MaxUint64)
-	to = q.Uint("to", math.MaxUint64)
+	from = q.Position("from")
+	to = q.Position("to")
 	if to != 0 && to < from {
 		q.Fail("to", "is less than from: the range ends before it starts", "swap the sequences, or omit one of them")
 	}
@@ -206,7 +210,7 @@ func (q *Params) protoValue(name string, kind protoreflect.Kind) protoreflect.Va
 // Consistency reads the parameters consistency and at_least.
 func (q *Params) Consistency() *exonodev1.Consistency {
 	level := q.Text("consistency")
-	sequence := q.Uint("at_least", math.MaxUint64)
+	sequence := q.Position("at_least")
 	switch level {
 	case "", "linearizable":
 		if sequence != 0 {
