@@ -9,6 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli/audit"
@@ -23,6 +26,11 @@ func (s *story) newApp(stdout, stderr io.Writer) *cli.App {
 		Printer: cli.Printer{Stdout: stdout, Stderr: stderr},
 		Stdin:   strings.NewReader(""), Version: "test",
 		Groups: []cli.Group{nodes.Group, audit.Group, clustercommands.Group, govern.Group},
+	}
+	a.Groups[0].Commands = func(a *cli.App) []*cobra.Command {
+		commands := nodes.Group.Commands(a)
+		s.commands.Store(a, commands[0])
+		return commands
 	}
 	a.Files.Now = s.now
 	return a
@@ -42,16 +50,31 @@ type spentApp struct {
 	week int
 }
 
-// releaseApps frees what the commands of earlier weeks refer to, such as a stopped node. Package cobra keeps each command
-// in a global map of completions, which does no harm in a process that runs only one.
+// releaseApps frees what the commands of earlier weeks refer to, such as a stopped node. Package cobra keeps each flag
+// that has completions in a global map, which does no harm in a process that runs only one command.
 func (s *story) releaseApps() {
 	ended := func(a spentApp) bool { return a.week < s.weeks }
 	for _, a := range s.spent {
-		if ended(a) {
-			*a.App = cli.App{}
+		if !ended(a) {
+			continue
+		}
+		*a.App = cli.App{}
+		if command, built := s.commands.LoadAndDelete(a.App); built {
+			for _, f := range flagsBelow(command.(*cobra.Command).Root()) {
+				*f = pflag.Flag{}
+			}
 		}
 	}
 	s.spent = slices.DeleteFunc(s.spent, ended)
+}
+
+// flagsBelow returns the flags of a command and of all its subcommands.
+func flagsBelow(cmd *cobra.Command) (all []*pflag.Flag) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { all = append(all, f) })
+	for _, sub := range cmd.Commands() {
+		all = append(all, flagsBelow(sub)...)
+	}
+	return all
 }
 
 // result is what a command has left behind.

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -73,6 +74,8 @@ type story struct {
 	// files counts the calls of newFile.
 	files int
 	spent []spentApp
+	// commands has one command of each *cli.App's tree, for releaseApps.
+	commands sync.Map
 
 	parts        []part
 	cluster      *cluster
