@@ -174,11 +174,27 @@ func certificateOf(req *exonodev1.IssueTokenRequest) (*x509.Certificate, error) 
 
 // RevokeToken implements exonodev1connect.AccessServiceHandler.
 func (s *Service) RevokeToken(ctx context.Context, req *exonodev1.RevokeTokenRequest) (*exonodev1.RevokeTokenResponse, error) {
-	if seq, err := s.Node.RevokeExpired(ctx, s.Reader.Caller(ctx), req.GetTokenId()); seq != 0 || err != nil {
-		return &exonodev1.RevokeTokenResponse{Sequence: seq}, err
-	}
-	seq, err := s.seal(ctx, catalog.AuthTokenRevoke{TokenID: req.GetTokenId()})
+	seq, err := s.revokeToken(ctx, req.GetTokenId())
 	return &exonodev1.RevokeTokenResponse{Sequence: seq}, err
+}
+
+func (s *Service) revokeToken(ctx context.Context, id string) (uint64, error) {
+	caller := s.Reader.Caller(ctx)
+	if seq, err := s.Node.RevokeExpired(ctx, caller, id); seq != 0 || err != nil {
+		return seq, err
+	}
+	seq, refusal := s.seal(ctx, catalog.AuthTokenRevoke{TokenID: id})
+	if api.CodeOf(refusal) != api.NotFound {
+		return seq, refusal
+	}
+	// The leader may have just dropped the token as expired, which this node didn't know yet.
+	if _, err := s.Reader.AwaitConsistency(ctx, nil); err != nil {
+		return 0, err
+	}
+	if seq, err := s.Node.RevokeExpired(ctx, caller, id); seq != 0 || err != nil {
+		return seq, err
+	}
+	return 0, refusal
 }
 
 // RegisterKey implements exonodev1connect.AccessServiceHandler.
