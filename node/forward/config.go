@@ -31,7 +31,7 @@ const (
 	minSize = 1024
 	// defaultBatch is the default of the setting batch, except for webhooks and HTTP.
 	defaultBatch = "100"
-	// withRedactions ends the Settings of a destination that gets redactions.
+	// withRedactions ends the Settings of a destination that asks for redactions in so many words.
 	withRedactions = "+redactions"
 )
 
@@ -239,11 +239,12 @@ func (d *Destination) configure(s *settings) (err error) {
 	if d.format.payloads, err = s.boolean("payloads", true); err != nil {
 		return err
 	}
-	if d.redactions, err = s.boolean("redactions", false); err != nil {
+	unredactable := checkRedactable(d.selection.Filter())
+	if d.redactions, err = s.boolean("redactions", unredactable == nil); err != nil {
 		return err
 	}
-	if err := checkRedactable(d.selection.Filter()); err != nil && d.redactions {
-		return err
+	if d.redactions && unredactable != nil {
+		return unredactable
 	}
 	if size, ok := s.values["max-size"]; ok {
 		if d.format.limit, err = strconv.Atoi(size); err != nil || d.format.limit < minSize {
@@ -272,7 +273,7 @@ func (d *Destination) configure(s *settings) (err error) {
 		}
 		digested = append(digested, d.variant...)
 		d.Settings = fmt.Sprintf("%.8x", sha256.Sum256(digested))
-		if d.redactions {
+		if d.redactions && s.values["redactions"] != "" { // an upgrade must not look like a change of the settings
 			d.Settings += withRedactions
 		}
 		return nil

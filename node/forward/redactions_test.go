@@ -31,7 +31,8 @@ func TestRedactionsOfOwnEntries(t *testing.T) {
 	c.add("mine.view", "{}") // 4
 	c.redact(4)
 	for settings, want := range map[string]string{
-		"filter: {kind: mine.*}":                                   "[0 4]",
+		"filter: {kind: mine.*}":                                   "[0 2 4 5]",
+		"filter: {kind: mine.*}, redactions: false":                "[0 4]",
 		"filter: {kind: mine.*}, redactions: true":                 "[0 2 4 5]",
 		"filter: {kind: mine.*}, redactions: true, batch: 1":       "[0 2 4 5]",
 		"filter: {kind: mine.*}, redactions: yes, payloads: false": "[0 2 4 5]",
