@@ -18,6 +18,9 @@ type BackupReport struct {
 	KeepSeconds float64 `json:"keep_seconds,omitempty"`
 	// Ended means that no more backups will go to Location. Such a report counts as no backup.
 	Ended bool `json:"ended,omitempty"`
+	// DeletedBefore, with Ended, says that the backups which were made before that time are deleted: those in Location, or
+	// the single backups if that is empty.
+	DeletedBefore time.Time `json:"deleted_before,omitzero"`
 	// Ephemeral says where the backup is, such as "in memory (tmpfs)", if it won't outlast a restart or its container.
 	Ephemeral string `json:"ephemeral,omitempty"`
 	// Findings is nil unless the backup follows the chain, and its writer is newer than 0.4.0. Problem then repeats them.
@@ -42,6 +45,8 @@ type BackupFindings struct {
 	Risk string `json:"risk,omitempty"`
 	// Obstacle says why the writer can't be expected to delete any series in time.
 	Obstacle string `json:"obstacle,omitempty"`
+	// Replicated is set if the store copies the series to a place where the writer can't delete them.
+	Replicated bool `json:"replicated,omitempty"`
 }
 
 // BackupSeries is a full backup with the parts that continue it.

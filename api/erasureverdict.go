@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"github.com/exonode/exonode/internal/text/plural"
+)
 
 // ErasureOutcome is the state that every view of an erasure begins with.
 type ErasureOutcome string
@@ -45,16 +49,29 @@ type ErasureSearch struct {
 	// Others counts the entries to erase whose subject isn't the searched person, and OtherSubjects their different subjects.
 	Others        int `json:"others,omitempty"`
 	OtherSubjects int `json:"other_subjects,omitempty"`
-	// Omitted counts the entries that name the person, but that the filter others left out.
+	// Omitted counts the entries that name the person and have a payload, but that other filters left out.
 	Omitted int `json:"omitted,omitempty"`
 	// Undecided counts the entries that the filters couldn't decide.
 	Undecided int `json:"undecided,omitempty"`
 	// NearMisses counts the similar spellings that the search didn't match.
 	NearMisses int `json:"near_misses,omitempty"`
-	// InHeaders counts the entries that have a part of a searched name in their ID, source or extensions.
-	InHeaders int `json:"in_headers,omitempty"`
+	// InHeaders counts the entries that have a part of a searched name in a field that stays, apart from the actor and the
+	// subject. InFields names those fields, as in "ID or source".
+	InHeaders int    `json:"in_headers,omitempty"`
+	InFields  string `json:"in_fields,omitempty"`
+	// Partial is set if the caller may not read all entries that could name the person, so that Omitted may be too low.
+	Partial bool `json:"partial,omitempty"`
 	// InReason is 1 if the erasure's reason has a part of a searched name.
 	InReason int `json:"in_reason,omitempty"`
+}
+
+// OthersUnchosen returns the error for an erasure that would take entries about someone else, without saying so.
+func OthersUnchosen(s ErasureSearch) *Error {
+	return &Error{
+		Code: BadField, Field: "others",
+		Message: "nothing was erased: the selection has " + plural.Long(s.Others, "entry") + " about someone or something else",
+		Hint:    "set the filter others to include, to erase those too; or select by person, with others set to omit",
+	}
 }
 
 // ErasureConfirmation is the answer of ErasuresPath/NUMBER/confirmation.

@@ -109,7 +109,7 @@ var filterFields = []FilterField{
 	},
 	{
 		Name: "others", Flag: "others",
-		Help:  "with --person, a `choice` for the entries whose subject is someone or something else: omit, or only",
+		Help:  "with --person, a `choice` for the entries whose subject is someone or something else: omit, only, or include",
 		value: func(f *chain.Filter) any { return &f.Others },
 	},
 }

@@ -67,7 +67,8 @@ func (l *load) eraseActors(cl *connection) {
 // erase erases the events of an actor, and waits for the result.
 func (l *load) erase(cl *connection, actor string) {
 	l.change(cl, history.Op{Kind: history.Erase, Names: history.Names{Actor: actor}}, func(ctx context.Context, op *history.Op) error {
-		e, err := cl.Erase(ctx, api.ErasureRequest{Selection: map[string]string{"actor": actor}, AllWorkspaces: true, Reason: reason})
+		selection := map[string]string{"actor": actor, "others": "include"}
+		e, err := cl.Erase(ctx, api.ErasureRequest{Selection: selection, AllWorkspaces: true, Reason: reason})
 		if api.CodeOf(err) == api.NotFound { // this too claims that nothing is left
 			return nil
 		}

@@ -27,12 +27,12 @@ type PlacedHold struct {
 	// Sequence is that of the chain.hold entry, or 0 for a preview.
 	Sequence uint64       `json:"sequence"`
 	Covers   HoldCoverage `json:"covers"`
-	// Listed is set if the hold lists its entries, and so covers no later ones. Added of them are new.
+	// Listed is set if the hold lists the entries that match now. Added of them are new.
 	Listed bool   `json:"listed,omitempty"`
 	Added  uint64 `json:"added,omitempty"`
 	// Gone counts the matching entries whose payloads were gone before the list could keep them.
 	Gone uint64 `json:"gone,omitempty"`
-	// Undecided counts the entries that the filters couldn't decide. The list leaves them out.
+	// Undecided counts the entries that the filters couldn't decide. The list has them too.
 	Undecided uint64 `json:"undecided,omitempty"`
 	// Hints point out filters that were probably not meant. Notes say what the hold keeps. Both are for people.
 	Hints []string `json:"hints,omitempty"`
@@ -42,9 +42,9 @@ type PlacedHold struct {
 	NameWarning string   `json:"name_warning,omitempty"`
 }
 
-// PlaceHold places a legal hold on any selection. If that has only the filters of a Hold, the hold covers later entries too.
-// Otherwise it lists the entries that match now, with their copies in requests and calls. That needs rules version 7, and
-// the right to read every entry that could match.
+// PlaceHold places a legal hold on any selection. It covers later matches too, unless the selection has an end. With other
+// filters than those of a Hold, it lists the entries that match now, with their copies in requests and calls. That needs at
+// least one match, and the right to read every entry that could match.
 //
 // It reads every entry concerned. Give the context a deadline that allows for that.
 func (c *Client) PlaceHold(ctx context.Context, r HoldRequest) (PlacedHold, error) {

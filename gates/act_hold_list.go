@@ -59,6 +59,14 @@ func (s State) ListingHold(seq uint64) *Hold {
 	return nil
 }
 
+// WithListed returns the state as it would be if an active hold listed further entries, which are in ascending order.
+func (s State) WithListed(id string, entries []uint64) State {
+	if listed := s.ListedBy(id); listed != nil && len(entries) > 0 {
+		s.setList(id, seqlist.Union(listed, entries))
+	}
+	return s
+}
+
 // RoomToList returns how many more entries a principal's holds can list.
 func (s State) RoomToList(principal string) int {
 	room := MaxOperatorsListed

@@ -109,6 +109,7 @@ func openEventParts(p networkParts, largeCommands func() bool, committed func(ti
 	})
 	tokens := openTokens(p.net, store)
 	access := newAccess(store, tokens)
+	var actions *acts.Acts // they need the pipeline
 	pipeline := pipeline.New(pipeline.Config{
 		NodeID:   p.id,
 		Log:      p.host,
@@ -121,6 +122,7 @@ func openEventParts(p networkParts, largeCommands func() bool, committed func(ti
 		RecordContext: func(ctx context.Context, seq uint64) (chain.Record, error) {
 			return reads.RecordOrHeader(ctx, store.read(ctx), seq)
 		},
+		CheckUnheld:   func(ctx context.Context, r *chain.Record) error { return actions.CheckUnheld(ctx, r) },
 		Clock:         clocks.Time,
 		Steady:        clocks.Steady,
 		Limits:        p.cfg.Limits,
@@ -138,7 +140,7 @@ func openEventParts(p networkParts, largeCommands func() bool, committed func(ti
 		Pipeline: pipeline,
 		ChainID:  p.cfg.Cluster.Genesis.ChainID,
 	})
-	acts := acts.New(acts.Config{
+	actions = acts.New(acts.Config{
 		NodeID:            p.id,
 		Chain:             actChain{reader},
 		Pipeline:          pipeline,
@@ -146,11 +148,12 @@ func openEventParts(p networkParts, largeCommands func() bool, committed func(ti
 		Leader:            p.members.Leader,
 		Clock:             p.faults.Now,
 		Check:             access.Recheck,
+		Matcher:           server.NewMatcher,
 		Refused:           access.RecordRefusedAct,
 		KubernetesAccount: p.cfg.API.KubernetesAccount,
 		Storage:           p.net.storageWithLeader,
 	})
-	return eventParts{networkParts: p, clocks: clocks, tokens: tokens, access: access, pipeline: pipeline, reader: reader, acts: acts}
+	return eventParts{networkParts: p, clocks: clocks, tokens: tokens, access: access, pipeline: pipeline, reader: reader, acts: actions}
 }
 
 // clusterParts adds the parts that change the cluster's members and sign its checkpoints.
@@ -249,6 +252,7 @@ func newLeadership(p backgroundParts) *leadership {
 		checkpoints: p.notary.checkpoints,
 		planner:     p.planner,
 		acts:        p.acts,
+		upkeep:      p.upkeep,
 		webhook:     p.webhook,
 		forwarder:   p.forwarder,
 		slowDisk:    newSlowDisk(p.planner, p.net.trans),

@@ -132,7 +132,9 @@ func TestPreviewsAgreeWithWhatIsDeleted(t *testing.T) {
 		c.record(8, "bill.send", "patient/1", 0)
 		c.deletes(1, "POST /v1/erasures", `{"selection":{"subject":"staff/2"},"reason":"test"}`)
 		c.do(nil, "RedactionService/PlaceHold", `{"id":"charts","selection":{"kind":"chart.*"},"reason":"test"}`)
-		c.do(nil, "RedactionService/PlaceHold", `{"id":"patient","selection":{"subject":"patient/1"},"reason":"test"}`)
+		var now api.Erasure
+		c.do(&now, "POST /v1/erasure-preview", `{"selection":{"subject":"patient/1"}}`)
+		c.do(nil, "RedactionService/PlaceHold", `{"id":"patient","selection":{"subject":"patient/1","to":"%d"},"reason":"test"}`, now.Size)
 		c.record(1, "login.ok", "patient/1", 0)
 		c.deletes(1, "POST /v1/erasures", `{"selection":{"subject":"patient/1"},"reason":"test"}`)
 		c.closeFor(100 * day)

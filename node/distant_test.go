@@ -60,7 +60,8 @@ func TestQuestionsWaitForFewRoundTrips(t *testing.T) {
 			{"a payload search", func() int { return n.listed("subject=plain&text=needle") }, count, 2, 3},
 			{"an extract", func() int { return n.extracted("subject=plain") }, count, 2, 3},
 			{"a preview by subject", preview(`{"selection":{"subject":"plain"}}`), count, 1, 3},
-			{"a preview by text", preview(`{"selection":{"subject":"plain","text":"needle"}}`), count, 2, 3},
+			// A second search, of headers, counts what the text leaves of the subject.
+			{"a preview by text", preview(`{"selection":{"subject":"plain","text":"needle"}}`), count, 3, 3},
 			{"a preview by sequences", preview(fmt.Sprintf(`{"sequences":%s}`, named)), count, 1, 3},
 			{"a preview of events with causes", preview(`{"selection":{"subject":"caused"}}`), count, 2, 4},
 			{"a preview of requests", preview(`{"selection":{"subject":"asks"}}`), n.requests, 2, 4},

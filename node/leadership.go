@@ -35,6 +35,7 @@ type leadership struct {
 	checkpoints *checkpoints.Service
 	planner     *planner
 	acts        *acts.Acts
+	upkeep      *upkeep
 	webhook     *webhook.Sender
 	forwarder   *forward.Forwarder
 	slowDisk    *slowDisk

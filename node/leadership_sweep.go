@@ -36,6 +36,14 @@ type sweeper struct {
 	due      int64
 	sweeping bool
 	attempts int
+
+	// proposed has the policies of the pending amendments, by request. Expiry waits for the request awaited, unless that is 0.
+	proposed map[uint64]*gates.Policy
+	awaited  uint64
+	// crowded is the hold whose later matches have cut the last sweep short, or "".
+	crowded string
+	// failure is why the last plan couldn't find out what must stay, or nil.
+	failure error
 }
 
 func (l *leadership) runSweeps(ctx context.Context) {
@@ -44,6 +52,7 @@ func (l *leadership) runSweeps(ctx context.Context) {
 		s.done = sweeps[len(sweeps)-1]
 	}
 	defer l.checkpoints.AdvanceTo(0)
+	defer l.upkeep.keeping.Store(nil)
 	tick := cmp.Or(l.cfg.Checkpoints.Interval, checkpoints.DefaultInterval)
 	for {
 		pause := tick
@@ -52,6 +61,7 @@ func (l *leadership) runSweeps(ctx context.Context) {
 			l.log.Warn("failed to let payloads expire; will retry", "error", err)
 			pause = sweepAgain
 		}
+		l.upkeep.keeping.Store(new(s.problems(ctx, l.store.view().Gates())))
 		if !wait.For(ctx, pause) {
 			return
 		}
@@ -72,17 +82,36 @@ func (s *sweeper) step(ctx context.Context) error {
 		s.checkpoints.AdvanceTo(s.due)
 	}
 	if s.due == 0 || state.Covered() < s.due {
-		return nil
+		return s.failure
 	}
-	if sweep := state.NextSweep(); sweep != nil && s.sweeping {
-		if err := s.commit(ctx, sweep); err != nil {
-			return err
-		}
-		s.done = sweep
-		s.log.Info("swept expired payloads", "clock", time.Unix(0, sweep.Clock).UTC())
-	}
+	sweeping := s.sweeping
 	s.due = 0
 	s.sweeping = false
+	if !sweeping {
+		return nil
+	}
+	return s.sweep(ctx)
+}
+
+// sweep commits the sweep that is allowed now, if there is one.
+func (s *sweeper) sweep(ctx context.Context) (err error) {
+	state := s.store.view().Gates()
+	sweep := state.NextSweep()
+	if sweep == nil {
+		return nil
+	}
+	if sweep, err = s.sparing(ctx, state, sweep); err != nil {
+		return err
+	}
+	// That may have taken long. The fold notices a new hold, but not a new request for a longer period.
+	if s.awaited, err = s.longerPeriod(ctx, s.store.view().Gates()); err != nil || s.awaited != 0 {
+		return err
+	}
+	if err := s.commit(ctx, sweep); err != nil {
+		return err
+	}
+	s.done = sweep
+	s.log.Info("swept expired payloads", "clock", time.Unix(0, sweep.Clock).UTC())
 	return nil
 }
 
@@ -90,18 +119,40 @@ func (s *sweeper) step(ctx context.Context) error {
 func (s *sweeper) plan(ctx context.Context, view *fsm.View) {
 	state := view.Gates()
 	now := s.clocks.Time().UnixNano()
-	policy := state.Policy()
-	next := state.SweepAt(policy, view.Head().Size, now)
-	_, jumped := state.Jump()
-	if !jumped && (loosens(s.done, next) || now-s.done.Clock >= int64(sweepEvery(policy))) {
-		s.sweeping = addsTo(s.store.read(ctx), view.Expiry(), s.done, next)
-		if !s.sweeping {
-			s.done = next
-		}
-	}
+	s.sweeping, s.failure = s.isDue(ctx, view, now)
 	if s.sweeping || now-state.Paced() >= int64(heartbeatEvery) {
 		s.due = now
 	}
+}
+
+// isDue reports whether a sweep at a time would let a payload expire that nothing should keep.
+func (s *sweeper) isDue(ctx context.Context, view *fsm.View, now int64) (_ bool, err error) {
+	state := view.Gates()
+	if s.awaited, err = s.longerPeriod(ctx, state); err != nil {
+		return false, err
+	}
+	policy := state.Policy()
+	next := state.SweepAt(policy, view.Head().Size, now)
+	if _, jumped := state.Jump(); jumped || s.awaited != 0 {
+		return false, nil
+	}
+	if !loosens(s.done, next) && now-s.done.Clock < int64(sweepEvery(policy)) {
+		return false, nil
+	}
+	adds := func() bool { return addsTo(s.store.read(ctx), view.Expiry(), s.done, next) }
+	due := adds()
+	if due { // only now is it worth searching for the later matches of holds
+		if next, err = s.sparing(ctx, state, next); err != nil {
+			return false, err
+		}
+		due = adds()
+	} else {
+		s.crowded = ""
+	}
+	if !due {
+		s.done = next
+	}
+	return due, nil
 }
 
 func (s *sweeper) commit(ctx context.Context, sweep *chain.Sweep) error {

@@ -68,6 +68,10 @@ func addsTo(ledger scanner, expired *chain.Expiry, done, next *chain.Sweep) bool
 	if fresh {
 		return false
 	}
+	// done may have been cut short, before entries that were already due.
+	if finds(chain.Filter{TimeTo: latestCutoff(done)}, min(done.Size, next.Size), next.Size) {
+		return true
+	}
 	for _, seq := range done.Open {
 		if _, open := slices.BinarySearch(next.Open, seq); open {
 			continue
@@ -78,4 +82,13 @@ func addsTo(ledger scanner, expired *chain.Expiry, done, next *chain.Sweep) bool
 		}
 	}
 	return false
+}
+
+// latestCutoff returns the time before which a sweep covers any entry. It is at least 1, since 0 means no limit to a filter.
+func latestCutoff(s *chain.Sweep) int64 {
+	latest := int64(1)
+	for _, rule := range s.Rules {
+		latest = max(latest, rule.Before)
+	}
+	return latest
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/operations"
+	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/internal/standby"
 	"github.com/exonode/exonode/node/nodeapi"
 )
@@ -151,8 +152,30 @@ func (o *operator) AskMembers(ctx context.Context, status *nodeapi.Status) {
 	o.askMembers(ctx, status)
 	status.Upkeep = o.upkeep.lists(ctx)
 	if status.Upkeep != nil {
-		status.Upkeep.PolicyGaps = operations.GapsInForce(o.store.view().Gates())
+		state := o.store.view().Gates()
+		status.Upkeep.PolicyGaps = append(operations.GapsInForce(state), unguardedDeletions(state)...)
+		if keeping := o.upkeep.keeping.Load(); keeping != nil {
+			status.Upkeep.Keeping = *keeping
+		}
 	}
+}
+
+// unguardedDeletions offers the second person that a policy from an earlier release may lack.
+func unguardedDeletions(state gates.State) []operations.Gap {
+	policy := state.Policy()
+	if policy == nil || state.Open() || policyfile.AmendedAlone(policy) {
+		return nil
+	}
+	unguarded := policyfile.UnguardedIn(policy)
+	if len(unguarded) == 0 {
+		return nil
+	}
+	return []operations.Gap{{
+		Name:    unguarded[0],
+		Problem: "one person alone can " + unguarded.Actions(),
+		Remedy: "To require a second person, save the output of `exonode policy show`, and pass that file to `exonode policy amend`. " +
+			"To keep it as it is, first add these overrides: " + unguarded.Overrides("warn") + ".",
+	}}
 }
 
 // askMembers takes at most askFor.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/exonode/exonode/gates"
@@ -30,6 +31,8 @@ type upkeep struct {
 	undelivered *undelivered.Tracker
 	metrics     *upkeepMetrics
 	askNode     memberCall[struct{}, runout.Node]
+	// keeping has the sweeper's problems while this node leads.
+	keeping atomic.Pointer[[]nodeapi.KeepingProblem]
 
 	mu sync.Mutex // guards the fields below
 	// reported has what the other members have said of themselves, by node ID. They were asked at askedAt.

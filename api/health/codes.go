@@ -70,7 +70,7 @@ const (
 	CodeMemoryLow          Code = "memory_low"
 )
 
-// The archive and expiry.
+// The archive, expiry and legal holds.
 const (
 	CodeArchiveUnavailable Code = "archive_unavailable"
 	CodeArchiveObject      Code = "archive_object"
@@ -80,6 +80,8 @@ const (
 	CodeArchiveNotSet      Code = "archive_not_set"
 	CodeArchiveProblem     Code = "archive_problem"
 	CodeExpiryPaused       Code = "expiry_paused"
+	CodeExpiryWaits        Code = "expiry_waits"
+	CodeHoldIncomplete     Code = "hold_incomplete"
 )
 
 // Backups.
@@ -148,7 +150,7 @@ func Codes() []Code {
 		CodeDamagedEntries, CodeFilesRepaired, CodeRejoining, CodeDiskLow, CodeSnapshotFailing, CodeCompressionFailing,
 		CodeDataEphemeral, CodeMemoryLow,
 		CodeArchiveUnavailable, CodeArchiveObject, CodeArchiveHistory, CodeArchiveErasure, CodeArchiveOwner, CodeArchiveNotSet,
-		CodeArchiveProblem, CodeExpiryPaused,
+		CodeArchiveProblem, CodeExpiryPaused, CodeExpiryWaits, CodeHoldIncomplete,
 		CodeBackupMissing, CodeBackupOverdue, CodeBackupUnrestorable, CodeBackupOtherLedger, CodeBackupNotDeleted, CodeBackupAtRisk,
 		CodeForwardFailing, CodeForwardLagging, CodeForwardTooLarge, CodeForwardSkipped, CodeForwardFraming, CodeForwardDiffers, CodeForwardUnknown,
 		CodeFileUnusable, CodeSourceUnreadable, CodeWebhookFailing,

@@ -30,6 +30,7 @@ var rules = []func(*cluster) []Problem{
 	warnings,
 	clocks,
 	expiry,
+	keeping,
 	snapshots,
 	disks,
 	archives,

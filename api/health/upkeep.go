@@ -55,6 +55,22 @@ func policyGaps(c *cluster) (out []Problem) {
 	return out
 }
 
+// keeping reports what the leader says about expiry and legal holds.
+func keeping(c *cluster) (out []Problem) {
+	for _, k := range c.upkeep().GetKeeping() {
+		severity := Notice
+		if k.GetWarning() {
+			severity = Warning
+		}
+		text := k.GetProblem()
+		if k.GetHold() != "" {
+			text += fmt.Sprintf(" (hold %q)", k.GetHold())
+		}
+		out = append(out, Problem{Code(k.GetCode()), severity, "", text, k.GetRemedy()})
+	}
+	return out
+}
+
 // shortened returns the first problems of a list that has a name in the JSON of `exonode status`.
 func shortened(all []Problem, name string) []Problem {
 	if len(all) <= mostListed+1 {

@@ -208,7 +208,7 @@ func (l *Lab) prepare(ctx context.Context) error {
 
 // initialise creates the cluster file and the credentials.
 func (l *Lab) initialise(ctx context.Context) error {
-	args := []string{"init", "--out", l.ClusterFile(), "--environment", l.cfg.Environment, "--name", "lab", "--credentials", l.Credentials()}
+	args := []string{"init", "--out", l.ClusterFile(), "--environment", l.cfg.Environment, "--name", "lab", "--erasable-names=false", "--credentials", l.Credentials()}
 	if l.cfg.Principals && !l.cfg.PolicyPrincipals {
 		args = append(args, "--principals")
 	}

@@ -32,7 +32,7 @@ var onlyRead = []string{
 	"check --cluster", "cluster join --cluster", "cluster rotate-secret --cluster", "serve --cluster",
 	"check --hooks", "dev --hooks", "serve --hooks",
 
-	"anchor URL|DIRECTORY", "anchor verify URL|DIRECTORY", "audit verify DIR", "backup unfollow LOCATION", "backup verify BACKUP",
+	"anchor URL|DIRECTORY", "anchor verify URL|DIRECTORY", "audit verify DIR", "backup deleted LOCATION", "backup unfollow LOCATION", "backup verify BACKUP",
 	"chaos corrupt FILE", "evidence verify FILE", "key register FILE", "key vouch KEYFILE", "monitor URL|DIRECTORY",
 	"policy amend FILE", "policy check FILE", "policy diff FILE", "policy explain FILE", "policy try FILE", "receipt verify FILE",
 	"restore BACKUP", "token register FILE",

@@ -190,6 +190,7 @@ func (c *markedCluster) addErasures(t *testing.T) {
 	submit := func(workspace, subject string) string {
 		ack, err := submitter.Append(t.Context(), chain.Event{
 			Workspace: workspace, Source: "shop", Kind: "shop.note", Subject: subject, Payload: []byte("{}"),
+			ID: workspace + "/" + subject, // it outlasts the erasure
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -45,7 +45,7 @@ func Compare(from, to *gates.Policy) []Difference {
 		d := &differences[i]
 		d.FromWords = was.words[d.Path]
 		d.ToWords = is.words[d.Path]
-		if d.Path == "erasable_names" && !to.ErasableNames { // a file turns it off just by lacking the line
+		if d.Path == "erasable_names" && !to.ErasableNames {
 			d.ToWords = "false: the actors and subjects of new events can never be erased"
 		}
 	}

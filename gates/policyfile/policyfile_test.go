@@ -222,7 +222,7 @@ approvals:
 		return lines
 	}
 	if diff := cmp.Diff([]string{
-		"line 1: environment: as in version 0.1, an operator can redact without approval: add the override {kind: chain.redact, at_least: escalate}",
+		"line 1: environment: the file lets an operator redact without approval, so `exonode init` and `exonode policy amend` add the override {kind: chain.redact, at_least: escalate}",
 		"line 3: overrides[0]: shel.exec is not a built-in kind: its events are refused until it is registered with a gate. " +
 			"To make them wait for approval, replace this override with an approval for the kind. Did you mean shell.exec?",
 		"line 6: overrides[3]: artifact.stored is not a built-in kind: this item applies once it is registered. Did you mean artifact.store?",

@@ -103,7 +103,7 @@ func protects(document item) bool {
 // built-in policy.
 func (r *reader) doubtRedactions(p *gates.Policy) {
 	if redactsAsInFirstVersion(p) {
-		r.doubtOf("environment", fmt.Sprintf("as in version 0.1, an operator can redact without approval: add the override {kind: %s, at_least: escalate}", chain.RedactKind))
+		r.doubtOf("environment", fmt.Sprintf("the file lets an operator redact without approval, so `exonode init` and `exonode policy amend` add the override {kind: %s, at_least: escalate}", chain.RedactKind))
 	}
 }
 

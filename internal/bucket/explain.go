@@ -24,17 +24,19 @@ var ErrFrozen = errors.New("the object is in cold storage")
 type operation struct{ verb, needs string }
 
 var (
-	reading         = operation{"read", "s3:GetObject and s3:ListBucket"}
-	listing         = operation{"list", "s3:ListBucket"}
-	writing         = operation{"write", "s3:PutObject"}
-	locking         = operation{"write and lock", "s3:PutObject, s3:PutObjectRetention and s3:GetBucketObjectLockConfiguration"}
-	listingVersions = operation{"list the versions of", "s3:ListBucketVersions"}
-	dropping        = operation{"delete old versions of", "s3:DeleteObjectVersion, and on MinIO s3:DeleteObject"}
-	deleting        = operation{"delete", "s3:DeleteObjectVersion or s3:DeleteObject"}
-	listingUploads  = operation{"list the unfinished uploads of", "s3:ListBucketMultipartUploads"}
-	aborting        = operation{"abort an unfinished upload of", "s3:AbortMultipartUpload"}
-	readingLocks    = operation{"read the Object Lock of", "s3:GetBucketObjectLockConfiguration"}
-	readingRules    = operation{"read the lifecycle rules of", "s3:GetLifecycleConfiguration"}
+	reading          = operation{"read", "s3:GetObject and s3:ListBucket"}
+	listing          = operation{"list", "s3:ListBucket"}
+	writing          = operation{"write", "s3:PutObject"}
+	locking          = operation{"write and lock", "s3:PutObject, s3:PutObjectRetention and s3:GetBucketObjectLockConfiguration"}
+	listingVersions  = operation{"list the versions of", "s3:ListBucketVersions"}
+	dropping         = operation{"delete old versions of", "s3:DeleteObjectVersion, and on MinIO s3:DeleteObject"}
+	deleting         = operation{"delete", "s3:DeleteObjectVersion or s3:DeleteObject"}
+	listingUploads   = operation{"list the unfinished uploads of", "s3:ListBucketMultipartUploads"}
+	aborting         = operation{"abort an unfinished upload of", "s3:AbortMultipartUpload"}
+	readingLocks     = operation{"read the Object Lock of", "s3:GetBucketObjectLockConfiguration"}
+	readingHold      = operation{"read the legal hold of", "s3:GetObjectLegalHold"}
+	readingRetention = operation{"read the retention of", "s3:GetObjectRetention"}
+	readingRules     = operation{"read the lifecycle rules of", "s3:GetLifecycleConfiguration"}
 )
 
 // explain adds the object, the cause and the remedy to an error. It returns nil for nil.

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/replication"
 
 	"github.com/exonode/exonode/internal/host/hostinfo"
 )
@@ -19,6 +21,8 @@ type Terms interface {
 	Lifecycle(ctx context.Context, folder string) ([]Rule, error)
 	// Lock returns what protects an object from Destroy. It fails if the store may have locks, but doesn't show them.
 	Lock(ctx context.Context, name string) (Lock, error)
+	// Replicated reports whether the store copies an object to a place that Destroy may not reach.
+	Replicated(ctx context.Context, name string) (bool, error)
 	// MayDestroy returns an error that wraps fs.ErrPermission if the store would refuse every Destroy.
 	MayDestroy(ctx context.Context) error
 	// FoldersWithVersions returns those folders at the top that are wanted, and in which any version of an object
@@ -37,7 +41,7 @@ type Lock struct {
 	Period time.Duration
 }
 
-// Lock implements Terms. The object's headers and the bucket's settings each need a permission, and either will do.
+// Lock implements Terms. An object's headers omit a lock that the caller may not read, so their silence proves nothing.
 func (s *S3) Lock(ctx context.Context, name string) (lock Lock, _ error) {
 	info, err := s.head(ctx, name)
 	if err != nil {
@@ -48,40 +52,99 @@ func (s *S3) Lock(ctx context.Context, name string) (lock Lock, _ error) {
 	if info.VersionID == "" && lock.Until.IsZero() {
 		return lock, nil // only versions can be locked
 	}
-	lock.Period, err = s.defaultRetention(ctx)
-	if lock.Until.IsZero() {
-		if lock.Period > 0 {
-			lock.Until = info.LastModified.Add(lock.Period)
-		}
+	var enabled bool
+	enabled, lock.Period, err = s.defaultRetention(ctx)
+	switch {
+	case err != nil && lock.Until.IsZero():
 		return lock, s.explain(readingLocks, "", err)
-	}
-	if err != nil {
+	case err != nil:
 		lock.Period = lock.Until.Sub(info.LastModified)
+	case !enabled && lock.Until.IsZero():
+		return lock, nil
 	}
-	return lock, nil
+	if !lock.Hold {
+		if lock.Hold, err = s.legalHold(ctx, name); err != nil {
+			return lock, err
+		}
+	}
+	if lock.Until.IsZero() {
+		lock.Until, err = s.retainedUntil(ctx, name)
+	}
+	return lock, err
 }
 
-// defaultRetention returns how long the bucket locks each new object.
-func (s *S3) defaultRetention(ctx context.Context) (time.Duration, error) {
+// isAbsent reports whether an error says that there is no such setting, or that the store has none at all.
+func isAbsent(err error) bool {
+	answer := minio.ToErrorResponse(err)
+	return answer.StatusCode == http.StatusNotFound || answer.StatusCode == http.StatusNotImplemented ||
+		answer.Code == "NoSuchObjectLockConfiguration" // MinIO sends it with the status 400
+}
+
+// legalHold reports whether an object has a legal hold.
+func (s *S3) legalHold(ctx context.Context, name string) (bool, error) {
+	var status *minio.LegalHoldStatus
+	err := s.persist(ctx, func() (err error) {
+		status, err = s.core.GetObjectLegalHold(ctx, s.bucket, s.prefix+name, minio.GetObjectLegalHoldOptions{})
+		return err
+	})
+	if isAbsent(err) {
+		return false, nil
+	}
+	return status != nil && *status == minio.LegalHoldEnabled, s.explain(readingHold, name, err)
+}
+
+// retainedUntil returns the end of an object's retention, or zero.
+func (s *S3) retainedUntil(ctx context.Context, name string) (time.Time, error) {
+	var until *time.Time
+	err := s.persist(ctx, func() (err error) {
+		_, until, err = s.core.GetObjectRetention(ctx, s.bucket, s.prefix+name, "")
+		return err
+	})
+	if isAbsent(err) {
+		return time.Time{}, nil
+	}
+	if err != nil || until == nil {
+		return time.Time{}, s.explain(readingRetention, name, err)
+	}
+	return *until, nil
+}
+
+// Replicated implements Terms. S3 marks the objects that it replicates, and never passes the deletion of a version on. MinIO can.
+func (s *S3) Replicated(ctx context.Context, name string) (bool, error) {
+	info, err := s.head(ctx, name)
+	if err != nil || info.ReplicationStatus == "" {
+		return false, s.explain(reading, name, err)
+	}
+	config, err := s.core.GetBucketReplication(ctx, s.bucket)
+	keeps := func(r replication.Rule) bool {
+		return r.Status != replication.Enabled || r.DeleteReplication.Status != replication.Enabled
+	}
+	passesDeletionsOn := err == nil && len(config.Rules) > 0 && !slices.ContainsFunc(config.Rules, keeps)
+	return !passesDeletionsOn, nil
+}
+
+// defaultRetention reports whether the bucket has Object Lock, and how long it locks each new object.
+func (s *S3) defaultRetention(ctx context.Context) (enabled bool, _ time.Duration, _ error) {
+	var state string
 	var count *uint
 	var unit *minio.ValidityUnit
 	err := s.persist(ctx, func() (err error) {
-		_, _, count, unit, err = s.core.GetObjectLockConfig(ctx, s.bucket)
+		state, _, count, unit, err = s.core.GetObjectLockConfig(ctx, s.bucket)
 		return err
 	})
-	answer := minio.ToErrorResponse(err)
-	if answer.StatusCode == http.StatusNotFound || answer.StatusCode == http.StatusNotImplemented {
-		return 0, nil
+	if isAbsent(err) {
+		return false, 0, nil
 	}
+	enabled = state == "Enabled"
 	if err != nil || count == nil || unit == nil {
-		return 0, err
+		return enabled, 0, err
 	}
 	days := *count
 	if *unit == minio.Years {
 		days *= 366
 	}
 	const mostDays = 100 * 366 // as on Amazon; a Duration holds under 300 years
-	return time.Duration(min(days, mostDays)) * 24 * time.Hour, nil
+	return enabled, time.Duration(min(days, mostDays)) * 24 * time.Hour, nil
 }
 
 // neverWritten names no object.
@@ -147,6 +210,8 @@ func (s *S3) Room() (int64, bool) { return 0, false }
 func (d *directory) Lifecycle(context.Context, string) ([]Rule, error) { return nil, nil }
 
 func (d *directory) Lock(context.Context, string) (Lock, error) { return Lock{}, nil }
+
+func (d *directory) Replicated(context.Context, string) (bool, error) { return false, nil }
 
 func (d *directory) MayDestroy(context.Context) error { return nil }
 

@@ -36,7 +36,7 @@ export async function startLedger(options = {}) {
 	const directory = await mkdtemp(join(tmpdir(), "exonode-test-"));
 	const ledger = new TestLedger(directory, options);
 	try {
-		await ledger.start(options.erasableNames ? ["--erasable-names"] : []);
+		await ledger.start(options.erasableNames === undefined ? [] : [`--erasable-names=${options.erasableNames}`]);
 		return ledger;
 	} catch (error) {
 		await ledger.stop();

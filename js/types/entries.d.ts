@@ -84,7 +84,7 @@ export interface Filters<Kind = string> {
 	/** A person's IDs and names, which match in the actor, the subject and the payload. */
 	person?: string | readonly string[] | undefined;
 	/** With `person`: omit the entries whose subject is someone or something else, or get only those. */
-	others?: "omit" | "only" | undefined;
+	others?: "omit" | "only" | "include" | undefined;
 	/** When the cluster recorded the event. */
 	timeFrom?: Date | string | undefined;
 	timeTo?: Date | string | undefined;

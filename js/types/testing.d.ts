@@ -6,7 +6,7 @@ export interface LedgerOptions {
 	 * Without this option, it accepts any kind from anyone.
 	 */
 	kinds?: readonly string[] | undefined;
-	/** Erases actors and subjects with their payloads, like `exonode init --erasable-names`. */
+	/** Whether actors and subjects are erased with their payloads. The default is true, as in `exonode init`. */
 	erasableNames?: boolean | undefined;
 	/** The `exonode` program. Default: EXONODE_BINARY, or else the one in PATH. */
 	binary?: string | undefined;

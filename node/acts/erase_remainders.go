@@ -24,23 +24,35 @@ type remainders struct {
 	// parts are those of the searched names.
 	parts spelling.Parts
 
-	counts   map[erasurereport.Remainder]int
-	others   int
+	counts map[erasurereport.Remainder]int
+	others int
+	// omitted has the person's entries that aren't targets, and fields the names of the header's fields with a part of the name.
+	omitted  map[uint64]bool
+	fields   map[string]bool
 	subjects map[string]int
 	// derives says which sources have digests as IDs.
 	derives map[[2]string]bool
 }
 
-func (a *Acts) newRemainders(of nodeapi.Targets) *remainders {
-	return &remainders{
-		acts: a, of: of, parts: spelling.NewParts(of.Names),
-		counts: map[erasurereport.Remainder]int{}, subjects: map[string]int{}, derives: map[[2]string]bool{},
+func (a *Acts) newRemainders(of nodeapi.Targets) (*remainders, error) {
+	related, err := a.unredacted(of.Related)
+	if err != nil {
+		return nil, err
 	}
+	omitted := make(map[uint64]bool, len(related))
+	for _, seq := range related {
+		omitted[seq] = true
+	}
+	return &remainders{
+		acts: a, of: of, parts: spelling.NewParts(of.Names), omitted: omitted, fields: map[string]bool{},
+		counts: map[erasurereport.Remainder]int{}, subjects: map[string]int{}, derives: map[[2]string]bool{},
+	}, nil
 }
 
 // add takes a target. covered is set if the erasure is to redact it.
 func (r *remainders) add(ctx context.Context, t *target, covered bool) {
 	h := &t.entry.Header
+	delete(r.omitted, h.Sequence)
 	if subject, ok := r.of.Others[h.Sequence]; ok && covered {
 		r.others++
 		r.subjects[subject]++
@@ -52,7 +64,13 @@ func (r *remainders) add(ctx context.Context, t *target, covered bool) {
 	permanent := h.Permanent()
 	r.count(erasurereport.Names, erasurereport.Subject(&permanent) != "" || permanent.Actor() != "" || keepsNames(h))
 	r.count(erasurereport.Facts, keepsFacts(h) || slices.ContainsFunc(t.decisions, keepsFacts))
-	r.count(erasurereport.InHeaders, len(r.of.Names) > 0 && erasurereport.InHeader(r.parts, &event))
+	if len(r.of.Names) > 0 {
+		fields := erasurereport.InHeader(r.parts, &event, t.decisions)
+		r.count(erasurereport.InHeaders, len(fields) > 0)
+		for _, name := range fields {
+			r.fields[name] = true
+		}
+	}
 	r.count(erasurereport.DerivedID, r.hasDerivedID(ctx, &event))
 }
 
@@ -108,8 +126,9 @@ func (r *remainders) digestsAmong(ctx context.Context, h *chain.Header, from, to
 // addTo sets the search and the remainders of an erasure whose other fields are complete.
 func (r *remainders) addTo(e *api.Erasure) {
 	e.Search = api.ErasureSearch{
-		Others: r.others, OtherSubjects: len(r.subjects), Omitted: r.of.Omitted, Undecided: r.of.Undecided,
+		Others: r.others, OtherSubjects: len(r.subjects), Omitted: len(r.omitted), Undecided: r.of.Undecided,
 		NearMisses: len(r.of.NearMisses), InHeaders: r.counts[erasurereport.InHeaders],
+		InFields: erasurereport.FieldList(r.fields), Partial: r.of.Partial,
 	}
 	common := slices.SortedFunc(maps.Keys(r.subjects), func(a, b string) int {
 		return cmp.Or(r.subjects[b]-r.subjects[a], cmp.Compare(a, b))
@@ -123,11 +142,15 @@ func (r *remainders) addTo(e *api.Erasure) {
 	}
 	r.counts[erasurereport.Omitted] = e.Search.Omitted
 	r.counts[erasurereport.Undecided] = e.Search.Undecided
+	r.counts[erasurereport.NearMisses] = e.Search.NearMisses
 	r.counts[erasurereport.InHeaders] = e.Search.InHeaders
 	for _, note := range e.Left {
 		r.counts[erasurereport.Payloads] += note.Count
 	}
-	e.Remainders = erasurereport.InChain(r.counts)
+	e.Remainders = erasurereport.InChain(r.counts, e.Search.InFields)
+	if e.Search.Partial {
+		e.Remainders = append(e.Remainders, erasurereport.Unsearched.Uncounted())
+	}
 	if e.Search.InReason > 0 {
 		e.Remainders = append(e.Remainders, erasurereport.InReason.Uncounted())
 	}

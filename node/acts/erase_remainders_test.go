@@ -26,7 +26,10 @@ func TestErasureAdmitsFacts(t *testing.T) {
 			"the event":       {entry: &chain.Entry{Header: *headerWith(count)}},
 			"a call's permit": {entry: call, decisions: []*chain.Header{headerWith(count)}},
 		} {
-			r := new(Acts).newRemainders(nodeapi.Targets{})
+			r, err := new(Acts).newRemainders(nodeapi.Targets{})
+			if err != nil {
+				t.Fatal(err)
+			}
 			r.add(t.Context(), &target{payloadCopy: payload}, true)
 			var e api.Erasure
 			r.addTo(&e)

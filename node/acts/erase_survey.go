@@ -48,6 +48,26 @@ func (t *target) payload(reason string) catalog.ChainRedact {
 // eachTarget visits some entries, and all other copies of their payloads, once each. It keeps no entry in memory, and
 // only the index says whether an entry is redacted. pending has the lists of the erasures that wait, by their request.
 func (a *Acts) eachTarget(ctx context.Context, view *fsm.View, pending map[uint64]seqlist.List, seqs []uint64, visit func(*target) error) error {
+	return a.eachPayload(ctx, view, seqs, func(copies []payloadCopy) error {
+		obstacle, err := a.obstacleOf(ctx, view, copies)
+		if err != nil {
+			return err
+		}
+		for _, c := range copies {
+			t := target{payloadCopy: c}
+			if err := a.locate(view, pending, &t, obstacle); err != nil {
+				return err
+			}
+			if err := visit(&t); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// eachPayload visits the payloads of some entries, each with all its copies.
+func (a *Acts) eachPayload(ctx context.Context, view *fsm.View, seqs []uint64, visit func([]payloadCopy) error) error {
 	seen := make(map[uint64]bool, len(seqs))
 	for i, seq := range seqs {
 		if i%nodeapi.PrefetchEntries == 0 {
@@ -60,18 +80,8 @@ func (a *Acts) eachTarget(ctx context.Context, view *fsm.View, pending map[uint6
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
-		var obstacle error
-		for i := range copies {
-			obstacle = cmp.Or(obstacle, view.Erasable(copies[i].entry))
-		}
-		for _, c := range copies {
-			t := target{payloadCopy: c}
-			if err := a.locate(view, pending, &t, obstacle); err != nil {
-				return err
-			}
-			if err := visit(&t); err != nil {
-				return err
-			}
+		if err := visit(copies); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -160,7 +170,10 @@ func (a *Acts) survey(ctx context.Context, view *fsm.View, of nodeapi.Targets, c
 	s := &survey{kinds: map[[2]string]*api.ErasureKind{}, stays: notes{}, left: notes{}, retained: newRetained(view.Gates())}
 	s.workspaces = workspaces{}
 	s.ErasableNames = view.Gates().HadErasableNames()
-	remainders := a.newRemainders(of)
+	remainders, err := a.newRemainders(of)
+	if err != nil {
+		return nil, err
+	}
 	err = a.eachTarget(ctx, view, pending, of.Sequences, func(t *target) error {
 		covered := covers(t)
 		if s.ErasableNames && keepsNames(&t.entry.Header) {

@@ -15,6 +15,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/erasure/selectors"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
@@ -38,24 +39,39 @@ func (a *Acts) HoldEntries(ctx context.Context, caller nodeapi.Caller, h nodeapi
 		return held, err
 	}
 	held = nodeapi.HeldEntries{Sequence: slot.Sequence, Listed: active.Listed + len(added), Added: len(added), Gone: gone}
-	if h.Preview || len(added) == 0 {
+	if h.Preview || held.Listed == 0 {
 		return held, nil
 	}
-
-	payload := catalog.ChainHold{
+	selector, err := a.sealSelector(ctx, h, func(seq uint64) bool {
+		_, isNew := added[seq]
+		_, isListed := slices.BinarySearch(view.Gates().ListedBy(h.ID), seq)
+		return isNew || isListed
+	})
+	if err != nil || len(added) == 0 && selector == nil {
+		return held, err
+	}
+	entries := slices.Sorted(maps.Keys(added))
+	if len(entries) == 0 { // the act must list an entry, even if it only adds the selector
+		entries = selector.Anchors[:1]
+	}
+	payload := selectors.Payload{Selector: selector, Ends: h.Selection == nil}
+	payload.ChainHold = catalog.ChainHold{
 		HoldID:  h.ID,
 		Reason:  h.Reason,
-		Scope:   "a list of " + plural.Of(len(added), "entry"),
+		Scope:   "a list of " + plural.Of(len(entries), "entry"),
 		To:      gates.ListedHoldTo,
-		Entries: seqlist.Format(slices.Sorted(maps.Keys(added))),
+		Entries: seqlist.Format(entries),
 		Extends: extends,
 	}
+	if selector != nil {
+		payload.Scope += ", and later entries that match its filters"
+	}
 	if extends {
-		if id, err = a.extensionID(slot.Sequence, payload.Entries); err != nil {
+		if id, err = a.extensionID(slot.Sequence, &payload); err != nil {
 			return held, err
 		}
 	}
-	ack, err := a.seal(ctx, caller, sourceRedaction, nodeapi.Act{ID: id, Payload: payload})
+	ack, err := a.seal(ctx, caller, sourceRedaction, nodeapi.Act{ID: id, Kind: catalog.KindChainHold, Payload: payload})
 	if api.CodeOf(err) == api.Conflict && ctx.Err() == nil { // another call has just used the ID
 		return a.HoldEntries(ctx, caller, h)
 	}
@@ -96,8 +112,12 @@ func (a *Acts) toList(ctx context.Context, view *fsm.View, caller nodeapi.Caller
 
 // extensionID returns the ID for adding entries to the hold that an entry placed. Equal calls get the same ID, so that they
 // open one request.
-func (a *Acts) extensionID(placed uint64, entries string) (string, error) {
-	sum := blake3.Sum256([]byte(entries))
+func (a *Acts) extensionID(placed uint64, p *selectors.Payload) (string, error) {
+	asked := []byte(p.Entries)
+	if p.Selector != nil {
+		asked = append(asked, p.Selector.Box...)
+	}
+	sum := blake3.Sum256(asked)
 	id, slot, err := a.attempt(sourceRedaction, fmt.Sprintf("extend-hold/%d/%x", placed, sum[:16]))
 	if slot.State == chain.SlotPending {
 		return "", WaitsFor("the operation", slot.Sequence)

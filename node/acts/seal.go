@@ -25,6 +25,7 @@ import (
 	"github.com/exonode/exonode/internal/network/idtoken"
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/calls"
+	"github.com/exonode/exonode/node/erasure/selectors"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
 	"github.com/exonode/exonode/transport"
@@ -64,6 +65,8 @@ type Config struct {
 	Refused func(caller nodeapi.Caller, kind, subject string, err error)
 	// Storage asks all members for the state of their storage. It is nil for those that don't answer.
 	Storage func(context.Context) (leader *api.StorageStatus, all []*api.StorageStatus)
+	// Matcher prepares the selection of a legal hold.
+	Matcher func(selection map[string]string) (nodeapi.Matcher, error)
 	// KubernetesAccount is the directory of a service account, with which the leader reads the keys of its issuer.
 	KubernetesAccount string
 }
@@ -81,6 +84,8 @@ type Acts struct {
 	// One of naming, chosen by a call's ID, is held while the call checks that ID and uses it.
 	naming [256]chan struct{}
 
+	selectors *selectors.Keeper
+
 	signIn   Operation[signIn, nodeapi.SignedIn]
 	verifier idtoken.Verifier
 }
@@ -88,6 +93,7 @@ type Acts struct {
 // New returns the Acts of a node, and serves the acts that other members forward.
 func New(cfg Config) *Acts {
 	a := &Acts{cfg: cfg, chain: cfg.Chain}
+	a.selectors = selectors.New(selectors.Config{Chain: cfg.Chain, Compile: cfg.Matcher, Copies: a.erasableCopies})
 	a.verifier.KubernetesAccount = cfg.KubernetesAccount
 	a.forward = fromFloor(a, AtLeader(a, "seal", a.commit))
 	a.call = fromFloor(a, AtLeader(a, "call", a.answerCall))

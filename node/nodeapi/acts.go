@@ -109,9 +109,14 @@ type Targets struct {
 	InReason bool
 	// Others has the subjects of the entries that are about someone or something other than the searched person.
 	Others map[uint64]string
+	// OthersUnchosen is set unless the caller has said what becomes of those.
+	OthersUnchosen bool
+	// Related has entries of the searched person whose payloads haven't expired. It has all that aren't in Sequences.
+	Related []uint64
 	// These are as in api.Erasure and api.ErasureSearch.
-	Undecided, Omitted int
-	Hints, NearMisses  []string
+	Undecided         int
+	Partial           bool
+	Hints, NearMisses []string
 	// Recorded is set instead of all these for the entries of an earlier erasure.
 	Recorded *api.ErasureSearch
 }

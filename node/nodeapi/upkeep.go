@@ -3,6 +3,7 @@ package nodeapi
 import (
 	"context"
 	"crypto/x509"
+	"slices"
 	"strings"
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
@@ -32,11 +33,23 @@ type Upkeep struct {
 	RunningOut  []runout.Item
 	Undelivered []undelivered.Report
 	PolicyGaps  []operations.Gap
+	Keeping     []KeepingProblem
+}
+
+// KeepingProblem is as its message in exonode.proto.
+type KeepingProblem struct {
+	Code, Hold      string
+	Warning         bool
+	Problem, Remedy string
 }
 
 // Nameless returns the lists for a caller who may not list tokens.
 func (u *Upkeep) Nameless() *Upkeep {
-	return &Upkeep{runout.Nameless(u.RunningOut), undelivered.Nameless(u.Undelivered), u.PolicyGaps}
+	keeping := slices.Clone(u.Keeping)
+	for i := range keeping {
+		keeping[i].Hold = ""
+	}
+	return &Upkeep{runout.Nameless(u.RunningOut), undelivered.Nameless(u.Undelivered), u.PolicyGaps, slices.Compact(keeping)}
 }
 
 // upkeepToProto returns u as a message, and nil for nil.
@@ -47,6 +60,9 @@ func upkeepToProto(u *Upkeep) *exonodev1.Upkeep {
 	out := &exonodev1.Upkeep{Enforcement: new(exonodev1.Enforcement)}
 	for _, g := range u.PolicyGaps {
 		out.Enforcement.Gaps = append(out.Enforcement.Gaps, &exonodev1.PolicyGap{Name: g.Name, Problem: g.Problem, Remedy: g.Remedy})
+	}
+	for _, k := range u.Keeping {
+		out.Keeping = append(out.Keeping, &exonodev1.KeepingProblem{Code: k.Code, Hold: k.Hold, Warning: k.Warning, Problem: k.Problem, Remedy: k.Remedy})
 	}
 	for _, i := range u.RunningOut {
 		out.RunningOut = append(out.RunningOut, &exonodev1.RunningOut{

@@ -135,6 +135,11 @@ func admit(view *fsm.View, it *item) *api.Error {
 		}
 		return refusal
 	}
+	if !it.internal { // an approved event was admitted before
+		if err := checkActor(state, e); err != nil {
+			return err
+		}
+	}
 	kind, _ := state.KindIn(e.Workspace, e.Kind)
 	if kind.SchemaVersion == 0 { // the policy declares the kind, or accepts unknown ones
 		if err := catalog.ValidateAny(e.Kind, e.ContentType, e.Payload); err != nil {

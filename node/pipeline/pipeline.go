@@ -75,7 +75,10 @@ type Config struct {
 	// RecordContext returns an entry that this node has applied, without a payload that has expired. It may be slow
 	// until ctx ends, so the dispatcher never calls it. If it is nil, Record is called in a goroutine instead.
 	RecordContext func(ctx context.Context, seq uint64) (chain.Record, error)
-	Record        func(seq uint64) (chain.Record, error)
+	// CheckUnheld refuses the target of a caller's redaction if a legal hold covers it in a way that the state machine can't
+	// see. It may be as slow as RecordContext, or nil.
+	CheckUnheld func(context.Context, *chain.Record) error
+	Record      func(seq uint64) (chain.Record, error)
 	// Find looks up a key among the entries that this node has applied.
 	Find func(chain.Key) (chain.Slot, bool, error)
 	// Denied is called for each denial without an entry of its own. Either many like it have

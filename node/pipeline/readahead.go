@@ -50,6 +50,11 @@ func (p *Pipeline) readTarget(ctx context.Context, it *item) *api.Error {
 			RetryAfterMillis: longRetry.Milliseconds(),
 		}
 	}
+	if p.cfg.CheckUnheld != nil && !gates.IsNode(e.Principal) { // the steps of an erasure have just been checked
+		if err := p.cfg.CheckUnheld(ctx, &record); err != nil {
+			return api.AsError(err)
+		}
+	}
 	it.target = redacted{header: record.Header}
 	if h, err := chain.DecodeHeader(record.Header); err == nil && about.IsRequest(&h) {
 		it.target.request = record.Envelope

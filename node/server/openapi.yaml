@@ -1670,8 +1670,8 @@ components:
     FilterOthers:
       name: others
       in: query
-      description: Needs `person`. `omit` leaves out the entries whose subject is someone or something else, and `only` selects them.
-      schema: {type: string, enum: [omit, only]}
+      description: Needs `person`. `omit` leaves out the entries whose subject is someone or something else, and `only` selects them. An erasure by `person` or `actor` takes such entries only with `only` or `include`.
+      schema: {type: string, enum: [omit, only, include]}
     FilterPerson:
       name: person
       in: query
@@ -2147,10 +2147,12 @@ components:
       properties:
         others: {$ref: '#/components/schemas/Count', description: The entries to erase whose subject isn't the searched person.}
         other_subjects: {$ref: '#/components/schemas/Count', description: Their different subjects.}
-        omitted: {$ref: '#/components/schemas/Count', description: The entries that the filter `others` left out.}
+        omitted: {$ref: '#/components/schemas/Count', description: The entries that name the person and have a payload but that other filters left out.}
         undecided: {$ref: '#/components/schemas/Count'}
         near_misses: {$ref: '#/components/schemas/Count', description: The similar spellings that weren't matched.}
-        in_headers: {$ref: '#/components/schemas/Count', description: "The entries with a part of a searched name in their ID, source or extensions."}
+        in_headers: {$ref: '#/components/schemas/Count', description: "The entries with a part of a searched name in a field that stays, apart from the actor and the subject."}
+        in_fields: {type: string, description: "Those fields, in words."}
+        partial: {type: boolean, description: "The caller may not read all entries that could name the person, so `omitted` may be too low."}
         in_reason: {type: integer, minimum: 0, maximum: 1, description: 1 if the erasure's reason has a part of the name.}
     ErasureConfirmation:
       type: object
@@ -2974,6 +2976,7 @@ components:
         keep_seconds: {type: [number, "null"], minimum: 0, description: "The period after which backups are deleted, or 0 for never."}
         problem: {type: [string, "null"], description: Why old series are not deleted or checked.}
         ended: {type: [boolean, "null"], description: No more backups will go to the location.}
+        deleted_before: {type: [string, "null"], format: date-time, minLength: 20, description: "With `ended`, the backups that were made before this time are deleted: those in the location, or the single backups if there is none."}
         ephemeral: {type: [string, "null"], description: "Where the backup is, if it won't outlast a restart or its container."}
         findings: {$ref: '#/components/schemas/BackupFindings'}
     BackupFindings:
@@ -2984,6 +2987,7 @@ components:
         tip: {type: [string, "null"], description: The name of the newest series' last part.}
         parts: {type: [integer, "null"], format: int64, minimum: 0, description: That series' number of parts.}
         earlier: {type: [string, "null"], description: The `tip` of the writer's previous report.}
+        replicated: {type: [boolean, "null"], description: "The store copies the series to a place where the writer can't delete them."}
         damage: {type: [string, "null"], description: Why the newest series can't be restored. The report then counts as no backup.}
         other_ledger: {type: [string, "null"], description: "A second ledger in the location, or at the writer's addresses."}
         risk: {type: [string, "null"], description: "A threat to the newest series, or the reason why the writer cannot check it."}

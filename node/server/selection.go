@@ -5,6 +5,8 @@ import (
 	"net/url"
 
 	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/server/internal/deletion"
 	"github.com/exonode/exonode/node/server/internal/query"
 	"github.com/exonode/exonode/node/server/internal/search"
 )
@@ -30,4 +32,9 @@ func (s Selection) Filter() chain.Filter { return s.search.Filter }
 // Matches reports whether a result of the scan also satisfies the conditions on payloads.
 func (s Selection) Matches(r *chain.Record) (bool, error) {
 	return s.search.Matches(context.Background(), r)
+}
+
+// NewMatcher prepares the selection of a legal hold, for readers inside the node. It checks no rights.
+func NewMatcher(selection map[string]string) (nodeapi.Matcher, error) {
+	return deletion.NewMatcher(selection)
 }

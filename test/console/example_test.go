@@ -134,7 +134,7 @@ func TestExampleApplication(t *testing.T) {
 	p.looks("example-documents")
 	p.click("Audit log")
 	d.rows(8)
-	approved := d.exonode("operator", "approver", "redact", "--actor", "usr_7Hq2Lm", "--reason", "erasure request 7", "--yes")
+	approved := d.exonode("operator", "approver", "redact", "--actor", "usr_7Hq2Lm", "--others", "include", "--reason", "erasure request 7", "--yes")
 	erasure := regexp.MustCompile(`--erasure (\d+)`).FindStringSubmatch(approved)
 	d.exonode("operator", "", "redact", "--erasure", erasure[1]) // waits for its end
 	p.fill("User", "usr_7Hq2Lm")

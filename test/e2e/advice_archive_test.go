@@ -294,3 +294,37 @@ func TestAdviceExpiryPaused(t *testing.T) {
 	a.run("exonode expiry resume", "TEXT", "no hold was lost")
 	a.resolved()
 }
+
+func TestAdviceExpiryWaits(t *testing.T) {
+	t.Parallel()
+	const policy = "environment: development\napprovals: [{kind: governance.amend, roles: [approver], ttl: 1d}]\nretain: [{what: \"app.*\", for: %s}]"
+	c := startCluster(t, lab.Config{Nodes: 1, Principals: true, Policy: fmt.Appendf(nil, policy, "400d")})
+	file := filepath.Join(t.TempDir(), "policy.yaml")
+	must(t, os.WriteFile(file, fmt.Appendf(nil, policy, "10 years"), 0o600))
+	out, _ := (&advice{c: c}).shell("policy", "amend", file, "--reason", "a new law", "--yes").CombinedOutput()
+	a := c.advice(health.CodeExpiryWaits)
+	a.isNotice()
+	a.run("exonode request show")
+	c.approve(requestsIn(string(out))[0])
+	a.resolved()
+}
+
+// TestAdviceHoldIncomplete erases the only entry of a hold that waits for approval, and so the key of its filters.
+func TestAdviceHoldIncomplete(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, lab.Config{Nodes: 1, Principals: true, Policy: []byte("environment: development\nprotect: [{what: chain.hold}]")})
+	a := &advice{c: c}
+	waits := func(args ...string) string {
+		out, _ := a.shell(args...).CombinedOutput()
+		return requestsIn(string(out))[0]
+	}
+	a.exonode("submit", "--kind", "app.chart", "--subject", "patient/1", "--data", "1")
+	request := waits("hold", "add", "--id", "case-7", "--person", "patient/1", "--reason", "case 7")
+	a.exonode("redact", "--subject", "patient/1", "--reason", "too early", "--yes")
+	c.approve(request)
+	a.exonode("submit", "--kind", "app.chart", "--subject", "patient/1", "--data", "2")
+	a = c.advice(health.CodeHoldIncomplete)
+	a.says("case-7")
+	c.approve(waits(a.command("exonode hold add", "ID", "case-7", "NAME", "patient/1", "TEXT", "case 7")...))
+	a.resolved()
+}

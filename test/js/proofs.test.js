@@ -31,7 +31,7 @@ test("an extract meets an expectation only if it proves it", async (t) => {
 });
 
 test("erasable names disappear with their payload", async (t) => {
-	const node = await startLedger({ erasableNames: true });
+	const node = await startLedger();
 	t.after(() => node.stop());
 	const { sequence } = await node.client().submit("doc.edit", 1, { actor: "ann", subject: "doc/1" });
 	const read = async () => {
@@ -39,7 +39,7 @@ test("erasable names disappear with their payload", async (t) => {
 		return [actor, subject, data];
 	};
 	assert.deepEqual(await read(), ["ann", "doc/1", 1]);
-	await node.run("redact", "--actor=ann", "--reason=test", "--yes");
+	await node.run("redact", "--actor=ann", "--others=include", "--reason=test", "--yes");
 	assert.deepEqual(await read(), [undefined, undefined, undefined]);
 });
 
@@ -70,7 +70,7 @@ test("an extract continues the previous one after an erasure, whatever its filte
 	await acme.submit("doc.edit", { title: "plan" }, { actor: "ann", subject: "doc/1" });
 	const filters = [{ actor: "ann" }, { subject: "doc/1" }, { person: "ann" }, { text: "plan" }, { kind: "doc.edit" }];
 	const before = await Promise.all(filters.map((filter) => acme.extract(filter)));
-	await node.run("redact", "--workspace=acme", "--actor=ann", "--reason=test", "--yes");
+	await node.run("redact", "--workspace=acme", "--actor=ann", "--others=include", "--reason=test", "--yes");
 	for (const [i, filter] of filters.entries()) {
 		const previous = before[i];
 		const result = await verifyExtract(await acme.extract({ ...filter, previous }), trust, { previous });

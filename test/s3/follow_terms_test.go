@@ -131,8 +131,13 @@ func TestPermissionsDecideTheDate(t *testing.T) {
 	const mayDelete = `"s3:ListBucketVersions", "s3:DeleteObjectVersion", "s3:DeleteObject", `
 	try("", "may refuse to delete")
 	try(`"s3:ListBucketVersions", `, "s3:DeleteObjectVersion")
-	try(mayDelete, "")
+	try(mayDelete, "s3:GetBucketObjectLockConfiguration")
+	const seesBucket = mayDelete + `"s3:GetBucketObjectLockConfiguration", `
+	try(seesBucket, "s3:GetObjectLegalHold")
+	try(seesBucket+`"s3:GetObjectLegalHold", `, "s3:GetObjectRetention")
+	const seesAll = seesBucket + `"s3:GetObjectLegalHold", "s3:GetObjectRetention", `
+	try(seesAll, "")
 	must(t, s.Client.SetObjectLockConfig(t.Context(), acme, new(minio.Compliance), new(uint(1)), new(minio.Days)))
 	try(mayDelete, "s3:GetBucketObjectLockConfiguration")
-	try(mayDelete+`"s3:GetBucketObjectLockConfiguration", `, "")
+	try(seesAll, "")
 }

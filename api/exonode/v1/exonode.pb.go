@@ -3934,7 +3934,7 @@ func (x *StatusResponse) GetTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// Upkeep has two lists about the whole cluster. Callers who may not list tokens get a summary without names.
+// Upkeep has lists about the whole cluster. Callers who may not list tokens get a summary without names.
 type Upkeep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The items that run out soon, or have run out. Warnings come first.
@@ -3942,7 +3942,9 @@ type Upkeep struct {
 	// The senders whose events were refused or slowed down in the last week, the latest first.
 	Undelivered []*Undelivered `protobuf:"bytes,2,rep,name=undelivered,proto3" json:"undelivered,omitempty"`
 	// How far the cluster enforces its policy. Nodes up to release 0.4.0 leave it out.
-	Enforcement   *Enforcement `protobuf:"bytes,3,opt,name=enforcement,proto3" json:"enforcement,omitempty"`
+	Enforcement *Enforcement `protobuf:"bytes,3,opt,name=enforcement,proto3" json:"enforcement,omitempty"`
+	// What keeps payloads from expiring, and the legal holds that don't cover what they should. Only the leader reports them.
+	Keeping       []*KeepingProblem `protobuf:"bytes,4,rep,name=keeping,proto3" json:"keeping,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3998,6 +4000,95 @@ func (x *Upkeep) GetEnforcement() *Enforcement {
 	return nil
 }
 
+func (x *Upkeep) GetKeeping() []*KeepingProblem {
+	if x != nil {
+		return x.Keeping
+	}
+	return nil
+}
+
+// KeepingProblem is a problem with expiry or a legal hold.
+type KeepingProblem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The problem's code in the status, such as expiry_waits or hold_incomplete.
+	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	// The ID of the hold that it concerns, if any.
+	Hold string `protobuf:"bytes,2,opt,name=hold,proto3" json:"hold,omitempty"`
+	// Set if someone must act.
+	Warning bool `protobuf:"varint,3,opt,name=warning,proto3" json:"warning,omitempty"`
+	// What is wrong, for people. The wording may change.
+	Problem string `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`
+	// What to do about it.
+	Remedy        string `protobuf:"bytes,5,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeepingProblem) Reset() {
+	*x = KeepingProblem{}
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeepingProblem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeepingProblem) ProtoMessage() {}
+
+func (x *KeepingProblem) ProtoReflect() protoreflect.Message {
+	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeepingProblem.ProtoReflect.Descriptor instead.
+func (*KeepingProblem) Descriptor() ([]byte, []int) {
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *KeepingProblem) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *KeepingProblem) GetHold() string {
+	if x != nil {
+		return x.Hold
+	}
+	return ""
+}
+
+func (x *KeepingProblem) GetWarning() bool {
+	if x != nil {
+		return x.Warning
+	}
+	return false
+}
+
+func (x *KeepingProblem) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *KeepingProblem) GetRemedy() string {
+	if x != nil {
+		return x.Remedy
+	}
+	return ""
+}
+
 // Enforcement says how far a cluster keeps the promises of its policy.
 type Enforcement struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4009,7 +4100,7 @@ type Enforcement struct {
 
 func (x *Enforcement) Reset() {
 	*x = Enforcement{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4021,7 +4112,7 @@ func (x *Enforcement) String() string {
 func (*Enforcement) ProtoMessage() {}
 
 func (x *Enforcement) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[40]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4034,7 +4125,7 @@ func (x *Enforcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enforcement.ProtoReflect.Descriptor instead.
 func (*Enforcement) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{40}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Enforcement) GetGaps() []*PolicyGap {
@@ -4059,7 +4150,7 @@ type PolicyGap struct {
 
 func (x *PolicyGap) Reset() {
 	*x = PolicyGap{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4071,7 +4162,7 @@ func (x *PolicyGap) String() string {
 func (*PolicyGap) ProtoMessage() {}
 
 func (x *PolicyGap) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[41]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4084,7 +4175,7 @@ func (x *PolicyGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyGap.ProtoReflect.Descriptor instead.
 func (*PolicyGap) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{41}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PolicyGap) GetName() string {
@@ -4137,7 +4228,7 @@ type RunningOut struct {
 
 func (x *RunningOut) Reset() {
 	*x = RunningOut{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4149,7 +4240,7 @@ func (x *RunningOut) String() string {
 func (*RunningOut) ProtoMessage() {}
 
 func (x *RunningOut) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[42]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4162,7 +4253,7 @@ func (x *RunningOut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunningOut.ProtoReflect.Descriptor instead.
 func (*RunningOut) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{42}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RunningOut) GetWhat() string {
@@ -4264,7 +4355,7 @@ type Undelivered struct {
 
 func (x *Undelivered) Reset() {
 	*x = Undelivered{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4276,7 +4367,7 @@ func (x *Undelivered) String() string {
 func (*Undelivered) ProtoMessage() {}
 
 func (x *Undelivered) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[43]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4289,7 +4380,7 @@ func (x *Undelivered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undelivered.ProtoReflect.Descriptor instead.
 func (*Undelivered) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{43}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Undelivered) GetPrincipal() string {
@@ -4377,7 +4468,7 @@ type OpenRecovery struct {
 
 func (x *OpenRecovery) Reset() {
 	*x = OpenRecovery{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4389,7 +4480,7 @@ func (x *OpenRecovery) String() string {
 func (*OpenRecovery) ProtoMessage() {}
 
 func (x *OpenRecovery) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[44]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4402,7 +4493,7 @@ func (x *OpenRecovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRecovery.ProtoReflect.Descriptor instead.
 func (*OpenRecovery) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{44}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *OpenRecovery) GetSequence() uint64 {
@@ -4439,7 +4530,7 @@ type WorkspaceLoad struct {
 
 func (x *WorkspaceLoad) Reset() {
 	*x = WorkspaceLoad{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4451,7 +4542,7 @@ func (x *WorkspaceLoad) String() string {
 func (*WorkspaceLoad) ProtoMessage() {}
 
 func (x *WorkspaceLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[45]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4464,7 +4555,7 @@ func (x *WorkspaceLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkspaceLoad.ProtoReflect.Descriptor instead.
 func (*WorkspaceLoad) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{45}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *WorkspaceLoad) GetWorkspace() string {
@@ -4512,7 +4603,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4524,7 +4615,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[46]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4537,7 +4628,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{46}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Backup) GetLocation() string {
@@ -4634,7 +4725,7 @@ type BackupSeries struct {
 
 func (x *BackupSeries) Reset() {
 	*x = BackupSeries{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4646,7 +4737,7 @@ func (x *BackupSeries) String() string {
 func (*BackupSeries) ProtoMessage() {}
 
 func (x *BackupSeries) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[47]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4659,7 +4750,7 @@ func (x *BackupSeries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSeries.ProtoReflect.Descriptor instead.
 func (*BackupSeries) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{47}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *BackupSeries) GetId() string {
@@ -4705,7 +4796,7 @@ type TimeJump struct {
 
 func (x *TimeJump) Reset() {
 	*x = TimeJump{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4717,7 +4808,7 @@ func (x *TimeJump) String() string {
 func (*TimeJump) ProtoMessage() {}
 
 func (x *TimeJump) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[48]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4730,7 +4821,7 @@ func (x *TimeJump) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeJump.ProtoReflect.Descriptor instead.
 func (*TimeJump) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{48}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TimeJump) GetSequence() uint64 {
@@ -4775,7 +4866,7 @@ type UnreadableSource struct {
 
 func (x *UnreadableSource) Reset() {
 	*x = UnreadableSource{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4787,7 +4878,7 @@ func (x *UnreadableSource) String() string {
 func (*UnreadableSource) ProtoMessage() {}
 
 func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[49]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4800,7 +4891,7 @@ func (x *UnreadableSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableSource.ProtoReflect.Descriptor instead.
 func (*UnreadableSource) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{49}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *UnreadableSource) GetWorkspace() string {
@@ -4862,7 +4953,7 @@ type WebhookFailure struct {
 
 func (x *WebhookFailure) Reset() {
 	*x = WebhookFailure{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4874,7 +4965,7 @@ func (x *WebhookFailure) String() string {
 func (*WebhookFailure) ProtoMessage() {}
 
 func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[50]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4887,7 +4978,7 @@ func (x *WebhookFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookFailure.ProtoReflect.Descriptor instead.
 func (*WebhookFailure) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{50}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *WebhookFailure) GetOrigin() string {
@@ -4984,7 +5075,7 @@ type StorageStatus struct {
 
 func (x *StorageStatus) Reset() {
 	*x = StorageStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4996,7 +5087,7 @@ func (x *StorageStatus) String() string {
 func (*StorageStatus) ProtoMessage() {}
 
 func (x *StorageStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[51]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5009,7 +5100,7 @@ func (x *StorageStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageStatus.ProtoReflect.Descriptor instead.
 func (*StorageStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{51}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *StorageStatus) GetAt() *timestamppb.Timestamp {
@@ -5216,7 +5307,7 @@ type NodeRefusal struct {
 
 func (x *NodeRefusal) Reset() {
 	*x = NodeRefusal{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5228,7 +5319,7 @@ func (x *NodeRefusal) String() string {
 func (*NodeRefusal) ProtoMessage() {}
 
 func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[52]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5241,7 +5332,7 @@ func (x *NodeRefusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRefusal.ProtoReflect.Descriptor instead.
 func (*NodeRefusal) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{52}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *NodeRefusal) GetNodeId() string {
@@ -5286,7 +5377,7 @@ type NodeBar struct {
 
 func (x *NodeBar) Reset() {
 	*x = NodeBar{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5298,7 +5389,7 @@ func (x *NodeBar) String() string {
 func (*NodeBar) ProtoMessage() {}
 
 func (x *NodeBar) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[53]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5311,7 +5402,7 @@ func (x *NodeBar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeBar.ProtoReflect.Descriptor instead.
 func (*NodeBar) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{53}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *NodeBar) GetAccuser() string {
@@ -5369,7 +5460,7 @@ type ChainSplit struct {
 
 func (x *ChainSplit) Reset() {
 	*x = ChainSplit{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5381,7 +5472,7 @@ func (x *ChainSplit) String() string {
 func (*ChainSplit) ProtoMessage() {}
 
 func (x *ChainSplit) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[54]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5394,7 +5485,7 @@ func (x *ChainSplit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChainSplit.ProtoReflect.Descriptor instead.
 func (*ChainSplit) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{54}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ChainSplit) GetSequence() uint64 {
@@ -5424,7 +5515,7 @@ type LogPosition struct {
 
 func (x *LogPosition) Reset() {
 	*x = LogPosition{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5436,7 +5527,7 @@ func (x *LogPosition) String() string {
 func (*LogPosition) ProtoMessage() {}
 
 func (x *LogPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[55]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5449,7 +5540,7 @@ func (x *LogPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
 func (*LogPosition) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{55}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LogPosition) GetTerm() uint64 {
@@ -5483,7 +5574,7 @@ type NodeCopy struct {
 
 func (x *NodeCopy) Reset() {
 	*x = NodeCopy{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5495,7 +5586,7 @@ func (x *NodeCopy) String() string {
 func (*NodeCopy) ProtoMessage() {}
 
 func (x *NodeCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[56]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5508,7 +5599,7 @@ func (x *NodeCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCopy.ProtoReflect.Descriptor instead.
 func (*NodeCopy) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{56}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *NodeCopy) GetNodeId() string {
@@ -5564,7 +5655,7 @@ type DiskUsage struct {
 
 func (x *DiskUsage) Reset() {
 	*x = DiskUsage{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5576,7 +5667,7 @@ func (x *DiskUsage) String() string {
 func (*DiskUsage) ProtoMessage() {}
 
 func (x *DiskUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[57]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5589,7 +5680,7 @@ func (x *DiskUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsage.ProtoReflect.Descriptor instead.
 func (*DiskUsage) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{57}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DiskUsage) GetPlain() *Tier {
@@ -5661,7 +5752,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5673,7 +5764,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[58]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5686,7 +5777,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{58}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Tier) GetEntries() uint64 {
@@ -5717,7 +5808,7 @@ type Growth struct {
 
 func (x *Growth) Reset() {
 	*x = Growth{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5729,7 +5820,7 @@ func (x *Growth) String() string {
 func (*Growth) ProtoMessage() {}
 
 func (x *Growth) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[59]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5742,7 +5833,7 @@ func (x *Growth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Growth.ProtoReflect.Descriptor instead.
 func (*Growth) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{59}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Growth) GetBytesPerDay() int64 {
@@ -5778,7 +5869,7 @@ type ArchiveStatus struct {
 
 func (x *ArchiveStatus) Reset() {
 	*x = ArchiveStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5790,7 +5881,7 @@ func (x *ArchiveStatus) String() string {
 func (*ArchiveStatus) ProtoMessage() {}
 
 func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[60]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5803,7 +5894,7 @@ func (x *ArchiveStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveStatus.ProtoReflect.Descriptor instead.
 func (*ArchiveStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{60}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ArchiveStatus) GetLocation() string {
@@ -5858,7 +5949,7 @@ type RefillArchiveRequest struct {
 
 func (x *RefillArchiveRequest) Reset() {
 	*x = RefillArchiveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5870,7 +5961,7 @@ func (x *RefillArchiveRequest) String() string {
 func (*RefillArchiveRequest) ProtoMessage() {}
 
 func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[61]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5883,7 +5974,7 @@ func (x *RefillArchiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveRequest.ProtoReflect.Descriptor instead.
 func (*RefillArchiveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{61}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RefillArchiveRequest) GetRestoreErased() bool {
@@ -5929,7 +6020,7 @@ type RefillArchiveResponse struct {
 
 func (x *RefillArchiveResponse) Reset() {
 	*x = RefillArchiveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5941,7 +6032,7 @@ func (x *RefillArchiveResponse) String() string {
 func (*RefillArchiveResponse) ProtoMessage() {}
 
 func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[62]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5954,7 +6045,7 @@ func (x *RefillArchiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefillArchiveResponse.ProtoReflect.Descriptor instead.
 func (*RefillArchiveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{62}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RefillArchiveResponse) GetEntries() uint64 {
@@ -5997,7 +6088,7 @@ type ArchiveFault struct {
 
 func (x *ArchiveFault) Reset() {
 	*x = ArchiveFault{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6009,7 +6100,7 @@ func (x *ArchiveFault) String() string {
 func (*ArchiveFault) ProtoMessage() {}
 
 func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[63]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6022,7 +6113,7 @@ func (x *ArchiveFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveFault.ProtoReflect.Descriptor instead.
 func (*ArchiveFault) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{63}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ArchiveFault) GetFirst() uint64 {
@@ -6075,7 +6166,7 @@ type ArchiveProblem struct {
 
 func (x *ArchiveProblem) Reset() {
 	*x = ArchiveProblem{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6087,7 +6178,7 @@ func (x *ArchiveProblem) String() string {
 func (*ArchiveProblem) ProtoMessage() {}
 
 func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[64]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6100,7 +6191,7 @@ func (x *ArchiveProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveProblem.ProtoReflect.Descriptor instead.
 func (*ArchiveProblem) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{64}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ArchiveProblem) GetKind() string {
@@ -6155,7 +6246,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6167,7 +6258,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[65]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6180,7 +6271,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{65}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Destination) GetName() string {
@@ -6302,7 +6393,7 @@ type Joiner struct {
 
 func (x *Joiner) Reset() {
 	*x = Joiner{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6314,7 +6405,7 @@ func (x *Joiner) String() string {
 func (*Joiner) ProtoMessage() {}
 
 func (x *Joiner) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[66]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6327,7 +6418,7 @@ func (x *Joiner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Joiner.ProtoReflect.Descriptor instead.
 func (*Joiner) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{66}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Joiner) GetNodeId() string {
@@ -6385,7 +6476,7 @@ type BlockingLoss struct {
 
 func (x *BlockingLoss) Reset() {
 	*x = BlockingLoss{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6397,7 +6488,7 @@ func (x *BlockingLoss) String() string {
 func (*BlockingLoss) ProtoMessage() {}
 
 func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[67]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6410,7 +6501,7 @@ func (x *BlockingLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockingLoss.ProtoReflect.Descriptor instead.
 func (*BlockingLoss) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{67}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *BlockingLoss) GetDescription() string {
@@ -6440,7 +6531,7 @@ type ForgottenToken struct {
 
 func (x *ForgottenToken) Reset() {
 	*x = ForgottenToken{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6452,7 +6543,7 @@ func (x *ForgottenToken) String() string {
 func (*ForgottenToken) ProtoMessage() {}
 
 func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[68]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6465,7 +6556,7 @@ func (x *ForgottenToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgottenToken.ProtoReflect.Descriptor instead.
 func (*ForgottenToken) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{68}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ForgottenToken) GetId() string {
@@ -6506,7 +6597,7 @@ type CheckpointStatus struct {
 
 func (x *CheckpointStatus) Reset() {
 	*x = CheckpointStatus{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6518,7 +6609,7 @@ func (x *CheckpointStatus) String() string {
 func (*CheckpointStatus) ProtoMessage() {}
 
 func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[69]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6531,7 +6622,7 @@ func (x *CheckpointStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointStatus.ProtoReflect.Descriptor instead.
 func (*CheckpointStatus) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{69}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *CheckpointStatus) GetFinalSize() uint64 {
@@ -6596,7 +6687,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6608,7 +6699,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[70]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6621,7 +6712,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{70}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Progress) GetHave() uint64 {
@@ -6691,7 +6782,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6703,7 +6794,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[71]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6716,7 +6807,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{71}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Member) GetNodeId() string {
@@ -6886,7 +6977,7 @@ type StandbyLag struct {
 
 func (x *StandbyLag) Reset() {
 	*x = StandbyLag{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6898,7 +6989,7 @@ func (x *StandbyLag) String() string {
 func (*StandbyLag) ProtoMessage() {}
 
 func (x *StandbyLag) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[72]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6911,7 +7002,7 @@ func (x *StandbyLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyLag.ProtoReflect.Descriptor instead.
 func (*StandbyLag) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{72}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StandbyLag) GetEntries() uint64 {
@@ -6937,7 +7028,7 @@ type MembersRequest struct {
 
 func (x *MembersRequest) Reset() {
 	*x = MembersRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6949,7 +7040,7 @@ func (x *MembersRequest) String() string {
 func (*MembersRequest) ProtoMessage() {}
 
 func (x *MembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[73]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6962,7 +7053,7 @@ func (x *MembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersRequest.ProtoReflect.Descriptor instead.
 func (*MembersRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{73}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
 }
 
 // MembersResponse answers a MembersRequest.
@@ -6976,7 +7067,7 @@ type MembersResponse struct {
 
 func (x *MembersResponse) Reset() {
 	*x = MembersResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6988,7 +7079,7 @@ func (x *MembersResponse) String() string {
 func (*MembersResponse) ProtoMessage() {}
 
 func (x *MembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[74]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7001,7 +7092,7 @@ func (x *MembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MembersResponse.ProtoReflect.Descriptor instead.
 func (*MembersResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{74}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *MembersResponse) GetMembers() []*Member {
@@ -7022,7 +7113,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7034,7 +7125,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[75]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7047,7 +7138,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{75}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RemoveRequest) GetNodeId() string {
@@ -7066,7 +7157,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7078,7 +7169,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[76]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7091,7 +7182,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{76}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
 }
 
 // LeaveRequest asks a node to leave the cluster and to stop.
@@ -7105,7 +7196,7 @@ type LeaveRequest struct {
 
 func (x *LeaveRequest) Reset() {
 	*x = LeaveRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7117,7 +7208,7 @@ func (x *LeaveRequest) String() string {
 func (*LeaveRequest) ProtoMessage() {}
 
 func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[77]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7130,7 +7221,7 @@ func (x *LeaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveRequest.ProtoReflect.Descriptor instead.
 func (*LeaveRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{77}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *LeaveRequest) GetNodeId() string {
@@ -7149,7 +7240,7 @@ type LeaveResponse struct {
 
 func (x *LeaveResponse) Reset() {
 	*x = LeaveResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7161,7 +7252,7 @@ func (x *LeaveResponse) String() string {
 func (*LeaveResponse) ProtoMessage() {}
 
 func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[78]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7174,7 +7265,7 @@ func (x *LeaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveResponse.ProtoReflect.Descriptor instead.
 func (*LeaveResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{78}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
 }
 
 // TransferRequest asks the leader to hand over.
@@ -7188,7 +7279,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7200,7 +7291,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[79]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7213,7 +7304,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{79}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *TransferRequest) GetNodeId() string {
@@ -7232,7 +7323,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7244,7 +7335,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[80]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7257,7 +7348,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{80}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
 }
 
 // PromoteRequest asks to make a standby a voter.
@@ -7271,7 +7362,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7283,7 +7374,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[81]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7296,7 +7387,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{81}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *PromoteRequest) GetNodeId() string {
@@ -7315,7 +7406,7 @@ type PromoteResponse struct {
 
 func (x *PromoteResponse) Reset() {
 	*x = PromoteResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7327,7 +7418,7 @@ func (x *PromoteResponse) String() string {
 func (*PromoteResponse) ProtoMessage() {}
 
 func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[82]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7340,7 +7431,7 @@ func (x *PromoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteResponse.ProtoReflect.Descriptor instead.
 func (*PromoteResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{82}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
 }
 
 // RotateLogKeyRequest asks for another log key.
@@ -7352,7 +7443,7 @@ type RotateLogKeyRequest struct {
 
 func (x *RotateLogKeyRequest) Reset() {
 	*x = RotateLogKeyRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7364,7 +7455,7 @@ func (x *RotateLogKeyRequest) String() string {
 func (*RotateLogKeyRequest) ProtoMessage() {}
 
 func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[83]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7377,7 +7468,7 @@ func (x *RotateLogKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyRequest.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{83}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
 }
 
 // RotateLogKeyResponse answers a RotateLogKeyRequest.
@@ -7391,7 +7482,7 @@ type RotateLogKeyResponse struct {
 
 func (x *RotateLogKeyResponse) Reset() {
 	*x = RotateLogKeyResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7403,7 +7494,7 @@ func (x *RotateLogKeyResponse) String() string {
 func (*RotateLogKeyResponse) ProtoMessage() {}
 
 func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[84]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7416,7 +7507,7 @@ func (x *RotateLogKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateLogKeyResponse.ProtoReflect.Descriptor instead.
 func (*RotateLogKeyResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{84}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RotateLogKeyResponse) GetPublicKey() []byte {
@@ -7437,7 +7528,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7449,7 +7540,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[85]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7462,7 +7553,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{85}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ScrubRequest) GetNodeId() string {
@@ -7484,7 +7575,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7496,7 +7587,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[86]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7509,7 +7600,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{86}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ScrubResponse) GetStorage() *StorageStatus {
@@ -7542,7 +7633,7 @@ type Kind struct {
 
 func (x *Kind) Reset() {
 	*x = Kind{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7554,7 +7645,7 @@ func (x *Kind) String() string {
 func (*Kind) ProtoMessage() {}
 
 func (x *Kind) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[87]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7567,7 +7658,7 @@ func (x *Kind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kind.ProtoReflect.Descriptor instead.
 func (*Kind) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{87}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Kind) GetName() string {
@@ -7630,7 +7721,7 @@ type ListKindsRequest struct {
 
 func (x *ListKindsRequest) Reset() {
 	*x = ListKindsRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7642,7 +7733,7 @@ func (x *ListKindsRequest) String() string {
 func (*ListKindsRequest) ProtoMessage() {}
 
 func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[88]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7655,7 +7746,7 @@ func (x *ListKindsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsRequest.ProtoReflect.Descriptor instead.
 func (*ListKindsRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{88}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ListKindsRequest) GetPrefix() string {
@@ -7678,7 +7769,7 @@ type ListKindsResponse struct {
 
 func (x *ListKindsResponse) Reset() {
 	*x = ListKindsResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7690,7 +7781,7 @@ func (x *ListKindsResponse) String() string {
 func (*ListKindsResponse) ProtoMessage() {}
 
 func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[89]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7703,7 +7794,7 @@ func (x *ListKindsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKindsResponse.ProtoReflect.Descriptor instead.
 func (*ListKindsResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{89}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ListKindsResponse) GetKinds() []*Kind {
@@ -7732,7 +7823,7 @@ type RegisterKindRequest struct {
 
 func (x *RegisterKindRequest) Reset() {
 	*x = RegisterKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7744,7 +7835,7 @@ func (x *RegisterKindRequest) String() string {
 func (*RegisterKindRequest) ProtoMessage() {}
 
 func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[90]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7757,7 +7848,7 @@ func (x *RegisterKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindRequest.ProtoReflect.Descriptor instead.
 func (*RegisterKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{90}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *RegisterKindRequest) GetKind() *Kind {
@@ -7778,7 +7869,7 @@ type RegisterKindResponse struct {
 
 func (x *RegisterKindResponse) Reset() {
 	*x = RegisterKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7790,7 +7881,7 @@ func (x *RegisterKindResponse) String() string {
 func (*RegisterKindResponse) ProtoMessage() {}
 
 func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[91]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7803,7 +7894,7 @@ func (x *RegisterKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterKindResponse.ProtoReflect.Descriptor instead.
 func (*RegisterKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{91}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RegisterKindResponse) GetSequence() uint64 {
@@ -7826,7 +7917,7 @@ type RetireKindRequest struct {
 
 func (x *RetireKindRequest) Reset() {
 	*x = RetireKindRequest{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[92]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7838,7 +7929,7 @@ func (x *RetireKindRequest) String() string {
 func (*RetireKindRequest) ProtoMessage() {}
 
 func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[92]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7851,7 +7942,7 @@ func (x *RetireKindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindRequest.ProtoReflect.Descriptor instead.
 func (*RetireKindRequest) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{92}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RetireKindRequest) GetName() string {
@@ -7879,7 +7970,7 @@ type RetireKindResponse struct {
 
 func (x *RetireKindResponse) Reset() {
 	*x = RetireKindResponse{}
-	mi := &file_exonode_v1_exonode_proto_msgTypes[93]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7891,7 +7982,7 @@ func (x *RetireKindResponse) String() string {
 func (*RetireKindResponse) ProtoMessage() {}
 
 func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_exonode_v1_exonode_proto_msgTypes[93]
+	mi := &file_exonode_v1_exonode_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7904,7 +7995,7 @@ func (x *RetireKindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireKindResponse.ProtoReflect.Descriptor instead.
 func (*RetireKindResponse) Descriptor() ([]byte, []int) {
-	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{93}
+	return file_exonode_v1_exonode_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *RetireKindResponse) GetSequence() uint64 {
@@ -8225,12 +8316,19 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x04time\x18* \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x1aE\n" +
 	"\x17IncompatibleBuildsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb7\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xed\x01\n" +
 	"\x06Upkeep\x127\n" +
 	"\vrunning_out\x18\x01 \x03(\v2\x16.exonode.v1.RunningOutR\n" +
 	"runningOut\x129\n" +
 	"\vundelivered\x18\x02 \x03(\v2\x17.exonode.v1.UndeliveredR\vundelivered\x129\n" +
-	"\venforcement\x18\x03 \x01(\v2\x17.exonode.v1.EnforcementR\venforcement\">\n" +
+	"\venforcement\x18\x03 \x01(\v2\x17.exonode.v1.EnforcementR\venforcement\x124\n" +
+	"\akeeping\x18\x04 \x03(\v2\x1a.exonode.v1.KeepingProblemR\akeeping\"\x84\x01\n" +
+	"\x0eKeepingProblem\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
+	"\x04hold\x18\x02 \x01(\tR\x04hold\x12\x18\n" +
+	"\awarning\x18\x03 \x01(\bR\awarning\x12\x18\n" +
+	"\aproblem\x18\x04 \x01(\tR\aproblem\x12\x16\n" +
+	"\x06remedy\x18\x05 \x01(\tR\x06remedy\">\n" +
 	"\vEnforcement\x12)\n" +
 	"\x04gaps\x18\x02 \x03(\v2\x15.exonode.v1.PolicyGapR\x04gapsJ\x04\b\x01\x10\x02\"Q\n" +
 	"\tPolicyGap\x12\x12\n" +
@@ -8599,7 +8697,7 @@ func file_exonode_v1_exonode_proto_rawDescGZIP() []byte {
 }
 
 var file_exonode_v1_exonode_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
+var file_exonode_v1_exonode_proto_msgTypes = make([]protoimpl.MessageInfo, 99)
 var file_exonode_v1_exonode_proto_goTypes = []any{
 	(ConsistencyLevel)(0),               // 0: exonode.v1.ConsistencyLevel
 	(EntryForm)(0),                      // 1: exonode.v1.EntryForm
@@ -8646,70 +8744,71 @@ var file_exonode_v1_exonode_proto_goTypes = []any{
 	(*StatusRequest)(nil),               // 42: exonode.v1.StatusRequest
 	(*StatusResponse)(nil),              // 43: exonode.v1.StatusResponse
 	(*Upkeep)(nil),                      // 44: exonode.v1.Upkeep
-	(*Enforcement)(nil),                 // 45: exonode.v1.Enforcement
-	(*PolicyGap)(nil),                   // 46: exonode.v1.PolicyGap
-	(*RunningOut)(nil),                  // 47: exonode.v1.RunningOut
-	(*Undelivered)(nil),                 // 48: exonode.v1.Undelivered
-	(*OpenRecovery)(nil),                // 49: exonode.v1.OpenRecovery
-	(*WorkspaceLoad)(nil),               // 50: exonode.v1.WorkspaceLoad
-	(*Backup)(nil),                      // 51: exonode.v1.Backup
-	(*BackupSeries)(nil),                // 52: exonode.v1.BackupSeries
-	(*TimeJump)(nil),                    // 53: exonode.v1.TimeJump
-	(*UnreadableSource)(nil),            // 54: exonode.v1.UnreadableSource
-	(*WebhookFailure)(nil),              // 55: exonode.v1.WebhookFailure
-	(*StorageStatus)(nil),               // 56: exonode.v1.StorageStatus
-	(*NodeRefusal)(nil),                 // 57: exonode.v1.NodeRefusal
-	(*NodeBar)(nil),                     // 58: exonode.v1.NodeBar
-	(*ChainSplit)(nil),                  // 59: exonode.v1.ChainSplit
-	(*LogPosition)(nil),                 // 60: exonode.v1.LogPosition
-	(*NodeCopy)(nil),                    // 61: exonode.v1.NodeCopy
-	(*DiskUsage)(nil),                   // 62: exonode.v1.DiskUsage
-	(*Tier)(nil),                        // 63: exonode.v1.Tier
-	(*Growth)(nil),                      // 64: exonode.v1.Growth
-	(*ArchiveStatus)(nil),               // 65: exonode.v1.ArchiveStatus
-	(*RefillArchiveRequest)(nil),        // 66: exonode.v1.RefillArchiveRequest
-	(*RefillArchiveResponse)(nil),       // 67: exonode.v1.RefillArchiveResponse
-	(*ArchiveFault)(nil),                // 68: exonode.v1.ArchiveFault
-	(*ArchiveProblem)(nil),              // 69: exonode.v1.ArchiveProblem
-	(*Destination)(nil),                 // 70: exonode.v1.Destination
-	(*Joiner)(nil),                      // 71: exonode.v1.Joiner
-	(*BlockingLoss)(nil),                // 72: exonode.v1.BlockingLoss
-	(*ForgottenToken)(nil),              // 73: exonode.v1.ForgottenToken
-	(*CheckpointStatus)(nil),            // 74: exonode.v1.CheckpointStatus
-	(*Progress)(nil),                    // 75: exonode.v1.Progress
-	(*Member)(nil),                      // 76: exonode.v1.Member
-	(*StandbyLag)(nil),                  // 77: exonode.v1.StandbyLag
-	(*MembersRequest)(nil),              // 78: exonode.v1.MembersRequest
-	(*MembersResponse)(nil),             // 79: exonode.v1.MembersResponse
-	(*RemoveRequest)(nil),               // 80: exonode.v1.RemoveRequest
-	(*RemoveResponse)(nil),              // 81: exonode.v1.RemoveResponse
-	(*LeaveRequest)(nil),                // 82: exonode.v1.LeaveRequest
-	(*LeaveResponse)(nil),               // 83: exonode.v1.LeaveResponse
-	(*TransferRequest)(nil),             // 84: exonode.v1.TransferRequest
-	(*TransferResponse)(nil),            // 85: exonode.v1.TransferResponse
-	(*PromoteRequest)(nil),              // 86: exonode.v1.PromoteRequest
-	(*PromoteResponse)(nil),             // 87: exonode.v1.PromoteResponse
-	(*RotateLogKeyRequest)(nil),         // 88: exonode.v1.RotateLogKeyRequest
-	(*RotateLogKeyResponse)(nil),        // 89: exonode.v1.RotateLogKeyResponse
-	(*ScrubRequest)(nil),                // 90: exonode.v1.ScrubRequest
-	(*ScrubResponse)(nil),               // 91: exonode.v1.ScrubResponse
-	(*Kind)(nil),                        // 92: exonode.v1.Kind
-	(*ListKindsRequest)(nil),            // 93: exonode.v1.ListKindsRequest
-	(*ListKindsResponse)(nil),           // 94: exonode.v1.ListKindsResponse
-	(*RegisterKindRequest)(nil),         // 95: exonode.v1.RegisterKindRequest
-	(*RegisterKindResponse)(nil),        // 96: exonode.v1.RegisterKindResponse
-	(*RetireKindRequest)(nil),           // 97: exonode.v1.RetireKindRequest
-	(*RetireKindResponse)(nil),          // 98: exonode.v1.RetireKindResponse
-	nil,                                 // 99: exonode.v1.Event.ExtensionsEntry
-	nil,                                 // 100: exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	nil,                                 // 101: exonode.v1.CheckpointStatus.RefusalsEntry
-	nil,                                 // 102: exonode.v1.CheckpointStatus.WitnessesEntry
-	(*timestamppb.Timestamp)(nil),       // 103: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),         // 104: google.protobuf.Duration
+	(*KeepingProblem)(nil),              // 45: exonode.v1.KeepingProblem
+	(*Enforcement)(nil),                 // 46: exonode.v1.Enforcement
+	(*PolicyGap)(nil),                   // 47: exonode.v1.PolicyGap
+	(*RunningOut)(nil),                  // 48: exonode.v1.RunningOut
+	(*Undelivered)(nil),                 // 49: exonode.v1.Undelivered
+	(*OpenRecovery)(nil),                // 50: exonode.v1.OpenRecovery
+	(*WorkspaceLoad)(nil),               // 51: exonode.v1.WorkspaceLoad
+	(*Backup)(nil),                      // 52: exonode.v1.Backup
+	(*BackupSeries)(nil),                // 53: exonode.v1.BackupSeries
+	(*TimeJump)(nil),                    // 54: exonode.v1.TimeJump
+	(*UnreadableSource)(nil),            // 55: exonode.v1.UnreadableSource
+	(*WebhookFailure)(nil),              // 56: exonode.v1.WebhookFailure
+	(*StorageStatus)(nil),               // 57: exonode.v1.StorageStatus
+	(*NodeRefusal)(nil),                 // 58: exonode.v1.NodeRefusal
+	(*NodeBar)(nil),                     // 59: exonode.v1.NodeBar
+	(*ChainSplit)(nil),                  // 60: exonode.v1.ChainSplit
+	(*LogPosition)(nil),                 // 61: exonode.v1.LogPosition
+	(*NodeCopy)(nil),                    // 62: exonode.v1.NodeCopy
+	(*DiskUsage)(nil),                   // 63: exonode.v1.DiskUsage
+	(*Tier)(nil),                        // 64: exonode.v1.Tier
+	(*Growth)(nil),                      // 65: exonode.v1.Growth
+	(*ArchiveStatus)(nil),               // 66: exonode.v1.ArchiveStatus
+	(*RefillArchiveRequest)(nil),        // 67: exonode.v1.RefillArchiveRequest
+	(*RefillArchiveResponse)(nil),       // 68: exonode.v1.RefillArchiveResponse
+	(*ArchiveFault)(nil),                // 69: exonode.v1.ArchiveFault
+	(*ArchiveProblem)(nil),              // 70: exonode.v1.ArchiveProblem
+	(*Destination)(nil),                 // 71: exonode.v1.Destination
+	(*Joiner)(nil),                      // 72: exonode.v1.Joiner
+	(*BlockingLoss)(nil),                // 73: exonode.v1.BlockingLoss
+	(*ForgottenToken)(nil),              // 74: exonode.v1.ForgottenToken
+	(*CheckpointStatus)(nil),            // 75: exonode.v1.CheckpointStatus
+	(*Progress)(nil),                    // 76: exonode.v1.Progress
+	(*Member)(nil),                      // 77: exonode.v1.Member
+	(*StandbyLag)(nil),                  // 78: exonode.v1.StandbyLag
+	(*MembersRequest)(nil),              // 79: exonode.v1.MembersRequest
+	(*MembersResponse)(nil),             // 80: exonode.v1.MembersResponse
+	(*RemoveRequest)(nil),               // 81: exonode.v1.RemoveRequest
+	(*RemoveResponse)(nil),              // 82: exonode.v1.RemoveResponse
+	(*LeaveRequest)(nil),                // 83: exonode.v1.LeaveRequest
+	(*LeaveResponse)(nil),               // 84: exonode.v1.LeaveResponse
+	(*TransferRequest)(nil),             // 85: exonode.v1.TransferRequest
+	(*TransferResponse)(nil),            // 86: exonode.v1.TransferResponse
+	(*PromoteRequest)(nil),              // 87: exonode.v1.PromoteRequest
+	(*PromoteResponse)(nil),             // 88: exonode.v1.PromoteResponse
+	(*RotateLogKeyRequest)(nil),         // 89: exonode.v1.RotateLogKeyRequest
+	(*RotateLogKeyResponse)(nil),        // 90: exonode.v1.RotateLogKeyResponse
+	(*ScrubRequest)(nil),                // 91: exonode.v1.ScrubRequest
+	(*ScrubResponse)(nil),               // 92: exonode.v1.ScrubResponse
+	(*Kind)(nil),                        // 93: exonode.v1.Kind
+	(*ListKindsRequest)(nil),            // 94: exonode.v1.ListKindsRequest
+	(*ListKindsResponse)(nil),           // 95: exonode.v1.ListKindsResponse
+	(*RegisterKindRequest)(nil),         // 96: exonode.v1.RegisterKindRequest
+	(*RegisterKindResponse)(nil),        // 97: exonode.v1.RegisterKindResponse
+	(*RetireKindRequest)(nil),           // 98: exonode.v1.RetireKindRequest
+	(*RetireKindResponse)(nil),          // 99: exonode.v1.RetireKindResponse
+	nil,                                 // 100: exonode.v1.Event.ExtensionsEntry
+	nil,                                 // 101: exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	nil,                                 // 102: exonode.v1.CheckpointStatus.RefusalsEntry
+	nil,                                 // 103: exonode.v1.CheckpointStatus.WitnessesEntry
+	(*timestamppb.Timestamp)(nil),       // 104: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),         // 105: google.protobuf.Duration
 }
 var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	7,   // 0: exonode.v1.Event.effect:type_name -> exonode.v1.Effect
-	99,  // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
+	100, // 1: exonode.v1.Event.extensions:type_name -> exonode.v1.Event.ExtensionsEntry
 	19,  // 2: exonode.v1.Ack.verdict:type_name -> exonode.v1.Verdict
 	9,   // 3: exonode.v1.Ack.error:type_name -> exonode.v1.ErrorDetail
 	5,   // 4: exonode.v1.AppendRequest.event:type_name -> exonode.v1.Event
@@ -8721,7 +8820,7 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	0,   // 10: exonode.v1.Consistency.level:type_name -> exonode.v1.ConsistencyLevel
 	18,  // 11: exonode.v1.Entry.readable:type_name -> exonode.v1.ReadableEntry
 	5,   // 12: exonode.v1.ReadableEntry.event:type_name -> exonode.v1.Event
-	103, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
+	104, // 13: exonode.v1.ReadableEntry.time:type_name -> google.protobuf.Timestamp
 	19,  // 14: exonode.v1.ReadableEntry.verdict:type_name -> exonode.v1.Verdict
 	2,   // 15: exonode.v1.Verdict.decision:type_name -> exonode.v1.Decision
 	7,   // 16: exonode.v1.Verdict.declared:type_name -> exonode.v1.Effect
@@ -8735,17 +8834,17 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	1,   // 24: exonode.v1.LookupRequest.form:type_name -> exonode.v1.EntryForm
 	3,   // 25: exonode.v1.LookupResponse.state:type_name -> exonode.v1.LookupState
 	17,  // 26: exonode.v1.LookupResponse.entry:type_name -> exonode.v1.Entry
-	103, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
-	103, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
-	103, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
-	103, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
+	104, // 27: exonode.v1.Filter.time_from:type_name -> google.protobuf.Timestamp
+	104, // 28: exonode.v1.Filter.time_to:type_name -> google.protobuf.Timestamp
+	104, // 29: exonode.v1.Filter.event_time_from:type_name -> google.protobuf.Timestamp
+	104, // 30: exonode.v1.Filter.event_time_to:type_name -> google.protobuf.Timestamp
 	26,  // 31: exonode.v1.ListRequest.filter:type_name -> exonode.v1.Filter
 	16,  // 32: exonode.v1.ListRequest.consistency:type_name -> exonode.v1.Consistency
 	1,   // 33: exonode.v1.ListRequest.form:type_name -> exonode.v1.EntryForm
 	17,  // 34: exonode.v1.ListResponse.entries:type_name -> exonode.v1.Entry
 	26,  // 35: exonode.v1.WatchRequest.filter:type_name -> exonode.v1.Filter
 	1,   // 36: exonode.v1.WatchRequest.form:type_name -> exonode.v1.EntryForm
-	104, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
+	105, // 37: exonode.v1.WatchRequest.heartbeat:type_name -> google.protobuf.Duration
 	17,  // 38: exonode.v1.WatchResponse.entries:type_name -> exonode.v1.Entry
 	33,  // 39: exonode.v1.WatchResponse.head:type_name -> exonode.v1.ChainHead
 	16,  // 40: exonode.v1.HeadRequest.consistency:type_name -> exonode.v1.Consistency
@@ -8753,130 +8852,131 @@ var file_exonode_v1_exonode_proto_depIdxs = []int32{
 	16,  // 42: exonode.v1.GetInclusionProofRequest.consistency:type_name -> exonode.v1.Consistency
 	16,  // 43: exonode.v1.GetConsistencyProofRequest.consistency:type_name -> exonode.v1.Consistency
 	33,  // 44: exonode.v1.StatusResponse.head:type_name -> exonode.v1.ChainHead
-	75,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
-	103, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
-	76,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
-	74,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
-	104, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
-	73,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
-	54,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
-	70,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
-	56,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
-	55,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
-	53,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
-	100, // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
-	71,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
-	72,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
-	51,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
-	50,  // 60: exonode.v1.StatusResponse.busiest_workspaces:type_name -> exonode.v1.WorkspaceLoad
-	49,  // 61: exonode.v1.StatusResponse.recoveries:type_name -> exonode.v1.OpenRecovery
+	76,  // 45: exonode.v1.StatusResponse.catch_up:type_name -> exonode.v1.Progress
+	104, // 46: exonode.v1.StatusResponse.started:type_name -> google.protobuf.Timestamp
+	77,  // 47: exonode.v1.StatusResponse.members:type_name -> exonode.v1.Member
+	75,  // 48: exonode.v1.StatusResponse.checkpoint:type_name -> exonode.v1.CheckpointStatus
+	105, // 49: exonode.v1.StatusResponse.clock_ahead:type_name -> google.protobuf.Duration
+	74,  // 50: exonode.v1.StatusResponse.forgotten_tokens:type_name -> exonode.v1.ForgottenToken
+	55,  // 51: exonode.v1.StatusResponse.unreadable_sources:type_name -> exonode.v1.UnreadableSource
+	71,  // 52: exonode.v1.StatusResponse.destinations:type_name -> exonode.v1.Destination
+	57,  // 53: exonode.v1.StatusResponse.storage:type_name -> exonode.v1.StorageStatus
+	56,  // 54: exonode.v1.StatusResponse.webhook_failure:type_name -> exonode.v1.WebhookFailure
+	54,  // 55: exonode.v1.StatusResponse.expiry_paused:type_name -> exonode.v1.TimeJump
+	101, // 56: exonode.v1.StatusResponse.incompatible_builds:type_name -> exonode.v1.StatusResponse.IncompatibleBuildsEntry
+	72,  // 57: exonode.v1.StatusResponse.joiners:type_name -> exonode.v1.Joiner
+	73,  // 58: exonode.v1.StatusResponse.blocking_loss:type_name -> exonode.v1.BlockingLoss
+	52,  // 59: exonode.v1.StatusResponse.backups:type_name -> exonode.v1.Backup
+	51,  // 60: exonode.v1.StatusResponse.busiest_workspaces:type_name -> exonode.v1.WorkspaceLoad
+	50,  // 61: exonode.v1.StatusResponse.recoveries:type_name -> exonode.v1.OpenRecovery
 	44,  // 62: exonode.v1.StatusResponse.upkeep:type_name -> exonode.v1.Upkeep
-	103, // 63: exonode.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
-	47,  // 64: exonode.v1.Upkeep.running_out:type_name -> exonode.v1.RunningOut
-	48,  // 65: exonode.v1.Upkeep.undelivered:type_name -> exonode.v1.Undelivered
-	45,  // 66: exonode.v1.Upkeep.enforcement:type_name -> exonode.v1.Enforcement
-	46,  // 67: exonode.v1.Enforcement.gaps:type_name -> exonode.v1.PolicyGap
-	103, // 68: exonode.v1.RunningOut.expires:type_name -> google.protobuf.Timestamp
-	103, // 69: exonode.v1.Undelivered.first:type_name -> google.protobuf.Timestamp
-	103, // 70: exonode.v1.Undelivered.last:type_name -> google.protobuf.Timestamp
-	103, // 71: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
-	104, // 72: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
-	104, // 73: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
-	52,  // 74: exonode.v1.Backup.series:type_name -> exonode.v1.BackupSeries
-	103, // 75: exonode.v1.BackupSeries.due:type_name -> google.protobuf.Timestamp
-	103, // 76: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
-	103, // 77: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
-	104, // 78: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
-	103, // 79: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
-	103, // 80: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
-	75,  // 81: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
-	103, // 82: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
-	103, // 83: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
-	103, // 84: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
-	104, // 85: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
-	62,  // 86: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
-	61,  // 87: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
-	57,  // 88: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
-	58,  // 89: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
-	103, // 90: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
-	59,  // 91: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
-	60,  // 92: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
-	63,  // 93: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
-	63,  // 94: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
-	63,  // 95: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
-	64,  // 96: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
-	65,  // 97: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
-	69,  // 98: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
-	68,  // 99: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
-	17,  // 100: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
-	68,  // 101: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
-	104, // 102: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
-	103, // 103: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
-	101, // 104: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
-	102, // 105: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
-	4,   // 106: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
-	104, // 107: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
-	56,  // 108: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
-	104, // 109: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
-	77,  // 110: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
-	76,  // 111: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
-	56,  // 112: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
-	92,  // 113: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
-	92,  // 114: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
-	6,   // 115: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
-	10,  // 116: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
-	12,  // 117: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
-	14,  // 118: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
-	22,  // 119: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
-	24,  // 120: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
-	27,  // 121: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
-	29,  // 122: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
-	31,  // 123: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
-	34,  // 124: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
-	36,  // 125: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
-	38,  // 126: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
-	40,  // 127: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
-	42,  // 128: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
-	78,  // 129: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
-	80,  // 130: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
-	82,  // 131: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
-	84,  // 132: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
-	86,  // 133: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
-	88,  // 134: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
-	90,  // 135: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
-	66,  // 136: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
-	93,  // 137: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
-	95,  // 138: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
-	97,  // 139: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
-	11,  // 140: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
-	13,  // 141: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
-	15,  // 142: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
-	23,  // 143: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
-	25,  // 144: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
-	28,  // 145: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
-	30,  // 146: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
-	32,  // 147: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
-	35,  // 148: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
-	37,  // 149: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
-	39,  // 150: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
-	41,  // 151: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
-	43,  // 152: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
-	79,  // 153: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
-	81,  // 154: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
-	83,  // 155: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
-	85,  // 156: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
-	87,  // 157: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
-	89,  // 158: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
-	91,  // 159: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
-	67,  // 160: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
-	94,  // 161: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
-	96,  // 162: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
-	98,  // 163: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
-	140, // [140:164] is the sub-list for method output_type
-	116, // [116:140] is the sub-list for method input_type
-	116, // [116:116] is the sub-list for extension type_name
-	116, // [116:116] is the sub-list for extension extendee
-	0,   // [0:116] is the sub-list for field type_name
+	104, // 63: exonode.v1.StatusResponse.time:type_name -> google.protobuf.Timestamp
+	48,  // 64: exonode.v1.Upkeep.running_out:type_name -> exonode.v1.RunningOut
+	49,  // 65: exonode.v1.Upkeep.undelivered:type_name -> exonode.v1.Undelivered
+	46,  // 66: exonode.v1.Upkeep.enforcement:type_name -> exonode.v1.Enforcement
+	45,  // 67: exonode.v1.Upkeep.keeping:type_name -> exonode.v1.KeepingProblem
+	47,  // 68: exonode.v1.Enforcement.gaps:type_name -> exonode.v1.PolicyGap
+	104, // 69: exonode.v1.RunningOut.expires:type_name -> google.protobuf.Timestamp
+	104, // 70: exonode.v1.Undelivered.first:type_name -> google.protobuf.Timestamp
+	104, // 71: exonode.v1.Undelivered.last:type_name -> google.protobuf.Timestamp
+	104, // 72: exonode.v1.OpenRecovery.back_to:type_name -> google.protobuf.Timestamp
+	105, // 73: exonode.v1.Backup.age:type_name -> google.protobuf.Duration
+	105, // 74: exonode.v1.Backup.every:type_name -> google.protobuf.Duration
+	53,  // 75: exonode.v1.Backup.series:type_name -> exonode.v1.BackupSeries
+	104, // 76: exonode.v1.BackupSeries.due:type_name -> google.protobuf.Timestamp
+	104, // 77: exonode.v1.TimeJump.from:type_name -> google.protobuf.Timestamp
+	104, // 78: exonode.v1.TimeJump.to:type_name -> google.protobuf.Timestamp
+	105, // 79: exonode.v1.WebhookFailure.duration:type_name -> google.protobuf.Duration
+	104, // 80: exonode.v1.StorageStatus.at:type_name -> google.protobuf.Timestamp
+	104, // 81: exonode.v1.StorageStatus.started:type_name -> google.protobuf.Timestamp
+	76,  // 82: exonode.v1.StorageStatus.scrub:type_name -> exonode.v1.Progress
+	104, // 83: exonode.v1.StorageStatus.scrub_began:type_name -> google.protobuf.Timestamp
+	104, // 84: exonode.v1.StorageStatus.scrub_ended:type_name -> google.protobuf.Timestamp
+	104, // 85: exonode.v1.StorageStatus.last_repair_at:type_name -> google.protobuf.Timestamp
+	105, // 86: exonode.v1.StorageStatus.disk_full_in:type_name -> google.protobuf.Duration
+	63,  // 87: exonode.v1.StorageStatus.usage:type_name -> exonode.v1.DiskUsage
+	62,  // 88: exonode.v1.StorageStatus.copies:type_name -> exonode.v1.NodeCopy
+	58,  // 89: exonode.v1.StorageStatus.refusals:type_name -> exonode.v1.NodeRefusal
+	59,  // 90: exonode.v1.StorageStatus.bar:type_name -> exonode.v1.NodeBar
+	104, // 91: exonode.v1.StorageStatus.reverted_at:type_name -> google.protobuf.Timestamp
+	60,  // 92: exonode.v1.StorageStatus.split:type_name -> exonode.v1.ChainSplit
+	61,  // 93: exonode.v1.StorageStatus.log_end:type_name -> exonode.v1.LogPosition
+	64,  // 94: exonode.v1.DiskUsage.plain:type_name -> exonode.v1.Tier
+	64,  // 95: exonode.v1.DiskUsage.compressed:type_name -> exonode.v1.Tier
+	64,  // 96: exonode.v1.DiskUsage.archived:type_name -> exonode.v1.Tier
+	65,  // 97: exonode.v1.DiskUsage.growth:type_name -> exonode.v1.Growth
+	66,  // 98: exonode.v1.DiskUsage.archive:type_name -> exonode.v1.ArchiveStatus
+	70,  // 99: exonode.v1.ArchiveStatus.problems:type_name -> exonode.v1.ArchiveProblem
+	69,  // 100: exonode.v1.ArchiveStatus.faults:type_name -> exonode.v1.ArchiveFault
+	17,  // 101: exonode.v1.RefillArchiveRequest.entries:type_name -> exonode.v1.Entry
+	69,  // 102: exonode.v1.RefillArchiveResponse.faults:type_name -> exonode.v1.ArchiveFault
+	105, // 103: exonode.v1.Destination.lag:type_name -> google.protobuf.Duration
+	104, // 104: exonode.v1.CheckpointStatus.final_at:type_name -> google.protobuf.Timestamp
+	102, // 105: exonode.v1.CheckpointStatus.refusals:type_name -> exonode.v1.CheckpointStatus.RefusalsEntry
+	103, // 106: exonode.v1.CheckpointStatus.witnesses:type_name -> exonode.v1.CheckpointStatus.WitnessesEntry
+	4,   // 107: exonode.v1.Member.suffrage:type_name -> exonode.v1.Suffrage
+	105, // 108: exonode.v1.Member.last_contact:type_name -> google.protobuf.Duration
+	57,  // 109: exonode.v1.Member.storage:type_name -> exonode.v1.StorageStatus
+	105, // 110: exonode.v1.Member.behind:type_name -> google.protobuf.Duration
+	78,  // 111: exonode.v1.Member.lacks:type_name -> exonode.v1.StandbyLag
+	77,  // 112: exonode.v1.MembersResponse.members:type_name -> exonode.v1.Member
+	57,  // 113: exonode.v1.ScrubResponse.storage:type_name -> exonode.v1.StorageStatus
+	93,  // 114: exonode.v1.ListKindsResponse.kinds:type_name -> exonode.v1.Kind
+	93,  // 115: exonode.v1.RegisterKindRequest.kind:type_name -> exonode.v1.Kind
+	6,   // 116: exonode.v1.Event.ExtensionsEntry.value:type_name -> exonode.v1.Value
+	10,  // 117: exonode.v1.LedgerService.Append:input_type -> exonode.v1.AppendRequest
+	12,  // 118: exonode.v1.LedgerService.AppendBatch:input_type -> exonode.v1.AppendBatchRequest
+	14,  // 119: exonode.v1.LedgerService.AppendStream:input_type -> exonode.v1.AppendStreamRequest
+	22,  // 120: exonode.v1.LedgerService.Get:input_type -> exonode.v1.GetRequest
+	24,  // 121: exonode.v1.LedgerService.Lookup:input_type -> exonode.v1.LookupRequest
+	27,  // 122: exonode.v1.LedgerService.List:input_type -> exonode.v1.ListRequest
+	29,  // 123: exonode.v1.LedgerService.Watch:input_type -> exonode.v1.WatchRequest
+	31,  // 124: exonode.v1.LedgerService.Head:input_type -> exonode.v1.HeadRequest
+	34,  // 125: exonode.v1.LedgerService.GetInclusionProof:input_type -> exonode.v1.GetInclusionProofRequest
+	36,  // 126: exonode.v1.LedgerService.GetConsistencyProof:input_type -> exonode.v1.GetConsistencyProofRequest
+	38,  // 127: exonode.v1.LedgerService.GetCheckpoint:input_type -> exonode.v1.GetCheckpointRequest
+	40,  // 128: exonode.v1.LedgerService.GetTrustPolicy:input_type -> exonode.v1.GetTrustPolicyRequest
+	42,  // 129: exonode.v1.ClusterService.Status:input_type -> exonode.v1.StatusRequest
+	79,  // 130: exonode.v1.ClusterService.Members:input_type -> exonode.v1.MembersRequest
+	81,  // 131: exonode.v1.ClusterService.Remove:input_type -> exonode.v1.RemoveRequest
+	83,  // 132: exonode.v1.ClusterService.Leave:input_type -> exonode.v1.LeaveRequest
+	85,  // 133: exonode.v1.ClusterService.Transfer:input_type -> exonode.v1.TransferRequest
+	87,  // 134: exonode.v1.ClusterService.Promote:input_type -> exonode.v1.PromoteRequest
+	89,  // 135: exonode.v1.ClusterService.RotateLogKey:input_type -> exonode.v1.RotateLogKeyRequest
+	91,  // 136: exonode.v1.ClusterService.Scrub:input_type -> exonode.v1.ScrubRequest
+	67,  // 137: exonode.v1.ArchiveService.RefillArchive:input_type -> exonode.v1.RefillArchiveRequest
+	94,  // 138: exonode.v1.CatalogService.ListKinds:input_type -> exonode.v1.ListKindsRequest
+	96,  // 139: exonode.v1.CatalogService.RegisterKind:input_type -> exonode.v1.RegisterKindRequest
+	98,  // 140: exonode.v1.CatalogService.RetireKind:input_type -> exonode.v1.RetireKindRequest
+	11,  // 141: exonode.v1.LedgerService.Append:output_type -> exonode.v1.AppendResponse
+	13,  // 142: exonode.v1.LedgerService.AppendBatch:output_type -> exonode.v1.AppendBatchResponse
+	15,  // 143: exonode.v1.LedgerService.AppendStream:output_type -> exonode.v1.AppendStreamResponse
+	23,  // 144: exonode.v1.LedgerService.Get:output_type -> exonode.v1.GetResponse
+	25,  // 145: exonode.v1.LedgerService.Lookup:output_type -> exonode.v1.LookupResponse
+	28,  // 146: exonode.v1.LedgerService.List:output_type -> exonode.v1.ListResponse
+	30,  // 147: exonode.v1.LedgerService.Watch:output_type -> exonode.v1.WatchResponse
+	32,  // 148: exonode.v1.LedgerService.Head:output_type -> exonode.v1.HeadResponse
+	35,  // 149: exonode.v1.LedgerService.GetInclusionProof:output_type -> exonode.v1.GetInclusionProofResponse
+	37,  // 150: exonode.v1.LedgerService.GetConsistencyProof:output_type -> exonode.v1.GetConsistencyProofResponse
+	39,  // 151: exonode.v1.LedgerService.GetCheckpoint:output_type -> exonode.v1.GetCheckpointResponse
+	41,  // 152: exonode.v1.LedgerService.GetTrustPolicy:output_type -> exonode.v1.GetTrustPolicyResponse
+	43,  // 153: exonode.v1.ClusterService.Status:output_type -> exonode.v1.StatusResponse
+	80,  // 154: exonode.v1.ClusterService.Members:output_type -> exonode.v1.MembersResponse
+	82,  // 155: exonode.v1.ClusterService.Remove:output_type -> exonode.v1.RemoveResponse
+	84,  // 156: exonode.v1.ClusterService.Leave:output_type -> exonode.v1.LeaveResponse
+	86,  // 157: exonode.v1.ClusterService.Transfer:output_type -> exonode.v1.TransferResponse
+	88,  // 158: exonode.v1.ClusterService.Promote:output_type -> exonode.v1.PromoteResponse
+	90,  // 159: exonode.v1.ClusterService.RotateLogKey:output_type -> exonode.v1.RotateLogKeyResponse
+	92,  // 160: exonode.v1.ClusterService.Scrub:output_type -> exonode.v1.ScrubResponse
+	68,  // 161: exonode.v1.ArchiveService.RefillArchive:output_type -> exonode.v1.RefillArchiveResponse
+	95,  // 162: exonode.v1.CatalogService.ListKinds:output_type -> exonode.v1.ListKindsResponse
+	97,  // 163: exonode.v1.CatalogService.RegisterKind:output_type -> exonode.v1.RegisterKindResponse
+	99,  // 164: exonode.v1.CatalogService.RetireKind:output_type -> exonode.v1.RetireKindResponse
+	141, // [141:165] is the sub-list for method output_type
+	117, // [117:141] is the sub-list for method input_type
+	117, // [117:117] is the sub-list for extension type_name
+	117, // [117:117] is the sub-list for extension extendee
+	0,   // [0:117] is the sub-list for field type_name
 }
 
 func init() { file_exonode_v1_exonode_proto_init() }
@@ -8899,7 +8999,7 @@ func file_exonode_v1_exonode_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_exonode_v1_exonode_proto_rawDesc), len(file_exonode_v1_exonode_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   98,
+			NumMessages:   99,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -851,7 +851,7 @@ type PlaceHoldResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The chain.hold entry's sequence; 0 for a preview.
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// The hold lists its entries, and so covers no later ones.
+	// The hold lists the entries that match now. It covers later matches too, unless the selection has an end.
 	Listed bool `protobuf:"varint,2,opt,name=listed,proto3" json:"listed,omitempty"`
 	// All that the hold covers.
 	Coverage *HoldCoverage `protobuf:"bytes,3,opt,name=coverage,proto3" json:"coverage,omitempty"`

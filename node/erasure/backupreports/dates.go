@@ -63,6 +63,9 @@ func (known Record) Promise(e Erasure, now time.Time) (all erasurereport.Backups
 		}
 	}
 	all.Keep = cmp.Or(all.Keep, later)
+	if all.Keep == 0 && slices.ContainsFunc(reports, func(r report) bool { return r.Deleted > e.Committed.UnixNano() }) {
+		all.Obstacle = erasurereport.BackupsDeleted
+	}
 	news = Record{}
 	for _, r := range reports {
 		for _, s := range r.series() {
@@ -80,6 +83,10 @@ func (r report) outlook(e Erasure, now time.Time) erasurereport.Backups {
 	follows := r.Location != "" && !r.Ended
 	deletes := r.KeepSeconds > 0 && r.KeepSeconds <= maxKeep.Seconds()
 	switch {
+	case !follows && r.isDeleted(r.At):
+		return erasurereport.Backups{}
+	case r.mayBeReplicated(e):
+		return erasurereport.Backups{Obstacle: erasurereport.BackupsReplicated}
 	case !follows && r.endedBefore(e), r.Location == "" && e.Then != nil && !r.ranDuring(e):
 		return erasurereport.Backups{}
 	case r.isPast(e) && deletes:
@@ -115,6 +122,12 @@ func (r report) outlook(e Erasure, now time.Time) erasurereport.Backups {
 		return erasurereport.Backups{Obstacle: erasurereport.BackupsNeedRepair}
 	}
 	return erasurereport.Backups{Keep: min(due.Sub(e.Deleted), 2*maxKeep)}
+}
+
+// mayBeReplicated reports whether a replica of the location may have an erasure's payloads. It keeps what the writer deletes.
+func (r report) mayBeReplicated(e Erasure) bool {
+	beganLater := e.Then != nil && !slices.Contains(e.Then.Locations, r.Location) && r.isPast(e)
+	return r.Replicated >= e.Committed.UnixNano() && r.Replicated > 0 && !beganLater
 }
 
 // isPast reports whether a location has no series with the payloads, and its writer has passed their redaction.

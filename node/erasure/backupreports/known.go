@@ -64,7 +64,7 @@ func (known Record) accountsFor(e Erasure) bool {
 	}
 	if s := e.Then.Single; s != nil {
 		single := report{BackupReport: api.BackupReport{Epoch: s.Epoch, Entries: s.Entries}, At: s.At}
-		if !single.endedBefore(e) {
+		if !single.endedBefore(e) && !known[""].isDeleted(s.At) {
 			return false
 		}
 	}

@@ -32,6 +32,10 @@ type report struct {
 	Promised map[string]time.Time `json:"promised,omitempty"`
 	// Overtaken has the sizes of the single backups that a redaction overtook while they ran, in ascending order.
 	Overtaken []uint64 `json:"overtaken,omitempty"`
+	// Deleted is the time up to which an operator has deleted the location's backups, in Unix nanoseconds, or 0.
+	Deleted int64 `json:"deleted,omitempty"`
+	// Replicated is the time of the last report that the store replicates the location, in Unix nanoseconds, or 0.
+	Replicated int64 `json:"replicated,omitempty"`
 }
 
 func (r report) path() string { return cmp.Or(r.Path, r.Location) }
@@ -66,7 +70,7 @@ func compare(a, b report) int {
 	return cmp.Or(cmp.Compare(a.Serial, b.Serial), cmp.Compare(a.At, b.At), cmp.Compare(a.Location, b.Location))
 }
 
-// newer returns the newer report, with the promises and overtaken backups of both.
+// newer returns the newer report, with what either remembers of earlier ones.
 func newer(a, b report) report {
 	if compare(a, b) < 0 {
 		a, b = b, a
@@ -75,6 +79,8 @@ func newer(a, b report) report {
 		a = a.promising(id, date)
 	}
 	a.Overtaken = joinSizes(a.Overtaken, b.Overtaken)
+	a.Deleted = max(a.Deleted, b.Deleted)
+	a.Replicated = max(a.Replicated, b.Replicated)
 	return a
 }
 
@@ -110,6 +116,11 @@ func Merge(a, b Record) Record {
 
 // Note returns what to merge into the record for a report. The warning is for the writer.
 func (known Record) Note(r api.BackupReport, now time.Time) (news Record, warning string, _ error) {
+	if r.Ended && !r.DeletedBefore.IsZero() {
+		news, err := known.noteDeletion(r, now)
+		return news, "", err
+	}
+	r.DeletedBefore = time.Time{}
 	var changed []report
 	if r.Ended {
 		changed = known.toEnd(r.Location, now)
@@ -133,6 +144,9 @@ func (known Record) Note(r api.BackupReport, now time.Time) (news Record, warnin
 		next.Serial = serial + 1
 		next.At = now.UnixNano()
 		next.Ended = r.Ended
+		if r.Findings != nil && r.Findings.Replicated {
+			next.Replicated = next.At
+		}
 		news[next.Location] = next
 	}
 	return news, warning, nil
@@ -152,7 +166,7 @@ func (known Record) Last() (last time.Time) {
 // listed only if it should follow the chain, and without its entries.
 func (known Record) Status(epoch uint64, now time.Time) (list []nodeapi.Backup) {
 	for _, r := range known {
-		if r.Ended || r.Epoch != epoch && r.Location == "" {
+		if r.Ended || r.isDeleted(r.At) || r.Epoch != epoch && r.Location == "" {
 			continue
 		}
 		b := nodeapi.Backup{

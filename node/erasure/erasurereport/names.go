@@ -3,6 +3,7 @@ package erasurereport
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -78,12 +79,45 @@ func NameWarning(selection map[string]string, id, reason string) string {
 	return "a part of the searched name is in " + strings.Join(fields, " and ") + ", which the chain keeps for ever; use a ticket's number instead"
 }
 
-// InHeader reports whether a part of a name is in an entry's ID, source or extensions. It leaves out the actor and the subject.
-func InHeader(parts spelling.Parts, h *chain.Header) bool {
-	if parts.In(h.ID) || parts.In(h.Source) {
-		return true
+// InHeader names the fields of an entry that stay, and that have a part of a name. It leaves out the actor and the subject.
+// decisions are other entries whose verdicts have read the payload.
+func InHeader(parts spelling.Parts, h *chain.Header, decisions []*chain.Header) (fields []string) {
+	check := func(field, text string) {
+		if text != "" && !slices.Contains(fields, field) && parts.In(text) {
+			fields = append(fields, field)
+		}
 	}
-	return slices.ContainsFunc(h.Permanent().Extensions, func(x chain.Extension) bool {
-		return x.Name != chain.ActorExtension && parts.In(fmt.Sprint(x.Value))
-	})
+	check("ID", h.ID)
+	check("source", h.Source)
+	check("workspace", h.Workspace)
+	check("kind", h.Kind)
+	check("sender's account", h.Principal)
+	check("signing key", h.ClientKeyID)
+	check("content type", h.Envelope.ContentType)
+	check("data schema", h.Envelope.DataSchema)
+	for _, x := range h.Permanent().Extensions {
+		if x.Name != chain.ActorExtension {
+			check("extensions", x.Name+" "+fmt.Sprint(x.Value))
+		}
+	}
+	for _, h := range append([]*chain.Header{h}, decisions...) {
+		if h.Verdict == nil {
+			continue
+		}
+		for _, c := range h.Verdict.Counts {
+			_, value, _ := c.Fact()
+			check("recorded facts", value)
+		}
+	}
+	return fields
+}
+
+// FieldList joins the results of InHeader, as in "ID, kind or source".
+func FieldList(fields map[string]bool) string {
+	names := slices.Sorted(maps.Keys(fields))
+	if len(names) < 2 {
+		return strings.Join(names, "")
+	}
+	last := len(names) - 1
+	return strings.Join(names[:last], ", ") + " or " + names[last]
 }

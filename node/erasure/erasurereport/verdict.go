@@ -55,6 +55,9 @@ const (
 	BackupsByHand      BackupObstacle = "An operator must delete them by hand."
 	BackupsNeedRepair  BackupObstacle = "An operator must first solve the backup's problem, which the ledger's status describes."
 	BackupsNeedUpgrade BackupObstacle = "An operator must check them, or upgrade the nodes and the program that writes them."
+	BackupsReplicated  BackupObstacle = "They are replicated to another store, where an operator must delete them."
+	// BackupsDeleted needs no date.
+	BackupsDeleted BackupObstacle = "An operator has reported that the known backups with the payloads are deleted."
 )
 
 const dateFormat = "2 January 2006"
@@ -132,6 +135,9 @@ func Deleted(gone []time.Time) (last time.Time, confirmed bool) {
 func (b Backups) text(deleted time.Time) string {
 	if b.Keep > 0 {
 		return "The due date for deleting the last known backup with the payloads is " + b.Until(deleted).Format(dateFormat) + "."
+	}
+	if b.Obstacle == BackupsDeleted {
+		return string(b.Obstacle)
 	}
 	const unknown = "Backups from before the erasure may still have the payloads. The ledger doesn't know until when. "
 	return strings.TrimSpace(unknown + string(b.Obstacle))

@@ -30,7 +30,7 @@ func TestJudge(t *testing.T) {
 		"lasting backups":  {done, Copies{Gone: confirmed, Backups: Backups{Obstacle: BackupsByHand}}, api.OutcomeDone, "until when. An operator must delete"},
 		"an upload":        {done, Copies{Gone: confirmed, Outside: []Remainder{Uploads}}, api.OutcomeSomethingLeft, "unfinished upload"},
 		"all held": {
-			api.Erasure{State: api.ErasureDone, Entries: 2, Remainders: InChain(map[Remainder]int{Payloads: 2})},
+			api.Erasure{State: api.ErasureDone, Entries: 2, Remainders: InChain(map[Remainder]int{Payloads: 2}, "")},
 			Copies{}, api.OutcomeSomethingLeft, "Nothing could be erased",
 		},
 	} {
@@ -65,14 +65,16 @@ func TestInHeader(t *testing.T) {
 	parts := spelling.NewParts([]string{"Ann Lee"})
 	for _, c := range []struct {
 		header chain.Header
-		want   bool
+		want   string
 	}{
-		{chain.Header{ID: "lee-7"}, true},
-		{chain.Header{Source: "/phones/Ann%20Lee"}, true},
-		{chain.Header{Extensions: []chain.Extension{{Name: "owner", Value: "ann.lee"}}}, true},
-		{chain.Header{ID: "fleet-7", Subject: "Ann Lee", Extensions: []chain.Extension{{Name: chain.ActorExtension, Value: "Ann Lee"}}}, false},
+		{chain.Header{ID: "lee-7"}, "ID"},
+		{chain.Header{Workspace: "ann-lee", Principal: "oidc:ann.lee@example.com"}, "workspace, sender's account"},
+		{chain.Header{Verdict: &chain.Verdict{Counts: []chain.Count{{Name: "payee=Ann Lee"}}}}, "recorded facts"},
+		{chain.Header{Source: "/phones/Ann%20Lee"}, "source"},
+		{chain.Header{Extensions: []chain.Extension{{Name: "owner", Value: "ann.lee"}}}, "extensions"},
+		{chain.Header{ID: "fleet-7", Subject: "Ann Lee", Extensions: []chain.Extension{{Name: chain.ActorExtension, Value: "Ann Lee"}}}, ""},
 	} {
-		if got := InHeader(parts, &c.header); got != c.want {
+		if got := strings.Join(InHeader(parts, &c.header, nil), ", "); got != c.want {
 			t.Errorf("%+v: got %v", c.header, got)
 		}
 	}

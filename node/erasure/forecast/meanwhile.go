@@ -19,8 +19,8 @@ type waitingPeriod struct {
 	length time.Duration
 	// before and after are the plans of the old and the new policy at the end of the wait.
 	before, after *Plan
-	// due counts the payloads that only the new policy deletes by then, and missed those that only the old one does.
-	due, missed uint64
+	// due counts the payloads that only the new policy deletes by then.
+	due uint64
 }
 
 func (c *Chain) newWaitingPeriod(next *gates.Policy) *waitingPeriod {
@@ -36,27 +36,18 @@ func (w *waitingPeriod) add(p payload) {
 	}
 	byOld := w.before.Of(p.Erasable).Fate == Expires
 	byNew := w.after.Of(p.Erasable).Fate == Expires
-	switch {
-	case byNew && !byOld:
+	if byNew && !byOld {
 		w.due++
-	case byOld && !byNew:
-		w.missed++
 	}
 }
 
 func (w *waitingPeriod) addTo(d *api.Deletion) {
-	if w.due == 0 && w.missed == 0 {
+	if w.due == 0 {
 		return
 	}
 	length := policyfile.PeriodInWords(w.length)
 	d.Summary += fmt.Sprintf(" But an amendment waits for %s after its approval.", length)
-	if w.due > 0 {
-		d.Summary += fmt.Sprintf(" If it took effect in %s, it would erase %s then.", length, plural.Long(w.due, "payload"))
-	}
-	if w.missed > 0 {
-		d.Summary += fmt.Sprintf(" Within %s, the policy in force can still erase %s that the new one would keep: place a legal hold to prevent that.",
-			length, plural.Long(w.missed, "payload"))
-	}
+	d.Summary += fmt.Sprintf(" If it took effect in %s, it would erase %s then.", length, plural.Long(w.due, "payload"))
 }
 
 // withoutPendingReleases returns a state without the holds that pending requests would release.

@@ -139,3 +139,14 @@ func (*Node) RevokeExpired(context.Context, nodeapi.Caller, string) (uint64, err
 
 // HookSecret implements nodeapi.HookSecrets.
 func (*Node) HookSecret() []byte { return []byte("the secret of every test's hooks") }
+
+// LaterHeld implements nodeapi.LaterHolds. No hold has a selector.
+func (*Node) LaterHeld(_ context.Context, state gates.State, size uint64) (nodeapi.LaterHeld, error) {
+	return nodeapi.LaterHeld{State: state, Through: size}, nil
+}
+
+// HoldingLater implements nodeapi.LaterHolds.
+func (*Node) HoldingLater(context.Context, *chain.Entry) ([]string, error) { return nil, nil }
+
+// HoldGaps implements nodeapi.LaterHolds.
+func (*Node) HoldGaps(context.Context) (map[string]nodeapi.HoldGap, error) { return nil, nil }

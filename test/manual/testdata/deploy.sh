@@ -1,5 +1,5 @@
 . "$ROOT/test/manual/testdata/fixtures.sh"
-answer 'exonode init' 'ann bob cho' '' '' '' ''
+answer 'exonode init' 'ann bob cho' '' '' ''
 equip 4
 
 # The status is 4 for warnings, such as one about this machine's clock.

@@ -50,7 +50,7 @@ func (f *Follower) situation() *situation {
 func (f *Follower) findings(src *Source, damage string) *api.BackupFindings {
 	s := f.situation()
 	t := cmp.Or(f.survey.terms, new(terms))
-	found := &api.BackupFindings{Earlier: f.reportedTip, Damage: damage, Risk: t.risk}
+	found := &api.BackupFindings{Earlier: f.reportedTip, Damage: damage, Risk: t.risk, Replicated: t.replicated}
 	found.OtherLedger = cmp.Or(s.otherLedger(), src.Rival)
 	if s.current >= 0 {
 		found.Tip = s.series[s.current].last.File

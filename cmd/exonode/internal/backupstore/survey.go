@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/exonode/exonode/internal/bucket"
@@ -44,6 +43,8 @@ type terms struct {
 	risk string
 	// obstacle says why the store won't let series be deleted, or why that is unknown.
 	obstacle string
+	// replicated is set if the store copies a series to a place where the writer can't delete it.
+	replicated bool
 	// locks has the longest lock of each series, by ID.
 	locks map[string]bucket.Lock
 	// first is that of the followed ledger. It is nil if it is unknown, or not needed.
@@ -163,9 +164,11 @@ func (f *Follower) readDeletionTerms(ctx context.Context, t *terms) error {
 		if s.damage != nil || s.parts == 0 {
 			continue
 		}
-		lock, err := s.lock(ctx, f.Store)
-		if errors.Is(err, fs.ErrPermission) && locksNothing(ctx, f.Store) {
-			return nil
+		replicated, err := f.Store.Replicated(ctx, s.indexName(s.parts-1))
+		t.replicated = t.replicated || replicated
+		var lock bucket.Lock
+		if err == nil {
+			lock, err = s.lock(ctx, f.Store)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // such a series is damaged, or being deleted
 			return err
@@ -176,18 +179,6 @@ func (f *Follower) readDeletionTerms(ctx context.Context, t *terms) error {
 		t.locks[s.ID] = lock
 	}
 	return nil
-}
-
-// locksNothing tries whether a new object can be deleted, for a store that doesn't show its locks. It leaves at most one.
-func locksNothing(ctx context.Context, store bucket.Store) bool {
-	const name = "exonode-lock-check"
-	if store.Destroy(ctx, name) != nil {
-		return false
-	}
-	if store.Put(ctx, name, strings.NewReader("\n"), 1, time.Time{}) != nil {
-		return false
-	}
-	return store.Destroy(ctx, name) == nil
 }
 
 // lock returns the longer lock of the first and last indexes.

@@ -20,7 +20,7 @@ func refuseEmpty(cmd *cobra.Command, args []string) error {
 	if slices.Contains(describingCommands, cmd.CommandPath()) {
 		return refuseEmptyWorkspace(cmd)
 	}
-	names := []string{"from", "to", "until", "for", "expect-workspace", "expect-from", "expect-to"}
+	names := []string{"from", "to", "before", "until", "for", "expect-workspace", "expect-from", "expect-to"}
 	for _, field := range api.FilterFields() {
 		names = append(names, field.Flag)
 	}

@@ -2,7 +2,7 @@
 
 import { get, getText, pause, rpc } from "./api.js";
 import { download, h, icon, patch, prose, visible } from "./dom.js";
-import { folded, particulars, points, prospect, remainders, spellingsLeft } from "./erasure.js";
+import { folded, particulars, points, prospect, remainders } from "./erasure.js";
 import { fileName } from "./files.js";
 import { entryLink, fullTime, number, plural } from "./format.js";
 import { headingFields, withHeading } from "./letter.js";
@@ -64,7 +64,6 @@ function timing({ verdict, rest = 0, ...e }) {
 		rest > 0 && `${number(rest)} more can be erased now, in Records. `,
 		verdict?.backups,
 		" ",
-		spellingsLeft(e),
 	);
 }
 

@@ -110,10 +110,6 @@ export const remainders = (e) =>
 		]) ?? e.left.map(noteText),
 	);
 
-/** @param {Pick<Erasure, "search">} e */
-export const spellingsLeft = ({ search }) =>
-	search?.near_misses ? `The search left out ${plural(search.near_misses, "similar spelling")}, which may mean the same person.` : null;
-
 /** @param {Child[]} content */
 export const folded = (...content) => h("details", null, h("summary", null, "Details"), h("div", { class: "report" }, ...content));
 
@@ -134,7 +130,6 @@ export function prospect(e, choices) {
 				h("p", null, h("b", null, whose), ` (${plural(other_subjects, "other subject")}).`, examples),
 				choices,
 			),
-		e.state === "waiting" && spellingsLeft(e) && h("p", null, spellingsLeft(e)),
 		remainders(e),
 		points("Without this erasure", (e.retained ?? []).map(noteText)),
 	];

@@ -18,7 +18,6 @@ import (
 	"github.com/exonode/exonode/node/erasure/spelling"
 	"github.com/exonode/exonode/node/ledger/seek"
 	"github.com/exonode/exonode/node/nodeapi"
-	"github.com/exonode/exonode/node/server/internal/query"
 	"github.com/exonode/exonode/node/server/internal/search"
 )
 
@@ -31,63 +30,67 @@ func (s *Service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 		req.Selection = nil
 		return nodeapi.Targets{Sequences: slices.Sorted(slices.Values(req.Sequences)), Named: true}, nil
 	}
-	q := query.FromSelection(req.Selection)
-	filter := q.Filter()
-	from, to := q.Sequences()
-	if _, set := req.Selection["to"]; set && to == 0 {
-		q.Fail("to", "is 0", "omit it to select up to the end of the chain")
-	}
-	if err := q.Done(); err != nil {
-		return t, err
-	}
-	sought, err := search.New(filter)
+	sought, within, err := parseSelection(req.Selection)
 	if err != nil {
 		return t, err
 	}
-	if s.repeats(req.Reason, &sought.Filter) {
-		return t, &api.Error{
+	sought.DoubtNumbers()
+	t, _, err = s.find(ctx, sought, within, req.Reason)
+	if err != nil {
+		return t, err
+	}
+	t.Names = erasurereport.SearchedNames(req.Selection)
+	t.OthersUnchosen = sought.Filter.Others == "" && sought.Filter.Subject == ""
+	err = s.addRelated(ctx, req.Selection, within, &t)
+	return t, err
+}
+
+// find searches for the entries of an erasure or a hold. within.To may be 0 for the end of the chain.
+func (s *Service) find(ctx context.Context, sought *search.Search, within search.Range, reason string) (t nodeapi.Targets, _ *targetSet, _ error) {
+	if s.repeats(reason, &sought.Filter) {
+		return t, nil, &api.Error{
 			Code: api.BadField, Field: "reason", Message: "the reason contains a text that you search for, and the chain keeps the reason for ever",
 			Hint: "name a ticket instead",
 		}
 	}
 	fixed, v := s.Reader.Fix(ctx)
 	if !v.Covers(sought.Filter) || !v.Docket() {
-		return t, &api.Error{
+		return t, nil, &api.Error{
 			Code: api.Unauthorized, Field: "selection", Message: "you may not read every entry that the filters could match, so the erasure could miss some",
 			Hint: "add the --workspace that you may read, or ask for the reader role on all workspaces",
 		}
 	}
 	size, err := s.Reader.AwaitConsistency(ctx, nil)
 	if err != nil {
-		return t, err
+		return t, nil, err
 	}
-	if to == 0 || to > size {
-		to = size
-	}
+	to := min(cmp.Or(within.To, size), size)
 	t.Size = size
 	t.InOneWorkspace = sought.Filter.Workspace != "" && sought.Filter.Workspace != catalog.SystemWorkspace
 	t.Searched = sought.ReadsPayloads()
 	t.ByName = cmp.Or(sought.Filter.Actor, sought.Filter.Subject, sought.Filter.Person) != ""
 	sought.CollectPeople()
-	found, err := s.selected(fixed, sought, search.Range{From: min(from, to), To: to}, t.Searched)
+	found, err := s.selected(fixed, sought, search.Range{From: min(within.From, to), To: to}, t.Searched, nil)
 	if err != nil {
-		return t, err
+		return t, nil, err
 	}
 	found.doubts.AddHints(sought.Hints(len(found.matches) > 0)...)
 	t.Sequences = found.matches
-	t.Undecided = int(found.doubts.Undecided)
+	t.Undecided = len(found.undecided)
 	t.Hints = found.doubts.Hints
-	t.Names = erasurereport.SearchedNames(req.Selection)
+	t.Others = found.others
 	sought.AddPeopleTo(&t)
-	return t, nil
+	return t, found, nil
 }
 
 // targetSet collects the findings for a selection.
 type targetSet struct {
-	matches []uint64
-	doubts  search.Doubts
-	// wrappers has the undecided acts and calls. They are examined twice, so only finish can count them.
-	wrappers []uint64
+	// matches and undecided are in ascending order after finish.
+	matches, undecided []uint64
+	doubts             search.Doubts
+	// actor is set if only that filter names a person. others then has the matches' other subjects.
+	actor  string
+	others map[uint64]string
 }
 
 func (t *targetSet) add(r *chain.Record, found facts.Finding) error {
@@ -95,16 +98,11 @@ func (t *targetSet) add(r *chain.Record, found facts.Finding) error {
 	switch found.Answer {
 	case facts.Yes:
 		t.matches = append(t.matches, r.Sequence)
+		if err := t.noteSubject(r); err != nil {
+			return err
+		}
 	case facts.Unknown:
-		h, err := chain.DecodeHeader(r.Header)
-		if err != nil {
-			return nodeapi.StoreError(err)
-		}
-		if h.Workspace == catalog.SystemWorkspace || h.Kind == catalog.KindGovernanceCall {
-			t.wrappers = append(t.wrappers, r.Sequence)
-		} else {
-			t.doubts.Undecided++
-		}
+		t.undecided = append(t.undecided, r.Sequence)
 	}
 	if len(t.matches) > seqlist.MaxLen {
 		return &api.Error{
@@ -115,22 +113,40 @@ func (t *targetSet) add(r *chain.Record, found facts.Finding) error {
 	return nil
 }
 
-// finish sorts the matches, and makes each entry count once.
+// noteSubject notes if an entry of the searched actor is about someone or something else.
+func (t *targetSet) noteSubject(r *chain.Record) error {
+	if t.actor == "" {
+		return nil
+	}
+	h, err := r.NamedHeader()
+	if err != nil {
+		return nodeapi.StoreError(err)
+	}
+	if subject := erasurereport.Subject(&h); subject != "" && subject != t.actor {
+		t.others[r.Sequence] = subject
+	}
+	return nil
+}
+
+// finish sorts the findings, and makes each entry count once. Acts and calls are examined twice.
 func (t *targetSet) finish() {
 	slices.Sort(t.matches)
 	t.matches = slices.Compact(t.matches)
-	slices.Sort(t.wrappers)
-	for _, seq := range slices.Compact(t.wrappers) {
-		if _, matched := slices.BinarySearch(t.matches, seq); !matched {
-			t.doubts.Undecided++
-		}
-	}
+	slices.Sort(t.undecided)
+	t.undecided = slices.DeleteFunc(slices.Compact(t.undecided), func(seq uint64) bool {
+		_, matched := slices.BinarySearch(t.matches, seq)
+		return matched
+	})
 }
 
 // selected returns the entries that match a search, in order. It adds those that stand for an event that would match: a
 // rejected request has its event's payload, and a denied call has its arguments, but their headers have other names.
-func (s *Service) selected(ctx context.Context, sought *search.Search, within search.Range, payloads bool) (*targetSet, error) {
-	all := new(targetSet)
+// Unless skips is nil, it says which entries to leave out.
+func (s *Service) selected(ctx context.Context, sought *search.Search, within search.Range, payloads bool, skips func(*chain.Record) bool) (*targetSet, error) {
+	all := &targetSet{others: make(map[uint64]string)}
+	if f := &sought.Filter; f.Person == "" && f.Subject == "" {
+		all.actor = f.Actor
+	}
 	collect := func(ctx context.Context, q seek.Query, examine func(context.Context, *chain.Record) (facts.Finding, error)) error {
 		q.From = within.From
 		q.To = within.To
@@ -138,6 +154,9 @@ func (s *Service) selected(ctx context.Context, sought *search.Search, within se
 		for r, err := range s.Reader.Search(ctx, q) {
 			if err != nil {
 				return err
+			}
+			if skips != nil && skips(&r) {
+				continue
 			}
 			found, err := examine(ctx, &r)
 			if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/exonode/exonode/chain/seqlist"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/internal/text/wording"
+	"github.com/exonode/exonode/node/server/internal/guarded"
 	"github.com/exonode/exonode/node/server/internal/query"
 	"github.com/exonode/exonode/node/server/internal/visibility"
 )
@@ -107,7 +108,11 @@ func (s *Service) ListHolds(ctx context.Context, req *exonodev1.ListHoldsRequest
 	v := s.Reader.Visibility(ctx)
 	resp := &exonodev1.ListHoldsResponse{Partial: !v.Docket()}
 	var shown []gates.Hold
-	state := s.Reader.View().Gates()
+	listed := guarded.ListedHolds{State: s.Reader.View().Gates()}
+	if !req.GetSkipCoverage() || req.GetEntriesOf() != "" {
+		listed = s.Reader.ListedHolds(ctx)
+	}
+	state := listed.State
 	for _, h := range state.LegalHolds() {
 		if !v.Sees(visibility.HoldItem(&h)) {
 			continue
@@ -127,6 +132,20 @@ func (s *Service) ListHolds(ctx context.Context, req *exonodev1.ListHoldsRequest
 	}
 	if !req.GetSkipCoverage() {
 		resp.Coverage = s.coverage(ctx, shown...)
+		for i, h := range shown {
+			noteLater(resp.Coverage[i], &h, &listed)
+		}
 	}
 	return resp, nil
+}
+
+// noteLater adds to a hold's coverage what is unknown or wrong about its later matches.
+func noteLater(c *exonodev1.HoldCoverage, h *gates.Hold, listed *guarded.ListedHolds) {
+	if h.Listed > 0 && !listed.Complete {
+		c.Exact = false
+		c.Limit = "the count of its later entries is incomplete"
+	}
+	if gap, found := listed.Gaps[h.ID]; found {
+		c.Warning = "it " + string(gap) + "; repeat `exonode hold add` with its ID and filters"
+	}
 }

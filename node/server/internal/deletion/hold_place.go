@@ -4,33 +4,29 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
+	"slices"
 
 	"github.com/exonode/exonode/api"
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
+	"github.com/exonode/exonode/chain/seqlist"
 	"github.com/exonode/exonode/gates/holds"
 	"github.com/exonode/exonode/internal/text/plural"
 	"github.com/exonode/exonode/node/erasure/erasurereport"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/server/internal/query"
-	"github.com/exonode/exonode/node/server/internal/search"
 )
+
+const coversLater = "the hold also covers later entries that match"
 
 // PlaceHold implements exonodev1connect.RedactionServiceHandler.
 func (s *Service) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest) (*exonodev1.PlaceHoldResponse, error) {
 	if err := cmp.Or(query.Required("id", req.GetId(), ""), query.RequiredReason(req.GetReason())); err != nil && !req.GetPreview() {
 		return nil, err
 	}
-	q := query.FromSelection(req.GetSelection())
-	filter := q.Filter()
-	from, to := q.Sequences()
-	if err := q.Done(); err != nil {
-		return nil, err
-	}
 	if holds.Standing(req.GetSelection()) {
-		return s.placeStanding(ctx, req, filter)
+		return s.placeStanding(ctx, req)
 	}
-	sought, err := search.New(filter)
+	sought, _, err := parseSelection(req.GetSelection())
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +36,7 @@ func (s *Service) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest
 			Hint: "name a case or a ticket instead",
 		}
 	}
-	resp, err := s.placeListed(ctx, req, search.Range{From: from, To: to})
+	resp, err := s.placeListed(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -49,18 +45,23 @@ func (s *Service) PlaceHold(ctx context.Context, req *exonodev1.PlaceHoldRequest
 }
 
 // placeStanding places or previews a hold that records its filter.
-func (s *Service) placeStanding(ctx context.Context, req *exonodev1.PlaceHoldRequest, f *exonodev1.Filter) (*exonodev1.PlaceHoldResponse, error) {
+func (s *Service) placeStanding(ctx context.Context, req *exonodev1.PlaceHoldRequest) (*exonodev1.PlaceHoldResponse, error) {
+	q := query.FromSelection(req.GetSelection())
+	f := q.Filter()
+	if err := q.Done(); err != nil {
+		return nil, err
+	}
 	h := &exonodev1.Hold{
 		Id: req.GetId(), Reason: req.GetReason(),
 		Workspace: f.GetWorkspace(), Source: f.GetSource(), Kind: f.GetKind(), From: f.GetTimeFrom(), To: f.GetTimeTo(),
 	}
 	if active, _ := s.Reader.View().Gates().LegalHold(h.Id); active.Listed > 0 {
 		return nil, &api.Error{
-			Code: api.Conflict, Field: "id", Message: fmt.Sprintf("hold %q lists its entries, but a hold with these filters covers later entries too", h.Id),
+			Code: api.Conflict, Field: "id", Message: fmt.Sprintf("hold %q lists its entries, but a hold with these filters records them instead", h.Id),
 			Hint: "place it as a new hold",
 		}
 	}
-	notes := []string{"the hold also covers later entries that match"}
+	notes := []string{coversLater}
 	if !req.GetPreview() {
 		added, err := s.AddHold(ctx, &exonodev1.AddHoldRequest{Hold: h})
 		return &exonodev1.PlaceHoldResponse{Sequence: added.GetSequence(), Coverage: added.GetCoverage(), Notes: notes}, err
@@ -75,39 +76,27 @@ func (s *Service) placeStanding(ctx context.Context, req *exonodev1.PlaceHoldReq
 	return &exonodev1.PlaceHoldResponse{Coverage: s.coverage(ctx, holdOf(hold))[0], Notes: notes}, nil
 }
 
-// placeListed places, extends or previews a hold that lists its entries. within has the selection's from and to.
-func (s *Service) placeListed(ctx context.Context, req *exonodev1.PlaceHoldRequest, within search.Range) (*exonodev1.PlaceHoldResponse, error) {
-	l, err := s.holdSelected(ctx, req, req.GetSelection())
+// placeListed places, extends or previews a hold that lists its entries.
+func (s *Service) placeListed(ctx context.Context, req *exonodev1.PlaceHoldRequest) (*exonodev1.PlaceHoldResponse, error) {
+	l, err := s.holdSelected(ctx, req)
 	switch {
 	case api.CodeOf(err) == api.Escalated && l.Added > 0:
 		waits := *api.AsError(err)
-		waits.Hint += "; until it is approved, it protects nothing; it would cover " + plural.Long(l.Added, "entry") + ", and no later ones"
+		waits.Hint += "; until it is approved, it protects nothing; it would cover " + plural.Long(l.Added, "entry")
+		if !l.ends {
+			waits.Hint += ", and later ones that match"
+		}
 		return nil, l.withDoubts(&waits)
 	case err != nil:
 		return nil, err
 	case req.GetPreview():
 		l.Sequence = 0
-		return l.response(), nil
 	case l.Listed == 0:
-		return nil, l.withDoubts(&api.Error{Code: api.NotFound, Field: "selection", Message: "no hold was placed: " + l.whyEmpty(), Hint: "check the filters"})
+		return nil, l.withDoubts(&api.Error{
+			Code: api.NotFound, Field: "selection", Message: "no hold was placed: " + l.whyEmpty(),
+			Hint: "check the filters; until the first matching entry arrives, you can hold its workspace, source or kind",
+		})
 	}
-
-	// A search takes time. The hold must also cover what was committed between its start and the hold's entry.
-	from := max(within.From, l.targets.Size)
-	to := min(cmp.Or(within.To, l.Sequence), l.Sequence)
-	if from >= to {
-		return l.response(), nil
-	}
-	meanwhile := maps.Clone(req.GetSelection())
-	meanwhile["from"] = fmt.Sprint(from)
-	meanwhile["to"] = fmt.Sprint(to)
-	late, err := s.holdSelected(ctx, req, meanwhile)
-	if err != nil {
-		resp := l.response()
-		resp.Coverage.Warning = fmt.Sprintf("it may lack entries from %d on, which arrived during the search: %s", from, api.AsError(err).Message)
-		return resp, nil
-	}
-	l.add(&late)
 	return l.response(), nil
 }
 
@@ -115,12 +104,20 @@ func (s *Service) placeListed(ctx context.Context, req *exonodev1.PlaceHoldReque
 type heldSelection struct {
 	nodeapi.HeldEntries
 	targets nodeapi.Targets
+	// ends is set if no later entry can match.
+	ends bool
 }
 
-// holdSelected finds the entries of a selection as an erasure would, and passes them to the request's hold.
-func (s *Service) holdSelected(ctx context.Context, req *exonodev1.PlaceHoldRequest, selection map[string]string) (l heldSelection, err error) {
+// holdSelected finds the entries that may match a hold's selection, and passes them to the hold.
+func (s *Service) holdSelected(ctx context.Context, req *exonodev1.PlaceHoldRequest) (l heldSelection, _ error) {
 	caller := s.Reader.Caller(ctx)
-	l.targets, err = s.targets(ctx, &api.ErasureRequest{Selection: selection, Reason: req.GetReason()})
+	began := s.Reader.Now().UnixNano()
+	sought, within, err := parseSelection(req.GetSelection())
+	if err != nil {
+		return l, err
+	}
+	var found *targetSet
+	l.targets, found, err = s.find(ctx, sought, within, req.GetReason())
 	if e := api.AsError(err); e != nil && e.Field == "selection" { // these errors speak of an erasure
 		switch e.Code {
 		case api.TooLarge:
@@ -132,18 +129,32 @@ func (s *Service) holdSelected(ctx context.Context, req *exonodev1.PlaceHoldRequ
 	if err != nil {
 		return l, err
 	}
-	hold := nodeapi.ListedHold{ID: req.GetId(), Reason: req.GetReason(), Sequences: l.targets.Sequences, Preview: req.GetPreview()}
+	timeTo := sought.Filter.TimeTo
+	l.ends = within.To != 0 && within.To <= l.targets.Size || timeTo != 0 && timeTo <= began
+	hold := nodeapi.ListedHold{
+		ID: req.GetId(), Reason: req.GetReason(), Preview: req.GetPreview(),
+		Sequences: seqlist.Union(found.matches, found.undecided), // when in doubt, keep it
+	}
+	if !l.ends {
+		hold.Selection = req.GetSelection()
+		hold.Searched = l.targets.Size
+		hold.Anchors = anchors(found, l.targets.Others)
+	}
 	l.HeldEntries, err = s.Lister.HoldEntries(ctx, caller, hold)
 	return l, err
 }
 
-// add adds the counts of a later search for the same hold.
-func (l *heldSelection) add(late *heldSelection) {
-	l.Listed = late.Listed
-	l.Added += late.Added
-	l.Gone += late.Gone
-	l.Overtaken += late.Overtaken
-	l.targets.Undecided += late.targets.Undecided
+// anchors orders a search's entries for nodeapi.ListedHold. The newest are the last to expire while a hold waits for approval.
+func anchors(found *targetSet, others map[uint64]string) []uint64 {
+	var own, rest []uint64
+	for _, seq := range slices.Backward(found.matches) {
+		if _, other := others[seq]; other {
+			rest = append(rest, seq)
+		} else {
+			own = append(own, seq)
+		}
+	}
+	return slices.Concat(own, rest, found.undecided)
 }
 
 // whyEmpty says why there is no entry to list.
@@ -154,11 +165,11 @@ func (l *heldSelection) whyEmpty() string {
 	case len(l.targets.Sequences) > 0:
 		return "only the cluster's own entries match, which are permanent"
 	}
-	return "no entry matches, and a hold with these filters covers no later entries"
+	return "no entry matches"
 }
 
 func (l *heldSelection) undecidedText() string {
-	return "the hold leaves out " + plural.Long(l.targets.Undecided, "entry") + " that the filters couldn't decide"
+	return "the hold includes " + plural.Long(l.targets.Undecided, "entry") + " that the filters couldn't decide"
 }
 
 // withDoubts adds to an error's hint why the search may have missed entries.
@@ -182,10 +193,10 @@ func (l *heldSelection) response() *exonodev1.PlaceHoldResponse {
 		Undecided:  uint64(l.targets.Undecided),
 		Hints:      l.targets.Hints,
 		NearMisses: l.targets.NearMisses,
-		Notes: []string{
-			"the hold lists the entries that match now; the chain records their numbers, not the filters",
-			"it doesn't cover later entries: to add them, give the selection again",
-		},
+		Notes:      []string{coversLater},
+	}
+	if l.ends {
+		resp.Notes = []string{"the selection has an end, so the hold covers no later entries"}
 	}
 	if l.Gone > 0 {
 		resp.Notes = append(resp.Notes, "the hold leaves out "+plural.Long(l.Gone, "entry")+" whose payload is already gone")

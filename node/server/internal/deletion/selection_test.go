@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
+	"github.com/exonode/exonode/node/server/internal/deletion"
 	"github.com/exonode/exonode/node/server/internal/guardedtest"
 )
 
@@ -35,7 +36,7 @@ func override(node *guardedtest.Node, kind string, decision chain.Decision) {
 func selectedBy(t *testing.T, node *guardedtest.Node, selection map[string]string) []uint64 {
 	t.Helper()
 	eraser := new(previewer)
-	lister := &busyLister{commit: func() uint64 { return 0 }}
+	lister := new(lister)
 	s := serviceOf(t, node, guardedtest.With("", gates.Auditor))
 	s.Eraser = eraser
 	s.Lister = lister
@@ -47,10 +48,31 @@ func selectedBy(t *testing.T, node *guardedtest.Node, selection map[string]strin
 	if _, err := s.PlaceHold(t.Context(), &exonodev1.PlaceHoldRequest{Selection: listing, Preview: true}); err != nil {
 		t.Fatalf("%v: %v", listing, err)
 	}
-	if !slices.Equal(lister.listed, eraser.targets.Sequences) {
-		t.Errorf("%v: a hold lists %v, but an erasure selects %v", selection, lister.listed, eraser.targets.Sequences)
+	if !slices.Equal(lister.asked.Sequences, eraser.targets.Sequences) {
+		t.Errorf("%v: a hold lists %v, but an erasure selects %v", selection, lister.asked.Sequences, eraser.targets.Sequences)
 	}
+	checkMatcher(t, node, selection, eraser.targets.Sequences)
 	return eraser.targets.Sequences
+}
+
+// checkMatcher checks that a hold would take the same payloads if they came later.
+func checkMatcher(t *testing.T, node *guardedtest.Node, selection map[string]string, selected []uint64) {
+	t.Helper()
+	m, err := deletion.NewMatcher(selection)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for r, err := range node.Scan(t.Context(), chain.Filter{}, 0, node.View().Head().Size, false) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, erasable, _ := chain.ErasableOf(&r); !erasable {
+			continue
+		}
+		if got, err := m.MayMatch(t.Context(), &r); err != nil || got != slices.Contains(selected, r.Sequence) {
+			t.Errorf("%v selects %v, but entry %d as a later match gives %v, %v", selection, selected, r.Sequence, got, err)
+		}
+	}
 }
 
 // TestRangeLimitsEverySortOfEntry tries each range of sequences on events, requests and denials.
@@ -135,7 +157,7 @@ func TestAmbiguousErasuresAreRefused(t *testing.T) {
 func TestSelectionNeedsAllRequests(t *testing.T) {
 	s := serviceOf(t, guardedtest.NewNode(t), guardedtest.With("shop", gates.Reader))
 	s.Eraser = new(previewer)
-	s.Lister = new(busyLister)
+	s.Lister = new(lister)
 	selection := map[string]string{"workspace": "shop", "subject": "ann"}
 	if _, err := s.PreviewErasure(t.Context(), api.ErasureRequest{Selection: selection}); api.CodeOf(err) != api.Unauthorized {
 		t.Errorf("an erasure: got %v, want a refusal", err)
@@ -148,7 +170,7 @@ func TestSelectionNeedsAllRequests(t *testing.T) {
 // TestHoldKeepsNoSearchedName checks both texts of a hold, which the chain keeps for ever.
 func TestHoldKeepsNoSearchedName(t *testing.T) {
 	s := serviceOf(t, guardedtest.NewNode(t), new(guardedtest.Access))
-	s.Lister = new(busyLister)
+	s.Lister = new(lister)
 	ann := map[string]string{"person": "Ann Lee"}
 	for field, req := range map[string]*exonodev1.PlaceHoldRequest{
 		"id":     {Id: "case of Ann Lee", Reason: "r", Selection: ann},
@@ -160,21 +182,21 @@ func TestHoldKeepsNoSearchedName(t *testing.T) {
 	}
 }
 
-// TestHoldTellsWhatItLeavesOut has an event whose payload a condition can't read.
-func TestHoldTellsWhatItLeavesOut(t *testing.T) {
+// TestHoldKeepsWhatIsInDoubt has an event whose payload a condition can't read.
+func TestHoldKeepsWhatIsInDoubt(t *testing.T) {
 	node := guardedtest.NewNode(t)
 	node.Append("shop", "order.placed", `{"total":20}`)
 	node.Append("shop", "order.placed", `{"total":"much"}`)
 	node.Append("shop", guardedtest.Protected, `{"total":"much"}`)
 	s := serviceOf(t, node, new(guardedtest.Access))
-	s.Lister = &busyLister{commit: func() uint64 { return 0 }}
+	s.Lister = new(lister)
 	selection := map[string]string{"workspace": "shop", "where": "total > 10"}
 	got, err := s.PlaceHold(t.Context(), &exonodev1.PlaceHoldRequest{Selection: selection, Preview: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	notes := strings.Join(got.GetNotes(), "\n")
-	if got.GetSequence() != 0 || got.GetAdded() != 1 || got.GetUndecided() != 2 || !strings.Contains(notes, "leaves out 2 entries") {
-		t.Errorf("got %v, want a preview with one entry listed, and two undecided", got)
+	if got.GetSequence() != 0 || got.GetAdded() != 3 || got.GetUndecided() != 2 || !strings.Contains(notes, "includes 2 entries") {
+		t.Errorf("got %v, want a preview with three entries listed, two of them undecided", got)
 	}
 }

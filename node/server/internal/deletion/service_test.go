@@ -2,6 +2,7 @@ package deletion_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -111,33 +112,38 @@ func TestHoldCountsOnlyVisibleEntries(t *testing.T) {
 	})
 }
 
-// busyLister commits an event just before each hold.
-type busyLister struct {
-	commit func() uint64
-	listed []uint64
+// lister remembers the last hold.
+type lister struct{ asked nodeapi.ListedHold }
+
+func (l *lister) HoldEntries(_ context.Context, _ nodeapi.Caller, h nodeapi.ListedHold) (nodeapi.HeldEntries, error) {
+	l.asked = h
+	return nodeapi.HeldEntries{Sequence: 99, Listed: len(h.Sequences), Added: len(h.Sequences)}, nil
 }
 
-func (l *busyLister) HoldEntries(_ context.Context, _ nodeapi.Caller, h nodeapi.ListedHold) (nodeapi.HeldEntries, error) {
-	l.listed = append(l.listed, h.Sequences...)
-	return nodeapi.HeldEntries{Sequence: l.commit() + 1, Listed: len(l.listed), Added: len(h.Sequences)}, nil
-}
-
-func TestHoldCoversWhatArrivesDuringItsSearch(t *testing.T) {
+func TestHoldKeepsItsSelectionUnlessThatEnds(t *testing.T) {
 	node := guardedtest.NewNode(t)
-	var events []uint64
-	lister := &busyLister{commit: func() uint64 {
-		events = append(events, node.Append("shop", "order.placed", `{"customer":"Ann Lee"}`))
-		return events[len(events)-1]
-	}}
-	lister.commit()
-	s := serviceOf(t, node, new(guardedtest.Access))
-	s.Lister = lister
-	got, err := s.PlaceHold(t.Context(), &exonodev1.PlaceHoldRequest{Id: "h", Reason: "r", Selection: map[string]string{"person": "Ann Lee"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Equal(lister.listed, events[:2]) || got.GetAdded() != 2 || got.GetCoverage().GetEntries() != 2 {
-		t.Errorf("listed %v of %v, and answered %v", lister.listed, events, got)
+	event := node.Append("shop", "order.placed", `{"customer":"Ann Lee"}`)
+	size := event + 1
+	for end, lasts := range map[[2]string]bool{
+		{"workspace", "shop"}:               true,
+		{"to", fmt.Sprint(size)}:            false,
+		{"to", fmt.Sprint(size + 1)}:        true,
+		{"time_to", "1999-01-01T00:00:00Z"}: false,
+		{"time_to", "2200-01-01T00:00:00Z"}: true,
+		// An import can bring such events later.
+		{"event_time_to", "2199-01-01T00:00:00Z"}: true,
+	} {
+		l := new(lister)
+		s := serviceOf(t, node, new(guardedtest.Access))
+		s.Lister = l
+		selection := map[string]string{"person": "Ann Lee", end[0]: end[1]}
+		if _, err := s.PlaceHold(t.Context(), &exonodev1.PlaceHoldRequest{Selection: selection, Preview: true}); err != nil {
+			t.Fatal(err)
+		}
+		kept := l.asked.Selection != nil
+		if kept != lasts || lasts && (l.asked.Searched != size || !slices.Equal(l.asked.Anchors, []uint64{event})) {
+			t.Errorf("with %v, the hold is %+v", end, l.asked)
+		}
 	}
 }
 

@@ -37,6 +37,13 @@ func (g *Reader) Forecast(ctx context.Context, c *exonodev1.Consistency, turn li
 	return &Forecast{reader: g, chain: all}, nil
 }
 
+// addLaterHeld makes the counts treat the later matches of holds as held. That may take long.
+func (f *Forecast) addLaterHeld(ctx context.Context) error {
+	later, err := f.reader.node.LaterHeld(ctx, f.chain.State, f.chain.Size)
+	f.chain.State = later.State
+	return err
+}
+
 // State returns the governance state at the time of the forecast.
 func (f *Forecast) State() gates.State { return f.chain.State }
 
@@ -45,16 +52,27 @@ func (f *Forecast) Size() uint64 { return f.chain.Size }
 
 // Amendment counts what a new policy would delete. document is its file, or nil.
 func (f *Forecast) Amendment(ctx context.Context, next *gates.Policy, document []byte) (api.Deletion, error) {
+	if !slices.Equal(f.chain.State.Policy().Retain, next.Retain) {
+		if err := f.addLaterHeld(ctx); err != nil {
+			return api.Deletion{}, err
+		}
+	}
 	return f.chain.Amendment(ctx, next, document)
 }
 
 // Release counts what the release of a hold would delete.
 func (f *Forecast) Release(ctx context.Context, hold string) (api.Deletion, error) {
+	if err := f.addLaterHeld(ctx); err != nil {
+		return api.Deletion{}, err
+	}
 	return f.chain.Release(ctx, hold)
 }
 
 // Resumption counts what would be deleted if expiry resumed.
 func (f *Forecast) Resumption(ctx context.Context) (api.Deletion, error) {
+	if err := f.addLaterHeld(ctx); err != nil {
+		return api.Deletion{}, err
+	}
 	return f.chain.Resumption(ctx)
 }
 
@@ -77,6 +95,9 @@ func (f *Forecast) BlockedErasures(ctx context.Context, hold string) (_ []nodeap
 
 // Retention reports on the periods in force, with the events and holds that the caller may see.
 func (f *Forecast) Retention(ctx context.Context) (api.Retention, error) {
+	soon, cancel := context.WithTimeout(ctx, laterWithin)
+	defer cancel()
+	_ = f.addLaterHeld(soon) // the report then counts some held payloads as due, but they still stay
 	v := f.reader.Visibility(ctx)
 	return f.seenWith(v).Retention(ctx, v.EventTest())
 }
@@ -90,6 +111,13 @@ func (f *Forecast) Entry(ctx context.Context, seq uint64) (api.EntryRetention, e
 	entry, err := record.Decode()
 	if err != nil {
 		return api.EntryRetention{}, err
+	}
+	holding, err := f.reader.node.HoldingLater(ctx, &entry)
+	if err != nil {
+		return api.EntryRetention{}, err
+	}
+	for _, id := range holding {
+		f.chain.State = f.chain.State.WithListed(id, []uint64{seq})
 	}
 	seen := f.seenWith(f.reader.Visibility(ctx))
 	var ids []string

@@ -3,11 +3,14 @@ package guarded
 import (
 	"context"
 	"iter"
+	"time"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/holds"
+	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/server/internal/limit"
 )
 
 // HoldTarget is what legal holds select an entry by. If the caller may not see the entry, only Sequence is set.
@@ -67,4 +70,26 @@ func payloadOf(e *chain.Entry) []byte {
 		return nil
 	}
 	return e.Envelope.Payload
+}
+
+// laterWithin limits the search for the later matches of holds, if an answer can do without the rest.
+const laterWithin = 2 * time.Second
+
+// ListedHolds is what a node knows of the holds that list entries, whatever the caller may see.
+type ListedHolds struct {
+	// State lists their later matches too. Complete is set if it has all of those.
+	State    gates.State
+	Complete bool
+	Gaps     map[string]nodeapi.HoldGap
+}
+
+// ListedHolds returns what a short search finds. Show a hold only to the callers who see it.
+func (g *Reader) ListedHolds(ctx context.Context) ListedHolds {
+	ctx, cancel := context.WithTimeout(ctx, min(laterWithin, limit.AnswerWithin(ctx, 2*laterWithin)/2))
+	defer cancel()
+	view := g.View()
+	size := view.Head().Size
+	gaps, _ := g.node.HoldGaps(ctx) // LaterHeld then fails too
+	later, err := g.node.LaterHeld(ctx, view.Gates(), size)
+	return ListedHolds{State: later.State, Complete: err == nil && later.Through == size, Gaps: gaps}
 }

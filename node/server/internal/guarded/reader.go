@@ -27,6 +27,7 @@ type Node interface {
 	nodeapi.Searcher
 	nodeapi.Prefetcher
 	nodeapi.Outliner
+	nodeapi.LaterHolds
 	Await(ctx context.Context, c nodeapi.Consistency) (size uint64, err error)
 	View() *fsm.View
 	Now() time.Time

@@ -211,3 +211,14 @@ func (n *Node) FinalCheckpoint(ctx context.Context, _ uint64, _ bool) (nodeapi.C
 	note := signed.Text() + "\n" + signature.Line()
 	return nodeapi.Checkpoint{Note: []byte(note), Size: size, Root: root}, nil
 }
+
+// LaterHeld implements guarded.Node. No hold has a selector.
+func (*Node) LaterHeld(_ context.Context, state gates.State, size uint64) (nodeapi.LaterHeld, error) {
+	return nodeapi.LaterHeld{State: state, Through: size}, nil
+}
+
+// HoldingLater implements guarded.Node.
+func (*Node) HoldingLater(context.Context, *chain.Entry) ([]string, error) { return nil, nil }
+
+// HoldGaps implements guarded.Node.
+func (*Node) HoldGaps(context.Context) (map[string]nodeapi.HoldGap, error) { return nil, nil }

@@ -20,9 +20,8 @@ const maxNearMisses = 20
 // peopleSeen collects whom a search by person reaches, and whom it nearly does. An entry may be examined twice, so it
 // keeps sets of sequences. A nil peopleSeen collects nothing.
 type peopleSeen struct {
-	// others has the subjects of the matches that are about someone or something else. If it is nil, omitted and acted are too.
-	others  map[uint64]string
-	omitted map[uint64]bool
+	// others has the subjects of the matches that are about someone or something else. If it is nil, acted is too.
+	others map[uint64]string
 	// acted says for each of others whether the person is its actor.
 	acted map[uint64]bool
 	// missed has the entries of each near miss. more is set if there are further spellings.
@@ -44,7 +43,6 @@ func (s *Search) CollectPeople() {
 	s.CollectSpellings()
 	if s.people != nil {
 		s.people.others = map[uint64]string{}
-		s.people.omitted = map[uint64]bool{}
 		s.people.acted = map[uint64]bool{}
 	}
 }
@@ -67,13 +65,9 @@ func (s *Search) note(h *chain.Header, person facts.Finding, near []string) {
 	if p == nil {
 		return
 	}
-	switch {
-	case p.others == nil:
-	case person == aboutOther:
+	if p.others != nil && person == aboutOther {
 		p.others[h.Sequence] = erasurereport.Subject(h)
 		p.acted[h.Sequence] = erasurereport.ActedBy(s.person, h)
-	case person == omitted:
-		p.omitted[h.Sequence] = true
 	}
 	for _, written := range near {
 		switch {
@@ -94,7 +88,6 @@ func (s *Search) AddPeopleTo(t *nodeapi.Targets) {
 		return
 	}
 	t.Others = p.others
-	t.Omitted = len(p.omitted)
 	var listed []string
 	for _, missed := range p.spellings(Range{To: math.MaxUint64}) {
 		t.NearMisses = append(t.NearMisses, missed.Name)

@@ -15,6 +15,8 @@ import (
 const (
 	omitOthers = "omit"
 	onlyOthers = "only"
+	// IncludeOthers changes no search. An erasure needs it to take entries about someone else.
+	IncludeOthers = "include"
 )
 
 // personFindings says what each way to name a person means for a search.
@@ -43,8 +45,10 @@ const (
 // personIn checks the filters person and others. It returns nil if there is no person.
 func personIn(f *chain.Filter) (*spelling.Person, error) {
 	switch {
-	case f.Others != "" && f.Others != omitOthers && f.Others != onlyOthers:
-		return nil, &api.Error{Code: api.BadField, Field: "others", Message: fmt.Sprintf("others is %.40q", f.Others), Hint: "use omit or only"}
+	case f.Others != "" && f.Others != omitOthers && f.Others != onlyOthers && f.Others != IncludeOthers:
+		return nil, &api.Error{Code: api.BadField, Field: "others", Message: fmt.Sprintf("others is %.40q", f.Others), Hint: "use omit, only or include"}
+	case f.Others == IncludeOthers && f.Person == "" && f.Actor != "":
+		return nil, nil
 	case f.Others != "" && f.Person == "":
 		return nil, &api.Error{Code: api.BadField, Field: "person", Message: "the filter others needs the filter person", Hint: "name the person"}
 	case f.Person == "":
@@ -62,18 +66,34 @@ func (s *Search) findPerson(h *chain.Header, payloads [][]byte) facts.Finding {
 	if s.person == nil {
 		return isMatch
 	}
-	best := max(s.person.In([]byte(h.Actor())), s.person.In([]byte(h.OperationSubject())), s.person.In([]byte(erasurereport.LongSubject(h))))
-	for _, payload := range payloads {
-		best = max(best, s.person.In(payload))
-	}
-	if best != spelling.Whole {
+	names := [...]string{h.Actor(), h.OperationSubject(), erasurereport.LongSubject(h)}
+	if best := bestMatch(s.person, names[:], payloads); best != spelling.Whole {
 		return personFindings[best]
 	}
-	switch other := erasurereport.AboutOther(s.person, h); {
+	other := erasurereport.AboutOther(s.person, h)
+	if n := s.numbers; n != nil {
+		subject := erasurereport.Subject(h)
+		if !n.name(append(names[:], subject), payloads) {
+			return onlyNumber
+		}
+		other = subject != "" && !n.name([]string{subject}, nil)
+	}
+	switch {
 	case other && s.Filter.Others == omitOthers, !other && s.Filter.Others == onlyOthers:
 		return omitted
 	case other:
 		return aboutOther
 	}
 	return isMatch
+}
+
+// bestMatch returns how well an entry's names or payloads name a person.
+func bestMatch(person *spelling.Person, names []string, payloads [][]byte) (best spelling.Match) {
+	for _, name := range names {
+		best = max(best, person.In([]byte(name)))
+	}
+	for _, payload := range payloads {
+		best = max(best, person.In(payload))
+	}
+	return best
 }

@@ -23,6 +23,7 @@ type Search struct {
 	Filter    chain.Filter
 	text      *spelling.Text   // may be nil
 	person    *spelling.Person // may be nil
+	numbers   *bareNumbers     // is set by DoubtNumbers, if the person has any
 	where     *facts.Condition // may be nil
 	near      *spelling.Near   // is set if the search looks for similar spellings
 	people    *peopleSeen      // may be nil

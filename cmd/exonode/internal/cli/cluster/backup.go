@@ -115,7 +115,7 @@ status 4.`,
 	flags.StringVar(&out, "out", "", "output `file`, s3://BUCKET/NAME, or - for standard output")
 	flags.StringVar(&after, "after", "", "write only the entries that are newer than this earlier backup `file`")
 	flags.StringVar(&series, "series", "", "`directory` of an incremental series, created if missing, or s3://BUCKET/PREFIX")
-	cmd.AddCommand(backupFollowCommand(a), backupUnfollowCommand(a), backupVerifyCommand(a))
+	cmd.AddCommand(backupFollowCommand(a), backupUnfollowCommand(a), backupDeletedCommand(a), backupVerifyCommand(a))
 	return cmd
 }
 

@@ -53,6 +53,9 @@ func (x erasing) erase(ctx context.Context, r api.ErasureRequest, search client.
 		x.NoteDoubts(e.Undecided, e.Hints)
 	} else {
 		_, _ = io.WriteString(x.Stderr, cli.Render(preview.print))
+		if e.Search.Others > 0 && r.Selection["others"] == "" && r.Selection["subject"] == "" {
+			return cli.Misuse(cli.CodeUsage, othersAdvice, errors.New(api.OthersUnchosen(e.Search).Message))
+		}
 		if err := x.Confirm(yes, "Permanently delete the payloads of %s?", plural.Long(e.ToErase, "entry")); err != nil {
 			return err
 		}

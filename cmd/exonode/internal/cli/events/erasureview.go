@@ -2,11 +2,13 @@ package events
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/text/plural"
+	"github.com/exonode/exonode/node/erasure/erasurereport"
 )
 
 // erasureView is the result of an erasure.
@@ -123,7 +125,7 @@ func reasonLine(e *api.Erasure) string {
 	return "your reason, which the readers of each of these entries can see"
 }
 
-// printNames says what becomes of actors and subjects, if they are erasable.
+// printNames says what becomes of actors and subjects.
 func printNames(p *cli.Page, e *api.Erasure) {
 	switch {
 	case e.KeptNames > 0:
@@ -131,6 +133,8 @@ func printNames(p *cli.Page, e *api.Erasure) {
 			plural.Long(e.KeptNames, "entry"))
 	case e.ErasableNames:
 		p.Printf("actors and subjects go with their payloads\n")
+	case slices.ContainsFunc(e.Remainders, func(r api.ErasureRemainder) bool { return r.Code == string(erasurereport.Names) }):
+		p.Printf("to make the actors and subjects of later events erasable, amend the policy with `erasable_names: true`\n")
 	}
 }
 
@@ -179,7 +183,7 @@ func printList(p *cli.Page, title string, lines []string) {
 }
 
 // othersAdvice follows cli.OthersText.
-const othersAdvice = "--others omit leaves those out, and `exonode list` with --others only shows them"
+const othersAdvice = "--others include erases those too; with --person, --others omit leaves them out, and `exonode list` with --others only shows them"
 
 // printVerdict prints the node's verdict with what is left, if there is one.
 func printVerdict(p *cli.Page, v *api.ErasureVerdict, left []api.ErasureRemainder) {

@@ -139,7 +139,7 @@ A hold that is marked "listed" covers only the entries that exonode hold entries
 			head := []string{"ID", "WORKSPACE", "SOURCE", "KIND", "FROM", "TO", "REASON", "COVERS"}
 			return cli.ShowTable(&a.Printer, holds, head, func(h client.CountedHold) []string {
 				if h.Listed > 0 {
-					return []string{h.ID, "-", "-", "-", "-", "-", h.Reason, countText(h) + " (listed; no later ones)"}
+					return []string{h.ID, "-", "-", "-", "-", "-", h.Reason, countText(h) + " (listed)"}
 				}
 				return []string{
 					h.ID, cli.OrDash(h.Workspace), cli.OrDash(h.Source), cli.OrDash(h.Kind), cli.TimeText(h.From), cli.TimeText(h.To), h.Reason, countText(h),

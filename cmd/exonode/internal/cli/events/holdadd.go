@@ -42,9 +42,9 @@ It takes the filters of exonode list, and also covers the requests for the match
 With only --workspace, --source, --kind and times of the commit, the hold covers all entries
 that match, including future entries. If you pass only --reason, it covers every entry.
 
-With any other filter, such as --person, the hold lists the entries that match now. The chain
-records their numbers, and not the filters. To add later entries, repeat the command with the
-hold's --id. All holds together list at most 40,000 entries, or 50,000 if a judge places them.
+With any other filter, such as --person, the hold lists the entries that match now, and covers
+later matches too. At least one entry must match. The chain keeps the filters only until you erase
+those entries. All holds together list at most 40,000 entries, or 50,000 if a judge places them.
 
 --from and --to take a sequence, or the time at which an entry was committed. For the time at
 which its event says that it occurred, use --from-event-time and --to-event-time.

@@ -105,7 +105,11 @@ and FILE.`,
 					policies = append(policies, p)
 				}
 				if to != nil {
-					policies = append(policies, founders.Successor(policies[0], to, document))
+					next, err := amended(ctx, &a.Printer, c, policies[0], to, document)
+					if err != nil {
+						return err
+					}
+					policies = append(policies, next)
 				}
 				differences := policyfile.Compare(policies[0], policies[1])
 				if differences == nil {
@@ -283,7 +287,9 @@ command fails. See docs/govern/change-policy.md.`,
 			ctx, cancel := a.WithTimeout(cmd)
 			from, now, err := cli.PolicyAt(ctx, c, nil)
 			if err == nil {
-				next = founders.Successor(now, next, document)
+				next, err = amended(ctx, &a.Printer, c, now, next, document)
+			}
+			if err == nil {
 				err = undoes(ctx, c, args[0], document, now, next)
 			}
 			if err == nil {
@@ -308,7 +314,9 @@ command fails. See docs/govern/change-policy.md.`,
 				fmt.Fprint(a.Stderr, cli.DifferenceText(policyfile.Compare(now, next)))
 			}
 			if now.ErasableNames && !next.ErasableNames {
-				a.Note("warning: %s lacks `erasable_names: true`, so the chain will keep the actors and subjects of new events for ever", args[0])
+				a.Note("warning: %s has `erasable_names: false`, so the chain will keep the actors and subjects of new events for ever", args[0])
+			} else if _, set := founders.NamesSetting(document); !set && !next.ErasableNames && next.Environment == gates.Production {
+				a.Note("note: erasures leave actors and subjects in the chain; to change that for new events, add `erasable_names: true` to %s", args[0])
 			}
 			for _, d := range split { // also with --yes, since the file doesn't show it
 				a.Note("warning: counts change from %s to %s", d.From, d.To)

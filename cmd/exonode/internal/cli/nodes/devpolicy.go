@@ -60,7 +60,11 @@ func labPolicy(ctx context.Context, a *cli.App, l *lab.Lab, wanted *gates.Policy
 	} else if err != nil {
 		return nil, fmt.Errorf("read the cluster's policy: %w", err)
 	}
-	if differences := policyfile.Compare(policy, founders.Successor(policy, wanted, document)); len(differences) > 0 {
+	wanted = founders.Successor(policy, wanted, document)
+	if len(policyfile.UnguardedIn(policy)) == 0 { // init has added what the file lacked
+		wanted = policyfile.UnguardedIn(wanted).Guard(wanted)
+	}
+	if differences := policyfile.Compare(policy, wanted); len(differences) > 0 {
 		fmt.Fprint(a.Stderr, cli.DifferenceText(differences))
 		return nil, cli.Misuse(cli.CodeUsage, "to start a new cluster with the file, omit --data-dir or use another directory; to change this one, omit --policy and run `exonode policy amend`",
 			fmt.Errorf("%s already has a cluster, and the file differs from its policy", l.Dir()))

@@ -59,8 +59,8 @@ In a script, give the answers with --people and --protect. The other questions t
 their defaults. The flags --policy, --environment, --principal and --principals also skip
 the questions.
 
-With --erasable-names, an erasure or expiry removes an event's actor and subject too, and
-not only its payload. Choose that if they identify people.
+An erasure or expiry removes an event's actor and subject with its payload. To keep those for
+ever, pass --erasable-names=false, or write erasable_names: false in the policy file.
 
 A principal is a person or service that may call the cluster. init writes each principal's
 token and signing key to the directory --credentials.
@@ -100,7 +100,7 @@ principal, such as ci, that principal gets no files either. It may submit events
 	flags.StringVar(&f.policy, "policy", "", "policy `file` (YAML) instead of a built-in policy")
 	flags.StringVar(&f.people, "people", "", "`names` of the people who run the cluster, such as ann,bob,cho; needs --protect")
 	flags.StringVar(&f.protect, "protect", "", "`kinds` of events that need approval, separated by commas, or none; needs --people")
-	flags.BoolVar(&f.erasableNames, "erasable-names", false, "erase the actor and the subject of an event with its payload")
+	flags.BoolVar(&f.erasableNames, "erasable-names", true, "erase the actor and the subject of an event with its payload")
 	flags.StringVar(&f.out, "out", "cluster.json", "output `file`")
 	flags.BoolVar(&f.principals, "principals", false, "create a principal for every role, each with two secret files; for scripts and tests")
 	flags.StringArrayVar(&f.named, "principal", nil, "create this principal: `NAME=role,role`; repeatable")
@@ -127,18 +127,24 @@ func initByFlags(a *cli.App, f *initFlags) error {
 	if err != nil {
 		return err
 	}
-	if f.erasableNames && f.policy != "" && !policy.ErasableNames {
-		a.Note("note: add `erasable_names: true` to %s, or an amendment with that file will switch the setting off", f.policy)
+	if _, set := founders.NamesSetting(document); !set {
+		policy.ErasableNames = f.erasableNames
 	}
-	policy.ErasableNames = policy.ErasableNames || f.erasableNames
 	principals := founders.For(policy, f.principals, named)
 	if f.memberFiles {
 		principals = founders.WithMemberFiles(principals)
 	}
+	guarded, note, err := founders.WithSecondPerson(policy, principals)
+	switch {
+	case err != nil && f.policy != "":
+		return cli.Usagef("%s: %w", f.policy, err)
+	case err == nil: // otherwise the policy is built in, and has no line to opt out with
+		policy = guarded
+	}
+	if note != "" && f.policy != "" {
+		a.Note("note: %s: %s", f.policy, note)
+	}
 	if len(principals) > 1 && policy.Environment == gates.Production {
-		if f.policy == "" {
-			founders.GuardReleases(policy)
-		}
 		for _, gap := range policyfile.DeletionGaps(policy) {
 			a.Note("note: %s: %s", f.policy, gap)
 		}
@@ -171,9 +177,6 @@ func initByInterview(ctx context.Context, a *cli.App, f *initFlags) error {
 		return err
 	}
 	if people == nil {
-		if err := v.askErasableNames(ctx, &f.erasableNames); err != nil {
-			return err
-		}
 		return initByFlags(a, f)
 	}
 	if err := f.placeTeamFiles(); err != nil {
@@ -181,9 +184,6 @@ func initByInterview(ctx context.Context, a *cli.App, f *initFlags) error {
 	}
 	plan, err := v.askRules(ctx, people)
 	if err != nil {
-		return err
-	}
-	if err := v.askErasableNames(ctx, &f.erasableNames); err != nil {
 		return err
 	}
 	return createTeam(&a.Printer, f, plan)

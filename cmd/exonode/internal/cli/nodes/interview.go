@@ -153,20 +153,6 @@ something in its name, and then approve it. To prevent that, its requests can ne
 	return plan, err
 }
 
-// askErasableNames asks whether actors and subjects are erasable, unless a flag has said so.
-func (v *interview) askErasableNames(ctx context.Context, erasable *bool) error {
-	if *erasable {
-		return nil
-	}
-	err := v.ask(ctx, `An erasure removes an event's payload. It can also remove its actor and subject: who did it, and to whom.
-Answer yes if those identify people, as in an application's audit trail. Otherwise they stay for ever.`,
-		"Make actors and subjects erasable?", "no", yesOrNo(erasable))
-	if ctx.Err() == nil {
-		return nil // if the input has ended, it may be a script that is older than this question
-	}
-	return err
-}
-
 // yesOrNo returns a function that reads an answer into yes.
 func yesOrNo(yes *bool) func(string) error {
 	return func(answer string) error {

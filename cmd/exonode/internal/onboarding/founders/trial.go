@@ -45,8 +45,13 @@ func Trial(p *gates.Policy, document []byte) *gates.Policy {
 	return &trial
 }
 
-// Successor returns what a file's policy means in a cluster whose policy is now: a trial stays a trial.
+// Successor returns what a file's policy means in a cluster whose policy is now: a trial stays a trial, and names stay
+// erasable unless the file says otherwise.
 func Successor(now, p *gates.Policy, document []byte) *gates.Policy {
+	if _, set := NamesSetting(document); now.ErasableNames && !set {
+		p = new(*p)
+		p.ErasableNames = true
+	}
 	if IsTrial(now) {
 		return Trial(p, document)
 	}

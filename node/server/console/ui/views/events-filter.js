@@ -59,7 +59,7 @@ const fields = [
 	{ name: "source", label: "Source", more: true },
 	{ name: "id_prefix", label: "ID starts with", more: true },
 	{ name: "verdict", label: "Verdict", more: true, choices: verdicts },
-	{ name: "others", label: "Other subjects", more: true, choices: { omit: "left out", only: "only these" } },
+	{ name: "others", label: "Other subjects", more: true, choices: { omit: "left out", only: "only these", include: "included" } },
 	{ name: "where", label: "Payload field", more: true, example: 'data.order == "4711"' },
 	{ name: "event_time_from", label: "Happened from", more: true, type: "time" },
 	{ name: "event_time_to", label: "Happened before", more: true, type: "time" },

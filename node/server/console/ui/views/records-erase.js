@@ -62,9 +62,12 @@ async function preview(dialog, { selection, rest_of, reason }) {
 		if (!selection) return undefined;
 		return (await post("/v1/erasure-preview", { selection: withoutSearch(selection), reason }, dialog.signal, true)).name_warning;
 	}
+	const undecided = Boolean(e.search?.others) && !selection?.others && !selection?.subject;
+	const byPerson = { ...selection, person: selection?.person ?? selection?.actor ?? "" };
 	const choices = [
-		h("a", { href: `#events?${new URLSearchParams({ ...selection, others: "only" })}` }, "Show them"),
-		h("button", { type: "button", onclick: () => again({ ...selection, others: "omit" }) }, "Leave them out"),
+		h("a", { href: `#events?${new URLSearchParams({ ...byPerson, others: "only" })}` }, "Show them"),
+		h("button", { type: "button", onclick: () => again({ ...byPerson, others: "omit" }) }, "Leave them out"),
+		undecided && h("button", { type: "button", onclick: () => again({ ...selection, others: "include" }) }, "Erase them too"),
 	];
 	const share = e.to_erase < e.entries ? `${number(e.to_erase)} of ` : "";
 	fill(
@@ -87,7 +90,9 @@ async function preview(dialog, { selection, rest_of, reason }) {
 			),
 			particulars(e),
 		),
+		undecided && h("p", null, "First choose what becomes of the entries about someone or something else."),
 		e.to_erase > 0 &&
+			!undecided &&
 			confirmation(dialog, {
 				verb: `Erase ${plural(e.to_erase, "payload")}`,
 				deletes: true,

@@ -1,6 +1,6 @@
 // The dialogs that place a hold, list its entries, and release it.
 
-import { rpc, slowRpc } from "../api.js";
+import { ApiError, rpc, slowRpc } from "../api.js";
 import { previewDeletion } from "../deletion.js";
 import { confirmation, field, fill, openDialog, outcome, textInput } from "../dialog.js";
 import { h, visible } from "../dom.js";
@@ -52,15 +52,18 @@ async function preview(dialog, selection, extended) {
 			chosen,
 			remarks(found.hints ?? [], "warning"),
 			missed,
-			state("There is nothing to hold", "Check the spelling. A hold with these filters covers only the entries that match now."),
+			state("There is nothing to hold", "Check the spelling. A hold with these filters needs at least one entry that matches now."),
 		);
 	}
 	const name = textInput({ placeholder: "Such as case-7" });
 	const fallback = extended?.id ?? `hold-${randomId()}`; // a retry uses the same
+	const tried = new Set([fallback]);
 
 	/** @param {string} reason */
 	async function run(reason) {
 		const id = name.value.trim() || fallback;
+		if (!tried.has(id)) await checkUnused(id, dialog.signal);
+		tried.add(id);
 		/** @type {v1.PlacedHold} */
 		const placed = await slowRpc("RedactionService/PlaceHold", { id, reason, selection }, dialog.signal);
 		return [
@@ -80,22 +83,34 @@ async function preview(dialog, selection, extended) {
 		const trial = { id: name.value.trim(), reason, selection: withoutSearch(selection), preview: true };
 		return (await slowRpc("RedactionService/PlaceHold", trial, dialog.signal)).nameWarning;
 	}
-	const changes = !found.listed || Number(found.added ?? 0) > 0;
+	const adds = Number(found.added ?? 0) > 0 ? `Add ${plural(found.added, "entry")}` : "Cover later matches";
 	fill(
 		dialog,
 		chosen,
 		h("p", null, h("b", null, `The hold would cover ${covered(found.coverage)}`, extended && `, ${number(found.added)} of them new`, ".")),
 		caveats(found, missed),
-		changes &&
-			confirmation(dialog, {
-				verb: extended ? `Add ${plural(found.added, "entry")}` : "Place the hold",
-				fields: !extended && field("Name of the hold (optional)", name),
-				reason: extended?.reason,
-				check,
-				run,
-				later: "Nothing is held yet. The hold begins",
-			}),
+		confirmation(dialog, {
+			verb: extended ? adds : "Place the hold",
+			fields: !extended && field("Name of the hold (optional)", name),
+			reason: extended?.reason,
+			check,
+			run,
+			later: "Nothing is held yet. The hold begins",
+		}),
 	);
+}
+
+/**
+ * Refuses a name that an active hold has. The node would add the entries to that hold, and one release would free both cases.
+ * @param {string} id @param {AbortSignal} signal
+ */
+async function checkUnused(id, signal) {
+	/** @type {v1.Holds} */
+	const { holds = [] } = await rpc("RedactionService/ListHolds", { skipCoverage: true }, signal);
+	if (holds.some((hold) => hold.id === id)) {
+		const hint = "choose another name, or add these entries to that hold in Records";
+		throw new ApiError("conflict", `a hold named ${visible(id)} already exists`, hint);
+	}
 }
 
 /** @param {v1.PlacedHold} placed @param {Leaf} [missed] */

@@ -182,7 +182,8 @@ function holdScope(hold, coverage) {
 	if (hold.listed) {
 		return [
 			rowButton(plural(hold.listed, "listed entry"), `hold ${hold.id}`, () => heldEntriesDialog(hold)),
-			h("small", null, "Later entries aren't covered until you add them."),
+			!coverage?.warning && h("small", null, "Later matches are covered too, unless its search had an end."),
+			remarks([coverage?.warning, coverage?.limit]),
 		];
 	}
 	const { workspace = "", source = "", kind = "", from = "", to = "" } = hold;

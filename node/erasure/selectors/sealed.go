@@ -1,0 +1,114 @@
+// Package selectors lets a legal hold that lists its entries cover later matches too. The hold's entry has the selection in
+// encrypted form, and the key comes from payloads that the hold keeps. So the selection is gone once they are.
+// Decision 24 has the reasons. Package acts calls this one.
+package selectors
+
+import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
+	"encoding/json"
+	"fmt"
+
+	"github.com/zeebo/blake3"
+
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/gates/about"
+)
+
+const (
+	contextKey   = "github.com/exonode/exonode 2027 key of a hold's selector v1"
+	contextNonce = "github.com/exonode/exonode 2027 nonce of a hold's selector v1"
+	nonceSize    = 12
+	// padTo hides the length of a name.
+	padTo = 256
+)
+
+// MaxAnchors is the most entries from which a selector's key is derived. Erasing any one of them erases the selector.
+const MaxAnchors = 3
+
+// Payload is that of a chain.hold entry that lists entries. The fold and verifiers ignore the members beside ChainHold.
+type Payload struct {
+	catalog.ChainHold
+	Selector *Sealed `json:"selector,omitempty"`
+	// Ends is set instead of Selector if no later entry can match.
+	Ends bool `json:"ends,omitempty"`
+}
+
+// Sealed is a selection as the chain keeps it.
+type Sealed struct {
+	// From is the first entry that the hold's own search didn't examine.
+	From uint64 `json:"from"`
+	// Workspace is the selection's, or "". If the selection can't be read, the hold covers all of it.
+	Workspace string `json:"workspace,omitempty"`
+	// Anchors are the entries whose envelopes give the key.
+	Anchors []uint64 `json:"anchors"`
+	// Box is a nonce, followed by the encrypted selection.
+	Box []byte `json:"box"`
+}
+
+// ErasablePart returns the envelope that a redaction of an entry deletes, or nil if that is gone.
+func ErasablePart(e *chain.Entry) []byte {
+	if about.IsRequest(&e.Header) {
+		return e.Record.Beside
+	}
+	return e.Record.Envelope
+}
+
+// Seal encrypts a selection for the entries from a sequence on. The anchors must have their payloads. Equal arguments give
+// an equal Box.
+func Seal(selection map[string]string, from uint64, anchors []*chain.Entry) (*Sealed, error) {
+	s := &Sealed{From: from, Workspace: selection["workspace"]}
+	for _, e := range anchors {
+		s.Anchors = append(s.Anchors, e.Header.Sequence)
+	}
+	plain, err := json.Marshal(selection)
+	if err != nil {
+		return nil, err
+	}
+	plain = append(plain, bytes.Repeat([]byte(" "), padTo-len(plain)%padTo)...)
+	key := keyOf(anchors)
+	aead, err := newCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	nonce := make([]byte, nonceSize)
+	blake3.DeriveKey(contextNonce, append(key, plain...), nonce)
+	s.Box = aead.Seal(nonce, nonce, plain, nil)
+	return s, nil
+}
+
+// open decrypts the selection. It fails if the payload of an anchor is gone.
+func (s *Sealed) open(anchors []*chain.Entry) (selection map[string]string, _ error) {
+	if len(s.Box) < nonceSize {
+		return nil, fmt.Errorf("the selector has only %d bytes", len(s.Box))
+	}
+	aead, err := newCipher(keyOf(anchors))
+	if err != nil {
+		return nil, err
+	}
+	plain, err := aead.Open(nil, s.Box[:nonceSize], s.Box[nonceSize:], nil)
+	if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(plain, &selection)
+	return selection, err
+}
+
+// keyOf derives a key from envelopes. Each has a random salt, which its header's hash doesn't reveal.
+func keyOf(anchors []*chain.Entry) []byte {
+	h := blake3.NewDeriveKey(contextKey)
+	for _, e := range anchors {
+		_, _ = h.Write(ErasablePart(e)) // never fails
+	}
+	return h.Sum(nil)
+}
+
+func newCipher(key []byte) (cipher.AEAD, error) {
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCM(block)
+}

@@ -1,0 +1,84 @@
+package deletion
+
+import (
+	"context"
+	"maps"
+
+	"github.com/exonode/exonode/chain"
+	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/server/internal/search"
+)
+
+// This file finds what an erasure's other filters leave of the person that it names, such as a forgotten period.
+
+// wholePerson returns the filters of a selection that say whom it is about, or nil if it names nobody. The workspace is one
+// of them, since two customers can use the same ID for different people.
+func wholePerson(selection map[string]string) map[string]string {
+	names := []string{"subject", "actor"}
+	if selection["person"] != "" {
+		names = []string{"person"}
+	}
+	whole := make(map[string]string)
+	for _, name := range names {
+		if value := selection[name]; value != "" {
+			whole[name] = value
+		}
+	}
+	if len(whole) == 0 {
+		return nil
+	}
+	if workspace := selection["workspace"]; workspace != "" {
+		whole["workspace"] = workspace
+	}
+	return whole
+}
+
+// addRelated adds all the person's payloads that a selection misses to its targets. within is the selection's range.
+func (s *Service) addRelated(ctx context.Context, selection map[string]string, within search.Range, t *nodeapi.Targets) error {
+	whole := wholePerson(selection)
+	if whole == nil {
+		return nil
+	}
+	given := maps.Clone(selection)
+	delete(given, "to")
+	if given["others"] == search.IncludeOthers {
+		delete(given, "others")
+	}
+	rest := search.Range{To: t.Size}
+	if maps.Equal(given, whole) { // only the entries after its end are unexamined
+		if within.To == 0 || within.To >= t.Size {
+			return nil
+		}
+		rest.From = within.To
+	}
+	sought, _, err := parseSelection(whole)
+	if err != nil {
+		return err
+	}
+	sought.DoubtNumbers()
+	sought.CollectSpellings()
+	fixed, v := s.Reader.Fix(ctx)
+	found, err := s.selected(fixed, sought, rest, sought.ReadsPayloads(), s.hasNoPayload)
+	if err != nil {
+		return err
+	}
+	t.Related = found.matches
+	t.Partial = !v.Covers(sought.Filter)
+	if rest.From == 0 {
+		t.Undecided = max(t.Undecided, len(found.undecided))
+	} else {
+		t.Undecided += len(found.undecided)
+	}
+	var spellings nodeapi.Targets
+	sought.AddPeopleTo(&spellings)
+	if len(spellings.NearMisses) > len(t.NearMisses) {
+		t.NearMisses = spellings.NearMisses
+	}
+	return nil
+}
+
+// hasNoPayload reports whether an entry never had a payload that an erasure could take, or whether that has expired.
+func (s *Service) hasNoPayload(r *chain.Record) bool {
+	e, erasable, err := chain.ErasableOf(r)
+	return err == nil && (!erasable || s.Reader.View().Expiry().Covers(e))
+}
