@@ -46,7 +46,7 @@ type ErasureRemainder struct {
 // ErasureSearch has what only the search for an erasure's entries could find out. The chain records these counts, since
 // it must not record what was searched for.
 type ErasureSearch struct {
-	// Others counts the entries to erase whose subject isn't the searched person, and OtherSubjects their different subjects.
+	// Others counts the selected entries that still have payloads, and whose subject isn't the searched person, and OtherSubjects their different subjects.
 	Others        int `json:"others,omitempty"`
 	OtherSubjects int `json:"other_subjects,omitempty"`
 	// Omitted counts the entries that name the person and have a payload, but that other filters left out.
@@ -59,7 +59,7 @@ type ErasureSearch struct {
 	// subject. InFields names those fields, as in "ID or source".
 	InHeaders int    `json:"in_headers,omitempty"`
 	InFields  string `json:"in_fields,omitempty"`
-	// Partial is set if the caller may not read all entries that could name the person, so that Omitted may be too low.
+	// Partial is set if not all entries that could name the person were searched, so that Omitted may be too low.
 	Partial bool `json:"partial,omitempty"`
 	// InReason is 1 if the erasure's reason has a part of a searched name.
 	InReason int `json:"in_reason,omitempty"`

@@ -208,7 +208,10 @@ func (l *Lab) prepare(ctx context.Context) error {
 
 // initialise creates the cluster file and the credentials.
 func (l *Lab) initialise(ctx context.Context) error {
-	args := []string{"init", "--out", l.ClusterFile(), "--environment", l.cfg.Environment, "--name", "lab", "--erasable-names=false", "--credentials", l.Credentials()}
+	args := []string{"init", "--out", l.ClusterFile(), "--environment", l.cfg.Environment, "--name", "lab", "--credentials", l.Credentials()}
+	if !bytes.Contains(l.cfg.Policy, []byte("erasable_names")) { // scenarios choose that in their policy
+		args = append(args, "--erasable-names=false")
+	}
 	if l.cfg.Principals && !l.cfg.PolicyPrincipals {
 		args = append(args, "--principals")
 	}

@@ -69,7 +69,7 @@ func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targ
 			Message: fmt.Sprintf("nothing was erased: there are now %d entries to erase, not %d", len(s.free), *of.AtMost),
 			Hint:    "a hold was released, or a request has ended; check the selection again",
 		}
-	case of.OthersUnchosen && s.Search.Others > 0:
+	case len(s.free) > 0 && of.OthersUnchosen && s.Search.Others > 0:
 		return api.Erasure{}, api.OthersUnchosen(s.Search)
 	case len(s.free) > 0:
 		if err := checkReason(reason); err != nil {

@@ -49,11 +49,11 @@ func (a *Acts) newRemainders(of nodeapi.Targets) (*remainders, error) {
 	}, nil
 }
 
-// add takes a target. covered is set if the erasure is to redact it.
-func (r *remainders) add(ctx context.Context, t *target, covered bool) {
+// add takes a target.
+func (r *remainders) add(ctx context.Context, t *target) {
 	h := &t.entry.Header
 	delete(r.omitted, h.Sequence)
-	if subject, ok := r.of.Others[h.Sequence]; ok && covered {
+	if subject, ok := r.of.Others[h.Sequence]; ok && t.redaction == 0 { // a held one would go with the rest
 		r.others++
 		r.subjects[subject]++
 	}

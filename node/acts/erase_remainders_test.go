@@ -30,7 +30,7 @@ func TestErasureAdmitsFacts(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r.add(t.Context(), &target{payloadCopy: payload}, true)
+			r.add(t.Context(), &target{payloadCopy: payload})
 			var e api.Erasure
 			r.addTo(&e)
 			var got, want []string

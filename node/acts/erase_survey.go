@@ -191,7 +191,7 @@ func (a *Acts) survey(ctx context.Context, view *fsm.View, of nodeapi.Targets, c
 			s.left.add("a permit keeps the command and data that people approved", permit)
 		}
 		s.add(t, covered)
-		remainders.add(ctx, t, covered)
+		remainders.add(ctx, t)
 		return err
 	})
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
@@ -90,8 +92,36 @@ func (a *Acts) sealSelector(ctx context.Context, h nodeapi.ListedHold, listed fu
 	if has, err := a.selectors.Has(ctx, h.ID, h.Selection); has || err != nil {
 		return nil, err
 	}
-	var anchors []*chain.Entry
+	anchors, err := a.anchorsFor(ctx, h, listed)
+	if err != nil {
+		return nil, err
+	}
+	sealed, err := selectors.Seal(h.Selection, h.Searched, anchors)
+	if err != nil {
+		return nil, err
+	}
+	sealed.Replaces, err = a.selectors.Unreadable(ctx, h.ID)
+	return sealed, err
+}
+
+// usualAnchors is the number of anchors that a selector gets, if it has that many matches.
+const usualAnchors = 3
+
+// anchorsFor returns the entries for a selector's key. Each of the selection's persons gets one if possible, so that erasing
+// any of them erases the selector.
+func (a *Acts) anchorsFor(ctx context.Context, h nodeapi.ListedHold, listed func(uint64) bool) (anchors []*chain.Entry, _ error) {
+	var unanchored []nodeapi.Matcher
+	for person := range strings.Lines(h.Selection["person"]) {
+		m, err := a.cfg.Matcher(map[string]string{"person": strings.TrimSpace(person)})
+		if err != nil {
+			return nil, err
+		}
+		unanchored = append(unanchored, m)
+	}
 	for _, seq := range h.Anchors {
+		if len(anchors) >= usualAnchors && len(unanchored) == 0 {
+			break
+		}
 		if !listed(seq) {
 			continue
 		}
@@ -99,17 +129,22 @@ func (a *Acts) sealSelector(ctx context.Context, h nodeapi.ListedHold, listed fu
 		if err != nil {
 			return nil, err
 		}
-		if selectors.ErasablePart(&e) != nil {
-			anchors = append(anchors, &e)
+		if selectors.ErasablePart(&e) == nil {
+			continue
 		}
-		if len(anchors) == selectors.MaxAnchors {
-			break
+		before := len(unanchored)
+		unanchored = slices.DeleteFunc(unanchored, func(m nodeapi.Matcher) bool {
+			matches, err := m.MayMatch(ctx, &e.Record)
+			return matches && err == nil
+		})
+		if len(anchors) < usualAnchors || len(unanchored) < before {
+			anchors = append(anchors, &e)
 		}
 	}
 	if len(anchors) == 0 {
 		return nil, errNoAnchor
 	}
-	return selectors.Seal(h.Selection, h.Searched, anchors)
+	return anchors, nil
 }
 
 var errNoAnchor = &api.Error{

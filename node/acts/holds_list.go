@@ -65,6 +65,7 @@ func (a *Acts) HoldEntries(ctx context.Context, caller nodeapi.Caller, h nodeapi
 	}
 	if selector != nil {
 		payload.Scope += ", and later entries that match its filters"
+		held.Replaces = len(selector.Replaces) > 0
 	}
 	if extends {
 		if id, err = a.extensionID(slot.Sequence, &payload); err != nil {

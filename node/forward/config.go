@@ -31,8 +31,9 @@ const (
 	minSize = 1024
 	// defaultBatch is the default of the setting batch, except for webhooks and HTTP.
 	defaultBatch = "100"
-	// withRedactions ends the Settings of a destination that asks for redactions in so many words.
-	withRedactions = "+redactions"
+	// One of these ends the Settings of a destination that has the setting redactions.
+	withRedactions    = "+redactions"
+	withoutRedactions = "-redactions"
 )
 
 // Destination is a receiver of entries, with its settings.
@@ -273,8 +274,12 @@ func (d *Destination) configure(s *settings) (err error) {
 		}
 		digested = append(digested, d.variant...)
 		d.Settings = fmt.Sprintf("%.8x", sha256.Sum256(digested))
-		if d.redactions && s.values["redactions"] != "" { // an upgrade must not look like a change of the settings
+		switch {
+		case s.values["redactions"] == "": // an upgrade must not look like a change of the settings
+		case d.redactions:
 			d.Settings += withRedactions
+		default:
+			d.Settings += withoutRedactions
 		}
 		return nil
 	}

@@ -116,7 +116,10 @@ func (f *Forwarder) destinationWith(name, settings string) *Destination {
 
 // sameEntries reports whether two digests of settings select the same payloads.
 func sameEntries(a, b string) bool {
-	return strings.TrimSuffix(a, withRedactions) == strings.TrimSuffix(b, withRedactions)
+	digest := func(s string) string {
+		return strings.TrimSuffix(strings.TrimSuffix(s, withRedactions), withoutRedactions)
+	}
+	return digest(a) == digest(b)
 }
 
 // erasedAmong is received for a destination with a filter.

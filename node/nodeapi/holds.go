@@ -76,6 +76,8 @@ type HeldEntries struct {
 	// Gone counts the entries that were left out because their payloads were erased or had expired. Overtaken counts the
 	// added entries to which that happened before the hold was committed.
 	Gone, Overtaken int
+	// Replaces is set if the selection takes the place of earlier ones that could no longer be read.
+	Replaces bool
 }
 
 // NoRoomToList returns the error for a selection with more entries than the caller's holds can still list.

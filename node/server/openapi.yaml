@@ -2145,14 +2145,14 @@ components:
       type: object
       description: What the search for the entries found out.
       properties:
-        others: {$ref: '#/components/schemas/Count', description: The entries to erase whose subject isn't the searched person.}
+        others: {$ref: '#/components/schemas/Count', description: The selected entries with a payload whose subject isn't the searched person.}
         other_subjects: {$ref: '#/components/schemas/Count', description: Their different subjects.}
         omitted: {$ref: '#/components/schemas/Count', description: The entries that name the person and have a payload but that other filters left out.}
         undecided: {$ref: '#/components/schemas/Count'}
         near_misses: {$ref: '#/components/schemas/Count', description: The similar spellings that weren't matched.}
         in_headers: {$ref: '#/components/schemas/Count', description: "The entries with a part of a searched name in a field that stays, apart from the actor and the subject."}
         in_fields: {type: string, description: "Those fields, in words."}
-        partial: {type: boolean, description: "The caller may not read all entries that could name the person, so `omitted` may be too low."}
+        partial: {type: boolean, description: "Not all entries that could name the person were searched, so `omitted` may be too low."}
         in_reason: {type: integer, minimum: 0, maximum: 1, description: 1 if the erasure's reason has a part of the name.}
     ErasureConfirmation:
       type: object

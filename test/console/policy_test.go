@@ -27,6 +27,7 @@ protect:
   - {what: payment.send, if: "payee == '<b>Mallory</b>'", by: sre, ttl: 2h}
 kinds: {payment.send: {facts: [amount, payee]}}
 teams: {sre: [ann, bob], finance: [eve, joe, kim]}
+overrides: [{kind: chain.release, at_least: escalate}]
 rules:
   - {id: tool.marked, branch: executive, severity: warning, when: "subject == '<img src=x>'"}
 approvals:

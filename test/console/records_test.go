@@ -22,7 +22,7 @@ func openClinic(t *testing.T) *office {
 	must(t, os.Remove(c.ClusterFile()))
 	must(t, os.RemoveAll(c.Credentials()))
 	program := processes.Binary(t)
-	create := exec.CommandContext(t.Context(), program, "init", "--people", "ann,bob,cho", "--protect", "none")
+	create := exec.CommandContext(t.Context(), program, "init", "--people", "ann,bob,cho", "--protect", "none", "--erasable-names=false")
 	create.Dir = filepath.Dir(c.ClusterFile())
 	create.Env = lab.Environment()
 	if out, err := create.CombinedOutput(); err != nil {
@@ -145,6 +145,12 @@ func (o *office) holdOnePerson() {
 	p.looks("records-hold")
 	p.confirm("Place the hold", planted)
 	p.sees("Hold case-7 covers 6 entries")
+	p.click("Close")
+	p.click("Hold…")
+	p.fill("Name of the hold", "case-7")
+	p.confirm("Place the hold", "another case")
+	p.sees("hold named case-7 already exists")
+	p.looks("records-hold-name")
 
 	visit()
 	p.show("records")
@@ -163,15 +169,19 @@ func (o *office) holdOnePerson() {
 	p.eval(nil, `document.querySelector("dialog td a").click()`)
 	p.sees("On legal hold", "case-7", "Verified in this browser")
 	p.looks("records-entry")
-	visit()
+	// The hold doesn't know this ID of hers.
+	o.run("ci", "submit", "--workspace", "north", "--kind", "chart.view", "--subject", "mrn/77", "--data", `{"note":"migraine"}`)
 }
 
 func (o *office) eraseDespiteHold() {
 	p := o.p
 	p.click("Records")
 	p.click("Erase payloads…")
-	p.fill("Person", ida)
+	p.fill("Person", ida+"; mrn/77")
 	p.click("Preview")
+	p.sees("1 of 8 entries to erase", "First choose what becomes of")
+	p.looks("records-erase-choice")
+	p.click("Erase them too")
 	p.sees("1 of 8 entries to erase", `hold "case-7"`, "Without this erasure")
 	p.looks("records-erase")
 	p.confirm("Erase 1 payload", "ticket 12")

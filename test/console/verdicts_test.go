@@ -100,8 +100,8 @@ func TestErasureVerdicts(t *testing.T) {
 			{"complete", first, person("patient/1"), "Done", "", 0},
 			{"held", func(c *cluster) {
 				c.chart("--subject=patient/2")
-				c.run("", "hold", "add", "--person=patient/2", "--id=lawsuit", "--reason=lawsuit")
-				c.chart("--subject=patient/2")
+				c.run("", "hold", "add", "--person=patient/2", "--source=desk", "--id=lawsuit", "--reason=lawsuit")
+				c.chart("--subject=patient/2", "--source=web")
 			}, person("patient/2"), somethingLeft, "payloads", 4},
 			{"omitted", func(c *cluster) {
 				c.chart("--actor=staff/3")

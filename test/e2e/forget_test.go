@@ -271,8 +271,12 @@ func (c *cluster) eraseWithKill(field, value string) {
 	defer cancel()
 	asker := c.newClient(0)
 	answer := make(chan error, 1)
+	selection := map[string]string{field: value}
+	if field == "actor" {
+		selection["others"] = "include"
+	}
 	go func() {
-		_, err := asker.Erase(ctx, api.ErasureRequest{Selection: map[string]string{field: value}, Reason: "a request"})
+		_, err := asker.Erase(ctx, api.ErasureRequest{Selection: selection, Reason: "a request"})
 		answer <- err
 	}()
 	var erasure uint64

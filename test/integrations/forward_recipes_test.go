@@ -264,7 +264,7 @@ func TestForwardRecipes(t *testing.T) {
 		var ids []string
 		for _, e := range parseLines(t, d.text[:strings.LastIndex(d.text, "\n")+1]) {
 			want, ours := notes[e.ID]
-			if !ours && name == "syslog" {
+			if !ours && (name == "syslog" || strings.HasPrefix(e.ID, "redact/")) {
 				continue
 			}
 			ids = append(ids, e.ID)

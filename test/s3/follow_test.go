@@ -118,7 +118,7 @@ func TestFollowingBackup(t *testing.T) {
 	}
 
 	t.Log("an erased person leaves the bucket, and its old versions too")
-	c.says(0, "", "redact", "--person", person, "--reason", "asked", "--yes")
+	c.says(0, "", "redact", "--person", person, "--others", "include", "--reason", "asked", "--yes")
 	var newest string
 	for _, v := range s.Versions(acme) {
 		s.Write(acme, v.Key, v.Data)

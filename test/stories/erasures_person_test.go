@@ -80,6 +80,11 @@ func TestOthersNeedAChoice(t *testing.T) {
 				t.Errorf("by %s: %v", filter, err)
 			}
 		}
+		s.hold("charts", "app.chart") // the rest of the erasure would take the chart after the release
+		if _, err := s.erase(selecting("person", "staff/3")); api.CodeOf(err) != api.BadField {
+			t.Errorf("with a held chart: %v", err)
+		}
+		s.release("charts")
 		s.keeps(all, all...)
 		t.Must(only(s.erase(selecting("person", "staff/3", "others", "omit"))))
 		s.keeps(all, all[1])

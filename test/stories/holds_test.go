@@ -3,6 +3,7 @@ package stories
 import (
 	"bytes"
 	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/node/erasure/selectors"
 	"github.com/exonode/exonode/test/sim"
 )
 
@@ -180,4 +182,27 @@ func TestExpiryWaitsForALongerPeriod(t *testing.T) {
 			s.expires(chart)
 		})
 	}
+}
+
+// TestErasingEitherPersonErasesTheSelector gives one of two people all of the newest entries.
+func TestErasingEitherPersonErasesTheSelector(t *testing.T) {
+	t.Parallel()
+	sim.Test(t, func(t *sim.T) {
+		p := startProtected(t, 1, parsePolicy(t, plainPolicy))
+		s := erasing{p.as(olga), t}
+		oldest := s.chart("north", "patient/1", "her only entry")
+		for range 5 {
+			s.chart("north", "patient/2", "his")
+		}
+		selection := map[string]string{"person": "patient/1\npatient/2"}
+		placed, err := s.PlaceHold(t.Context(), client.HoldRequest{Reason: "case 7", Selection: selection})
+		t.Must(err)
+		e, err := s.Get(t.Context(), placed.Sequence)
+		t.Must(err)
+		var hold selectors.Payload
+		t.Must(json.Unmarshal(e.Envelope.Payload, &hold))
+		if anchors := hold.Selector.Anchors; len(anchors) != 4 || !slices.Contains(anchors, oldest) {
+			t.Errorf("the key comes from the entries %v, want %d and three others", anchors, oldest)
+		}
+	})
 }

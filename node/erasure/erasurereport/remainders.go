@@ -27,7 +27,7 @@ const (
 const (
 	// InReason is a name in the erasure's own reason.
 	InReason Remainder = "reason"
-	// Unsearched stands for the entries that the caller may not read.
+	// Unsearched stands for the entries that the caller may not read, or that couldn't be read.
 	Unsearched Remainder = "unsearched"
 )
 

@@ -1,6 +1,7 @@
 package selectors
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -87,7 +88,7 @@ func (k *Keeper) current(ctx context.Context) (map[string]hold, error) {
 			from = min(from, state.ListedBy(h.ID)[0]) // a hold comes after its entries
 		}
 	}
-	for record, err := range k.cfg.Chain.Scan(ctx, holdEntries, max(from, k.size), size, false) {
+	for record, err := range k.scan(ctx, holdEntries, max(from, k.size), size) {
 		if err == nil {
 			err = k.add(ctx, holds, &record)
 		}
@@ -102,6 +103,24 @@ func (k *Keeper) current(ctx context.Context) (map[string]hold, error) {
 	k.size = size
 	k.revision = state.Revision()
 	return holds, nil
+}
+
+// scan yields the matching entries of [from, to). It leaves out those whose headers are lost, at which a scan would fail for ever.
+func (k *Keeper) scan(ctx context.Context, f chain.Filter, from, to uint64) iter.Seq2[chain.Record, error] {
+	return func(yield func(chain.Record, error) bool) {
+		gaps := slices.DeleteFunc(slices.Clone(k.cfg.Chain.View().Losses()), func(l chain.Loss) bool { return !l.Headers })
+		slices.SortFunc(gaps, func(a, b chain.Loss) int { return cmp.Compare(a.First, b.First) })
+		for _, gap := range append(gaps, chain.Loss{First: to, Last: to}) {
+			if end := min(gap.First, to); from < end {
+				for record, err := range k.cfg.Chain.Scan(ctx, f, from, end, false) {
+					if !yield(record, err) {
+						return
+					}
+				}
+			}
+			from = max(from, gap.Last+1)
+		}
+	}
 }
 
 // add adds the selector of a chain.hold entry, if its hold is among some.
@@ -124,11 +143,9 @@ func (k *Keeper) add(ctx context.Context, holds map[string]hold, record *chain.R
 		if err != nil {
 			return err
 		}
-		h.selectors = slices.Clone(h.selectors)
-		if !s.unreadable() { // someone has given the selection again
-			h.selectors = slices.DeleteFunc(h.selectors, (*selector).unreadable)
-		}
-		h.selectors = append(h.selectors, s)
+		s.entry = record.Sequence
+		replaced := func(old *selector) bool { return old.unreadable() && slices.Contains(p.Selector.Replaces, old.entry) }
+		h.selectors = append(slices.DeleteFunc(slices.Clone(h.selectors), replaced), s)
 	}
 	holds[p.HoldID] = h
 	return nil
@@ -178,6 +195,17 @@ func (k *Keeper) Has(ctx context.Context, id string, selection map[string]string
 	holds, err := k.current(ctx)
 	same := func(s *selector) bool { return maps.Equal(s.selection, selection) }
 	return slices.ContainsFunc(holds[id].selectors, same), err
+}
+
+// Unreadable returns the entries of a hold whose selectors can't be read.
+func (k *Keeper) Unreadable(ctx context.Context, id string) (entries []uint64, _ error) {
+	holds, err := k.current(ctx)
+	for _, s := range holds[id].selectors {
+		if s.unreadable() {
+			entries = append(entries, s.entry)
+		}
+	}
+	return entries, err
 }
 
 // Holding returns the sorted IDs of the holds that cover an entry as a later match. It reads the payload if e lacks it.

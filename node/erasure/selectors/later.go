@@ -22,6 +22,8 @@ const (
 
 // selector is a selection of a hold, with the later matches that it has found.
 type selector struct {
+	// entry is the chain.hold entry that has it.
+	entry     uint64
 	from      uint64
 	workspace string
 	// selection is nil if it can't be read.
@@ -92,7 +94,7 @@ func (k *Keeper) search(ctx context.Context, s *selector, size uint64) (later []
 // matches returns the matches among the entries [from, to), and the copies of their payloads, in order.
 func (k *Keeper) matches(ctx context.Context, m nodeapi.Matcher, from, to uint64) (all []uint64, _ error) {
 	for _, f := range m.Candidates() {
-		for record, err := range k.cfg.Chain.Scan(ctx, f, from, to, false) {
+		for record, err := range k.scan(ctx, f, from, to) {
 			matches := false
 			if err == nil {
 				matches, err = m.MayMatch(ctx, &record)

@@ -25,9 +25,6 @@ const (
 	padTo = 256
 )
 
-// MaxAnchors is the most entries from which a selector's key is derived. Erasing any one of them erases the selector.
-const MaxAnchors = 3
-
 // Payload is that of a chain.hold entry that lists entries. The fold and verifiers ignore the members beside ChainHold.
 type Payload struct {
 	catalog.ChainHold
@@ -42,8 +39,10 @@ type Sealed struct {
 	From uint64 `json:"from"`
 	// Workspace is the selection's, or "". If the selection can't be read, the hold covers all of it.
 	Workspace string `json:"workspace,omitempty"`
-	// Anchors are the entries whose envelopes give the key.
+	// Anchors are the entries whose envelopes give the key. Erasing any one of them erases the selector.
 	Anchors []uint64 `json:"anchors"`
+	// Replaces has the hold's earlier entries whose selectors were already unreadable, and which this one stands in for.
+	Replaces []uint64 `json:"replaces,omitempty"`
 	// Box is a nonce, followed by the encrypted selection.
 	Box []byte `json:"box"`
 }

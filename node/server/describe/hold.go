@@ -1,6 +1,10 @@
 package describe
 
-import "github.com/exonode/exonode/catalog"
+import (
+	"cmp"
+
+	"github.com/exonode/exonode/catalog"
+)
 
 // lists describes a hold that lists its entries.
 func lists(p *catalog.ChainHold) []Detail {
@@ -8,5 +12,5 @@ func lists(p *catalog.ChainHold) []Detail {
 	if p.Extends {
 		does = "extends"
 	}
-	return []Detail{{does, "hold " + p.HoldID + ", which covers only the entries that it lists"}, {"entries", listText(p.Entries)}, {"reason", p.Reason}}
+	return []Detail{{does, "hold " + p.HoldID + ", which covers " + cmp.Or(p.Scope, "a list of entries")}, {"entries", listText(p.Entries)}, {"reason", p.Reason}}
 }

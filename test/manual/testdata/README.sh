@@ -7,7 +7,7 @@ says 'sealed as entry|a duplicate of entry'
 [ "$(exonode list --kind refund.issue -o json | wc -l)" = 1 ] || die "the write during the partition has reached the demo"
 stop dev
 
-printf '%s\n' 'ann bob cho' '' '' '' '' | script -qec 'exonode init' /dev/null
+printf '%s\n' 'ann bob cho' '' '' '' | script -qec 'exonode init' /dev/null
 hosts 3
 for host in host1 host2 host3; do
 	start $host 'exonode serve'

@@ -72,7 +72,7 @@ type RedactionServiceClient interface {
 	AddHold(context.Context, *v1.AddHoldRequest) (*v1.AddHoldResponse, error)
 	// PlaceHold places a hold on any selection, or says what that would do. If the selection
 	// has only the filters of a Hold, it works like AddHold. Otherwise the hold lists the
-	// entries that match now, and the chain doesn't record the filters.
+	// entries that match now, and the chain records the filters only in encrypted form.
 	PlaceHold(context.Context, *v1.PlaceHoldRequest) (*v1.PlaceHoldResponse, error)
 	// ReleaseHold ends a hold, for a judge.
 	ReleaseHold(context.Context, *v1.ReleaseHoldRequest) (*v1.ReleaseHoldResponse, error)
@@ -248,7 +248,7 @@ type RedactionServiceHandler interface {
 	AddHold(context.Context, *v1.AddHoldRequest) (*v1.AddHoldResponse, error)
 	// PlaceHold places a hold on any selection, or says what that would do. If the selection
 	// has only the filters of a Hold, it works like AddHold. Otherwise the hold lists the
-	// entries that match now, and the chain doesn't record the filters.
+	// entries that match now, and the chain records the filters only in encrypted form.
 	PlaceHold(context.Context, *v1.PlaceHoldRequest) (*v1.PlaceHoldResponse, error)
 	// ReleaseHold ends a hold, for a judge.
 	ReleaseHold(context.Context, *v1.ReleaseHoldRequest) (*v1.ReleaseHoldResponse, error)

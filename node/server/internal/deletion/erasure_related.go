@@ -59,8 +59,9 @@ func (s *Service) addRelated(ctx context.Context, selection map[string]string, w
 	sought.CollectSpellings()
 	fixed, v := s.Reader.Fix(ctx)
 	found, err := s.selected(fixed, sought, rest, sought.ReadsPayloads(), s.hasNoPayload)
-	if err != nil {
-		return err
+	if err != nil { // entries outside the selection mustn't stop the erasure, as when an archive is down
+		t.Partial = true
+		return ctx.Err()
 	}
 	t.Related = found.matches
 	t.Partial = !v.Covers(sought.Filter)

@@ -198,6 +198,9 @@ func (l *heldSelection) response() *exonodev1.PlaceHoldResponse {
 	if l.ends {
 		resp.Notes = []string{"the selection has an end, so the hold covers no later entries"}
 	}
+	if l.Replaces {
+		resp.Notes = append(resp.Notes, "these filters replace those whose record was gone: if the hold had others, give those again too")
+	}
 	if l.Gone > 0 {
 		resp.Notes = append(resp.Notes, "the hold leaves out "+plural.Long(l.Gone, "entry")+" whose payload is already gone")
 	}

@@ -39,8 +39,15 @@ func (g *Reader) Forecast(ctx context.Context, c *exonodev1.Consistency, turn li
 
 // addLaterHeld makes the counts treat the later matches of holds as held. That may take long.
 func (f *Forecast) addLaterHeld(ctx context.Context) error {
-	later, err := f.reader.node.LaterHeld(ctx, f.chain.State, f.chain.Size)
-	f.chain.State = later.State
+	return f.addLaterHeldIn(ctx, f.chain.State)
+}
+
+// addLaterHeldIn is addLaterHeld for the holds of a state.
+func (f *Forecast) addLaterHeldIn(ctx context.Context, state gates.State) error {
+	later, err := f.reader.node.LaterHeld(ctx, state, f.chain.Size)
+	for _, h := range later.State.LegalHolds() {
+		f.chain.State = f.chain.State.WithListed(h.ID, later.State.ListedBy(h.ID))
+	}
 	return err
 }
 
@@ -62,7 +69,12 @@ func (f *Forecast) Amendment(ctx context.Context, next *gates.Policy, document [
 
 // Release counts what the release of a hold would delete.
 func (f *Forecast) Release(ctx context.Context, hold string) (api.Deletion, error) {
-	if err := f.addLaterHeld(ctx); err != nil {
+	// A hold on a whole workspace saves the search for what other holds keep there, but only while it lasts.
+	if h, _ := f.chain.State.LegalHold(hold); h.Listed == 0 {
+		if err := f.addLaterHeldIn(ctx, f.chain.State.WithoutHold(hold)); err != nil {
+			return api.Deletion{}, err
+		}
+	} else if err := f.addLaterHeld(ctx); err != nil {
 		return api.Deletion{}, err
 	}
 	return f.chain.Release(ctx, hold)

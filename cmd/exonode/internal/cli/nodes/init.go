@@ -31,7 +31,7 @@ type initFlags struct {
 	name, environment, policy, out, dir string
 	people, protect                     string
 	principals, memberFiles             bool
-	erasableNames                       bool
+	erasableNames, namesChosen          bool
 	named                               []string
 }
 
@@ -81,6 +81,7 @@ principal, such as ci, that principal gets no files either. It may submit events
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			decided := slices.ContainsFunc([]string{"environment", "policy", "principals", "principal"}, cmd.Flags().Changed)
+			f.namesChosen = cmd.Flags().Changed("erasable-names")
 			if cmd.Flags().Changed("people") || cmd.Flags().Changed("protect") {
 				if decided || f.people == "" || f.protect == "" {
 					return cli.Usagef("use --people and --protect together, as in `exonode init --people ann,bob,cho --protect none`, " +
@@ -127,8 +128,11 @@ func initByFlags(a *cli.App, f *initFlags) error {
 	if err != nil {
 		return err
 	}
-	if _, set := founders.NamesSetting(document); !set {
+	switch erasable, set := founders.NamesSetting(document); {
+	case !set:
 		policy.ErasableNames = f.erasableNames
+	case f.namesChosen && erasable != f.erasableNames:
+		return cli.Usagef("--erasable-names is %t, but %s has erasable_names: %t: omit one of them", f.erasableNames, f.policy, erasable)
 	}
 	principals := founders.For(policy, f.principals, named)
 	if f.memberFiles {

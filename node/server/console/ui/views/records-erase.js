@@ -62,7 +62,7 @@ async function preview(dialog, { selection, rest_of, reason }) {
 		if (!selection) return undefined;
 		return (await post("/v1/erasure-preview", { selection: withoutSearch(selection), reason }, dialog.signal, true)).name_warning;
 	}
-	const undecided = Boolean(e.search?.others) && !selection?.others && !selection?.subject;
+	const undecided = e.to_erase > 0 && Boolean(e.search?.others) && !selection?.others && !selection?.subject;
 	const byPerson = { ...selection, person: selection?.person ?? selection?.actor ?? "" };
 	const choices = [
 		h("a", { href: `#events?${new URLSearchParams({ ...byPerson, others: "only" })}` }, "Show them"),
