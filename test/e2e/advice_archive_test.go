@@ -301,11 +301,11 @@ func TestAdviceExpiryWaits(t *testing.T) {
 	c := startCluster(t, lab.Config{Nodes: 1, Principals: true, Policy: fmt.Appendf(nil, policy, "400d")})
 	file := filepath.Join(t.TempDir(), "policy.yaml")
 	must(t, os.WriteFile(file, fmt.Appendf(nil, policy, "10 years"), 0o600))
-	out, _ := (&advice{c: c}).shell("policy", "amend", file, "--reason", "a new law", "--yes").CombinedOutput()
+	(&advice{c: c}).exonode("policy", "amend", file, "--reason", "a new law", "--yes")
 	a := c.advice(health.CodeExpiryWaits)
 	a.isNotice()
 	a.run("exonode request show")
-	c.approve(requestsIn(string(out))[0])
+	c.approve(a.command("exonode request show")[2])
 	a.resolved()
 }
 

@@ -64,11 +64,13 @@ async function preview(dialog, { selection, rest_of, reason }) {
 	}
 	const undecided = e.to_erase > 0 && Boolean(e.search?.others) && !selection?.others && !selection?.subject;
 	const byPerson = { ...selection, person: selection?.person ?? selection?.actor ?? "" };
-	const choices = [
+	const choices = h(
+		"div",
+		{ class: "buttons" },
 		h("a", { href: `#events?${new URLSearchParams({ ...byPerson, others: "only" })}` }, "Show them"),
 		h("button", { type: "button", onclick: () => again({ ...byPerson, others: "omit" }) }, "Leave them out"),
 		undecided && h("button", { type: "button", onclick: () => again({ ...selection, others: "include" }) }, "Erase them too"),
-	];
+	);
 	const share = e.to_erase < e.entries ? `${number(e.to_erase)} of ` : "";
 	fill(
 		dialog,

@@ -109,7 +109,7 @@ async function checkUnused(id, signal) {
 	const { holds = [] } = await rpc("RedactionService/ListHolds", { skipCoverage: true }, signal);
 	if (holds.some((hold) => hold.id === id)) {
 		const hint = "choose another name, or add these entries to that hold in Records";
-		throw new ApiError("conflict", `a hold named ${visible(id)} already exists`, hint);
+		throw new ApiError("conflict", `A hold named ${visible(id)} already exists`, hint);
 	}
 }
 
