@@ -27,7 +27,7 @@ type Chain interface {
 type Config struct {
 	Chain   Chain
 	Compile func(selection map[string]string) (nodeapi.Matcher, error)
-	// Copies returns those of some entries that have a payload to lose, with all other copies of those payloads.
+	// Copies drops the permanent entries from a list, and adds all other copies of the remaining payloads.
 	Copies func(ctx context.Context, seqs []uint64) ([]uint64, error)
 }
 

@@ -11,7 +11,7 @@ import (
 
 // This file finds what an erasure's other filters leave of the person that it names, such as a forgotten period.
 
-// wholePerson returns the filters of a selection that say whom it is about, or nil if it names nobody. The workspace is one
+// wholePerson returns the filters of a selection that identify its person, or nil if it has none. The workspace is one
 // of them, since two customers can use the same ID for different people.
 func wholePerson(selection map[string]string) map[string]string {
 	names := []string{"subject", "actor"}

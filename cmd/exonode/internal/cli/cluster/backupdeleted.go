@@ -35,6 +35,9 @@ without a scope.`,
 				return cli.Usagef("--before: %w", err)
 			}
 		}
+		if report.DeletedBefore.After(time.Now()) { // the cluster would count only the backups up to now
+			return cli.Usagef("--before is in the future: omit it to report all backups so far")
+		}
 		which := "single backups"
 		if len(args) > 0 {
 			report.Location = locationName(args[0])

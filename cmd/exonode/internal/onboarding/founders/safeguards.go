@@ -25,7 +25,7 @@ func NamesSetting(document []byte) (erasable, set bool) {
 }
 
 // WithSecondPerson makes erasures and releases of holds wait for approval, unless a policy says otherwise. The note is for
-// the user, and "" if nothing has changed. It fails if nobody could give those approvals. people is empty for an open
+// the user, and "" if nothing has changed. It fails if there is no second person to approve. people is empty for an open
 // cluster, where everyone may do everything.
 func WithSecondPerson(p *gates.Policy, people []Founder) (_ *gates.Policy, note string, _ error) {
 	unguarded := policyfile.UnguardedIn(p)
