@@ -120,7 +120,7 @@ func (s *sweeper) problems(ctx context.Context, state gates.State) (all []nodeap
 		all = append(all, nodeapi.KeepingProblem{
 			Code: string(health.CodeExpiryWaits), Warning: true, Hold: s.crowded,
 			Problem: "newer payloads don't expire, since a legal hold matches more entries than a sweep can list",
-			Remedy:  "If its filters name a workspace, hold all of that with `exonode hold add --workspace NAME --reason TEXT`. " +
+			Remedy: "If its filters name a workspace, hold all of that with `exonode hold add --workspace NAME --reason TEXT`. " +
 				"Expiry then continues in the other workspaces. Otherwise, expiry waits until the hold is released.",
 		})
 	}
