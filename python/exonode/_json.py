@@ -53,6 +53,8 @@ def simpler(value: Any) -> Any:
     of = type(value)
     if of in (str, int, float, dict, list):
         return value
+    if isinstance(value, Mapping) and (hasattr(of, "getlist") or hasattr(of, "getall")):
+        return _form_fields(value)
     if dataclasses.is_dataclass(of):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(of)}
     if isinstance(value, tuple) and hasattr(of, "_fields"):
@@ -70,7 +72,21 @@ def simpler(value: Any) -> Any:
         return value.isoformat()
     if isinstance(value, timedelta):
         return value.total_seconds()
+    if _is_lazy_text(of):
+        return str(value)
     return value
+
+
+def _form_fields(form: Any) -> dict[Any, Any]:
+    """Returns the fields of a form, a query or HTTP headers. A repeated one becomes a list: items() would drop values."""
+    values_of = form.getlist if hasattr(type(form), "getlist") else form.getall
+    fields = {name: list(values_of(name)) for name in form.keys()}
+    return {name: values[0] if len(values) == 1 else values for name, values in fields.items()}
+
+
+def _is_lazy_text(of: type) -> bool:
+    """Recognises the results of Django's gettext_lazy, format_lazy and reverse_lazy, without importing Django."""
+    return any(base.__name__ == "Promise" and base.__module__ == "django.utils.functional" for base in of.__mro__)
 
 
 def _scalar(value: Any, name: str) -> str:
