@@ -15,7 +15,8 @@ from collections.abc import Sequence
 from typing import Callable, Generic, NamedTuple, TypeVar, Union
 from urllib.parse import urlsplit
 
-from ._errors import SettingsError
+from ._doubt import Undelivered
+from ._errors import SettingsError, Unavailable
 from ._forks import Lock
 
 File = Union[str, "os.PathLike[str]"]
@@ -140,13 +141,53 @@ def _find_token(text: str, where: str) -> str:
     return words[0]
 
 
+class _NoTokenYet(Undelivered, Unavailable):
+    """The token file is still missing or empty."""
+
+
+class _TokenFile:
+    """Follows a token file, which may appear late: `exonode login --keep-running` can't write it while the ledger is down.
+
+    An application can start and fill its outbox meanwhile.
+    """
+
+    def __init__(self, path: File) -> None:
+        self._path = path
+        self._followed = self._follow()
+
+    def _follow(self) -> _Followed[str] | None:
+        path = self._path
+        if _is_unwritten(path):
+            return None
+        return _Followed([path], lambda: _find_token(_read(path, "token file"), f"the token file {path}"))
+
+    def __call__(self, refused: bool) -> str:
+        followed = self._followed or self._follow()
+        if not followed:
+            raise _NoTokenYet(f"the token file {self._path} is missing or empty")
+        self._followed = followed
+        return followed(refused)
+
+
+def _is_unwritten(path: File) -> bool:
+    """Reports whether a file is empty, or is missing from a directory that exists."""
+    try:
+        status = os.stat(path)
+    except FileNotFoundError:
+        is_token = "exo_" in os.path.basename(path)  # errors must not quote it
+        return not is_token and os.path.isdir(os.path.dirname(path) or ".")
+    except OSError:
+        return False
+    return stat.S_ISREG(status.st_mode) and not status.st_size
+
+
 def token(given: str | None, file: File | None) -> Callable[[bool], str]:
     """Returns a function that gives the current token, or "" for none. Pass it True after a refusal."""
     if given is not None and file is not None:
         raise SettingsError("give token or token_file, not both")
     path = file or (variable("TOKEN_FILE") if given is None else "")
     if path:
-        return _Followed([path], lambda: _find_token(_read(path, "token file"), f"the token file {path}"))
+        return _TokenFile(path)
     text, where = (variable("TOKEN"), "EXONODE_TOKEN") if given is None else (given, "token")
     found = text.strip() and _find_token(text, where)
     return lambda refused: found

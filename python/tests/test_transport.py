@@ -84,6 +84,21 @@ class Settings(Case):
         ledger.submit("a.b")
         self.assertEqual(seen[0].headers["Authorization"], "Bearer " + TOKEN)
 
+    def test_the_token_file_may_appear_late(self) -> None:
+        address, seen = self.serve()
+        for path in (self.file(b""), self.file(b"").with_name("missing")):
+            seen.clear()
+            impatient = exonode.Client(address, token_file=path, timeout=0.2)
+            ledger = exonode.Client(address, token_file=path)
+            self.assertIn('"type":"a.b"', ledger.prepare("a.b"))
+            with self.assertRaisesRegex(exonode.Unavailable, "token file .* is missing or empty") as raised:
+                impatient.submit("a.b")
+            self.assertEqual((raised.exception.in_doubt, seen), (False, []))
+            with mock.patch("exonode._transport.sleep", lambda *_: path.write_text(TOKEN)):
+                ledger.submit("a.b")
+            self.assertEqual([r.headers["Authorization"] for r in seen], ["Bearer " + TOKEN])
+        self.assertRaisesRegex(exonode.SettingsError, "token file", exonode.Client, token_file=path.parent / "typo/token")
+
     def test_a_watch_outlives_its_token(self) -> None:
         expired = error(401, "unauthorized", reason="credential_expired")
         end = f"event: error\ndata: {json.dumps(expired[1])}\n\n".encode()
