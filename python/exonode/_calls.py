@@ -93,7 +93,7 @@ class Call:
             return self._transport.record(node, "/v1/permits", limit, "permit", self._body)
         except Error as error:
             self._stale = self._stale + 1 if error.reason == "node_stale" else 0
-            if self._stale == len(self._transport.nodes) + 1:  # a load balancer had a second chance
+            if self._stale == self._transport.machines() + 1:  # a load balancer had a second chance
                 log.warning("%s finds no up-to-date node, and keeps trying: %s", self.fields["kind"], error)
             raise
 

@@ -23,6 +23,7 @@ from . import _delayed, _json
 from ._doubt import Undelivered, doubted, leaves_doubt
 from ._errors import Error, Refused, Unavailable, from_json, is_above_rate, refuses_credential
 from ._history import Histories
+from ._hosts import Host, connection_to
 from ._settings import Address, log
 
 T = TypeVar("T")
@@ -92,12 +93,22 @@ class Node:
     def __init__(self, address: Address, token: Callable[[bool], str],
                  tls: Callable[[], ssl.SSLContext] | None) -> None:
         self.address, self._token, self._tls = address, token, tls if address.scheme == "https" else None
+        self.host = Host(address.host, address.port)
         self._idle: Idle = []
         self._all_idle = [self._idle]  # those of all the client's nodes
         weakref.finalize(self, _close, self._idle)
 
     def close(self) -> None:
         _close(self._idle)
+
+    def leave_address(self) -> None:
+        """Sends the next request to another of the host's addresses than this thread's last one."""
+        self.host.avoid_used()
+        if self.host.machines > 1:
+            self.close()
+
+    def is_one_machine(self) -> bool:
+        return self.address.scheme == "unix" or self.host.machines == 1
 
     def share_network(self, nodes: Sequence[Node]) -> None:
         self._all_idle = [node._idle for node in nodes]
@@ -143,10 +154,9 @@ class Node:
 
     def _connection(self) -> http.client.HTTPConnection:
         """Returns a new connection, which connects on first use."""
-        scheme, host, port = self.address
-        if self._tls:
-            return http.client.HTTPSConnection(host, port, context=self._tls())
-        return _UnixConnection(host) if scheme == "unix" else http.client.HTTPConnection(host, port)
+        if self.address.scheme == "unix":
+            return _UnixConnection(self.address.host)
+        return connection_to(self.host, self._tls() if self._tls else None)
 
     def send(self, connection: http.client.HTTPConnection, path: str, limit: float, body: bytes | None = None,
              headers: Mapping[str, str] | None = None) -> http.client.HTTPResponse:
@@ -359,6 +369,21 @@ class Transport:
     def leave(self, node: Node) -> None:
         """Makes the next request start at another node."""
         self._current = self.nodes.index(node) + 1
+        node.leave_address()
+
+    def machines(self) -> int:
+        """Returns how many machines the addresses are known to stand for."""
+        return sum(max(node.host.machines, 1) for node in self.nodes)
+
+    def _round(self, first: int) -> Iterator[Node]:
+        """Yields each node, and then those again whose host names have further addresses."""
+        first %= len(self.nodes)
+        nodes = [*self.nodes[first:], *self.nodes[:first]]
+        turn = 0
+        while nodes:
+            yield from nodes
+            turn += 1
+            nodes = [node for node in nodes if node.host.machines > turn]
 
     def record(self, node: Node, path: str, limit: float, member: str, body: bytes) -> int:
         """Asks a node for a permit, or reports an outcome. Returns the entry's sequence, which is in the member."""
@@ -402,10 +427,11 @@ class Transport:
         """
         deadline, limit, first = time.monotonic() + self.timeout, _FIRST_LIMIT, self._current
         failed: dict[Node, Exception] = {}
-        pause, count = pauses(0.05, 2), len(self.nodes)
+        pause = pauses(0.05, 2)
         while True:
-            for i in range(count):
-                node, left = self.nodes[(first + i) % count], deadline - time.monotonic()
+            may_recover = False  # failed has only the last error of a host's addresses
+            for node in self._round(first):
+                left = deadline - time.monotonic()
                 if left <= 0:
                     raise _unavailable(f"the cluster is unavailable after {self.timeout:g} s", failed)
                 if stop and stop.is_set():
@@ -413,21 +439,23 @@ class Transport:
                 if rest := self._rest(node):
                     failed[node] = rest
                     continue
+                alone = len(self.nodes) == 1 and node.is_one_machine()
                 try:
-                    return node.with_token(attempt, min(limit, left if count == 1 else max(left / 2, 0.05)))
+                    return node.with_token(attempt, min(limit, left if alone else max(left / 2, 0.05)))
                 except FAILURES as raised:
                     error = _cause(raised)
                     log.debug("request to %s failed: %s", node.address, error)
+                    may_recover = may_recover or not _diagnosis(error)[1]
                     # The last attempt has little time, and its timeout says less than an earlier failure.
                     if not (node in failed and isinstance(error, socket.timeout)):
                         failed[node] = error
                     if isinstance(error, Error) and error.retry_after and not error.code:  # a node's own delay concerns one call
                         self._resting[node] = time.monotonic() + error.retry_after
                     if is_above_rate(error):
-                        first += i  # the node works, so wait for it
+                        first = self.nodes.index(node)  # the node works, so wait for it
                         break
                     self.leave(node)
-            if all(_diagnosis(error)[1] for error in failed.values()):
+            if not may_recover and all(_diagnosis(error)[1] for error in failed.values()):
                 raise _unavailable("no address leads to a node", failed)
             asked = [error.retry_after for error in failed.values() if isinstance(error, Error) and error.code]
             first_rested = min(self._resting.get(node, 0) for node in self.nodes) - time.monotonic()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import ssl
 import threading
 import unittest
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -46,7 +47,7 @@ class Case(unittest.TestCase):
         patch.start()
         self.addCleanup(patch.stop)
 
-    def serve(self, script: Script = accept) -> tuple[str, list[Request]]:
+    def serve(self, script: Script = accept, tls: ssl.SSLContext | None = None) -> tuple[str, list[Request]]:
         """Returns a new server's address, and the list of the requests that it gets."""
         seen: list[Request] = []
 
@@ -67,6 +68,8 @@ class Case(unittest.TestCase):
                 pass
 
         server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        if tls:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
         self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)
