@@ -7,7 +7,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { SettingsError, Unavailable } from "./errors.js";
-import { warn } from "./failures.js";
+import { NoToken, warn } from "./failures.js";
 import { decodeObject } from "./json.js";
 
 /** @typedef {string | Uint8Array | undefined} Pem  A path, or the content. */
@@ -34,11 +34,42 @@ export function tokenSource({ token, tokenFile }, env) {
 		};
 	}
 	const path = token === undefined && (tokenFile ?? env.EXONODE_TOKEN_FILE);
-	if (path) return follow([path], () => findToken(read(path, "token file"), `the token file ${path}`));
+	if (path) return followToken(path);
 	const text = String(token ?? env.EXONODE_TOKEN ?? "").trim();
 	const found = text && findToken(text, token === undefined ? "EXONODE_TOKEN" : "token");
 	return () => found;
 }
+
+/**
+ * Returns a function that gives a file's token. The file may come later: a sidecar can't write it while the cluster is down.
+ * @param {string} path
+ */
+function followToken(path) {
+	const start = () => follow([path], () => findToken(read(path, "token file"), `the token file ${path}`));
+	if (maybeSecret(path) || !isUnwritten(path)) return start();
+	const missing = `the token file ${path} is missing or empty`;
+	warn(`${missing}, so requests wait for it`);
+	/** @type {ReturnType<typeof start> | undefined} */
+	let current;
+	return (refused = false) => {
+		if (!current && isUnwritten(path)) throw new NoToken(missing);
+		current ??= start();
+		return current(refused);
+	};
+}
+
+/** @param {string} path */
+function isUnwritten(path) {
+	try {
+		const file = statSync(path);
+		return file.isFile() && file.size === 0;
+	} catch (error) {
+		return Object(error).code === "ENOENT";
+	}
+}
+
+/** @param {string} path */
+const maybeSecret = (path) => /exo_|^[\w+/=\s]{100,}$/.test(path);
 
 /**
  * Follows FindToken in cmd/exonode/internal/onboarding/credential.
@@ -88,8 +119,7 @@ function read(path, what) {
 	try {
 		return savedText(readFileSync(path));
 	} catch (error) {
-		const maybeSecret = /exo_|^[\w+/=\s]{100,}$/.test(path);
-		const name = maybeSecret ? "(its name looks like a secret, not a path)" : path;
+		const name = maybeSecret(path) ? "(its name looks like a secret, not a path)" : path;
 		throw new SettingsError(`can't read the ${what} ${name}: ${/** @type {NodeJS.ErrnoException} */ (error).code}`);
 	}
 }

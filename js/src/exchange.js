@@ -21,6 +21,8 @@ export class Exchange {
 	headers = {};
 	/** How long the node may send nothing, in milliseconds. */
 	silence;
+	/** The IP address at the other end. Until there is a connection, it is the first one that is tried, or "". */
+	peer = "";
 	#request;
 	/** @type {AsyncIterator<string> | undefined} */
 	#chunks;
@@ -37,6 +39,18 @@ export class Exchange {
 		this.silence = silence;
 		this.#onLoss = onLoss;
 		this.#request = (secure ? https : http).request(options);
+		this.#request.once("socket", (socket) => this.#notePeer(socket));
+	}
+
+	/** A closed socket no longer tells its peer. @param {import("node:net").Socket} socket */
+	#notePeer(socket) {
+		const note = () => {
+			this.peer = socket.remoteAddress ?? this.peer;
+		};
+		if (!socket.connecting) return note();
+		socket.once("connect", note).once("lookup", (_, ip) => {
+			this.peer = ip ?? "";
+		});
 	}
 
 	/** The answer's media type. */

@@ -12,6 +12,9 @@ export class Misdirected extends Unavailable {}
 /** A node has sent nothing in time. */
 export class Silent extends Unavailable {}
 
+/** The token's file has not been written yet, so no request was sent. */
+export class NoToken extends Unavailable {}
+
 const transient = new Set([
 	"queue_full",
 	"no_leader",
@@ -74,6 +77,7 @@ function retryAfterMs(header) {
  * @param {Unavailable} error
  */
 export function wroteNothing(error) {
+	if (error instanceof NoToken) return true;
 	const { syscall } = Object(error.cause);
 	return ["no_leader", "not_ready", "queue_full"].includes(error.code) || ["connect", "getaddrinfo"].includes(syscall);
 }

@@ -10,6 +10,7 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { Refused, Unauthorized, Unavailable } from "./errors.js";
 import { delayedType, Exchange } from "./exchange.js";
 import { isAboveRate, Misdirected, wroteNothing } from "./failures.js";
+import { Host } from "./hosts.js";
 import { checkDuration } from "./options.js";
 import { abortable, backoff, onAbort, pause, Slots } from "./waiting.js";
 
@@ -37,6 +38,7 @@ import { abortable, backoff, onAbort, pause, Slots } from "./waiting.js";
  * @property {boolean} writes
  * @property {number} open  The attempts that may have written something: those that run, or got no clear answer.
  * @property {string} question  The path of the running attempt's last request, if that is a question. The attempt has then written nothing.
+ * @property {string} peer  The IP address at which the last attempt has failed, or "".
  */
 
 /** The release, and the newest rules that its verifier knows. */
@@ -59,20 +61,42 @@ export class Transport {
 	#writes = new Slots(64);
 	/** @type {Map<Address, {until: number, error: Unavailable}>} The addresses whose proxy has answered with Retry-After. */
 	#resting = new Map();
+	#hosts;
 
 	/** @param {Settings} settings */
 	constructor(settings) {
 		this.#settings = settings;
 		this.nodes = settings.addresses;
+		this.#hosts = new Map(this.nodes.map((node) => [node, new Host(node)]));
 		this.timeoutMs = settings.timeoutMs;
 	}
 
+	/** How many IP addresses the nodes are known to have. */
+	get addressCount() {
+		return [...this.#hosts.values()].reduce((sum, host) => sum + host.count, 0);
+	}
+
+	/** @param {Address} node */
+	#hostOf(node) {
+		return /** @type {Host} */ (this.#hosts.get(node));
+	}
+
 	/**
-	 * Makes the next request start at another node.
-	 * @param {Address} node
+	 * Makes the next request start at another node. If the node's name has several IP addresses, it also leaves the one that failed.
+	 * @param {Address} node @param {string} peer
 	 */
-	leave(node) {
+	leave(node, peer) {
 		if (this.nodes[this.#current] === node) this.#current = (this.#current + 1) % this.nodes.length;
+		const host = this.#hostOf(node);
+		if (host.count === 1 || !peer) return;
+		host.avoid(peer);
+		for (const socket of this.#idle()) {
+			if (socket?.remoteAddress === peer) socket.destroy();
+		}
+	}
+
+	#idle() {
+		return [this.#plain, this.#secure].flatMap((agent) => Object.values(agent.freeSockets).flat());
 	}
 
 	/**
@@ -80,8 +104,7 @@ export class Transport {
 	 * connection. A firewall that has dropped one connection has probably dropped them all.
 	 */
 	close() {
-		const idle = [this.#plain, this.#secure].flatMap((agent) => Object.values(agent.freeSockets).flat());
-		for (const socket of idle) socket?.destroy();
+		for (const socket of this.#idle()) socket?.destroy();
 	}
 
 	/**
@@ -101,7 +124,7 @@ export class Transport {
 	async retry(attempt, { signal, timeoutMs = this.timeoutMs }, line) {
 		checkDuration(timeoutMs, "timeoutMs");
 		/** @type {Call} */
-		const call = { failures: new Map(), writes: line !== undefined, open: 0, question: "" };
+		const call = { failures: new Map(), writes: line !== undefined, open: 0, question: "", peer: "" };
 		const end = new AbortController();
 		const forget = onAbort(signal, () => end.abort(signal?.reason));
 		const timer = setTimeout(() => end.abort(this.#unavailable(`the cluster is unavailable after ${timeoutMs} ms`, call)), timeoutMs);
@@ -135,19 +158,23 @@ export class Transport {
 	 * @param {Attempt<T>} attempt @param {AbortSignal} signal @param {number} timeoutMs @param {Call} call
 	 */
 	async #rounds(attempt, signal, timeoutMs, call) {
-		const first = Math.min(firstSilence, this.nodes.length > 1 ? timeoutMs / 2 : Infinity);
+		const several = this.nodes.length > 1 || this.nodes.some((node) => this.#hostOf(node).mayHaveSeveral);
+		const first = Math.min(firstSilence, several ? timeoutMs / 2 : Infinity);
 		for (let round = 0; ; round++) {
 			const silence = Math.min(first * 2 ** round, 60_000);
-			for (const node of [...this.nodes.slice(this.#current), ...this.nodes.slice(0, this.#current)]) {
+			let mayPass = false;
+			for (const node of this.#round()) {
 				signal.throwIfAborted();
 				const rest = this.#resting.get(node);
 				if (rest && performance.now() < rest.until) {
 					call.failures.set(node, rest.error);
+					mayPass ||= !(rest.error instanceof Misdirected);
 					continue;
 				}
 				call.open++;
+				call.peer = "";
 				try {
-					return await this.#withToken((token) => this.#attempt(noting(attempt, call), node, token, silence, signal), signal);
+					return await this.#withToken((token) => this.#attempt(attempt, node, token, silence, signal, call), signal);
 				} catch (error) {
 					const afterOpenAttempt = call.writes && call.open > 1;
 					if (error instanceof Refused && afterOpenAttempt) error.message += `; ${mayBeWritten}`;
@@ -156,15 +183,25 @@ export class Transport {
 					if (call.question && error !== signal.reason) error.message = `${call.question}: ${error.message}`;
 					call.question = "";
 					call.failures.set(node, error);
+					mayPass ||= !(error instanceof Misdirected);
 					if (asksToRest(error)) this.#resting.set(node, { until: performance.now() + error.retryAfterMs, error });
 					if (isAboveRate(error)) throw error; // the node works, so other workspaces stay there
-					this.leave(node); // also after an abort, or callers with short deadlines would stay on a frozen node
+					this.leave(node, call.peer); // also after an abort, or callers with short deadlines would stay on a frozen node
 				}
 			}
 			const errors = [...call.failures.values()];
 			const asked = Math.max(...errors.map((error) => (asksToRest(error) ? 0 : error.retryAfterMs)));
-			if (errors.every((error) => error instanceof Misdirected)) throw this.#unavailable("no address leads to a node", call);
+			if (!mayPass) throw this.#unavailable("no address leads to a node", call);
 			await pause(Math.max(backoff(round, 2000), asked), signal);
+		}
+	}
+
+	/** Yields each node once per IP address. All nodes come before any second address, which may belong to the same machine. */
+	*#round() {
+		let nodes = [...this.nodes.slice(this.#current), ...this.nodes.slice(0, this.#current)];
+		for (let tried = 1; nodes.length > 0; tried++) {
+			yield* nodes;
+			nodes = nodes.filter((node) => this.#hostOf(node).count > tried);
 		}
 	}
 
@@ -188,13 +225,15 @@ export class Transport {
 	/**
 	 * @template T
 	 * @param {Attempt<T>} attempt @param {Address} node @param {string} token @param {number} silence @param {AbortSignal} signal
+	 * @param {Call} call
 	 */
-	async #attempt(attempt, node, token, silence, signal) {
+	async #attempt(attempt, node, token, silence, signal, call) {
 		/** @type {Exchange | undefined} */
 		let exchange;
 		const forget = onAbort(signal, () => exchange?.close());
 		/** @type {Send} */
 		const send = async (request) => {
+			call.question = request.question ? request.path : "";
 			signal.throwIfAborted();
 			exchange = new Exchange(node.secure, this.#requestOptions(request, node, token), silence, () => this.close());
 			await exchange.begin(request.body, request.slow ?? false);
@@ -203,6 +242,7 @@ export class Transport {
 		try {
 			return await attempt(send, node);
 		} catch (error) {
+			call.peer = exchange?.peer ?? "";
 			exchange?.close();
 			throw error;
 		} finally {
@@ -216,6 +256,7 @@ export class Transport {
 			...node.target,
 			...(node.secure && this.#settings.tls()),
 			agent: this.#agent(node, fresh),
+			lookup: this.#hostOf(node).lookup,
 			path,
 			method: body ? "POST" : "GET",
 			headers: {
@@ -243,8 +284,10 @@ export class Transport {
 		const causes = this.nodes.map((node) => {
 			const failure = failures.get(node);
 			const text = failure?.message ?? (question ? `no answer yet to ${question}` : "no answer yet");
+			const { count } = this.#hostOf(node);
+			const name = count > 1 ? `${node.name} (${count} addresses)` : node.name;
 			// A node's message ends with the outcome, which is only that of one attempt.
-			return `${node.name}: ${uncertain && failure?.code ? text.split(";")[0] : text}`;
+			return `${name}: ${uncertain && failure?.code ? text.split(";")[0] : text}`;
 		});
 		if (uncertain) causes.push(mayBeWritten);
 		const errors = [...failures.values()];
@@ -253,19 +296,6 @@ export class Transport {
 		if (uncertain && cause?.code && wroteNothing(cause)) return Object.assign(error, { code: "unknown_outcome" });
 		return Object.assign(error, { code: cause?.code ?? "", reason: cause?.reason ?? "" });
 	}
-}
-
-/**
- * Returns an attempt that notes in the call whether it is only asking a question.
- * @template T
- * @param {Attempt<T>} attempt @param {Call} call @returns {Attempt<T>}
- */
-function noting(attempt, call) {
-	return (send, node) =>
-		attempt((request) => {
-			call.question = request.question ? request.path : "";
-			return send(request);
-		}, node);
 }
 
 const mayBeWritten = "an attempt without an answer may have recorded the event";

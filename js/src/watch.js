@@ -151,9 +151,9 @@ export class Watch {
 		const node = this.#stream?.node;
 		const mayHaveNewToken = node !== undefined && refusesCredential(error);
 		if (!(error instanceof Unavailable || mayHaveNewToken)) throw error;
-		if (node) this.#transport.leave(node);
+		if (this.#stream) this.#transport.leave(this.#stream.node, this.#stream.exchange.peer);
 		this.#failures++;
-		const allFailed = !node || this.#failures > this.#transport.nodes.length;
+		const allFailed = !node || this.#failures > this.#transport.addressCount;
 		if (allFailed && error instanceof Unavailable) this.#report(error);
 		await pause(backoff(this.#failures, 2000), this.#closed.signal);
 	}

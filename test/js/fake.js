@@ -17,14 +17,14 @@ import { text } from "node:stream/consumers";
  * Starts a server for one test, and returns its address.
  * @param {Test} t @param {Handler} handler @param {http.Server} server
  */
-export async function serve(t, handler, server = http.createServer()) {
+export async function serve(t, handler, server = http.createServer(), { host = "127.0.0.1", port = 0 } = {}) {
 	server.on("request", async (request, response) => handler(response, request, await text(request).catch(() => "")));
-	await once(server.listen(0, "127.0.0.1"), "listening");
+	await once(server.listen(port, host), "listening");
 	t.after(() => {
 		server.close();
 		server.closeAllConnections();
 	});
-	return `127.0.0.1:${Object(server.address()).port}`;
+	return `${host}:${Object(server.address()).port}`;
 }
 
 /** @param {http.ServerResponse} response @param {number} status @param {unknown} body */

@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
+import dns from "node:dns";
 import { once } from "node:events";
 import fs, { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
@@ -256,4 +257,60 @@ test("a proxy's Retry-After holds for all calls, and only for its address", asyn
 		assert.equal(requests, 1);
 		assert.equal((await node.client({ addr: [busy, node.addr] }).submit("doc.edit", 1)).duplicate, false);
 	}
+});
+
+test("a client starts without its token file, and requests wait for it", async (t) => {
+	const tokenFile = join(temporary(t), "token");
+	const warned = once(process, "warning");
+	const log = node.client({ tokenFile });
+	assert.match(String(await warned), /token file .* is missing/);
+	assert.match(log.prepare("doc.edit", 1), /doc\.edit/);
+	await assert.rejects(log.submit("doc.edit", 1, { timeoutMs: 200 }), { name: "Unavailable", message: /is missing or empty$/ });
+	const submitting = log.submit("doc.edit", 1);
+	writeFileSync(tokenFile, token);
+	assert.equal((await submitting).duplicate, false);
+});
+
+/**
+ * Gives the name ledger.test one loopback address per handler, and returns it with their common port.
+ * @param {import("./fake.js").Test} t @param {import("./fake.js").Handler[]} handlers
+ */
+async function serveName(t, ...handlers) {
+	const found = handlers.map((_, i) => ({ address: `127.0.0.${11 + i}`, family: 4 }));
+	let port = 0;
+	for (const [i, handler] of handlers.entries()) {
+		const addr = await serve(t, handler, undefined, { host: `127.0.0.${11 + i}`, port });
+		port = Number(addr.split(":")[1]);
+	}
+	const lookup = dns.lookup;
+	/** @param {string} name @param {dns.LookupAllOptions} options @param {(error: Error | null, found: dns.LookupAddress[]) => void} done */
+	const resolve = (name, options, done) => (name === "ledger.test" ? setImmediate(done, null, found) : lookup(name, options, done));
+	t.mock.method(dns, "lookup", resolve);
+	return `ledger.test:${port}`;
+}
+
+/** @type {Record<string, import("./fake.js").Handler>} */
+const faults = {
+	hangs: () => {},
+	"has no leader": (response) => json(response, 503, { code: "no_leader", message: "no leader" }),
+	"is no node": (response) => response.end("<html>"),
+};
+for (const [fault, handler] of Object.entries(faults)) {
+	test(`a client leaves the first address of a name for good if it ${fault}`, async (t) => {
+		const faulty = t.mock.fn(handler);
+		const log = node.client({ addr: await serveName(t, faulty, pass) });
+		await log.submit("doc.edit", 0);
+		await Promise.all(range(5).map((n) => log.submit("doc.edit", n)));
+		assert.equal(faulty.mock.callCount(), 1);
+	});
+}
+
+test("an error says that a name has several addresses, and the client returns to one that has failed", async (t) => {
+	let down = true;
+	/** @type {import("./fake.js").Handler} */
+	const reset = (response) => response.destroy();
+	const log = node.client({ addr: await serveName(t, (...request) => (down ? reset : pass)(...request), reset, reset) });
+	await assert.rejects(log.count({ timeoutMs: 1000 }), /ledger\.test:\d+ \(3 addresses\)/);
+	down = false;
+	assert.equal((await log.submit("doc.edit", 1)).duplicate, false);
 });
