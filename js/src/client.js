@@ -111,8 +111,15 @@ export class Client {
 		checkNames(options, ["onRestored", ...callOptions]);
 		/** @type {ExonodeError[]} */
 		const postponed = [];
+		/** @type {ExonodeError[]} */
+		const hidden = [];
 		const drainer = new Drainer(outbox, this.#transport, this.#writer, this.#workspace);
-		const delivered = await drainer.drain(options, (error) => postponed.push(error));
+		const delivered = await drainer.drain(
+			options,
+			(error) => postponed.push(error),
+			(error) => hidden.push(error),
+		);
+		if (hidden[0]) throw hidden[0];
 		return { delivered, postponed };
 	}
 

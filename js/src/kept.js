@@ -1,31 +1,30 @@
 // @ts-check
 // The table in which PostgresOutbox keeps delivered events. Any number of processes may use it, and repeat each step.
 
-/** @import * as api from "../types/index.js" */
+/** @import { Database } from "./database.js" */
+/** @import { Row } from "./keys.js" */
 
 import { warn } from "./failures.js";
+import { isListed, listed, numberOf, rowColumns } from "./keys.js";
 
-/** @typedef {{key: string, event: string}} Row */
 /** @typedef {{key: string, sequence: number}} Place  Where a history has recorded a row's event. */
 
 /** How long events stay if the ledger that answers can't confirm them. The right one may return. */
 const unconfirmedMs = 7 * 24 * 3600_000;
 /** The pause between two trims, and between two looks for the table. */
 const upkeepMs = 60_000;
+/** The most rows that one statement adopts, so that it stays within the time limit. */
+const rowsPerUpdate = 20_000;
 
-/** Turns the parameter from `placesOf` into rows. */
-const places = `(SELECT split_part(p, ':', 1)::bigint AS id, split_part(p, ':', 2)::bigint AS sequence
-	FROM unnest(string_to_array($1, ',')) p) place`;
-
-/** @param {Place[]} list */
+/** Returns the parameter for `listed`. @param {Place[]} list */
 const placesOf = (list) => list.map(({ key, sequence }) => `${key}:${sequence}`).join(",");
 
 /**
  * Runs statements that create tables. Without the lock, IF NOT EXISTS fails if another process is creating them.
- * @param {api.Queryable} pool @param {string} schema
+ * @param {Database} database @param {string} schema
  */
-export async function createTables(pool, schema) {
-	await pool.query(`DO $$ BEGIN PERFORM pg_advisory_xact_lock(hashtext('exonode outbox')); ${schema}; END $$`, []);
+export async function createTables(database, schema) {
+	await database.rows(`DO $$ BEGIN PERFORM pg_advisory_xact_lock(hashtext('exonode outbox')); ${schema}; END $$`);
 }
 
 /**
@@ -65,7 +64,7 @@ function warnNotKept(advice) {
 }
 
 export class KeptTable {
-	#pool;
+	#database;
 	#outbox;
 	#table;
 	#keepMs;
@@ -75,9 +74,9 @@ export class KeptTable {
 	#nextLookAt = 0;
 	#nextTrimAt = 0;
 
-	/** @param {api.Queryable} pool @param {string} outbox  Its table's name. @param {number} keepMs @param {number} keepBytes */
-	constructor(pool, outbox, keepMs, keepBytes) {
-		this.#pool = pool;
+	/** @param {Database} database @param {string} outbox  Its table's name. @param {number} keepMs @param {number} keepBytes */
+	constructor(database, outbox, keepMs, keepBytes) {
+		this.#database = database;
 		this.#outbox = outbox.replace(/\w+/g, '"$&"');
 		this.#table = `${outbox}_kept`.replace(/\w+/g, '"$&"');
 		this.#keepMs = keepMs;
@@ -92,11 +91,6 @@ export class KeptTable {
 	delivered_at timestamptz NOT NULL DEFAULT now()
 );
 CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.#table} (history, delivered_at)`;
-	}
-
-	/** @param {string} query @param {(string | number)[]} values @returns {Promise<any[]>} */
-	async #rows(query, ...values) {
-		return (await this.#pool.query(query, values)).rows;
 	}
 
 	/** Reports whether events are kept. */
@@ -118,14 +112,14 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 	async #prepare() {
 		const granted = ["SELECT", "INSERT", "UPDATE", "DELETE"].map((right) => `has_table_privilege(to_regclass($1), '${right}')`);
 		const query = `SELECT (${granted.join(" AND ")})::int AS granted`;
-		const [table] = this.nameFits ? await this.#rows(query, this.#table) : [{ granted: 0 }];
+		const [table] = this.nameFits ? await this.#database.rows(query, this.#table) : [{ granted: 0 }];
 		if (this.#keepMs === 0) {
-			if (table.granted) await this.#rows(`DELETE FROM ${this.#table}`);
+			if (table.granted) await this.#database.rows(`DELETE FROM ${this.#table}`);
 			return "";
 		}
 		if (!this.nameFits) return "the outbox's table needs a name of at most 56 characters";
 		if (table.granted !== null) return table.granted ? "" : `grant SELECT, INSERT, UPDATE and DELETE on ${this.#table}`;
-		return createTables(this.#pool, createIfSafe(this.#table, this.#outbox, this.schema)).then(
+		return createTables(this.#database, createIfSafe(this.#table, this.#outbox, this.schema)).then(
 			() => "",
 			(error) => `create ${this.#table} with keptSchema, and protect it like the outbox (${error})`,
 		);
@@ -137,10 +131,10 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 	 */
 	async add(history, list) {
 		const query = `INSERT INTO ${this.#table} (id, event, history, sequence)
-			SELECT id, event, $2, place.sequence FROM ${this.#outbox} JOIN ${places} USING (id) ORDER BY id
+			SELECT id, event, $2, listed_sequence FROM ${this.#outbox} JOIN ${listed} ON ${isListed} ORDER BY id
 			ON CONFLICT (id) DO UPDATE SET event = excluded.event, history = $2, sequence = excluded.sequence, delivered_at = now()`;
 		try {
-			await this.#rows(query, placesOf(list), history);
+			await this.#database.rows(query, placesOf(list), history);
 		} catch (error) {
 			if (!isPermanent(error)) throw error;
 			this.#usable = false;
@@ -154,7 +148,7 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 		const query = `WITH RECURSIVE step AS (SELECT min(history) AS name FROM ${this.#table}
 			UNION ALL SELECT (SELECT min(history) FROM ${this.#table} WHERE history > name) FROM step WHERE name IS NOT NULL)
 			SELECT name FROM step WHERE name IS NOT NULL`;
-		return (await this.#rows(query)).map((row) => row.name);
+		return (await this.#database.rows(query)).map((row) => row.name);
 	}
 
 	/**
@@ -162,8 +156,8 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 	 * @param {string} history @param {number} sequence @param {number} limit @returns {Promise<Row[]>}
 	 */
 	from(history, sequence, limit) {
-		const query = `SELECT id::text AS key, event FROM ${this.#table} WHERE history = $1 AND sequence >= $2::text::bigint ORDER BY id LIMIT $3`;
-		return this.#rows(query, history, String(sequence), limit);
+		const query = `SELECT ${rowColumns} FROM ${this.#table} WHERE history = $1 AND sequence >= $2::text::bigint ORDER BY id LIMIT $3`;
+		return this.#database.rows(query, history, String(sequence), limit);
 	}
 
 	/**
@@ -171,9 +165,9 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 	 * @param {string} history @param {Place[]} list
 	 */
 	async move(history, list) {
-		const query = `UPDATE ${this.#table} kept SET history = $2, sequence = place.sequence, delivered_at = now()
-			FROM ${places} WHERE kept.id = place.id`;
-		await this.#rows(query, placesOf(list), history);
+		const query = `UPDATE ${this.#table} SET history = $2, sequence = listed_sequence, delivered_at = now()
+			FROM ${listed} WHERE ${isListed}`;
+		await this.#database.rows(query, placesOf(list), history);
 	}
 
 	/**
@@ -181,42 +175,49 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 	 * @param {string} earlier @param {number} shared @param {string} current
 	 */
 	async adopt(earlier, shared, current) {
-		const query = `UPDATE ${this.#table} SET history = $3 WHERE history = $1 AND sequence < $2::text::bigint`;
-		await this.#rows(query, earlier, String(shared), current);
+		const survives = "history = $1 AND sequence < $2::text::bigint";
+		const some = `SELECT id FROM ${this.#table} WHERE ${survives} LIMIT ${rowsPerUpdate}`;
+		const query = `WITH adopted AS (UPDATE ${this.#table} SET history = $3 WHERE id = ANY (ARRAY (${some})) AND ${survives} RETURNING 1)
+			SELECT count(*)::int AS count FROM adopted`;
+		for (;;) {
+			const [{ count }] = await this.#database.rows(query, earlier, String(shared), current);
+			if (count === 0) return;
+		}
 	}
 
 	/** @param {string} key */
 	async forget(key) {
-		await this.#rows(`DELETE FROM ${this.#table} WHERE id = $1::text::bigint`, key);
+		await this.#database.rows(`DELETE FROM ${this.#table} USING ${listed} WHERE ${isListed}`, key);
 	}
 
 	/**
 	 * Returns an event to the outbox, as a refused one.
-	 * @param {string} key @param {string} error @param {boolean} final  No drainer may send it again.
+	 * @param {string} key @param {unknown} error @param {boolean} final  No drainer may send it again.
 	 */
 	async setAside(key, error, final) {
 		const retryAt = final ? "'infinity'" : "now() + interval '1 minute'";
-		const query = `WITH gone AS (DELETE FROM ${this.#table} WHERE id = $1::text::bigint RETURNING event)
+		const query = `WITH gone AS (DELETE FROM ${this.#table} USING ${listed} WHERE ${isListed} RETURNING event)
 			INSERT INTO ${this.#outbox} (event, retry_at, error) SELECT event, ${retryAt}, $2 FROM gone`;
-		await this.#rows(query, key, error);
+		await this.#database.rows(query, key, await this.#database.errorText(error));
 	}
 
 	/**
 	 * Returns the outbox's next rows that may have causes, and that a drainer would send.
-	 * @param {string} after  A key. @param {number} limit @returns {Promise<Row[]>}
+	 * @param {string} after  A key, or "". @param {number} limit @returns {Promise<Row[]>}
 	 */
 	waitingWithCauses(after, limit) {
-		const query = `SELECT id::text AS key, event FROM ${this.#outbox}
+		const query = `SELECT ${rowColumns} FROM ${this.#outbox}
 			WHERE id > $1::text::bigint AND event LIKE '%"causes"%' AND retry_at IS DISTINCT FROM 'infinity' ORDER BY id LIMIT $2`;
-		return this.#rows(query, after, limit);
+		return this.#database.rows(query, after ? numberOf(after) : "0", limit);
 	}
 
 	/**
 	 * Stops every drainer from sending a row of the outbox.
-	 * @param {string} key @param {string} error
+	 * @param {string} key @param {unknown} error
 	 */
 	async hold(key, error) {
-		await this.#rows(`UPDATE ${this.#outbox} SET retry_at = 'infinity', error = $2 WHERE id = $1::text::bigint`, key, error);
+		const query = `UPDATE ${this.#outbox} SET retry_at = 'infinity', error = $2 FROM ${listed} WHERE ${isListed}`;
+		await this.#database.rows(query, key, await this.#database.errorText(error));
 	}
 
 	/**
@@ -237,13 +238,10 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 	/** @param {string} confirmed */
 	async #deleteBeyondBounds(confirmed) {
 		const older = "delivered_at < now() - $1::text::float8 * interval '1 millisecond'";
-		await this.#rows(`DELETE FROM ${this.#table} WHERE ${older} AND history = $2`, String(this.#keepMs), confirmed);
-		await this.#rows(`DELETE FROM ${this.#table} WHERE ${older}`, String(Math.max(this.#keepMs, unconfirmedMs)));
+		await this.#database.rows(`DELETE FROM ${this.#table} WHERE ${older} AND history = $2`, String(this.#keepMs), confirmed);
+		await this.#database.rows(`DELETE FROM ${this.#table} WHERE ${older}`, String(Math.max(this.#keepMs, unconfirmedMs)));
 		const totals = `SELECT id, sum(octet_length(event)) OVER (ORDER BY id DESC) AS total FROM ${this.#table}`;
 		const newestBeyond = `SELECT id FROM (${totals}) totals WHERE total > $1::text::bigint ORDER BY id DESC LIMIT 1`;
-		await this.#rows(`DELETE FROM ${this.#table} WHERE id <= (${newestBeyond})`, String(this.#keepBytes));
+		await this.#database.rows(`DELETE FROM ${this.#table} WHERE id <= (${newestBeyond})`, String(this.#keepBytes));
 	}
 }
-
-/** @type {WeakMap<object, KeptTable>} The outboxes that keep events. A user's own outbox doesn't. */
-export const keptTables = new WeakMap();

@@ -6,14 +6,15 @@
 /** @import { Transport } from "./transport.js" */
 /** @import { Guard, Writer } from "./writer.js" */
 
+import { databaseTimeoutMs } from "./database.js";
 import { EncodingError, ExonodeError, Queued } from "./errors.js";
 import { notify, warn } from "./failures.js";
 import { OtherHistory } from "./history.js";
 import { decodeObject } from "./json.js";
-import { keptTables } from "./kept.js";
 import { checkDuration } from "./options.js";
+import { internals } from "./postgres.js";
 import { Resender, warnOfRestored } from "./resend.js";
-import { abortable, backoff, pause } from "./waiting.js";
+import { abortable, backoff, pause, within } from "./waiting.js";
 import { outside } from "./workspaces.js";
 
 const rowsPerRead = 500;
@@ -21,13 +22,16 @@ const rowsPerRead = 500;
 const minRestMs = 500;
 /** How often to look for other rows while only resting workspaces have any. */
 const restingPollMs = 250;
+/** How often to check that the database hides no events. */
+const hiddenEveryMs = 60_000;
 
 /** @template Key */
 export class Drainer {
 	#outbox;
 	#writer;
 	#workspace;
-	/** It is undefined for a user's own outbox. */
+	/** These two are undefined for a user's own outbox. */
+	#internals;
 	#resender;
 	/** @type {Map<string, number>} The workspaces above their rate, and until when they rest. */
 	#resting = new Map();
@@ -35,6 +39,7 @@ export class Drainer {
 	#settled = new Set();
 	/** How many deliveries in a row have met another history. */
 	#changes = 0;
+	#nextHiddenAt = 0;
 
 	/**
 	 * @param {api.Outbox<Key>} outbox @param {Transport} transport @param {Writer} writer
@@ -43,24 +48,25 @@ export class Drainer {
 	constructor(outbox, transport, writer, workspace) {
 		const complete = [outbox?.due, outbox?.remove, outbox?.postpone].every((method) => typeof method === "function");
 		if (!complete) throw new TypeError("an outbox needs the methods due, remove and postpone");
-		this.#outbox = outbox;
+		this.#internals = internals.get(outbox);
+		this.#outbox = this.#internals ? outbox : withTimeLimit(outbox, Math.max(databaseTimeoutMs, transport.timeoutMs));
 		this.#writer = writer;
 		this.#workspace = workspace;
-		const kept = keptTables.get(outbox);
-		this.#resender = kept && new Resender(kept, outbox, transport, writer, workspace);
+		this.#resender = this.#internals && new Resender(this.#internals.kept, outbox, transport, writer, workspace);
 	}
 
 	/** @param {api.DrainOptions} options */
 	async keepDraining({ intervalMs = 250, onError = warnOfError, ...options }) {
 		checkDuration(intervalMs, "intervalMs");
+		const report = (/** @type {unknown} */ error) => void notify(onError, error);
 		let failures = 0;
 		while (!options.signal?.aborted) {
 			try {
-				await this.drain(options, (error) => notify(onError, error));
+				await this.drain(options, report, report);
 				failures = 0;
 			} catch (error) {
 				if (options.signal?.aborted) return;
-				void notify(onError, error);
+				report(error);
 				failures++;
 			}
 			await pause(intervalMs + (failures && backoff(failures, 5000)), options.signal);
@@ -70,13 +76,15 @@ export class Drainer {
 	/**
 	 * Delivers rows until none is due, and returns their number.
 	 * @param {api.DrainOnceOptions} options @param {(error: ExonodeError) => unknown} onPostponed
+	 * @param {(error: ExonodeError) => unknown} onHidden  Is told if the database may hide events. The visible ones are still delivered.
 	 */
-	async drain({ onRestored = warnOfRestored, ...options }, onPostponed) {
+	async drain({ onRestored = warnOfRestored, ...options }, onPostponed, onHidden) {
 		const report = (/** @type {api.Restored} */ restored) => notify(onRestored, restored);
 		let delivered = 0;
 		this.#settled.clear();
 		for (;;) {
 			options.signal?.throwIfAborted();
+			await abortable(this.#reportHidden(onHidden), options.signal);
 			const guard = await this.#resender?.prepare(options, onPostponed, report);
 			const resting = this.#stillResting();
 			const rows = await abortable(this.#outbox.due(rowsPerRead, resting), options.signal);
@@ -89,6 +97,14 @@ export class Drainer {
 			if (events.length === 0) await pause(restingPollMs, options.signal);
 			else delivered += await this.#deliver(events, options, onPostponed, guard);
 		}
+	}
+
+	/** @param {(error: ExonodeError) => unknown} onHidden */
+	async #reportHidden(onHidden) {
+		if (performance.now() < this.#nextHiddenAt) return;
+		this.#nextHiddenAt = performance.now() + hiddenEveryMs; // a check that fails must not stop delivery
+		const hidden = await this.#internals?.whyHidden();
+		if (hidden) onHidden(hidden);
 	}
 
 	#stillResting() {
@@ -143,6 +159,19 @@ export class Drainer {
 		if (this.#workspace !== undefined && workspace !== this.#workspace) throw outside(this.#workspace);
 		return { id, workspace: String(workspace ?? "default") };
 	}
+}
+
+/**
+ * Returns a user's own outbox with a time limit, since its connection may go silent.
+ * @template Key
+ * @param {api.Outbox<Key>} outbox @param {number} timeoutMs @returns {api.Outbox<Key>}
+ */
+function withTimeLimit(outbox, timeoutMs) {
+	return {
+		due: (limit, except) => within(timeoutMs, "the outbox's due", () => outbox.due(limit, except)),
+		remove: (keys) => within(timeoutMs, "the outbox's remove", () => outbox.remove(keys)),
+		postpone: (key, error) => within(timeoutMs, "the outbox's postpone", () => outbox.postpone(key, error)),
+	};
 }
 
 /** @param {unknown} key @param {string} text */

@@ -1,10 +1,25 @@
 // @ts-check
-// An outbox in PostgreSQL. Parameters and results are only texts and small numbers, which all drivers treat alike.
+// An outbox in PostgreSQL. Python drains the same tables.
 
 /** @import * as api from "../types/index.js" */
+/** @import { SettingsError } from "./errors.js" */
 
-import { createTables, KeptTable, keptTables } from "./kept.js";
-import { checkInteger, checkNames } from "./options.js";
+import { Database, databaseTimeoutMs } from "./database.js";
+import { Unavailable } from "./errors.js";
+import { warn } from "./failures.js";
+import { whyHidden } from "./hidden.js";
+import { createTables, KeptTable } from "./kept.js";
+import { isListed, listed, rowColumns } from "./keys.js";
+import { checkDuration, checkInteger, checkNames } from "./options.js";
+
+/**
+ * @typedef {object} Internals  What a drain needs beyond the interface Outbox.
+ * @property {KeptTable} kept
+ * @property {() => Promise<SettingsError | undefined>} whyHidden
+ */
+
+/** @type {WeakMap<object, Internals>} A user's own outbox has none. */
+export const internals = new WeakMap();
 
 /** A row's workspace. Its member is the last of that name in a text from prepare; the payload may have others. */
 const workspace = `split_part(reverse(split_part(reverse(event), reverse('"workspace":"'), 1)), '"', 1) COLLATE "C"`;
@@ -14,20 +29,25 @@ const cheapMs = 25;
 const restFactor = 4;
 
 export class PostgresOutbox {
-	#pool;
+	#database;
+	#name;
 	#table;
 	#keeps;
+	#allowHidden;
 	/** When due may next let the workspaces take turns. */
 	#nextTurnsAt = 0;
 
 	/** @param {api.Queryable} pool @param {api.PostgresOutboxOptions} options */
 	constructor(pool, options = {}) {
-		checkNames(options, ["table", "keepMs", "keepBytes"]);
-		const { table = "audit_outbox", keepMs = 15 * 60_000, keepBytes = 2 ** 30 } = options;
+		checkNames(options, ["table", "keepMs", "keepBytes", "timeoutMs", "allowHidden"]);
+		const { table = "audit_outbox", keepMs = 15 * 60_000, keepBytes = 2 ** 30, timeoutMs = databaseTimeoutMs } = options;
 		checkInteger(keepMs, "keepMs", 0);
 		checkInteger(keepBytes, "keepBytes", 1);
+		checkDuration(timeoutMs, "timeoutMs");
 		if (!/^\w+(\.\w+)?$/.test(table)) throw new TypeError(`the table is "${table}": want NAME or SCHEMA.NAME, of letters, digits and _`);
-		this.#pool = pool;
+		this.#database = new Database(pool, timeoutMs);
+		this.#allowHidden = options.allowHidden === true;
+		this.#name = table;
 		this.#table = table.replace(/\w+/g, '"$&"');
 		this.schema = `CREATE TABLE IF NOT EXISTS ${this.#table} (
 	id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
@@ -36,28 +56,47 @@ export class PostgresOutbox {
 	retry_at timestamptz,
 	error text
 )`;
-		const kept = new KeptTable(pool, table, keepMs, keepBytes);
-		keptTables.set(this, kept);
+		const kept = new KeptTable(this.#database, table, keepMs, keepBytes);
+		internals.set(this, { kept, whyHidden: () => this.#whyHidden() });
 		this.keptSchema = kept.schema;
 		this.#keeps = keepMs > 0 && kept.nameFits;
 	}
 
 	async create() {
-		await createTables(this.#pool, this.schema);
-		if (this.#keeps) await keptTables.get(this)?.look();
+		await createTables(this.#database, this.schema);
+		if (this.#keeps) await internals.get(this)?.kept.look();
 	}
 
-	/** @param {api.Queryable} transaction @param {string} event */
-	async add(transaction, event) {
+	/** @param {api.Queryable} transaction @param {string} event @param {api.AddOptions} options */
+	async add(transaction, event, options = {}) {
+		checkNames(options, ["autocommit"]);
 		if (typeof event !== "string") throw new TypeError("add takes your transaction's connection, and a text from prepare");
-		await transaction.query(`INSERT INTO ${this.#table} (event) VALUES ($1)`, [event]);
+		const text = await this.#database.storable(event, transaction);
+		const knownOpen = Object(transaction).getTransactionStatus?.() === "T"; // only newer versions of pg tell
+		if (knownOpen || options.autocommit === true) {
+			await transaction.query(`INSERT INTO ${this.#table} (event) VALUES ($1)`, [text]);
+			return;
+		}
+		// Two statements see the same ID only within one transaction. That holds for any driver or pooler.
+		const [first] = (await transaction.query("SELECT txid_current()::text AS id", [])).rows;
+		const insert = `INSERT INTO ${this.#table} (event) SELECT $1::text WHERE txid_current()::text = $2::text RETURNING 1 AS added`;
+		const { rows } = await transaction.query(insert, [text, Object(first).id]);
+		if (rows.length > 0) return;
+		const remedy = "pass the connection on which you ran BEGIN, or { autocommit: true } if the event belongs to no change";
+		throw new TypeError(`add got no open transaction, so the event would outlast a rollback: ${remedy}`);
+	}
+
+	async #whyHidden() {
+		return this.#allowHidden ? undefined : whyHidden(this.#database, this.#name);
 	}
 
 	async backlog() {
+		const hidden = await this.#whyHidden();
+		if (hidden) throw hidden;
 		const age = "coalesce(extract(epoch FROM now() - min(added_at)) * 1000, 0)::float8";
 		const query = `SELECT count(*)::int AS waiting, count(error)::int AS refused, ${age} AS "oldestMs" FROM ${this.#table}`;
-		const { rows } = await this.#pool.query(query, []);
-		return /** @type {api.Backlog} */ (rows[0]);
+		const [backlog] = await this.#database.rows(query);
+		return /** @type {api.Backlog} */ (backlog);
 	}
 
 	/**
@@ -70,8 +109,9 @@ export class PostgresOutbox {
 		if (began < this.#nextTurnsAt) return this.#first("id", limit, except);
 		try {
 			return await this.#first(`row_number() OVER (PARTITION BY ${workspace} ORDER BY id), id`, limit, except);
-		} catch {
-			// A large table may exceed the pool's time limit. Any other error recurs here.
+		} catch (error) {
+			// A large table may exceed the time limit. Any other error recurs here, unless only one connection was silent.
+			if (error instanceof Unavailable) warn(`the outbox reads its rows again: ${error}`);
 			return await this.#first("id", limit, except);
 		} finally {
 			const took = performance.now() - began;
@@ -88,20 +128,19 @@ export class PostgresOutbox {
 		const wanted = `($2::text = '' OR ${workspace} <> ALL (string_to_array($2, '"')))`;
 		const query = `WITH fresh AS (SELECT id FROM ${this.#table} WHERE retry_at IS NULL AND ${wanted} ORDER BY ${order} LIMIT $1),
 			refused AS (SELECT id FROM ${this.#table} WHERE retry_at <= now() AND ${wanted} ORDER BY retry_at, id LIMIT $1 - (SELECT count(*) FROM fresh))
-			SELECT id::text AS key, event FROM ${this.#table} WHERE id = ANY (ARRAY (TABLE fresh UNION ALL TABLE refused)) ORDER BY id`;
-		const { rows } = await this.#pool.query(query, [limit, except.join('"')]);
+			SELECT ${rowColumns} FROM ${this.#table} WHERE id = ANY (ARRAY (TABLE fresh UNION ALL TABLE refused)) ORDER BY id`;
+		const rows = await this.#database.rows(query, limit, except.join('"'));
 		return /** @type {{key: string, event: string}[]} */ (rows);
 	}
 
 	/** @param {string[]} keys */
 	async remove(keys) {
-		await this.#pool.query(`DELETE FROM ${this.#table} WHERE id = ANY (string_to_array($1, ',')::bigint[])`, [keys.join(",")]);
+		await this.#database.rows(`DELETE FROM ${this.#table} USING ${listed} WHERE ${isListed}`, keys.join(","));
 	}
 
 	/** @param {string} key @param {api.ExonodeError} error */
 	async postpone(key, error) {
-		const text = String(error).replaceAll("\0", ""); // PostgreSQL's text can't hold this character
-		const query = `UPDATE ${this.#table} SET retry_at = now() + interval '1 minute', error = $2 WHERE id = $1::text::bigint`;
-		await this.#pool.query(query, [key, text]);
+		const query = `UPDATE ${this.#table} SET retry_at = now() + interval '1 minute', error = $2 FROM ${listed} WHERE ${isListed}`;
+		await this.#database.rows(query, key, await this.#database.errorText(error));
 	}
 }

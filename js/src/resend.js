@@ -3,7 +3,8 @@
 
 /** @import * as api from "../types/index.js" */
 /** @import { Encoded } from "./events.js" */
-/** @import { KeptTable, Place, Row } from "./kept.js" */
+/** @import { KeptTable, Place } from "./kept.js" */
+/** @import { Row } from "./keys.js" */
 /** @import { Transport } from "./transport.js" */
 /** @import { Writer } from "./writer.js" */
 
@@ -125,7 +126,7 @@ export class Resender {
 	 * @param {number} shared @param {Round} round
 	 */
 	async #doubtWaiting(shared, round) {
-		for (let after = "0"; ; ) {
+		for (let after = ""; ; ) {
 			const rows = await this.#kept.waitingWithCauses(after, rowsPerRead);
 			const last = rows.at(-1);
 			if (!last) return;
@@ -139,7 +140,7 @@ export class Resender {
 					continue;
 				}
 				const error = lostCause(probe, shared);
-				await this.#kept.hold(probe.key, String(error));
+				await this.#kept.hold(probe.key, error);
 				round.report.setAside++;
 				round.onSetAside(error);
 			}
@@ -173,7 +174,7 @@ export class Resender {
 	async #settleRefusal(event, refusal, shared, round) {
 		if (isRecorded(refusal) || refusal instanceof Queued) return this.#kept.forget(event.key);
 		const error = event.probe ? lostCause(event, shared) : refusal;
-		await this.#kept.setAside(event.key, String(error).replaceAll("\0", ""), event.probe);
+		await this.#kept.setAside(event.key, error, event.probe);
 		round.report.setAside++;
 		round.onSetAside(error);
 	}

@@ -2,7 +2,9 @@
 // Waits that a signal can end.
 
 import { setMaxListeners } from "node:events";
+import * as timers from "node:timers";
 import { setTimeout } from "node:timers/promises";
+import { Unavailable } from "./errors.js";
 
 /**
  * Calls a function once a signal has aborted, and returns a function that cancels this.
@@ -26,6 +28,25 @@ export function abortable(promise, signal) {
 		const forget = onAbort(signal, () => reject(signal?.reason));
 		Promise.resolve(promise).then(resolve, reject).finally(forget);
 	});
+}
+
+/**
+ * Runs a task, but rejects once its time is over. The task gets a promise that rejects then, so that it can clean up.
+ * @template T
+ * @param {number} timeoutMs @param {string} subject  What the task waits for. @param {(expired: Promise<never>) => T | Promise<T>} task
+ * @returns {Promise<T>}
+ */
+export async function within(timeoutMs, subject, task) {
+	let timer;
+	/** @type {Promise<never>} */
+	const expired = new Promise((_, reject) => {
+		timer = timers.setTimeout(() => reject(new Unavailable(`${subject} has not answered for ${timeoutMs} ms`)), timeoutMs);
+	});
+	try {
+		return await Promise.race([task(expired), expired]);
+	} finally {
+		timers.clearTimeout(timer);
+	}
 }
 
 /**

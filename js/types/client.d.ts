@@ -5,11 +5,14 @@ import type { Drained, Outbox, Restored } from "./outbox.js";
 
 /** Each setting defaults to the variable that the `exonode` command reads, such as EXONODE_TOKEN_FILE for `tokenFile`. */
 export interface ClientOptions {
-	/** The nodes, as a list or with commas. Each is host:port, a URL, or a relay's unix:PATH. Default: 127.0.0.1:7482. */
+	/**
+	 * The nodes, as a list or with commas. Each is host:port, a URL, or a relay's unix:PATH. Default: 127.0.0.1:7482.
+	 * A host name may have the IP addresses of several nodes.
+	 */
 	addr?: string | readonly string[] | undefined;
 	/** A function is called before each request. If a node refuses its token, it is called again with `refused` set. */
 	token?: string | ((state: { refused: boolean }) => string | Promise<string>) | undefined;
-	/** If this file or a certificate is replaced, the client uses the new one. */
+	/** If this file or a certificate is replaced, the client uses the new one. If this file is missing at first, requests wait for it. */
 	tokenFile?: string | undefined;
 	/** The certificate of a private authority: a path, or the PEM itself. It enables TLS. */
 	tlsCa?: string | Uint8Array | undefined;
@@ -113,7 +116,10 @@ export class Client<Kinds extends object = AnyKinds> {
 	/** Returns an event as text for an outbox, and sends nothing. By default, the event gets a new ID and the current time. */
 	prepare<Kind extends keyof Kinds & string>(kind: Kind, data: Kinds[Kind], options?: EventOptions): string;
 
-	/** Delivers an outbox's events until none is due. It rejects if the cluster or the database fails. */
+	/**
+	 * Delivers an outbox's events until none is due. It rejects if the cluster or the database fails.
+	 * If the database may hide events from a `PostgresOutbox`, it delivers the visible ones, and then rejects with a SettingsError.
+	 */
 	drain<Key>(outbox: Outbox<Key>, options?: DrainOnceOptions): Promise<Drained>;
 
 	/** Drains an outbox again and again, through any failure. It resolves once the signal aborts. */

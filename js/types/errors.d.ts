@@ -18,7 +18,7 @@ export class ExonodeError extends Error {
 	retryAfterMs: number;
 }
 
-/** An option of the client, an environment variable or a file that they name is wrong. */
+/** An option of the client, an environment variable or a file that they name is wrong. Or an outbox may not see all its events. */
 export class SettingsError extends ExonodeError {
 	name: "SettingsError";
 }
@@ -28,7 +28,7 @@ export class EncodingError extends ExonodeError {
 	name: "EncodingError";
 }
 
-/** No node answered in time. An event may or may not be recorded: submit it again with the error's `id`. */
+/** No node answered in time, or an outbox's database didn't. An event may or may not be recorded: submit it again with the error's `id`. */
 export class Unavailable extends ExonodeError {
 	name: "Unavailable";
 }

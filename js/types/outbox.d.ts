@@ -3,6 +3,8 @@ import type { ExonodeError } from "./errors.js";
 /**
  * Events that wait in your own database. Save each text from `Client.prepare` in the transaction of the change that it describes.
  * The methods need no locks: if two processes deliver the same row, the cluster records it once. They may get a key whose row is gone.
+ * A key must never mean another event. A database that fails over may issue row numbers again, so use the event's ID or text too.
+ * A drain waits 30 seconds for each method, or the client's `timeoutMs` if that is longer.
  */
 export interface Outbox<Key = unknown> {
 	/**
@@ -38,6 +40,18 @@ export interface PostgresOutboxOptions {
 	keepMs?: number | undefined;
 	/** The most bytes of events to keep. Default: 1 GiB. */
 	keepBytes?: number | undefined;
+	/** The time for each statement on the pool. After that, a pool of `pg` closes the connection. Default: 30,000. */
+	timeoutMs?: number | undefined;
+	/**
+	 * Confirms that every event has a drainer that sees it. Otherwise `backlog` and drains report a SettingsError
+	 * if row-level security or another schema's table of the same name may hide events.
+	 */
+	allowHidden?: boolean | undefined;
+}
+
+export interface AddOptions {
+	/** Accepts a pool, or a connection without a transaction. The event is then saved at once, and no rollback removes it. */
+	autocommit?: boolean | undefined;
 }
 
 /** A pool or connection of the package `pg`, or your adapter for another driver. */
@@ -69,9 +83,11 @@ export class PostgresOutbox implements Outbox<string> {
 	readonly keptSchema: string;
 	/** Creates the tables if they are missing. Several processes may call this at once. */
 	create(): Promise<void>;
-	/** Saves a text from `Client.prepare`. Pass the connection that has your open transaction, not the pool. */
-	add(transaction: Queryable, event: string): Promise<void>;
+	/** Saves a text from `Client.prepare`. It rejects unless the connection has an open transaction. */
+	add(transaction: Queryable, event: string, options?: AddOptions): Promise<void>;
+	/** Counts the events. It rejects with a SettingsError if some may be hidden: see `allowHidden`. */
 	backlog(): Promise<Backlog>;
+	/** A key is more than the row's number, so pass it on unchanged. */
 	due(limit: number, except?: readonly string[]): Promise<{ key: string; event: string }[]>;
 	remove(keys: string[]): Promise<void>;
 	postpone(key: string, error: ExonodeError): Promise<void>;

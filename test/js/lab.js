@@ -42,7 +42,7 @@ await Promise.all([
 	repeat(() => ledger.submit("order.place", orders++)),
 	repeat(() => ledger.submitMany(range(5).map(() => ({ kind: "order.place", data: orders++ })))),
 	repeat(async () => {
-		await outbox.add(pool, ledger.prepare("order.place", orders++));
+		await outbox.add(pool, ledger.prepare("order.place", orders++), { autocommit: true });
 		await ledger.drain(outbox);
 	}),
 	ledger.keepDraining(outbox, { signal }),

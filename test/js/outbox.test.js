@@ -18,7 +18,7 @@ async function setUp(name, events = 0) {
 	const outbox = new PostgresOutbox(pool, { table: `public.${name}` });
 	await Promise.all(range(5).map(() => outbox.create()));
 	const log = node.client({ workspace: name });
-	for (const n of range(events)) await outbox.add(pool, log.prepare("doc.edit", n));
+	for (const n of range(events)) await outbox.add(pool, log.prepare("doc.edit", n), { autocommit: true });
 	return { outbox, log, recorded: async () => (await take(log.list())).map((entry) => entry.data) };
 }
 
@@ -28,7 +28,7 @@ test("only committed events are delivered, however late they commit", async () =
 	for (const end of ["ROLLBACK", "COMMIT"]) {
 		await db.query("BEGIN");
 		await outbox.add(db, log.prepare("doc.edit", end));
-		await outbox.add(pool, log.prepare("doc.edit", "other\0"));
+		await outbox.add(pool, log.prepare("doc.edit", "other\0"), { autocommit: true });
 		await log.drain(outbox);
 		await db.query(end);
 	}
@@ -46,9 +46,9 @@ test("several drains record each event once", async () => {
 
 test("refused events stay, hold up no others, and are delivered later", async () => {
 	const { outbox, log } = await setUp("refused");
-	for (const n of range(600)) await outbox.add(pool, log.prepare("late.kind", n));
-	await outbox.add(pool, "{broken");
-	await outbox.add(pool, log.prepare("doc.edit", 1));
+	for (const n of range(600)) await outbox.add(pool, log.prepare("late.kind", n), { autocommit: true });
+	await outbox.add(pool, "{broken", { autocommit: true });
+	await outbox.add(pool, log.prepare("doc.edit", 1), { autocommit: true });
 	const { delivered, postponed } = await log.drain(outbox);
 	assert.deepEqual([delivered, postponed.length, postponed[0]?.code], [1, 601, "unknown_kind"]);
 	await node.run("catalog", "register", "late.kind");
@@ -60,9 +60,9 @@ test("refused events stay, hold up no others, and are delivered later", async ()
 test("refused events that are always due starve neither new events nor each other", async () => {
 	const { outbox } = await setUp("starved", 6);
 	await pool.query("UPDATE starved SET retry_at = now() - id * interval '1 second' WHERE id <= 4");
-	const due = async (/** @type {number} */ limit) => (await outbox.due(limit)).map((row) => row.key);
-	assert.deepEqual(await due(2), ["5", "6"]);
-	assert.deepEqual(await due(4), ["3", "4", "5", "6"]);
+	const due = async (/** @type {number} */ limit) => (await outbox.due(limit)).map((row) => JSON.parse(row.event).data);
+	assert.deepEqual(await due(2), [4, 5]);
+	assert.deepEqual(await due(4), [2, 3, 4, 5]);
 });
 
 test("a refused token postpones nothing", async () => {

@@ -75,7 +75,8 @@ async function sender(client, table, options = {}, db = pool) {
 	await pool.query(outbox.schema);
 	return {
 		outbox,
-		add: (/** @type {string} */ id, /** @type {number[]} */ ...causes) => outbox.add(pool, client.prepare("doc.edit", id, { id, causes })),
+		add: (/** @type {string} */ id, /** @type {number[]} */ ...causes) =>
+			outbox.add(pool, client.prepare("doc.edit", id, { id, causes }), { autocommit: true }),
 		/** Returns the numbers of restored events and of those set aside, for each report. */
 		async drain() {
 			/** @type {number[][]} */

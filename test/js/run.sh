@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the packed JavaScript package outside the checkout, and tests it there: run.sh EXONODE PART...
-# A part is lab, guide, or NAME for NAME.test.js. Needs Node.js 20, npm, openssl, PostgreSQL and Chromium.
+# A part is lab, guide, or NAME for NAME.test.js. Needs Node.js 20, npm, openssl, PostgreSQL, PgBouncer and Chromium.
 set -euo pipefail
 unset "${!EXONODE_@}"
 EXONODE_BINARY=$(realpath "$1")
@@ -11,7 +11,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 
 work=$(mktemp -d)
 trap 'stop_postgres; rm -rf "$work"' EXIT
-[[ ! ${*:2} =~ outbox|resend|customers|lab|guide ]] || start_postgres
+[[ ! ${*:2} =~ outbox|database|resend|customers|lab|guide ]] || start_postgres
 cd "$work"
 cp "$here"/*.js "$here"/package*.json .
 npm install --omit=dev "./$(npm pack --silent "$here/../../js")"

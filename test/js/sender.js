@@ -15,6 +15,6 @@ await outbox.create();
 void ledger.keepDraining(outbox);
 
 for await (const line of createInterface({ input: process.stdin })) {
-	await outbox.add(pool, ledger.prepare(String(kind), { n: Number(line) }));
+	await outbox.add(pool, ledger.prepare(String(kind), { n: Number(line) }), { autocommit: true });
 	console.log(line);
 }
