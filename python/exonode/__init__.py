@@ -10,8 +10,8 @@ from ._ack import Ack
 from ._client import Client
 from ._draining import Draining
 from ._entries import Entry, Listing, Watch
-from ._errors import (BatchError, Conflict, Denied, EncodingError, Error, InvalidReceipt, NotFound, Pending, Queued,
-                      Refused, SettingsError, Taken, Unauthorized, Unavailable)
+from ._errors import (BatchError, Conflict, Denied, EncodingError, Error, InvalidReceipt, NotFound, NoTransaction,
+                      Pending, Queued, Refused, SettingsError, Taken, Unauthorized, Unavailable)
 from ._events import Event
 from ._history import Acknowledged, HistoryChange
 from ._outbox import Drained, Outbox, Restored
@@ -21,9 +21,9 @@ from ._workspaces import ALL_WORKSPACES, workspace_of
 
 __all__ = [
     "ALL_WORKSPACES", "Ack", "Acknowledged", "Backlog", "BatchError", "Client", "Conflict", "Denied", "Drained",
-    "Draining", "EncodingError", "Entry", "Error", "Event", "HistoryChange", "InvalidReceipt", "Listing", "NotFound",
-    "Outbox", "Pending", "PostgresOutbox", "Queued", "Receipt", "Refused", "Restored", "SettingsError", "Taken",
-    "Unauthorized", "Unavailable", "Watch", "verify_receipt", "workspace_of",
+    "Draining", "EncodingError", "Entry", "Error", "Event", "HistoryChange", "InvalidReceipt", "Listing", "NoTransaction",
+    "NotFound", "Outbox", "Pending", "PostgresOutbox", "Queued", "Receipt", "Refused", "Restored", "SettingsError",
+    "Taken", "Unauthorized", "Unavailable", "Watch", "verify_receipt", "workspace_of",
 ]
 
 for _name in __all__:  # tracebacks and pickles then have the public names

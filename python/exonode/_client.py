@@ -204,13 +204,19 @@ class Client:
     def drain(self, outbox: Outbox, *, on_restored: Callable[[Restored], object] | None = None) -> Drained:
         """Delivers an outbox's events until none is due. If it raises an error, the remaining events stay there.
 
+        If the database may hide events from a PostgresOutbox, it delivers the visible ones, and then raises SettingsError.
+
         on_restored: is called once a PostgresOutbox has caught up with a new epoch. Default: log a warning.
         """
         postponed: builtins.list[Error] = []
-        handlers = Handlers(postponed.append, harmless(on_restored or warn_of_restored))
+        hidden: builtins.list[Error] = []
+        handlers = Handlers(postponed.append, harmless(on_restored or warn_of_restored), hidden.append)
         drainer = Drainer(self._transport, outbox, self._bound, handlers)
         with drainer.connected():
-            return Drained(drainer.drain(), postponed)
+            delivered = drainer.drain()
+        if hidden:
+            raise hidden[0]
+        return Drained(delivered, postponed)
 
     def keep_draining(self, outbox: Outbox, *, interval: float = 0.25,
                       on_error: Callable[[Exception], object] | None = None,
@@ -224,7 +230,7 @@ class Client:
         if not 0 < interval < threading.TIMEOUT_MAX:
             raise ValueError(f"interval is {interval}: want a positive number of seconds")
         report = harmless(on_error or warn_of_error)
-        handlers = Handlers(report, harmless(on_restored or warn_of_restored))
+        handlers = Handlers(report, harmless(on_restored or warn_of_restored), report)
         return Draining(Drainer(self._transport, outbox, self._bound, handlers), interval, report)
 
     @overload

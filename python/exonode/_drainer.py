@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import threading
 import time
 from collections.abc import Sequence
@@ -20,6 +21,8 @@ from ._writer import Delivery
 _MIN_REST = 0.5
 # How often to look for other rows while only resting workspaces have any.
 _RESTING_POLL = 0.25
+# Seconds between two checks that the database hides no events.
+_HIDDEN_EVERY = 60
 
 
 class Drainer:
@@ -35,6 +38,7 @@ class Drainer:
         self._handlers = handlers
         self._resender = Resender(transport, outbox, bound, self.stop, handlers) if isinstance(outbox, PostgresOutbox) else None
         self._delivered = 0
+        self._next_hidden_check = -math.inf
         self._resting: dict[str, float] = {}  # the workspaces above their rate, and until when they rest
         self._settled: set[tuple[str, str]] = set()  # the rows that the last delivery has removed or postponed
 
@@ -48,12 +52,21 @@ class Drainer:
         self._settled.clear()
         pause = pauses(0.005, 2)  # an address that reaches two histories must not cause a busy loop
         while not self.stop.is_set():
+            self._report_hidden()
             try:
                 if not self._take_turn():
                     break
             except OtherHistory:  # the next turn catches up first
                 self.stop.wait(next(pause))
         return self._delivered
+
+    def _report_hidden(self) -> None:
+        if not isinstance(self._outbox, PostgresOutbox) or time.monotonic() < self._next_hidden_check:
+            return
+        hidden = self._outbox._why_hidden()
+        self._next_hidden_check = time.monotonic() + _HIDDEN_EVERY
+        if hidden:
+            self._handlers.on_hidden(hidden)
 
     def _take_turn(self) -> bool:
         """Delivers one read of rows, and reports whether more may be due."""

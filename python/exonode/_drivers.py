@@ -1,4 +1,4 @@
-"""Runs statements through the application's PostgreSQL driver, and imports none that the application doesn't use.
+"""Opens connections through the application's PostgreSQL driver, and imports none that the application doesn't use.
 
 Statements have the parameters $1, $2 and so on. Their values are only texts and integers, which all drivers treat alike.
 """
@@ -12,11 +12,10 @@ import importlib
 import inspect
 import re
 import threading
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Callable, TypeVar, Union
 
 from ._errors import SettingsError
-from ._forks import delaying_forks
 
 T = TypeVar("T")
 Value = Union[str, int]
@@ -26,11 +25,11 @@ _PARAMETER = re.compile(r"\$(\d)")
 _WANTED = "want the database's URL, SQLAlchemy's engine, Django's connection, or a function that opens a new connection"
 
 
-def _is_from(package: str, thing: object) -> bool:
+def is_from(package: str, thing: object) -> bool:
     return any(base.__module__.partition(".")[0] == package for base in type(thing).__mro__)
 
 
-def _in_percent_style(statement: str, values: Sequence[Value]) -> tuple[str, list[Value]]:
+def in_percent_style(statement: str, values: Sequence[Value]) -> tuple[str, list[Value]]:
     ordered = [values[int(number) - 1] for number in _PARAMETER.findall(statement)]
     return _PARAMETER.sub("%s", statement), ordered
 
@@ -41,8 +40,8 @@ def quoted(table: str) -> str:
 
 
 def error_text(error: Exception) -> str:
-    """Returns an error as a text that PostgreSQL can hold."""
-    return f"{type(error).__name__}: {error}".replace("\0", "").encode(errors="backslashreplace").decode()
+    """Returns an error as a text that PostgreSQL can hold in any encoding."""
+    return f"{type(error).__name__}: {error}".replace("\0", "").encode("ascii", "backslashreplace").decode()
 
 
 def sql_state(error: BaseException) -> str:
@@ -51,35 +50,46 @@ def sql_state(error: BaseException) -> str:
     return next((str(state) for state in states if state), "")
 
 
-def execute_in(transaction: Any, statement: str, value: str) -> object:
-    """Runs a statement with one parameter in the application's transaction. An asynchronous driver returns an awaitable."""
-    is_pool = hasattr(transaction, "acquire")  # asyncpg's has the method execute, but no transaction
-    if is_pool or not (hasattr(transaction, "execute") or hasattr(transaction, "cursor")):
-        raise TypeError(f"want the connection or session that has your transaction, not {type(transaction).__name__}")
-    if _is_from("sqlalchemy", transaction):
-        text = importlib.import_module("sqlalchemy").text
-        return transaction.execute(text(statement.replace("$1", ":value")), {"value": value})
-    if _is_from("asyncpg", transaction):
-        return transaction.execute(statement, value)
-    if hasattr(transaction, "execute"):
-        return transaction.execute(*_in_percent_style(statement, [value]))
-    with transaction.cursor() as cursor:
-        return cursor.execute(*_in_percent_style(statement, [value]))
-
-
 class _Connection:
     """A connection of Python's database API that belongs to the outbox."""
 
-    def __init__(self, raw: Any, numbered: bool = False) -> None:
+    def __init__(self, raw: Any, driver: Any, numbered: bool = False) -> None:
+        """driver: the driver's own connection, if raw wraps it, and otherwise raw."""
         self._raw = raw
+        self._driver = driver
         self._numbered = numbered
+        try:
+            self._use_unicode()
+        except BaseException:
+            raw.close()
+            raise
+
+    def _use_unicode(self) -> None:
+        """In another client encoding, a single event that the driver can't read would block all others."""
+        has_libpq = is_from("psycopg", self._driver) or is_from("psycopg2", self._driver)
+        if not has_libpq or self._driver.info.parameter_status("client_encoding") == "UTF8":
+            return
+        if is_from("psycopg2", self._driver):
+            self._raw.commit()  # the next call would roll back what the user's function has set
+            self._driver.set_client_encoding("UTF8")
+        else:
+            self.query("SET client_encoding TO 'UTF8'", ())
+
+    def descriptor(self) -> int | None:
+        """Returns the number of the connection's socket, if the driver tells it."""
+        holder = self._driver
+        if is_from("asyncpg", holder) and hasattr(holder, "_transport"):
+            holder = holder._transport.get_extra_info("socket")
+        return int(holder.fileno()) if hasattr(holder, "fileno") else None
 
     def query(self, statement: str, values: Sequence[Value]) -> list[Row]:
         with contextlib.closing(self._raw.cursor()) as cursor:
             if self._numbered:
                 cursor.execute(statement, tuple(values))
+            elif is_from("psycopg", cursor):  # a pooler such as PgBouncer may not keep prepared statements
+                cursor.execute(*in_percent_style(statement, values), prepare=False)
             else:
-                cursor.execute(*_in_percent_style(statement, values))
+                cursor.execute(*in_percent_style(statement, values))
             rows = cursor.fetchall() if cursor.description else []
         self._raw.commit()
         return [list(row.values()) if isinstance(row, Mapping) else row for row in rows]
@@ -111,6 +121,9 @@ class _AsyncEngineConnection:
         self._thread.join()
         self._loop.close()
 
+    def descriptor(self) -> int | None:
+        return self._connection.descriptor()
+
     def query(self, statement: str, values: Sequence[Value]) -> list[Row]:
         return self._run(lambda: self._connection.query(statement, values))
 
@@ -121,18 +134,20 @@ class _AsyncEngineConnection:
             self._end_loop()
 
 
-_Opened = Union[_Connection, _AsyncEngineConnection]
-
-# A fork drops the other threads' variables. Without this reference, a driver's destructor could end the parent's session.
-_open: set[_Opened] = set()
+Connection = Union[_Connection, _AsyncEngineConnection]
 
 
 def _connect_like(engine: Any) -> _Connection:
     """Connects with an engine's settings, but not from its pool, whose connections a forked child would inherit."""
     pooled = engine.pool.recreate().connect()
     raw = pooled.dbapi_connection
+    driver = pooled.driver_connection
     pooled.detach()
-    return _Connection(raw, numbered=engine.dialect.paramstyle == "numeric_dollar")
+    raw.commit()  # an event handler may have begun a transaction
+    raw.autocommit = True
+    if is_from("psycopg", driver):
+        driver.prepare_threshold = None
+    return _Connection(raw, driver, numbered=engine.dialect.paramstyle == "numeric_dollar")
 
 
 def _connect_with(function: Callable[[], Any]) -> _Connection:
@@ -142,14 +157,22 @@ def _connect_with(function: Callable[[], Any]) -> _Connection:
         raise TypeError("the outbox's function is asynchronous: give it one that connects at once, or the database's URL")
     if not hasattr(raw, "cursor"):
         raise TypeError(f"the outbox's function returns {type(raw).__name__}: {_WANTED}")
-    return _Connection(raw)
+    return _Connection(raw, raw)
 
 
 def _connect_like_django(connection: Any) -> _Connection:
     """Connects with Django's settings, but not from its pool, whose connections a forked child would inherit."""
     own = connection.copy()
     own.settings_dict["OPTIONS"].pop("pool", None)
-    return _Connection(own)
+    own.settings_dict["AUTOCOMMIT"] = True
+    own.ensure_connection()
+    return _Connection(own, own.connection)
+
+
+def _connect_psycopg2(driver: Any, url: str) -> Any:
+    connection = driver.connect(url)
+    connection.autocommit = True
+    return connection
 
 
 def _connector_for_url(url: str) -> Callable[[], Any]:
@@ -157,72 +180,24 @@ def _connector_for_url(url: str) -> Callable[[], Any]:
         raise SettingsError("the database's URL is empty")
     url = re.sub(r"\Apostgresql\+\w+:", "postgresql:", url)  # psycopg refuses SQLAlchemy's form, and quotes its password
     with contextlib.suppress(ImportError):
-        # A pooler such as PgBouncer may not keep prepared statements.
-        return functools.partial(importlib.import_module("psycopg").connect, url, autocommit=True, prepare_threshold=None)
+        return functools.partial(importlib.import_module("psycopg").connect, url, autocommit=True)
     with contextlib.suppress(ImportError):
-        return functools.partial(importlib.import_module("psycopg2").connect, url)
+        return functools.partial(_connect_psycopg2, importlib.import_module("psycopg2"), url)
     raise SettingsError("to connect to a URL, the outbox needs the package psycopg or psycopg2")
 
 
-def _opener(database: Any) -> Callable[[], _Opened]:
+def opener(database: Any) -> Callable[[], Connection]:
+    """Returns a function that connects. If it can, it chooses autocommit, so that a lost connection leaves no rows locked."""
     if isinstance(database, str):
         return functools.partial(_connect_with, _connector_for_url(database))
-    if _is_from("sqlalchemy", database) and hasattr(database, "dispose"):
+    if is_from("sqlalchemy", database) and hasattr(database, "dispose"):
         if hasattr(database, "sync_engine"):
             return functools.partial(_AsyncEngineConnection, database)
         return functools.partial(_connect_like, database)
-    if _is_from("django", database):
+    if is_from("django", database):
         return functools.partial(_connect_like_django, database)  # late, since Django's tests change the database's name
     if getattr(database, "__name__", "") == "getconn":
         raise TypeError(f"a pool would never get its connections back: {_WANTED}")
-    if callable(database) and not _is_from("sqlalchemy", database):
+    if callable(database) and not is_from("sqlalchemy", database):
         return functools.partial(_connect_with, database)
     raise TypeError(f"{_WANTED}, not {type(database).__name__}")
-
-
-class _Held(threading.local):
-    holders = 0
-    connection: _Opened | None = None
-
-
-class Database:
-    """Opens connections of its own, so it never commits the application's work. Threads and forked children share none."""
-
-    def __init__(self, database: Any) -> None:
-        self._open = _opener(database)
-        self._held = _Held()
-
-    @contextlib.contextmanager
-    def held(self) -> Iterator[None]:
-        """Lets this thread's queries share a connection, and closes it at the end."""
-        self._held.holders += 1
-        try:
-            yield
-        finally:
-            self._held.holders -= 1
-            if not self._held.holders:
-                self._close()
-
-    def query(self, statement: str, *values: Value) -> list[Row]:
-        """Runs a statement in its own transaction. After a failure, the next one gets a new connection."""
-        with delaying_forks(), self.held():
-            if not self._held.connection:
-                self._held.connection = self._open()
-                _open.add(self._held.connection)
-            try:
-                return self._held.connection.query(statement, values)
-            except BaseException:
-                self._close()
-                raise
-
-    def create(self, statements: str) -> None:
-        """Without the lock, IF NOT EXISTS fails if another process is creating the same table."""
-        self.query(f"DO $$ BEGIN PERFORM pg_advisory_xact_lock(hashtext('exonode outbox')); {statements}; END $$")
-
-    def _close(self) -> None:
-        connection = self._held.connection
-        self._held.connection = None
-        if connection:
-            _open.discard(connection)
-            with contextlib.suppress(Exception):  # it may be broken, and has nothing to commit
-                connection.close()

@@ -39,6 +39,10 @@ class EncodingError(Error, TypeError):
     """A value has no form in JSON, or none in an ID or subject."""
 
 
+class NoTransaction(Error):
+    """An event for an outbox would have been committed at once, and not together with your change. Nothing was saved."""
+
+
 class Unavailable(Error):
     """No node gave an answer in time. An event may or may not be in the chain: submit it again with the same id.
 

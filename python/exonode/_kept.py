@@ -10,8 +10,10 @@ import time
 from collections.abc import Mapping
 from datetime import timedelta
 
-from ._drivers import Database, error_text, quoted, sql_state
+from ._database import Database
+from ._drivers import error_text, quoted, sql_state
 from ._errors import Error
+from ._keys import IS_LISTED, KEY, LISTED, number_of, with_sequences
 from ._settings import log
 
 Sequences = Mapping[str, int]  # by the rows' keys
@@ -23,14 +25,6 @@ _UNCONFIRMED = timedelta(days=7)
 _UPKEEP = 60
 # The classes of SQLSTATE for a broken access rule or constraint.
 _PERMANENT = ("42", "23")
-
-# Turns the parameter from _places into rows.
-_PLACES = """(SELECT split_part(p, ':', 1)::bigint AS id, split_part(p, ':', 2)::bigint AS sequence
-    FROM unnest(string_to_array($1::text, ',')) p) place"""
-
-
-def _places(sequences: Sequences) -> str:
-    return ",".join(f"{key}:{sequence}" for key, sequence in sequences.items())
 
 
 def _create_if_safe(table: str, outbox: str, schema: str) -> str:
@@ -129,10 +123,10 @@ CREATE INDEX IF NOT EXISTS "{self._name}_kept_history" ON {self._table} (history
 
     def _insert(self, history: str, sequences: Sequences) -> None:
         self._database.query(f"""INSERT INTO {self._table} (id, event, history, sequence)
-            SELECT id, event, $2::text, place.sequence FROM {self._outbox} JOIN {_PLACES} USING (id) ORDER BY id
+            SELECT id, event, $2::text, listed_sequence FROM {self._outbox} JOIN {LISTED} ON {IS_LISTED} ORDER BY id
             ON CONFLICT (id) DO UPDATE
             SET event = excluded.event, history = excluded.history, sequence = excluded.sequence, delivered_at = now()""",
-                             _places(sequences), history)
+                             with_sequences(sequences), history)
 
     def histories(self) -> list[str]:
         """Returns the histories of the kept events. It steps through the index, and so doesn't read every row."""
@@ -143,14 +137,14 @@ CREATE INDEX IF NOT EXISTS "{self._name}_kept_history" ON {self._table} (history
 
     def since(self, history: str, sequence: int, limit: int) -> list[tuple[str, str]]:
         """Returns the oldest events that a history has recorded from a sequence on."""
-        rows = self._database.query(f"""SELECT id::text AS key, event FROM {self._table}
+        rows = self._database.query(f"""SELECT {KEY}, event FROM {self._table}
             WHERE history = $1::text AND sequence >= $2::bigint ORDER BY id LIMIT $3::bigint""", history, sequence, limit)
         return [(key, event) for key, event in rows]
 
     def move(self, history: str, sequences: Sequences) -> None:
         """Notes where kept events have been recorded again."""
-        self._database.query(f"""UPDATE {self._table} kept SET history = $2::text, sequence = place.sequence, delivered_at = now()
-            FROM {_PLACES} WHERE kept.id = place.id""", _places(sequences), history)
+        self._database.query(f"""UPDATE {self._table} SET history = $2::text, sequence = listed_sequence, delivered_at = now()
+            FROM {LISTED} WHERE {IS_LISTED}""", with_sequences(sequences), history)
 
     def adopt(self, earlier: str, shared: int, current: str) -> None:
         """Notes that the current history has an earlier one's first entries too."""
@@ -158,25 +152,25 @@ CREATE INDEX IF NOT EXISTS "{self._name}_kept_history" ON {self._table} (history
                              earlier, shared, current)
 
     def forget(self, key: str) -> None:
-        self._database.query(f"DELETE FROM {self._table} WHERE id = $1::text::bigint", key)
+        self._database.query(f"DELETE FROM {self._table} USING {LISTED} WHERE {IS_LISTED}", key)
 
     def set_aside(self, key: str, error: Error, final: bool) -> None:
         """Returns an event to the outbox, as a refused one. If that is final, no drainer sends it again."""
         retry_at = "'infinity'" if final else "now() + interval '1 minute'"
-        self._database.query(f"""WITH gone AS (DELETE FROM {self._table} WHERE id = $1::text::bigint RETURNING event)
+        self._database.query(f"""WITH gone AS (DELETE FROM {self._table} USING {LISTED} WHERE {IS_LISTED} RETURNING event)
             INSERT INTO {self._outbox} (event, retry_at, error) SELECT event, {retry_at}, $2::text FROM gone""",
                              key, error_text(error))
 
     def waiting_with_causes(self, after: str, limit: int) -> list[tuple[str, str]]:
         """Returns the outbox's rows after a key that may have causes, and that a drainer would send."""
-        rows = self._database.query(f"""SELECT id::text AS key, event FROM {self._outbox}
+        rows = self._database.query(f"""SELECT {KEY}, event FROM {self._outbox}
             WHERE id > $1::text::bigint AND strpos(event, '"causes"') > 0 AND retry_at IS DISTINCT FROM 'infinity'
-            ORDER BY id LIMIT $2::bigint""", after, limit)
+            ORDER BY id LIMIT $2::bigint""", number_of(after), limit)
         return [(key, event) for key, event in rows]
 
     def hold(self, key: str, error: Error) -> None:
         """Stops every drainer from sending a row of the outbox."""
-        self._database.query(f"UPDATE {self._outbox} SET retry_at = 'infinity', error = $2::text WHERE id = $1::text::bigint",
+        self._database.query(f"UPDATE {self._outbox} SET retry_at = 'infinity', error = $2::text FROM {LISTED} WHERE {IS_LISTED}",
                              key, error_text(error))
 
     def trim(self, confirmed: str) -> None:

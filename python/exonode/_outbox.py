@@ -62,6 +62,7 @@ class Handlers(NamedTuple):
 
     on_postponed: Callable[[Error], None]
     on_restored: Callable[[Restored], None]
+    on_hidden: Callable[[Error], None]
 
 
 def harmless(handler: Callable[[T], object]) -> Callable[[T], None]:

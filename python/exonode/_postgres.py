@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import dataclasses
-import inspect
 import re
+import threading
 import time
 from collections.abc import Sequence
 from datetime import timedelta
 from typing import Any, ContextManager
 
-from ._drivers import Database, error_text, execute_in, quoted
+from . import _transactions
+from ._database import Database
+from ._drivers import error_text, quoted
 from ._errors import Error, SettingsError
+from ._hidden import why_hidden
 from ._kept import KeptTable
+from ._keys import IS_LISTED, KEY, LISTED
+from ._settings import log
 
 # A row's workspace. Its member is the last of that name in a text from prepare; the payload may have others.
 _WORKSPACE = """split_part(reverse(split_part(reverse(event), reverse('"workspace":"'), 1)), '"', 1) COLLATE "C\""""
@@ -42,18 +47,27 @@ class PostgresOutbox:
     keep: how long a second table, with the suffix _kept, keeps delivered events while the cluster answers. A drain sends
         them again if a takeover or restore has lost them. timedelta(0) keeps none, and deletes those that are kept.
     keep_bytes: the most bytes of events to keep.
+    timeout: seconds for the database to answer, after which the outbox raises TimeoutError and drops the connection.
+        The same statement gets twice as long at its next attempt.
+    allow_hidden: accept that row-level security or another schema may hide events, because they have another drainer.
+        By default, backlog and drains report that as a SettingsError.
     """
 
     def __init__(self, database: Any, *, table: str = "audit_outbox", keep: timedelta = timedelta(minutes=15),
-                 keep_bytes: int = 1 << 30) -> None:
+                 keep_bytes: int = 1 << 30, timeout: float = 30, allow_hidden: bool = False) -> None:
         if not isinstance(keep, timedelta) or keep < timedelta(0):
             raise SettingsError(f"keep is {keep!r}: want a timedelta that isn't negative")
         if not isinstance(keep_bytes, int) or not 0 < keep_bytes < 1 << 63:
             raise SettingsError(f"keep_bytes is {keep_bytes!r}: want a positive integer")
+        if not isinstance(timeout, (int, float)) or not 0 < timeout < threading.TIMEOUT_MAX:
+            raise SettingsError(f"timeout is {timeout!r}: want a positive number of seconds")
         if not re.fullmatch(r"\w+(\.\w+)?", table, re.ASCII):
             raise SettingsError(f"the table is {table!r}: want NAME or SCHEMA.NAME, of letters, digits and _")
-        self._database = Database(database)
+        self._database = Database(database, timeout)
+        self._name = table
         self._table = quoted(table)
+        self._insert = f"INSERT INTO {self._table} (event) VALUES ($1)"
+        self._allow_hidden = allow_hidden
         self._next_turns = 0.0  # when due may next let the workspaces take turns
         self.schema = f"""CREATE TABLE IF NOT EXISTS {self._table} (
 	id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
@@ -76,31 +90,29 @@ class PostgresOutbox:
             self._database.create(self.schema)
             self._kept.prepare()
 
-    def add(self, transaction: Any, event: str) -> None:
+    def add(self, transaction: Any, event: str, *, autocommit: bool = False) -> None:
         """Saves a text from Client.prepare. It commits or rolls back with your change.
 
         transaction: psycopg's connection or cursor, SQLAlchemy's Session or Connection, or django.db.connection.
+        autocommit: accept a connection that commits the event at once. By default, that raises NoTransaction.
         """
-        result = self._insert(transaction, event)
-        if inspect.iscoroutine(result):
-            result.close()
-            raise TypeError(f"{type(transaction).__name__} is asynchronous: use await outbox.add_async(...)")
+        _transactions.insert(transaction, self._insert, event, autocommit)
 
-    async def add_async(self, transaction: Any, event: str) -> None:
+    async def add_async(self, transaction: Any, event: str, *, autocommit: bool = False) -> None:
         """Is like add, for the asynchronous connections and sessions of psycopg, SQLAlchemy and asyncpg."""
-        result = self._insert(transaction, event)
-        if inspect.iscoroutine(result):
-            await result
+        await _transactions.insert_async(transaction, self._insert, event, autocommit)
 
-    def _insert(self, transaction: Any, event: str) -> object:
-        if not isinstance(event, str):
-            raise TypeError(f"the event has the type {type(event).__name__}: want a text from prepare")
-        return execute_in(transaction, f"INSERT INTO {self._table} (event) VALUES ($1)", event)
+    def _why_hidden(self) -> SettingsError | None:
+        return None if self._allow_hidden else why_hidden(self._database, self._name)
 
     def backlog(self) -> Backlog:
+        """Counts the events. If some may be hidden from the outbox's connections, it raises SettingsError instead."""
         age = "coalesce(extract(epoch FROM now() - min(added_at)), 0)::float8"
         query = f"SELECT count(*) AS waiting, count(error) AS refused, {age} FROM {self._table}"
-        [(waiting, refused, seconds)] = self._database.query(query)
+        with self._database.held():
+            if hidden := self._why_hidden():
+                raise hidden
+            [(waiting, refused, seconds)] = self._database.query(query)
         return Backlog(waiting, refused, timedelta(seconds=seconds))
 
     def _held(self) -> ContextManager[None]:
@@ -116,6 +128,8 @@ class PostgresOutbox:
             return self._first("id", limit, resting)
         try:
             return self._first(f"row_number() OVER (PARTITION BY {_WORKSPACE} ORDER BY id), id", limit, resting)
+        except TimeoutError as error:
+            log.warning("the outbox connects again: %s", error)
         except Exception:  # a large table may exceed the time limit of statements. Any other error recurs below.
             pass
         finally:
@@ -130,15 +144,15 @@ class PostgresOutbox:
             WITH fresh AS (SELECT id FROM {self._table} WHERE retry_at IS NULL AND {wanted} ORDER BY {order} LIMIT $1::bigint),
             refused AS (SELECT id FROM {self._table} WHERE retry_at <= now() AND {wanted} ORDER BY retry_at, id
                 LIMIT $1::bigint - (SELECT count(*) FROM fresh))
-            SELECT id::text AS key, event FROM {self._table}
+            SELECT {KEY}, event FROM {self._table}
             WHERE id = ANY (ARRAY (TABLE fresh UNION ALL TABLE refused)) ORDER BY id""", limit, '"'.join(resting))
         return [(key, event) for key, event in rows]
 
     def remove(self, keys: Sequence[str]) -> None:
         """See Outbox."""
-        self._database.query(f"DELETE FROM {self._table} WHERE id = ANY (string_to_array($1::text, ',')::bigint[])", ",".join(keys))
+        self._database.query(f"DELETE FROM {self._table} USING {LISTED} WHERE {IS_LISTED}", ",".join(keys))
 
     def postpone(self, key: str, error: Error) -> None:
         """See Outbox."""
         self._database.query(f"""UPDATE {self._table} SET retry_at = now() + interval '1 minute', error = $2::text
-            WHERE id = $1::text::bigint""", key, error_text(error))
+            FROM {LISTED} WHERE {IS_LISTED}""", key, error_text(error))

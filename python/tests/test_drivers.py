@@ -8,6 +8,7 @@ import functools
 import gc
 import multiprocessing
 import os
+import signal
 import threading
 from collections.abc import Iterator
 from typing import Any, Callable, ContextManager
@@ -221,6 +222,94 @@ class Drivers(Case):
                 self.add(log, "after")
                 await_entries(log, 2)
 
+    def test_draining_outlasts_a_silent_connection(self) -> None:
+        databases = {name: database for name, (database, _) in self.applications().items()}
+        for name, database in {**databases, "asyncpg": self.engine("asyncpg")}.items():
+            log = self.log(name)
+            outbox = exonode.PostgresOutbox(database, timeout=3)
+            with self.subTest(name), outbox._held():
+                outbox.create()
+                session = outbox._database._held.session
+                assert session
+                [(server,)] = outbox._database.query("SELECT pg_backend_pid()")
+                os.kill(server, signal.SIGSTOP)
+                try:
+                    self.add(log, "after")
+                    self.assertRaisesRegex(TimeoutError, "didn't answer", self.ledger.drain, outbox)
+                    self.assertEqual(self.ledger.drain(outbox).delivered, 1)
+                    session._thread.join(PATIENCE)
+                    self.assertFalse(session._thread.is_alive())
+                finally:
+                    os.kill(server, signal.SIGCONT)
+
+    def test_a_connection_that_would_commit_at_once_is_refused(self) -> None:
+        old = psycopg2.connect(self.url)
+        self.addCleanup(old.close)
+        old.autocommit = True
+        connections = {"psycopg": self.db, "cursor": self.db.cursor(), "psycopg2": old, "psycopg2's cursor": old.cursor(),
+                       "django": django.db.connection, "django's cursor": django.db.connection.cursor()}
+        with contextlib.ExitStack() as stack:
+            for driver in ("psycopg", "psycopg2"):
+                engine = self.engine(driver).execution_options(isolation_level="AUTOCOMMIT")
+                connections["core with " + driver] = stack.enter_context(engine.begin())
+                connections["session with " + driver] = stack.enter_context(sqlalchemy.orm.Session(engine))
+            for name, connection in connections.items():
+                with self.subTest(name):
+                    self.assertRaises(exonode.NoTransaction, self.outbox.add, connection, "refused")
+                    self.outbox.add(connection, name, autocommit=True)
+        for begin, connection in ((self.db.transaction(), self.db), (old, old)):  # the second begins lazily
+            with self.assertRaises(Rollback), begin:
+                self.outbox.add(connection, "rolled back")
+                raise Rollback
+        self.assertEqual(self.column("SELECT event FROM audit_outbox ORDER BY id"), [*connections])
+
+    def test_an_asynchronous_connection_that_would_commit_at_once_is_refused(self) -> None:
+        async def check(connection: Any) -> None:
+            with self.assertRaises(exonode.NoTransaction):
+                await self.outbox.add_async(connection, "refused")
+            await self.outbox.add_async(connection, "wanted", autocommit=True)
+            await connection.close()
+
+        async def run() -> None:
+            await check(await psycopg.AsyncConnection.connect(self.url, autocommit=True))
+            await check(await asyncpg.connect(host=self.db.info.host, user="postgres", database=self.database))
+            for driver in ("asyncpg", "psycopg_async"):
+                engine = self.engine(driver).execution_options(isolation_level="AUTOCOMMIT")
+                await check(await engine.connect())
+                await check(sqlalchemy.ext.asyncio.AsyncSession(engine))
+                await engine.dispose()
+
+        asyncio.run(run())
+        self.assertEqual(self.column("SELECT event FROM audit_outbox"), ["wanted"] * 6)
+
+    def test_databases_in_other_encodings(self) -> None:
+        for encoding in ("LATIN1", "SQL_ASCII"):
+            database = f"{self.database}_{encoding.lower()}"
+            self.db.execute(f"CREATE DATABASE {database} ENCODING '{encoding}' TEMPLATE template0")
+            django.db.connection.close()
+            django.db.connection.settings_dict["NAME"] = database
+            with mock.patch.object(self, "url", self.url.replace(self.database, database)):
+                for name, (source, begin) in self.applications().items():
+                    if (name, encoding) == ("session", "SQL_ASCII"):  # SQLAlchemy itself can't connect like that
+                        continue
+                    with self.subTest(name, encoding=encoding):
+                        log = self.log(f"{name}.{encoding.lower()}")
+                        outbox = exonode.PostgresOutbox(source)
+                        outbox.create()
+                        with begin() as transaction:
+                            outbox.add(transaction, log.prepare("doc.edit", AWKWARD, id="😀"))
+                            outbox.add(transaction, log.prepare("doc.edit", "a conflict, whose error has the ID", id="😀"))
+                        drained = self.ledger.drain(outbox)
+                        self.assertEqual([error.code for error in drained.postponed], ["conflict"])
+                        self.assertEqual([(entry.id, entry.data) for entry in log.list()], [("😀", AWKWARD)])
+
+    def test_a_drainer_with_another_client_encoding(self) -> None:
+        for driver in (psycopg, psycopg2):
+            log = self.log(driver.__name__)
+            self.add(log, "😀")
+            self.ledger.drain(exonode.PostgresOutbox(functools.partial(driver.connect, self.url, client_encoding="LATIN1")))
+            self.assertEqual(recorded(log), ["😀"])
+
     def test_djangos_pool_is_left_to_the_application(self) -> None:
         """A forked worker would inherit the pool's connections, and the drainer would occupy one."""
         with mock.patch.dict(django.db.connection.settings_dict["OPTIONS"], pool={"min_size": 1, "max_size": 1, "timeout": 5}):
@@ -259,6 +348,6 @@ class Drivers(Case):
         for transaction in (engine, pool, self.url):
             self.assertRaisesRegex(TypeError, "has your transaction", self.outbox.add, transaction, "{}")
         self.assertRaisesRegex(TypeError, "a text from prepare", self.outbox.add, self.db, exonode.Event("doc.edit"))
-        for name, value in (("table", 'a"; --'), ("table", "a\n"), ("keep", 900), ("keep_bytes", 0)):
+        for name, value in (("table", 'a"; --'), ("table", "a\n"), ("keep", 900), ("keep_bytes", 0), ("timeout", 0)):
             self.assertRaisesRegex(exonode.SettingsError, name + " is", exonode.PostgresOutbox, self.url, **{name: value})
         self.assertEqual(self.outbox.backlog().waiting, 0)

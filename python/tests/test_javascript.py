@@ -17,7 +17,7 @@ const pool = new pg.Pool({ connectionString: url, allowExitOnIdle: true });
 const ledger = new Client({ addr, onHistoryChange() {} });
 const outbox = new PostgresOutbox(pool);
 const print = (value) => console.log(JSON.stringify(value));
-const add = (id) => outbox.add(pool, ledger.prepare("doc.edit", { id }, { id, actor: "ann" }));
+const add = (id) => outbox.add(pool, ledger.prepare("doc.edit", { id }, { id, actor: "ann" }), { autocommit: true });
 """
 DRAIN = """
 let restored = 0;

@@ -50,10 +50,11 @@ class Draining(Case):
     def test_a_refused_event_stays_and_blocks_no_other(self) -> None:
         _, ledger = self.start_site()
         self.add(ledger, 1)
-        self.outbox.add(self.db, ledger.prepare("doc.edit", "other content", id="1"))
-        self.outbox.add(self.db, ledger.prepare("doc.edit", "x" * (9 << 20), id="large"))
-        self.outbox.add(self.db, ledger.prepare("doc.edit", id="system", workspace="system"))
-        self.outbox.add(self.db, '{"id": "NaN", "data": NaN}')
+        with self.db.transaction():
+            self.outbox.add(self.db, ledger.prepare("doc.edit", "other content", id="1"))
+            self.outbox.add(self.db, ledger.prepare("doc.edit", "x" * (9 << 20), id="large"))
+            self.outbox.add(self.db, ledger.prepare("doc.edit", id="system", workspace="system"))
+            self.outbox.add(self.db, '{"id": "NaN", "data": NaN}')
         self.add(ledger, 2)
         drained = ledger.drain(self.outbox)
         self.assertEqual([(error.id, error.code) for error in drained.postponed],
