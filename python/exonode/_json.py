@@ -16,7 +16,7 @@ from uuid import UUID
 
 from ._errors import EncodingError
 
-_MAX_DEPTH = 64  # as on a node
+MAX_DEPTH = 64  # as on a node
 _AS_TEXT = (UUID, PurePath, ipaddress.IPv4Address, ipaddress.IPv6Address, ipaddress.IPv4Network, ipaddress.IPv6Network)
 
 
@@ -28,8 +28,8 @@ def encode(value: Any, name: str = "", depth: int = 0) -> Raw:
     """Returns a value as JSON. Errors call it by its name."""
     if isinstance(value, Raw):
         return value
-    if depth > _MAX_DEPTH:
-        raise EncodingError(f"{name[:60]}... contains itself, or has more than {_MAX_DEPTH} levels")
+    if depth > MAX_DEPTH:
+        raise EncodingError(f"{name[:60]}... contains itself, or has more than {MAX_DEPTH} levels")
     value = simpler(value)
     if isinstance(value, Mapping):
         members = {_key(key, name): item for key, item in value.items()}

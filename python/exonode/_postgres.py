@@ -90,6 +90,17 @@ class PostgresOutbox:
             self._database.create(self.schema)
             self._kept.prepare()
 
+    def _drop_if_empty(self) -> str:
+        """Returns a statement that drops the tables. It fails if the outbox has events, or if a policy may hide some."""
+        return f"""DO $$ BEGIN
+IF to_regclass('{self._table}') IS NULL THEN RETURN; END IF;
+LOCK {self._table};
+IF row_security_active('{self._table}') OR EXISTS (SELECT FROM {self._table}) THEN
+    RAISE 'the outbox may have undelivered events: drain it first';
+END IF;
+DROP TABLE IF EXISTS {self._table}, {quoted(self._name + "_kept")};
+END $$"""
+
     def add(self, transaction: Any, event: str, *, autocommit: bool = False) -> None:
         """Saves a text from Client.prepare. It commits or rolls back with your change.
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs the Python client outside the checkout, and tests its outbox there: outbox.sh EXONODE PART...
-# A part is trials, or NAME for python/tests/test_NAME.py. Needs PostgreSQL, and npm for the part javascript.
+# A part is trials, or NAME for python/tests/test_NAME.py. Needs PostgreSQL. The part failover also needs PgBouncer,
+# and the part javascript needs npm.
 set -euo pipefail
 unset "${!EXONODE_@}" PYTHONPATH
 EXONODE_BINARY=$(realpath "$1")
