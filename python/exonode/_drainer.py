@@ -6,10 +6,11 @@ import contextlib
 import math
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, ContextManager
 
 from ._errors import Error
+from ._marks import must_wait
 from ._outbox import Handlers, Outbox
 from ._postgres import PostgresOutbox
 from ._resend import OtherHistory, Resender
@@ -71,6 +72,8 @@ class Drainer:
     def _take_turn(self) -> bool:
         """Delivers one read of rows, and reports whether more may be due."""
         resender = self._resender if self._resender and self._resender.prepare() else None
+        if isinstance(self._outbox, PostgresOutbox):
+            self._outbox._deferred.wake()
         now = time.monotonic()
         self._resting = {workspace: until for workspace, until in self._resting.items() if until > now}
         due = self._outbox.due(ROWS_PER_READ, [*self._resting])
@@ -106,12 +109,23 @@ class Drainer:
         for workspace, refusal in delivery.above_rate.items():
             self._resting[workspace] = time.monotonic() + max(refusal.retry_after, _MIN_REST)
         results = {row: delivery.results[row] for row in rows if row in delivery.results}
-        keys = [row.key for row, result in results.items() if is_delivered(result)]
+        keys = [row.key for row, result in results.items() if is_delivered(row, result)]
         if keys:
             self._outbox.remove(keys)
             self._delivered += len(keys)
-        for row, result in results.items():
-            self._settled.add((str(row.key), row.text))
-            if isinstance(result, Error) and not is_delivered(result):
-                self._outbox.postpone(row.key, result)
-                self._handlers.on_postponed(result)
+        refusals = {row: result for row, result in results.items() if isinstance(result, Error) and not is_delivered(row, result)}
+        deferred = self._defer(refusals)
+        # A deferred row isn't settled, since any drainer may make it due again at once.
+        self._settled.update((str(row.key), row.text) for row in results if row not in deferred)
+        for row, refusal in refusals.items():
+            if row not in deferred:
+                self._outbox.postpone(row.key, refusal)
+                self._handlers.on_postponed(refusal)
+
+    def _defer(self, refusals: Mapping[Row, Error]) -> set[Row]:
+        """Lets those rows wait that a restore has lost and the ledger can't take back yet. Returns them."""
+        if not isinstance(self._outbox, PostgresOutbox):
+            return set()
+        rows = {row for row, refusal in refusals.items() if row.epoch is not None and must_wait(refusal)}
+        self._outbox._deferred.defer({row.key: refusals[row] for row in rows})
+        return rows

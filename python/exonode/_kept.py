@@ -7,16 +7,18 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import timedelta
 
 from ._database import Database
 from ._drivers import error_text, quoted, sql_state
 from ._errors import Error
-from ._keys import IS_LISTED, KEY, LISTED, number_of, with_sequences
+from ._keys import IS_LISTED, KEY, LISTED, LISTED_WITH_EVENTS, Place, listed_events, listed_places, number_of
 from ._settings import log
 
-Sequences = Mapping[str, int]  # by the rows' keys
+# When a drainer sends an event that has been returned to the outbox.
+LATER = "now() + interval '1 minute'"
+NEVER = "'infinity'"
 
 _LONGEST_NAME = 56  # PostgreSQL cuts names off after 63 bytes, and the index's must differ from the table's
 # How long events stay if the ledger that answers can't confirm them. The right one may return.
@@ -110,10 +112,10 @@ CREATE INDEX IF NOT EXISTS "{self._name}_kept_history" ON {self._table} (history
             return f"create {self._table} with kept_schema, and protect it like the outbox ({error})"
         return ""
 
-    def add(self, history: str, sequences: Sequences) -> None:
+    def add(self, history: str, places: Sequence[Place]) -> None:
         """Copies rows of the outbox, before they are removed there. If the database refuses that for good, keeping pauses."""
         try:
-            self._insert(history, sequences)
+            self._insert(history, places)
         except Exception as error:
             if not sql_state(error).startswith(_PERMANENT):
                 raise
@@ -121,12 +123,13 @@ CREATE INDEX IF NOT EXISTS "{self._name}_kept_history" ON {self._table} (history
             self._next_look = time.monotonic() + _UPKEEP
             warn_not_kept(self._obstacle)
 
-    def _insert(self, history: str, sequences: Sequences) -> None:
+    def _insert(self, history: str, places: Sequence[Place]) -> None:
         self._database.query(f"""INSERT INTO {self._table} (id, event, history, sequence)
-            SELECT id, event, $2::text, listed_sequence FROM {self._outbox} JOIN {LISTED} ON {IS_LISTED} ORDER BY id
+            SELECT id, coalesce(listed_event, event), $2::text, listed_sequence
+            FROM {self._outbox} JOIN {LISTED_WITH_EVENTS} ON {IS_LISTED} ORDER BY id
             ON CONFLICT (id) DO UPDATE
             SET event = excluded.event, history = excluded.history, sequence = excluded.sequence, delivered_at = now()""",
-                             with_sequences(sequences), history)
+                             listed_places(places), history)
 
     def histories(self) -> list[str]:
         """Returns the histories of the kept events. It steps through the index, and so doesn't read every row."""
@@ -135,16 +138,33 @@ CREATE INDEX IF NOT EXISTS "{self._name}_kept_history" ON {self._table} (history
             SELECT name FROM step WHERE name IS NOT NULL""")
         return [name for (name,) in rows]
 
-    def since(self, history: str, sequence: int, limit: int) -> list[tuple[str, str]]:
-        """Returns the oldest events that a history has recorded from a sequence on."""
-        rows = self._database.query(f"""SELECT {KEY}, event FROM {self._table}
-            WHERE history = $1::text AND sequence >= $2::bigint ORDER BY id LIMIT $3::bigint""", history, sequence, limit)
+    def since(self, history: str, sequence: int, limit: int) -> list[tuple[str, str, int]]:
+        """Returns the oldest events that a history has recorded from a sequence on, with their times in Unix milliseconds."""
+        rows = self._database.query(f"""SELECT {KEY}, event, floor(extract(epoch FROM delivered_at) * 1000)::bigint AS millis
+            FROM {self._table} WHERE history = $1::text AND sequence >= $2::bigint ORDER BY id LIMIT $3::bigint""", history, sequence, limit)
+        return [(key, event, millis) for key, event, millis in rows]
+
+    def at(self, history: str, sequences: Sequence[int]) -> list[tuple[str, str]]:
+        """Returns the events that a history has recorded at some sequences."""
+        rows = self._database.query(f"""SELECT {KEY}, event FROM {self._table} WHERE history = $1::text
+            AND sequence IN (SELECT unnest(string_to_array($2::text, ',')::bigint[]))""", history, ",".join(map(str, sequences)))
         return [(key, event) for key, event in rows]
 
-    def move(self, history: str, sequences: Sequences) -> None:
+    def lowest(self, history: str) -> int | None:
+        [(sequence,)] = self._database.query(f"SELECT min(sequence) FROM {self._table} WHERE history = $1::text", history)
+        return None if sequence is None else int(sequence)
+
+    def rewrite(self, events: Mapping[str, str]) -> None:
+        """Replaces the texts of kept events, by their keys."""
+        if events:
+            self._database.query(f"UPDATE {self._table} SET event = listed_event FROM {LISTED_WITH_EVENTS} WHERE {IS_LISTED}",
+                                 listed_events(events))
+
+    def move(self, history: str, places: Sequence[Place]) -> None:
         """Notes where kept events have been recorded again."""
-        self._database.query(f"""UPDATE {self._table} SET history = $2::text, sequence = listed_sequence, delivered_at = now()
-            FROM {LISTED} WHERE {IS_LISTED}""", with_sequences(sequences), history)
+        self._database.query(f"""UPDATE {self._table}
+            SET event = coalesce(listed_event, event), history = $2::text, sequence = listed_sequence, delivered_at = now()
+            FROM {LISTED_WITH_EVENTS} WHERE {IS_LISTED}""", listed_places(places), history)
 
     def adopt(self, earlier: str, shared: int, current: str) -> None:
         """Notes that the current history has an earlier one's first entries too."""
@@ -154,23 +174,22 @@ CREATE INDEX IF NOT EXISTS "{self._name}_kept_history" ON {self._table} (history
     def forget(self, key: str) -> None:
         self._database.query(f"DELETE FROM {self._table} USING {LISTED} WHERE {IS_LISTED}", key)
 
-    def set_aside(self, key: str, error: Error, final: bool) -> None:
-        """Returns an event to the outbox, as a refused one. If that is final, no drainer sends it again."""
-        retry_at = "'infinity'" if final else "now() + interval '1 minute'"
-        self._database.query(f"""WITH gone AS (DELETE FROM {self._table} USING {LISTED} WHERE {IS_LISTED} RETURNING event)
-            INSERT INTO {self._outbox} (event, retry_at, error) SELECT event, {retry_at}, $2::text FROM gone""",
-                             key, error_text(error))
+    def set_aside(self, key: str, event: str, error: str, retry_at: str) -> None:
+        """Returns an event to the outbox, as a refused one with a new text. retry_at is an expression, such as LATER."""
+        self._database.query(f"""WITH gone AS (DELETE FROM {self._table} USING {LISTED} WHERE {IS_LISTED} RETURNING id)
+            INSERT INTO {self._outbox} (event, retry_at, error) SELECT $2::text, {retry_at}, $3::text FROM gone""", key, event, error)
 
-    def waiting_with_causes(self, after: str, limit: int) -> list[tuple[str, str]]:
+    def waiting_with_causes(self, after: str, limit: int, only_refused: bool) -> list[tuple[str, str]]:
         """Returns the outbox's rows after a key that may have causes, and that a drainer would send."""
+        refused = "error IS NOT NULL" if only_refused else "true"
         rows = self._database.query(f"""SELECT {KEY}, event FROM {self._outbox}
-            WHERE id > $1::text::bigint AND strpos(event, '"causes"') > 0 AND retry_at IS DISTINCT FROM 'infinity'
+            WHERE id > $1::text::bigint AND {refused} AND strpos(event, '"causes"') > 0 AND retry_at IS DISTINCT FROM {NEVER}
             ORDER BY id LIMIT $2::bigint""", number_of(after), limit)
         return [(key, event) for key, event in rows]
 
     def hold(self, key: str, error: Error) -> None:
         """Stops every drainer from sending a row of the outbox."""
-        self._database.query(f"UPDATE {self._outbox} SET retry_at = 'infinity', error = $2::text FROM {LISTED} WHERE {IS_LISTED}",
+        self._database.query(f"UPDATE {self._outbox} SET retry_at = {NEVER}, error = $2::text FROM {LISTED} WHERE {IS_LISTED}",
                              key, error_text(error))
 
     def trim(self, confirmed: str) -> None:

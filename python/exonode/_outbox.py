@@ -52,9 +52,14 @@ class Restored:
     """The events that the ledger had lost, and has recorded again."""
     set_aside: int
     """The events that it can't record as they are. They are in the outbox, and its column error says why."""
+    waiting: int = 0
+    """The events that it can't take back yet, as when it has lost their kind. They wait in the outbox, and are retried."""
 
     def __str__(self) -> str:
-        return f"the outbox has caught up with a new epoch, {self.history}: {self.restored} restored, {self.set_aside} set aside"
+        counts = f"{self.restored} restored, {self.set_aside} set aside"
+        if self.waiting:
+            counts += f", {self.waiting} waiting"
+        return f"the outbox has caught up with a new epoch, {self.history}: {counts}"
 
 
 class Handlers(NamedTuple):

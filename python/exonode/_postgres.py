@@ -12,7 +12,9 @@ from typing import Any, ContextManager
 
 from . import _transactions
 from ._database import Database
+from ._deferred import IS_DEFERRED, DeferredRows
 from ._drivers import error_text, quoted
+from ._erasures import ErasureFollower
 from ._errors import Error, SettingsError
 from ._hidden import why_hidden
 from ._kept import KeptTable
@@ -33,7 +35,10 @@ class Backlog:
 
     waiting: int
     refused: int
-    """Those of them that the cluster has refused. The table's column error says why."""
+    """Those of them that the cluster has refused. The table's column error says why.
+
+    A lost event that the cluster can't take back yet isn't counted here. Its error begins with "waiting: ".
+    """
     oldest: timedelta
     """The age of the oldest one, or 0."""
 
@@ -78,6 +83,8 @@ class PostgresOutbox:
 )"""
         """The statement that creates the table, for your migrations."""
         self._kept = KeptTable(self._database, table, keep, keep_bytes)
+        self._deferred = DeferredRows(self._database, self._table)
+        self._erasures = ErasureFollower(self._kept)
         self.kept_schema = f"DO $$ BEGIN\n{self._kept.schema};\nEND $$"  # asyncpg prepares only a single statement
         """The statement that creates the second table. It holds payloads, so protect it like the outbox.
 
@@ -119,7 +126,7 @@ END $$"""
     def backlog(self) -> Backlog:
         """Counts the events. If some may be hidden from the outbox's connections, it raises SettingsError instead."""
         age = "coalesce(extract(epoch FROM now() - min(added_at)), 0)::float8"
-        query = f"SELECT count(*) AS waiting, count(error) AS refused, {age} FROM {self._table}"
+        query = f"SELECT count(*) AS waiting, count(*) FILTER (WHERE NOT {IS_DEFERRED}) AS refused, {age} FROM {self._table}"
         with self._database.held():
             if hidden := self._why_hidden():
                 raise hidden

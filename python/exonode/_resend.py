@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 import dataclasses
-import json
 import math
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from ._ack import Ack
+from ._deferred import DEFERRED_UNTIL
+from ._drivers import error_text
 from ._epochs import HEAD, UNREACHABLE, ask_history, ask_shared, chain_of, epoch_of
 from ._errors import Error, Queued, from_json
-from ._kept import warn_not_kept
+from ._kept import LATER, NEVER, warn_not_kept
+from ._keys import Place
+from ._marks import erased_at, is_recorded, marked, must_wait, stripped, with_members
 from ._outbox import Handlers, Restored
 from ._postgres import PostgresOutbox
 from ._rows import ROWS_PER_READ, Row, members_of, read_rows
 from ._settings import log
 from ._transport import Node, Transport
-from ._writer import Delivery, Result
+from ._writer import Delivery
 
 _CHECK_EVERY = 5  # seconds
 
@@ -42,6 +45,8 @@ class Resender:
         self._next_check = -math.inf
         self._restored = 0  # since the last report. A failure doesn't reset the counts.
         self._set_aside = 0
+        self._waiting = 0
+        self._doubted_in = ""  # the last history against which the marked rows' causes were checked
 
     def prepare(self) -> bool:
         """Catches up if a check is due. Reports whether events are kept, in which case deliveries must use the guard."""
@@ -63,9 +68,9 @@ class Resender:
 
     def keep(self, rows: Sequence[Row], delivery: Delivery) -> None:
         """Keeps the acknowledged events, which the outbox is about to remove."""
-        for history, sequences in _places(rows, delivery).items():
+        for history, places in _places(rows, delivery).items():
             if self._history:
-                self._kept.add(history, sequences)
+                self._kept.add(history, places)
             elif history and self._first_time(HEAD):  # a relay names no history, and keeps events itself
                 warn_not_kept(f"let {HEAD} pass")
 
@@ -76,10 +81,13 @@ class Resender:
 
     def _catch_up(self) -> None:
         histories = self._kept.histories()
-        if not histories:
+        if not histories and not self._outbox._deferred.count():
             return
         current, others = self._transport.retry(lambda node, limit: _survey(node, limit, histories), self._stop)
         self._history = current
+        if current and current != self._doubted_in:
+            self._doubt_marked(current)
+            self._doubted_in = current
         confirmed = current
         for earlier, shared in others.items():
             if shared is None:
@@ -90,56 +98,84 @@ class Resender:
             self._doubt_waiting(shared)
             self._resend(earlier, shared)
             self._kept.adopt(earlier, shared, current)
-        if any(shared is not None for shared in others.values()):
-            self._handlers.on_restored(Restored(current, self._restored, self._set_aside))
-            self._restored = self._set_aside = 0
+            self._outbox._erasures.rewind()
+        if self._set_aside or any(shared is not None for shared in others.values()):
+            self._handlers.on_restored(Restored(current, self._restored, self._set_aside, self._waiting))
+            self._restored = self._set_aside = self._waiting = 0
         self._kept.trim(confirmed)
+        if current:
+            self._outbox._erasures.follow(current, self._transport, self._stop)
 
     def _warn_of_foreign(self, earlier: str, current: str) -> None:
         if self._first_time(f"{earlier} {current}"):
             log.warning("events that %s has acknowledged are not sent again, since %s doesn't follow it", earlier, current)
 
-    def _doubt_waiting(self, shared: int) -> None:
-        """Sets waiting events aside if their causes are lost."""
+    def _with_causes(self, only_refused: bool) -> Iterator[list[Row]]:
         after = "0"
-        while waiting := self._kept.waiting_with_causes(after, ROWS_PER_READ):
+        while waiting := self._kept.waiting_with_causes(after, ROWS_PER_READ, only_refused):
             after = waiting[-1][0]
-            probes = [_probe(row) for row in read_rows(waiting, self._bound) if _has_lost_cause(row, shared)]
-            delivery = Delivery(self._transport, self._stop, self.guard)
-            delivery.finish(probes)
-            for probe in probes:
-                if _is_recorded(delivery.results[probe]):
-                    self._outbox.remove([probe.key])
-                    continue
-                error = _lost_cause(probe, shared)
-                self._kept.hold(probe.key, error)
-                self._report_set_aside(error)
+            yield read_rows(waiting, self._bound)
+
+    def _doubt_waiting(self, shared: int) -> None:
+        """Sets the outbox's new events aside if their causes are lost."""
+        for rows in self._with_causes(only_refused=False):
+            self._hold_if_lost([row for row in rows if row.epoch is None], shared)
+
+    def _doubt_marked(self, current: str) -> None:
+        """Does the same for marked events. Their causes belong to the mark's epoch, which may have no kept event left."""
+        for rows in self._with_causes(only_refused=True):
+            for epoch in sorted({row.epoch for row in rows if row.epoch is not None and row.epoch < epoch_of(current)}):
+                earlier = f"{chain_of(current)}/{epoch}"
+                shared = self._transport.retry(lambda node, limit: ask_shared(node, limit, earlier, current), self._stop)
+                if shared is not None:
+                    self._hold_if_lost([row for row in rows if row.epoch == epoch], shared)
+
+    def _hold_if_lost(self, rows: Sequence[Row], shared: int) -> None:
+        probes = [_probe(row) for row in rows if _has_lost_cause(row, shared)]
+        delivery = Delivery(self._transport, self._stop, self.guard)
+        delivery.finish(probes)
+        self.keep(probes, delivery)
+        for probe in probes:
+            if is_recorded(delivery.results[probe]):
+                self._outbox.remove([probe.key])
+                continue
+            error = _lost_cause(probe, shared)
+            self._kept.hold(probe.key, error)
+            self._report_set_aside(error)
 
     def _resend(self, earlier: str, shared: int) -> None:
         """After a crash in here, the events are sent once more, and the cluster recognises their IDs."""
         while lost := self._kept.since(earlier, shared, ROWS_PER_READ):
-            rows = [_probe(row) if _has_lost_cause(row, shared) else row for row in read_rows(lost, self._bound)]
+            texts = {key: marked(event, epoch_of(earlier), millis) for key, event, millis in lost}
+            rows = [_probe(row) if _has_lost_cause(row, shared) else row for row in read_rows(texts.items(), self._bound)]
             delivery = Delivery(self._transport, self._stop, self.guard)
             try:
                 delivery.finish(rows)
             finally:
-                self._settle(rows, delivery, shared)
+                self._settle(rows, delivery, shared, texts)
 
-    def _settle(self, rows: Sequence[Row], delivery: Delivery, shared: int) -> None:
+    def _settle(self, rows: Sequence[Row], delivery: Delivery, shared: int, texts: Mapping[str, str]) -> None:
+        """texts: the marked events, by their keys. They keep the mark in the outbox, so that the ledger screens each later attempt."""
         results = [(row, delivery.results[row]) for row in rows if row in delivery.results]
         self._restored += sum(isinstance(result, Ack) and not result.duplicate for _, result in results)
-        for history, sequences in _places(rows, delivery).items():
-            self._kept.move(history, sequences)
+        for history, places in _places(rows, delivery).items():
+            self._kept.move(history, places)
         for row, result in results:
-            if isinstance(result, Ack):
+            if isinstance(result, Ack) or erased_at(result) is not None:
                 continue
-            if _is_recorded(result) or isinstance(result, Queued):
+            if is_recorded(result) or isinstance(result, Queued):
                 self._kept.forget(row.key)
-                continue
-            probed = _has_lost_cause(row, shared)
-            error = _lost_cause(row, shared) if probed else result
-            self._kept.set_aside(row.key, error, final=probed)
-            self._report_set_aside(error)
+            elif _has_lost_cause(row, shared):
+                self._set_row_aside(row.key, texts[row.key], _lost_cause(row, shared), NEVER)
+            elif must_wait(result):
+                self._kept.set_aside(row.key, texts[row.key], self._outbox._deferred.note(result), DEFERRED_UNTIL)
+                self._waiting += 1
+            else:
+                self._set_row_aside(row.key, texts[row.key], result, LATER)
+
+    def _set_row_aside(self, key: str, event: str, error: Error, retry_at: str) -> None:
+        self._kept.set_aside(key, event, error_text(error), retry_at)
+        self._report_set_aside(error)
 
     def _report_set_aside(self, error: Error) -> None:
         self._set_aside += 1
@@ -153,13 +189,16 @@ def _survey(node: Node, limit: float, histories: Sequence[str]) -> tuple[str, di
     return current, {history: ask_shared(node, limit, history, current) for history in others}
 
 
-def _places(rows: Sequence[Row], delivery: Delivery) -> dict[str, dict[str, int]]:
-    """Returns the sequences of the acknowledged rows, by history and key."""
-    places: dict[str, dict[str, int]] = {}
+def _places(rows: Sequence[Row], delivery: Delivery) -> dict[str, list[Place]]:
+    """Returns where the rows are recorded, by history. A resent event that is erased there keeps only a stripped copy."""
+    places: dict[str, list[Place]] = {}
     for row in rows:
         result = delivery.results.get(row)
+        erased = None if row.epoch is None else erased_at(result)
         if isinstance(result, Ack):
-            places.setdefault(delivery.histories[row], {})[row.key] = result.sequence
+            places.setdefault(delivery.histories[row], []).append(Place(row.key, result.sequence))
+        elif erased is not None:
+            places.setdefault(delivery.histories[row], []).append(Place(row.key, erased, stripped(row.text)))
     return places
 
 
@@ -174,14 +213,8 @@ def _has_lost_cause(row: Row, shared: int) -> bool:
 
 
 def _probe(row: Row) -> Row:
-    """Returns an event that is never recorded, but whose refusal shows if the row's ID is taken."""
-    members = {**members_of(row.text), "causes": str(UNREACHABLE)}
-    return dataclasses.replace(row, text=json.dumps(members, default=str, ensure_ascii=False, separators=(",", ":")))
-
-
-def _is_recorded(result: Result) -> bool:
-    """Reports whether a refusal shows that the ledger has an event with the ID, though in another form, or erased."""
-    return isinstance(result, Error) and result.reason in ("event_sealed", "event_erased")
+    """Returns an event whose refusal shows if the row's ID is taken. The ledger records it only if it strips it."""
+    return dataclasses.replace(row, text=with_members(row.text, {"causes": str(UNREACHABLE)}))
 
 
 def _lost_cause(row: Row, shared: int) -> Error:

@@ -10,6 +10,7 @@ from . import _json
 from ._ack import Ack
 from ._errors import EncodingError, Error, Queued
 from ._events import Encoded
+from ._marks import is_recorded, marked_epoch
 from ._workspaces import outside
 
 ROWS_PER_READ = 500
@@ -20,6 +21,8 @@ class Row(Encoded):
     key: Any
     fault: Error | None = None
     """Why it can't be sent."""
+    epoch: int | None = None
+    """The epoch that has acknowledged it before, if it has a mark."""
 
 
 def read_rows(rows: Iterable[tuple[Any, str]], bound: str | None) -> list[Row]:
@@ -35,7 +38,7 @@ def _read(key: Any, text: str) -> Row:
     if not isinstance(members.get("id"), str):
         fault = EncodingError(f"the row {key} has no text from prepare: keep events in a column for text, not JSON")
         return Row("", "", str(text), key, fault)
-    return Row(members["id"], str(members.get("workspace") or "default"), text, key)
+    return Row(members["id"], str(members.get("workspace") or "default"), text, key, epoch=marked_epoch(members))
 
 
 def members_of(text: object) -> dict[str, Any]:
@@ -47,6 +50,11 @@ def members_of(text: object) -> dict[str, Any]:
     return members if isinstance(members, dict) else {}
 
 
-def is_delivered(result: Ack | Error) -> bool:
-    """An event also counts as delivered if it was recorded and has been erased since, or if a relay has it on disk."""
+def is_delivered(row: Row, result: Ack | Error) -> bool:
+    """An event also counts as delivered if it was recorded and has been erased since, or if a relay has it on disk.
+
+    A marked event was acknowledged before, so any entry with its ID counts.
+    """
+    if row.epoch is not None and is_recorded(result):
+        return True
     return isinstance(result, (Ack, Queued)) or result.reason == "event_erased"

@@ -31,7 +31,7 @@ class Delivery:
         self.above_rate: dict[str, Error] = {}
         """The workspaces that the last round has left unfinished, with the node's refusals."""
         self.histories: dict[Encoded, str] = {}
-        """The history that has acknowledged each event, or "" if that is unknown."""
+        """The history that has answered each event, or "" if that is unknown."""
         self._transport = transport
         self._guard = guard
         self._stop = stop
@@ -111,9 +111,9 @@ class Delivery:
         transient = lapsed = None
         for event, said in zip(events, answers):
             result = _result(event, said)
+            self.histories[event] = history or checked_history
             if isinstance(result, Ack):
                 self.results[event] = result
-                self.histories[event] = history or checked_history
             elif is_above_rate(result):
                 self.above_rate[event.workspace] = result
             elif isinstance(result, Unavailable):

@@ -126,10 +126,10 @@ def recorded(ledger: exonode.Client) -> list[str]:
     return [entry.id for entry in ledger.list(kind="doc.edit")]
 
 
-def await_entries(ledger: exonode.Client, count: int) -> None:
+def await_entries(ledger: exonode.Client, count: int, kind: str = "doc.edit") -> None:
     """Waits until a ledger has this many of the tests' events."""
     with contextlib.ExitStack() as stack:
-        watch = stack.enter_context(ledger.watch(kind="doc.edit", start=0))
+        watch = stack.enter_context(ledger.watch(kind=kind, start=0))
         timer = threading.Timer(PATIENCE, watch.close)
         timer.start()
         stack.callback(timer.cancel)

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 from typing import Any
+from unittest import mock
 
 import exonode
-from rig import PATIENCE, Case, await_entries, recorded
+from rig import PATIENCE, Case, Site, await_entries, recorded
 
 PRELUDE = """
 import { Client, PostgresOutbox, workspaceOf } from "exonode";
@@ -57,6 +59,29 @@ class SharedOutbox(Case):
         self.site.restore()
         self.assertEqual(self.javascript(DRAIN), [0, 1])
         self.assertEqual(recorded(self.ledger), ["python", "javascript", "last"])
+
+    def test_each_delivers_what_the_other_has_left_waiting(self) -> None:
+        self.site = Site(policy="environment: development\nunknown_kinds: refuse\nteams: {editors: [ann]}\n")
+        self.addCleanup(self.site.close)
+        token = str(self.site.directory / "credentials/ann.token")
+        ledger = exonode.Client(self.site.address, token_file=token, timeout=PATIENCE, on_history_change=lambda _: None)
+
+        def in_python() -> int:
+            return ledger.drain(exonode.PostgresOutbox(self.url), on_restored=lambda _: None).delivered
+
+        def in_javascript() -> int:
+            with mock.patch.dict(os.environ, EXONODE_TOKEN_FILE=token):
+                return int(self.javascript(DRAIN)[0])
+
+        for kind, first, second in (("doc.one", in_python, in_javascript), ("doc.two", in_javascript, in_python)):
+            self.site.back_up()
+            self.site.run("catalog", "register", kind)
+            self.outbox.add(self.db, ledger.prepare(kind, "é", id=kind), autocommit=True)
+            self.assertEqual(first(), 1)
+            self.site.restore()
+            self.assertEqual((first(), self.outbox.backlog().waiting), (0, 1))
+            self.site.run("catalog", "register", kind)
+            self.assertEqual((second(), [entry.data for entry in ledger.list(kind=kind)]), (1, ["é"]))
 
     def test_both_at_once_through_a_restore(self) -> None:
         self.site.back_up()

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any
 
 import sqlalchemy.ext.asyncio
 
 import exonode
 import fake
+from exonode._marks import marked
 from rig import PATIENCE, Case, Site, await_entries, recorded
 
 
@@ -28,6 +29,14 @@ class Resending(Case):
 
     def kept(self) -> list[str]:
         return self.column("SELECT event::json->>'id' FROM audit_outbox_kept ORDER BY id")
+
+    def stripped(self) -> list[str]:
+        return self.column("""SELECT event::json->>'id' FROM audit_outbox_kept
+            WHERE event::jsonb @> '{"exonodeerased": true}' AND NOT event::jsonb ?| '{data,subject,authid}' ORDER BY id""")
+
+    def lost_cause(self) -> int:
+        """The backup's own entries may survive a restore, so it adds several."""
+        return self.ledger.submit_many(exonode.Event("doc.open") for _ in range(20))[-1].sequence
 
     def age(self, interval: str) -> None:
         self.db.execute(f"UPDATE audit_outbox_kept SET delivered_at = delivered_at - interval '{interval}'")
@@ -60,8 +69,7 @@ class Resending(Case):
     def test_events_with_lost_causes_are_set_aside(self) -> None:
         safe = self.ledger.submit("doc.open").sequence
         self.site.back_up()
-        for _ in range(20):  # the backup's own entries may survive
-            lost = self.ledger.submit("doc.open").sequence
+        lost = self.lost_cause()
         self.deliver("safe", causes=[safe])
         self.deliver("kept", "known", causes=[safe, lost])
         self.deliver("taken")
@@ -82,24 +90,56 @@ class Resending(Case):
         self.site.back_up()
         self.deliver(1, 2)
         self.site.restore()
-        self.ledger.submit("doc.edit", "personal", id="1")
-        self.site.run("redact", "--kind", "doc.edit", "--reason", "a request", "--yes")
+        sequence = self.ledger.submit("doc.edit", "personal", id="1").sequence
+        self.site.run("redact", str(sequence), "--reason", "a request", "--yes")
         self.deliver()
         self.assertEqual([(e.id, e.redacted) for e in self.ledger.list(kind="doc.edit")], [("1", True), ("2", False)])
         self.assertEqual((self.kept(), self.counts()), (["2"], [(1, 0)]))
 
-    def test_a_late_sender_needs_the_erasure_once_more(self) -> None:
-        """Follows "Senders restore lost events" in docs/repair/restore.md."""
+    def test_an_erasure_reaches_an_event_that_returns_later(self) -> None:
         self.deliver("old", subject="ann")
         self.site.back_up()
-        self.deliver("lost", subject="ann")
-        self.ledger.erase("a request", subject="ann")
+        lost = self.lost_cause()
+        self.deliver("lost", subject="ann", actor="ann")
+        self.deliver("caused", subject="ann", causes=[lost])
+        self.deliver("other", subject="bob")
         self.site.restore()
-        self.ledger.erase("a request, repeated too early", subject="ann")
+        self.ledger.erase("a request", subject="ann")
         self.deliver()
-        self.assertEqual(([e.id for e in self.ledger.list(subject="ann") if e.data], self.counts()), (["lost"], [(1, 0)]))
-        self.ledger.erase("a request, repeated after the report", subject="ann")
-        self.assertEqual([e.redacted for e in self.ledger.list(kind="doc.edit")], [True, True])
+        self.assertEqual((self.stripped(), self.outbox.backlog().waiting), (["old", "lost", "caused"], 0))
+
+        def returned() -> list[object]:
+            return [(e.id, e.data, e.subject, e.actor) for e in self.ledger.list(kind="doc.edit") if e.id != "old"]
+
+        want = [("lost", None, None, None), ("caused", None, None, None), ("other", {"id": "other"}, "bob", None)]
+        self.assertEqual(returned(), want)
+        self.site.restore()  # loses the erasure too
+        self.deliver()
+        self.assertEqual(returned(), want)
+
+    def test_a_drain_strips_its_copies_of_erased_entries(self) -> None:
+        self.deliver(1, subject="ann", actor="ann", attributes={"datacontenttype": "application/json", "team": "a"})
+        self.deliver(2, subject="bob")
+        self.ledger.drain(self.outbox)  # its cursor is now at the head
+        self.ledger.erase("a request", subject="ann")
+        self.ledger.drain(self.outbox)
+        self.assertEqual(self.stripped(), ["1"])
+        self.assertEqual(sorted(self.column("SELECT event::json FROM audit_outbox_kept ORDER BY id")[0]),
+                         ["exonodeerased", "id", "source", "specversion", "team", "time", "type", "workspace"])
+
+    def test_a_mark_changes_no_byte_of_the_event(self) -> None:
+        self.site.back_up()
+        data = '{ "n": 1.50, "text": "\\u00e9é\\"},", "exonoderesent": [1e3, {"data": 1}] }'
+        event = f'{{ "exonoderesent": "0 1", "specversion": "1.0", "type": "doc.edit", "source": "s", "id": "1", "data" : {data} }}'
+        self.outbox.add(self.db, event, autocommit=True)
+        self.deliver()
+        [before] = self.ledger.list(kind="doc.edit")
+        self.site.restore()
+        self.deliver()
+        [after] = self.ledger.list(kind="doc.edit")
+        self.assertEqual((after.data, after.raw["extra"].get("extensions"), self.counts()), (before.data, None, [(1, 0)]))
+        self.assertEqual(marked(event, 2, 3),
+                         f'{{"exonoderesent":"2 3","specversion": "1.0","type": "doc.edit","source": "s","id": "1","data" : {data}}}')
 
     def test_another_ledger_and_a_rehearsal_get_nothing(self) -> None:
         self.site.back_up()
@@ -222,7 +262,76 @@ class Approvals(Case):
         self.site.restore()
         self.site.run("redact", "--kind", "doc.edit", "--reason", "a request", "--yes")
         self.assertEqual(self.drain(), exonode.Drained(0, []))
-        self.assertEqual((recorded(self.ledger), self.column("SELECT id FROM audit_outbox_kept")), ([], []))
+        self.assertEqual((recorded(self.ledger), self.column("SELECT event::json->'data' FROM audit_outbox_kept")), ([], [None]))
+
+
+class Waiting(Case):
+    """A restore has lost what the events need. Each drain uses a new outbox, which doesn't wait before its first retry."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.site = Site(policy="environment: development\nunknown_kinds: refuse\nkinds: {doc.edit: {}, doc.open: {}}\nteams: {editors: [ann]}\n")
+        self.addCleanup(self.site.close)
+        self.ledger = self.client_of("ann")
+        self.reports: list[exonode.Restored] = []
+
+    def client_of(self, principal: str) -> exonode.Client:
+        return exonode.Client(self.site.address, token_file=self.site.directory / f"credentials/{principal}.token", timeout=PATIENCE,
+                              on_history_change=lambda _: None)
+
+    def drain(self) -> exonode.Drained:
+        return self.ledger.drain(exonode.PostgresOutbox(self.url), on_restored=self.reports.append)
+
+    def lose_the_kind(self, **fields: Any) -> None:
+        self.site.run("catalog", "register", "doc.sign")
+        for id in ("1", "2"):
+            self.outbox.add(self.db, self.ledger.prepare("doc.sign", "personal", id=id, **fields), autocommit=True)
+        self.add(self.ledger, "other")
+        self.assertEqual(self.drain(), exonode.Drained(3, []))
+        self.site.restore()
+        with self.assertLogs("exonode", "WARNING") as logged:
+            self.assertEqual(self.drain(), exonode.Drained(0, []))
+        self.assertEqual(["wait in the outbox" in line for line in logged.output], [True])
+        self.assertEqual([(r.restored, r.set_aside, r.waiting) for r in self.reports], [(1, 0, 2)])
+
+    def test_events_return_once_their_kind_does(self) -> None:
+        self.site.back_up()
+        self.lose_the_kind()
+        with self.assertLogs("exonode", "WARNING"):
+            self.assertEqual(self.drain(), exonode.Drained(0, []))
+        backlog = self.outbox.backlog()
+        self.assertEqual((backlog.waiting, backlog.refused, recorded(self.ledger)), (2, 0, ["other"]))
+        errors: list[Exception] = []
+        with self.assertLogs("exonode", "WARNING"), self.ledger.keep_draining(self.outbox, on_error=errors.append):
+            self.add(self.ledger, "new")
+            await_entries(self.ledger, 2)
+            self.site.run("catalog", "register", "doc.sign")
+            await_entries(self.ledger, 2, "doc.sign")
+        self.assertEqual(errors, [])
+
+    def test_a_waiting_event_whose_id_is_taken_is_done(self) -> None:
+        self.site.back_up()
+        self.lose_the_kind()
+        self.site.run("catalog", "register", "doc.sign")
+        self.ledger.submit("doc.sign", "by hand", id="1")
+        [event] = self.column("SELECT event::json FROM audit_outbox WHERE event::json->>'id' = '2'")
+        erased = self.ledger.submit("doc.sign", event["data"], id="2", time=datetime.fromisoformat(event["time"])).sequence
+        self.site.run("redact", str(erased), "--reason", "a request", "--yes")
+        self.assertEqual((self.drain(), self.outbox.backlog().waiting), (exonode.Drained(2, []), 0))
+        self.assertEqual(self.column("SELECT event::json->'data' FROM audit_outbox_kept ORDER BY id"), [{"id": "other"}, None])
+
+    def test_a_second_restore_loses_a_waiting_events_cause(self) -> None:
+        self.site.run("backup", "--out", "older")
+        cause = self.ledger.submit_many(exonode.Event("doc.open") for _ in range(20))[-1].sequence
+        self.site.back_up()
+        self.lose_the_kind(causes=[cause])
+        self.db.execute("DELETE FROM audit_outbox_kept")
+        (self.site.directory / "older").replace(self.site.directory / "backup")
+        self.site.restore()
+        self.site.run("catalog", "register", "doc.sign")
+        self.ledger.submit_many(exonode.Event("doc.open") for _ in range(50))  # the sequence now names another entry
+        self.assertEqual([error.field for error in self.drain().postponed], ["causes"] * 2)
+        self.assertEqual((self.outbox.backlog().refused, list(self.ledger.list(kind="doc.sign"))), (2, []))
 
 
 class Gateways(Case, fake.Case):
@@ -245,6 +354,44 @@ class Gateways(Case, fake.Case):
             ledger.drain(self.outbox)
         self.assertFalse(caught.exception.in_doubt)
 
+    def test_which_refusals_of_a_marked_event_wait(self) -> None:
+        refusals = {"later": fake.error(412, "precondition", reason="resend_later"), "role": fake.error(403, "unauthorized"),
+                    "kind": fake.error(422, "unknown_kind"), "final": fake.error(412, "precondition", reason="selector_gone")}
+
+        def script(request: fake.Request) -> object:
+            if request.path != "/v1/events":
+                return 200, {"head": {"chainId": "ab", "epoch": "3"}}
+            return 207, {"results": [{"error": refusals[event["id"]][1]} for event in request.body]}
+
+        ledger = exonode.Client(self.serve(script)[0])
+        for id in refusals:
+            self.outbox.add(self.db, marked(ledger.prepare("doc.edit", id=id), 2, 1), autocommit=True)
+        self.add(ledger, "kind")  # has no mark
+        with self.assertLogs("exonode", "WARNING"):
+            self.assertEqual([error.id for error in ledger.drain(self.outbox).postponed], ["final", "kind"])
+        self.assertEqual(self.column("SELECT starts_with(error, 'waiting: ') FROM audit_outbox ORDER BY id"), [True] * 3 + [False] * 2)
+
+    def test_erasures_are_read_in_parts_and_only_from_the_same_history(self) -> None:
+        def script(request: fake.Request) -> object:
+            since = request.body.get("erasedSince")
+            if since is None:
+                return 200, {"head": {"chainId": "ab", "epoch": "3"}}
+            asked.append((since, request.body["erasedFrom"]))
+            return answers.pop(0)
+
+        def part(epoch: int, erased: int, until: int) -> object:
+            return 200, {"head": {"chainId": "ab", "epoch": str(epoch), "size": "30"}, "erased": [str(erased)], "erasedUntil": str(until)}
+
+        asked: list[tuple[str, str]] = []
+        answers = [fake.error(400, "invalid_argument"), (503, b"away"), part(4, 7, 30), part(3, 5, 20), part(3, 6, 30), part(3, 1, 30)]
+        ledger = exonode.Client(self.serve(script)[0])
+        for n in (5, 6, 7):
+            self.db.execute("INSERT INTO audit_outbox_kept VALUES (%s, %s, 'ab/3', %s)", [n, ledger.prepare("doc.edit", n), n])
+        for _ in range(5):
+            ledger.drain(self.outbox)
+        self.assertEqual(asked, [("5", "5")] * 4 + [("20", "5"), ("30", "5")])
+        self.assertEqual(self.column("SELECT event::json->'data' FROM audit_outbox_kept ORDER BY id"), [None, None, 7])
+
     def test_a_ledger_that_never_had_the_epoch_gets_everything(self) -> None:
         def script(request: fake.Request) -> object:
             if request.path == "/v1/events":
@@ -254,8 +401,10 @@ class Gateways(Case, fake.Case):
             detail = fake.error(400, "precondition", reason="epoch_lost")[1]
             return fake.error(400, "failed_precondition", details=[{"debug": detail}])
 
-        ledger = exonode.Client(self.serve(script)[0])
-        self.db.execute("INSERT INTO audit_outbox_kept VALUES (1, %s, 'ab/2', 0)", [ledger.prepare("doc.edit")])
+        address, seen = self.serve(script)
+        ledger = exonode.Client(address)
+        self.db.execute("INSERT INTO audit_outbox_kept VALUES (1, %s, 'ab/2', 0, to_timestamp(1700000000.123))", [ledger.prepare("doc.edit")])
         reports: list[exonode.Restored] = []
         ledger.drain(self.outbox, on_restored=reports.append)
         self.assertEqual(reports, [exonode.Restored("ab/3", 1, 0)])
+        self.assertEqual([request.body[0]["exonoderesent"] for request in seen if request.path == "/v1/events"], ["2 1700000000123"])
