@@ -4,10 +4,15 @@
 /** @import { Database } from "./database.js" */
 /** @import { Row } from "./keys.js" */
 
+import { deferredUntil, isDeferred } from "./deferred.js";
 import { warn } from "./failures.js";
-import { isListed, listed, numberOf, rowColumns } from "./keys.js";
+import { isListed, listed, listedEvents, numberOf, rowColumns } from "./keys.js";
 
 /** @typedef {{key: string, sequence: number}} Place  Where a history has recorded a row's event. */
+/** @typedef {Place & {event: string}} Copy  The text to keep instead of the row's own. */
+
+/** When a row that returns to the outbox is due. */
+const retryTimes = { later: "now() + interval '1 minute'", deferred: deferredUntil, never: "'infinity'" };
 
 /** How long events stay if the ledger that answers can't confirm them. The right one may return. */
 const unconfirmedMs = 7 * 24 * 3600_000;
@@ -129,12 +134,25 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 	 * Copies rows of the outbox, before they are removed there. If the database refuses that for good, keeping pauses.
 	 * @param {string} history @param {Place[]} list
 	 */
-	async add(history, list) {
+	add(history, list) {
+		return this.#insert(history, listed, placesOf(list), "event");
+	}
+
+	/**
+	 * Is like add, but keeps other texts.
+	 * @param {string} history @param {Copy[]} copies
+	 */
+	addCopies(history, copies) {
+		return this.#insert(history, listedEvents, JSON.stringify(copies), "listed_event");
+	}
+
+	/** @param {string} history @param {string} source @param {string} parameter  For the source. @param {string} column  The text to keep. */
+	async #insert(history, source, parameter, column) {
 		const query = `INSERT INTO ${this.#table} (id, event, history, sequence)
-			SELECT id, event, $2, listed_sequence FROM ${this.#outbox} JOIN ${listed} ON ${isListed} ORDER BY id
+			SELECT id, ${column}, $2, listed_sequence FROM ${this.#outbox} JOIN ${source} ON ${isListed} ORDER BY id
 			ON CONFLICT (id) DO UPDATE SET event = excluded.event, history = $2, sequence = excluded.sequence, delivered_at = now()`;
 		try {
-			await this.#database.rows(query, placesOf(list), history);
+			await this.#database.rows(query, parameter, history);
 		} catch (error) {
 			if (!isPermanent(error)) throw error;
 			this.#usable = false;
@@ -152,12 +170,44 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 	}
 
 	/**
-	 * Returns the oldest events that a history has recorded from a sequence on.
-	 * @param {string} history @param {number} sequence @param {number} limit @returns {Promise<Row[]>}
+	 * Returns the oldest events that a history has recorded from a sequence on, with their delivery times in Unix milliseconds.
+	 * @param {string} history @param {number} sequence @param {number} limit @returns {Promise<(Row & {millis: string})[]>}
 	 */
 	from(history, sequence, limit) {
-		const query = `SELECT ${rowColumns} FROM ${this.#table} WHERE history = $1 AND sequence >= $2::text::bigint ORDER BY id LIMIT $3`;
+		const query = `SELECT ${rowColumns}, floor(extract(epoch FROM delivered_at) * 1000)::bigint::text AS millis
+			FROM ${this.#table} WHERE history = $1 AND sequence >= $2::text::bigint ORDER BY id LIMIT $3`;
 		return this.#database.rows(query, history, String(sequence), limit);
+	}
+
+	/**
+	 * Returns the events that a history has recorded at some sequences.
+	 * @param {string} history @param {number[]} sequences @returns {Promise<Copy[]>}
+	 */
+	async at(history, sequences) {
+		const query = `SELECT ${rowColumns}, sequence::text FROM ${this.#table}
+			WHERE history = $1 AND sequence = ANY (string_to_array($2, ',')::bigint[])`;
+		const rows = await this.#database.rows(query, history, sequences.join(","));
+		return rows.map(({ key, event, sequence }) => ({ key, event, sequence: Number(sequence) }));
+	}
+
+	/**
+	 * Returns the lowest sequence among a history's events, or undefined if none is kept.
+	 * @param {string} history
+	 */
+	async lowest(history) {
+		const [{ lowest }] = await this.#database.rows(`SELECT min(sequence)::text AS lowest FROM ${this.#table} WHERE history = $1`, history);
+		return lowest === null ? undefined : Number(lowest);
+	}
+
+	/**
+	 * Replaces the texts of kept events, and notes where they are recorded. An event that stays in its history keeps its age.
+	 * @param {string} history @param {Copy[]} copies
+	 */
+	async replace(history, copies) {
+		if (copies.length === 0) return;
+		const query = `UPDATE ${this.#table} SET event = listed_event, history = $2, sequence = listed_sequence,
+			delivered_at = CASE WHEN history = $2 THEN delivered_at ELSE now() END FROM ${listedEvents} WHERE ${isListed}`;
+		await this.#database.rows(query, JSON.stringify(copies), history);
 	}
 
 	/**
@@ -192,22 +242,22 @@ CREATE INDEX IF NOT EXISTS "${outbox.split(".").at(-1)}_kept_history" ON ${this.
 
 	/**
 	 * Returns an event to the outbox, as a refused one.
-	 * @param {string} key @param {unknown} error @param {boolean} final  No drainer may send it again.
+	 * @param {Row} row  Its key, and the text for the outbox. @param {unknown} error @param {keyof typeof retryTimes} retry
 	 */
-	async setAside(key, error, final) {
-		const retryAt = final ? "'infinity'" : "now() + interval '1 minute'";
-		const query = `WITH gone AS (DELETE FROM ${this.#table} USING ${listed} WHERE ${isListed} RETURNING event)
-			INSERT INTO ${this.#outbox} (event, retry_at, error) SELECT event, ${retryAt}, $2 FROM gone`;
-		await this.#database.rows(query, key, await this.#database.errorText(error));
+	async setAside({ key, event }, error, retry) {
+		const query = `WITH gone AS (DELETE FROM ${this.#table} USING ${listed} WHERE ${isListed} RETURNING 1)
+			INSERT INTO ${this.#outbox} (event, retry_at, error) SELECT $3, ${retryTimes[retry]}, $2 FROM gone`;
+		await this.#database.rows(query, key, await this.#database.errorText(error), event);
 	}
 
 	/**
 	 * Returns the outbox's next rows that may have causes, and that a drainer would send.
-	 * @param {string} after  A key, or "". @param {number} limit @returns {Promise<Row[]>}
+	 * @param {string} after  A key, or "". @param {number} limit @param {boolean} onlyRefused @returns {Promise<Row[]>}
 	 */
-	waitingWithCauses(after, limit) {
+	waitingWithCauses(after, limit, onlyRefused) {
+		const wanted = `(retry_at IS DISTINCT FROM 'infinity' OR ${isDeferred}) ${onlyRefused ? "AND error IS NOT NULL" : ""}`;
 		const query = `SELECT ${rowColumns} FROM ${this.#outbox}
-			WHERE id > $1::text::bigint AND event LIKE '%"causes"%' AND retry_at IS DISTINCT FROM 'infinity' ORDER BY id LIMIT $2`;
+			WHERE id > $1::text::bigint AND event LIKE '%"causes"%' AND ${wanted} ORDER BY id LIMIT $2`;
 		return this.#database.rows(query, after ? numberOf(after) : "0", limit);
 	}
 

@@ -12,6 +12,10 @@ export const rowColumns = `id::text || ':' || ${digest}::text AS key, event`;
 export const listed = `(SELECT split_part(item, ':', 1)::bigint AS listed_id, split_part(item, ':', 2)::bigint AS listed_digest,
 	nullif(split_part(item, ':', 3), '')::bigint AS listed_sequence FROM unnest(string_to_array($1, ',')) item) listed`;
 
+/** Is like `listed`, for a JSON array of objects with a key, a sequence and an event. */
+export const listedEvents = `(SELECT split_part(key, ':', 1)::bigint AS listed_id, split_part(key, ':', 2)::bigint AS listed_digest,
+	sequence AS listed_sequence, event AS listed_event FROM json_to_recordset($1::text::json) AS item (key text, sequence bigint, event text)) listed`;
+
 /** Joins a table with `listed`. With "=", PostgreSQL might compute the digest of every row in the table. */
 export const isListed = `id = listed_id AND ${digest} IS NOT DISTINCT FROM listed_digest`;
 

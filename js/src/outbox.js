@@ -11,6 +11,7 @@ import { EncodingError, ExonodeError, Queued } from "./errors.js";
 import { notify, warn } from "./failures.js";
 import { OtherHistory } from "./history.js";
 import { decodeObject } from "./json.js";
+import { erasedAt, isRecorded, markedEpoch, mustWait, stripped } from "./marks.js";
 import { checkDuration } from "./options.js";
 import { internals } from "./postgres.js";
 import { Resender, warnOfRestored } from "./resend.js";
@@ -52,7 +53,7 @@ export class Drainer {
 		this.#outbox = this.#internals ? outbox : withTimeLimit(outbox, Math.max(databaseTimeoutMs, transport.timeoutMs));
 		this.#writer = writer;
 		this.#workspace = workspace;
-		this.#resender = this.#internals && new Resender(this.#internals.kept, outbox, transport, writer, workspace);
+		this.#resender = this.#internals && new Resender(this.#internals, outbox, transport, writer, workspace);
 	}
 
 	/** @param {api.DrainOptions} options */
@@ -86,6 +87,7 @@ export class Drainer {
 			options.signal?.throwIfAborted();
 			await abortable(this.#reportHidden(onHidden), options.signal);
 			const guard = await this.#resender?.prepare(options, onPostponed, report);
+			await abortable(this.#internals?.deferred.wake(), options.signal);
 			const resting = this.#stillResting();
 			const rows = await abortable(this.#outbox.due(rowsPerRead, resting), options.signal);
 			if (rows.length === 0 && resting.length === 0) return delivered;
@@ -115,7 +117,7 @@ export class Drainer {
 	}
 
 	/**
-	 * @param {(Encoded & {key: Key, fault?: ExonodeError})[]} events @param {api.CallOptions} options
+	 * @param {(Encoded & {key: Key, marked: boolean, fault?: ExonodeError})[]} events @param {api.CallOptions} options
 	 * @param {(error: ExonodeError) => unknown} onPostponed @param {Guard | undefined} guard
 	 */
 	async #deliver(events, options, onPostponed, guard) {
@@ -124,20 +126,21 @@ export class Drainer {
 		const aboveRate = new Map();
 		const { results, histories, failure } = await this.#writer.write(sendable, options, { aboveRate, guard });
 		for (const [workspace, waitMs] of aboveRate) this.#resting.set(workspace, performance.now() + Math.max(waitMs, minRestMs));
-		const places = events.flatMap((event) => {
-			const result = results.get(event);
-			const history = histories.get(event);
-			const acknowledged = result && !(result instanceof ExonodeError);
-			return acknowledged && history ? [{ key: String(event.key), history, sequence: result.sequence }] : [];
-		});
+		const places = events.flatMap((event) => placeOf(event, results.get(event), histories.get(event)) ?? []);
 		await abortable(this.#resender?.keep(places), options.signal);
 		// After a crash here, the events are sent again, and the cluster recognises their IDs.
-		const keys = events.filter((event) => isDelivered(results.get(event))).map((event) => event.key);
+		const keys = events.filter((event) => isDelivered(event, results.get(event))).map((event) => event.key);
 		if (keys.length > 0) await abortable(this.#outbox.remove(keys), options.signal);
 		for (const event of events) {
 			const result = event.fault ?? results.get(event);
+			const refused = result instanceof ExonodeError && !isDelivered(event, result);
+			if (refused && event.marked && mustWait(result)) {
+				// It isn't settled, since any drainer may make it due again at once.
+				await abortable(this.#internals?.deferred.defer(String(event.key), result), options.signal);
+				continue;
+			}
 			if (result) this.#settled.add(rowName(event.key, event.text));
-			if (!(result instanceof ExonodeError) || isDelivered(result)) continue;
+			if (!refused) continue;
 			await abortable(this.#outbox.postpone(event.key, result), options.signal);
 			onPostponed(result);
 		}
@@ -148,16 +151,18 @@ export class Drainer {
 		return keys.length;
 	}
 
-	/** @param {unknown} text @returns {{id: string, workspace: string, fault?: ExonodeError}} */
+	/** @param {unknown} text @returns {{id: string, workspace: string, marked: boolean, fault?: ExonodeError}} */
 	#inspect(text) {
-		const { id, workspace } = decodeObject(typeof text === "string" ? text : "");
+		const members = decodeObject(typeof text === "string" ? text : "");
+		const { id, workspace } = members;
 		if (typeof id !== "string") {
 			const fault = new EncodingError("a row's event is not a text from prepare: keep it in a column for text, not JSON");
-			return { id: "", workspace: "", fault };
+			return { id: "", workspace: "", marked: false, fault };
 		}
 		// Postponing another workspace's row would hide it from the client that may deliver it.
 		if (this.#workspace !== undefined && workspace !== this.#workspace) throw outside(this.#workspace);
-		return { id, workspace: String(workspace ?? "default") };
+		const marked = this.#internals !== undefined && markedEpoch(members) !== undefined;
+		return { id, workspace: String(workspace ?? "default"), marked };
 	}
 }
 
@@ -180,10 +185,24 @@ function rowName(key, text) {
 }
 
 /**
- * An event also counts as delivered if it was recorded and has been erased since, or if a relay has it on disk.
- * @param {api.Ack | ExonodeError | undefined} result
+ * Returns where a history has recorded an event, or undefined if there is nothing to keep.
+ * @param {{key: unknown, text: string, marked: boolean}} event @param {api.Ack | ExonodeError | undefined} result
+ * @param {string | undefined} history
  */
-function isDelivered(result) {
+function placeOf({ key, text, marked }, result, history) {
+	if (!result || !history) return undefined;
+	if (!(result instanceof ExonodeError)) return { key: String(key), history, sequence: result.sequence };
+	const sequence = marked ? erasedAt(result) : undefined;
+	return sequence === undefined ? undefined : { key: String(key), history, sequence, event: stripped(text) };
+}
+
+/**
+ * An event also counts as delivered if it was recorded and has been erased since, or if a relay has it on disk.
+ * A marked event was acknowledged before, so any entry with its ID counts.
+ * @param {{marked: boolean}} event @param {api.Ack | ExonodeError | undefined} result
+ */
+function isDelivered({ marked }, result) {
+	if (marked && isRecorded(result)) return true;
 	if (result instanceof ExonodeError) return result.reason === "event_erased" || result instanceof Queued;
 	return result !== undefined;
 }

@@ -5,6 +5,8 @@
 /** @import { SettingsError } from "./errors.js" */
 
 import { Database, databaseTimeoutMs } from "./database.js";
+import { DeferredRows, isDeferred } from "./deferred.js";
+import { ErasureFollower } from "./erasures.js";
 import { Unavailable } from "./errors.js";
 import { warn } from "./failures.js";
 import { whyHidden } from "./hidden.js";
@@ -15,6 +17,8 @@ import { checkDuration, checkInteger, checkNames } from "./options.js";
 /**
  * @typedef {object} Internals  What a drain needs beyond the interface Outbox.
  * @property {KeptTable} kept
+ * @property {DeferredRows} deferred
+ * @property {ErasureFollower} erasures
  * @property {() => Promise<SettingsError | undefined>} whyHidden
  */
 
@@ -57,7 +61,8 @@ export class PostgresOutbox {
 	error text
 )`;
 		const kept = new KeptTable(this.#database, table, keepMs, keepBytes);
-		internals.set(this, { kept, whyHidden: () => this.#whyHidden() });
+		const deferred = new DeferredRows(this.#database, this.#table);
+		internals.set(this, { kept, deferred, erasures: new ErasureFollower(kept), whyHidden: () => this.#whyHidden() });
 		this.keptSchema = kept.schema;
 		this.#keeps = keepMs > 0 && kept.nameFits;
 	}
@@ -94,7 +99,8 @@ export class PostgresOutbox {
 		const hidden = await this.#whyHidden();
 		if (hidden) throw hidden;
 		const age = "coalesce(extract(epoch FROM now() - min(added_at)) * 1000, 0)::float8";
-		const query = `SELECT count(*)::int AS waiting, count(error)::int AS refused, ${age} AS "oldestMs" FROM ${this.#table}`;
+		const refused = `count(*) FILTER (WHERE NOT ${isDeferred})::int`;
+		const query = `SELECT count(*)::int AS waiting, ${refused} AS refused, ${age} AS "oldestMs" FROM ${this.#table}`;
 		const [backlog] = await this.#database.rows(query);
 		return /** @type {api.Backlog} */ (backlog);
 	}

@@ -1,17 +1,20 @@
 // @ts-check
-// Sends kept events again once the ledger has begun a new epoch. docs/decisions/0037-sending-again.md has the rules.
+// Sends kept events again once the ledger has begun a new epoch. docs/decisions/0037-sending-again.md has the rules,
+// and 0041-resent-events.md those for erased events.
 
 /** @import * as api from "../types/index.js" */
 /** @import { Encoded } from "./events.js" */
-/** @import { KeptTable, Place } from "./kept.js" */
+/** @import { Place } from "./kept.js" */
 /** @import { Row } from "./keys.js" */
+/** @import { Internals } from "./postgres.js" */
 /** @import { Transport } from "./transport.js" */
 /** @import { Writer } from "./writer.js" */
 
 import { ExonodeError, Queued } from "./errors.js";
 import { errorOf, warn } from "./failures.js";
-import { askHistory, askShared, OtherHistory, sameChain, unreachable } from "./history.js";
+import { askHistory, askShared, epochOf, inEpoch, OtherHistory, sameChain, unreachable } from "./history.js";
 import { decodeObject } from "./json.js";
+import { erasedAt, isRecorded, marked, markedEpoch, mustWait, stripped, withMembers } from "./marks.js";
 import { abortable } from "./waiting.js";
 import { outside } from "./workspaces.js";
 
@@ -21,7 +24,7 @@ import { outside } from "./workspaces.js";
  * @property {(error: ExonodeError) => unknown} onSetAside
  * @property {api.Restored} report
  *
- * @typedef {Encoded & {key: string, probe: boolean}} Resent
+ * @typedef {Encoded & Row & {probe: boolean, shared: number}} Resent  If it is a probe, its text differs from its event.
  */
 
 const rowsPerRead = 500;
@@ -29,22 +32,28 @@ const checkEveryMs = 5000;
 
 export class Resender {
 	#kept;
+	#deferred;
+	#erasures;
 	#outbox;
 	#transport;
 	#writer;
 	#workspace;
 	/** @type {string | undefined} The history that has all kept events. It is "" if the address doesn't say. */
 	#history;
+	/** The history in which the causes of the outbox's marked events were last checked. */
+	#doubtedIn = "";
 	#nextCheckAt = 0;
 	/** @type {api.Restored} What has been done since the last report. A failure doesn't reset it. */
-	#report = { history: "", restored: 0, setAside: 0 };
+	#report = emptyReport();
 
 	/**
-	 * @param {KeptTable} kept @param {api.Outbox<any>} outbox @param {Transport} transport @param {Writer} writer
+	 * @param {Internals} internals @param {api.Outbox<any>} outbox @param {Transport} transport @param {Writer} writer
 	 * @param {string | undefined} workspace  The client's limit.
 	 */
-	constructor(kept, outbox, transport, writer, workspace) {
+	constructor({ kept, deferred, erasures }, outbox, transport, writer, workspace) {
 		this.#kept = kept;
+		this.#deferred = deferred;
+		this.#erasures = erasures;
 		this.#outbox = outbox;
 		this.#transport = transport;
 		this.#writer = writer;
@@ -62,7 +71,7 @@ export class Resender {
 			this.#nextCheckAt = performance.now() + checkEveryMs;
 			if (caughtUp) {
 				onRestored(this.#report);
-				this.#report = { history: "", restored: 0, setAside: 0 };
+				this.#report = emptyReport();
 			}
 		}
 		return this.#guard;
@@ -82,8 +91,8 @@ export class Resender {
 	};
 
 	/**
-	 * Keeps events that the outbox is about to remove.
-	 * @param {(Place & {history: string})[]} placed
+	 * Keeps events that the outbox is about to remove. If a place has a text, that is kept instead of the row's.
+	 * @param {(Place & {history: string, event?: string})[]} placed
 	 */
 	async keep(placed) {
 		if (placed.length > 0 && this.#history === "") {
@@ -92,7 +101,10 @@ export class Resender {
 		}
 		for (const history of new Set(placed.map((place) => place.history))) {
 			const own = placed.filter((place) => place.history === history);
-			await this.#kept.add(history, own);
+			const whole = own.filter((place) => !place.event);
+			const copies = own.flatMap(({ key, sequence, event }) => (event ? [{ key, sequence, event }] : []));
+			if (whole.length > 0) await this.#kept.add(history, whole);
+			if (copies.length > 0) await this.#kept.addCopies(history, copies);
 		}
 	}
 
@@ -102,10 +114,14 @@ export class Resender {
 	 */
 	async #catchUp(round) {
 		const histories = await this.#kept.histories();
-		if (histories.length === 0) return false;
+		if (histories.length === 0 && (await this.#deferred.count()) === 0) return false;
 		const { current, others } = await this.#transport.retry((send) => survey(send, histories), round.options);
 		this.#history = current;
 		round.report.history = current;
+		if (current && current !== this.#doubtedIn) {
+			await this.#doubtWaiting(undefined, round); // their epoch may have no kept event left
+			this.#doubtedIn = current;
+		}
 		let confirmed = current;
 		for (const { history, shared } of others) {
 			if (shared === undefined) {
@@ -116,34 +132,64 @@ export class Resender {
 			await this.#doubtWaiting(shared, round);
 			await this.#resend(history, shared, round);
 			await this.#kept.adopt(history, shared, current);
+			this.#erasures.rewind();
 		}
 		await this.#kept.trim(confirmed);
-		return others.some(({ shared }) => shared !== undefined);
+		if (current) await this.#erasures.follow(current, this.#transport, round.options);
+		return others.some(({ shared }) => shared !== undefined) || round.report.setAside > 0;
 	}
 
 	/**
-	 * Sets waiting events aside if their causes are lost.
-	 * @param {number} shared @param {Round} round
+	 * Sets the outbox's events aside if their causes are lost. A marked event names the epoch to which its causes belong.
+	 * @param {number | undefined} shared  The surviving entries for the other events, or undefined to leave those alone.
+	 * @param {Round} round
 	 */
 	async #doubtWaiting(shared, round) {
+		/** @type {Map<string, number | undefined>} */
+		const sharedByEpoch = new Map();
 		for (let after = ""; ; ) {
-			const rows = await this.#kept.waitingWithCauses(after, rowsPerRead);
+			const rows = await this.#kept.waitingWithCauses(after, rowsPerRead, shared === undefined);
 			const last = rows.at(-1);
 			if (!last) return;
 			after = last.key;
-			const probes = rows.map((row) => this.#encode(row, shared)).filter((event) => event.probe);
-			const { results, failure } = await this.#writer.write(probes, round.options, { guard: this.#guard });
-			if (failure) throw failure;
-			for (const probe of probes) {
-				if (isRecorded(results.get(probe))) {
-					await this.#outbox.remove([probe.key]);
-					continue;
-				}
-				const error = lostCause(probe, shared);
-				await this.#kept.hold(probe.key, error);
-				round.report.setAside++;
-				round.onSetAside(error);
+			const probes = [];
+			for (const row of rows) {
+				const epoch = markedEpoch(decodeObject(row.event));
+				if (epoch && !sharedByEpoch.has(epoch)) sharedByEpoch.set(epoch, await this.#sharedWith(epoch, round));
+				const surviving = epoch ? sharedByEpoch.get(epoch) : shared;
+				const event = surviving === undefined ? undefined : this.#encode(row, surviving);
+				if (event?.probe) probes.push(event);
 			}
+			await this.#probeWaiting(probes, round);
+		}
+	}
+
+	/**
+	 * Returns how many entries of an epoch the ledger still has, or undefined if it isn't an earlier one.
+	 * @param {string} epoch @param {Round} round
+	 */
+	async #sharedWith(epoch, { report, options }) {
+		const earlier = inEpoch(report.history, epoch);
+		if (earlier === report.history) return undefined;
+		return this.#transport.retry((send) => askShared(send, earlier, report.history), options);
+	}
+
+	/** @param {Resent[]} probes  For rows of the outbox. @param {Round} round */
+	async #probeWaiting(probes, round) {
+		const { results, failure } = await this.#writer.write(probes, round.options, { guard: this.#guard });
+		if (failure) throw failure;
+		for (const probe of probes) {
+			const result = results.get(probe);
+			if (isRecorded(result)) {
+				const copy = strippedCopy(probe, result);
+				if (copy) await this.#kept.addCopies(round.report.history, [copy]);
+				await this.#outbox.remove([probe.key]);
+				continue;
+			}
+			const error = lostCause(probe);
+			await this.#kept.hold(probe.key, error);
+			round.report.setAside++;
+			round.onSetAside(error);
 		}
 	}
 
@@ -152,13 +198,17 @@ export class Resender {
 		for (;;) {
 			const rows = await this.#kept.from(history, shared, rowsPerRead);
 			if (rows.length === 0) return;
-			const events = rows.map((row) => this.#encode(row, shared));
+			const events = rows.map(({ key, event, millis }) => this.#encode({ key, event: marked(event, epochOf(history), millis) }, shared));
 			const { results, failure } = await this.#writer.write(events, round.options, { guard: this.#guard });
 			const places = [];
+			const copies = [];
 			for (const event of events) {
 				const result = results.get(event);
-				if (result instanceof ExonodeError) {
-					await this.#settleRefusal(event, result, shared, round);
+				const copy = strippedCopy(event, result);
+				if (copy) {
+					copies.push(copy);
+				} else if (result instanceof ExonodeError) {
+					await this.#settleRefusal(event, result, round);
 				} else if (result) {
 					places.push({ key: event.key, sequence: result.sequence });
 					if (!result.duplicate) round.report.restored++;
@@ -166,15 +216,24 @@ export class Resender {
 			}
 			// After a crash here, the events are sent once more, and the cluster recognises their IDs.
 			await this.#kept.move(round.report.history, places);
+			await this.#kept.replace(round.report.history, copies);
 			if (failure) throw failure;
 		}
 	}
 
-	/** @param {Resent} event @param {ExonodeError} refusal @param {number} shared @param {Round} round */
-	async #settleRefusal(event, refusal, shared, round) {
+	/**
+	 * The event keeps its mark in the outbox, so that the ledger screens each later attempt too.
+	 * @param {Resent} event @param {ExonodeError} refusal @param {Round} round
+	 */
+	async #settleRefusal(event, refusal, round) {
 		if (isRecorded(refusal) || refusal instanceof Queued) return this.#kept.forget(event.key);
-		const error = event.probe ? lostCause(event, shared) : refusal;
-		await this.#kept.setAside(event.key, error, event.probe);
+		if (!event.probe && mustWait(refusal)) {
+			await this.#kept.setAside(event, this.#deferred.note(refusal), "deferred");
+			round.report.waiting++;
+			return;
+		}
+		const error = event.probe ? lostCause(event) : refusal;
+		await this.#kept.setAside(event, error, event.probe ? "never" : "later");
 		round.report.setAside++;
 		round.onSetAside(error);
 	}
@@ -184,13 +243,17 @@ export class Resender {
 	 * @param {Row} row @param {number} shared @returns {Resent}
 	 */
 	#encode({ key, event }, shared) {
-		const members = decodeObject(event);
-		const { id, workspace = "default", causes } = members;
+		const { id, workspace = "default", causes } = decodeObject(event);
 		if (this.#workspace !== undefined && workspace !== this.#workspace) throw outside(this.#workspace);
 		const sequences = causes === undefined ? [] : String(causes).split(",");
 		const probe = sequences.some((cause) => Number(cause) >= shared);
-		return { key, id, workspace, probe, text: probe ? JSON.stringify({ ...members, causes: unreachable }) : event };
+		return { key, event, id, workspace, shared, probe, text: probe ? withMembers(event, { causes: unreachable }) : event };
 	}
+}
+
+/** @returns {api.Restored} */
+function emptyReport() {
+	return { history: "", restored: 0, waiting: 0, setAside: 0 };
 }
 
 /** @type {Set<string>} The warnings of this process. Each call of drain has a new Resender. */
@@ -217,21 +280,24 @@ async function survey(send, histories) {
 }
 
 /**
- * Reports whether a refusal shows that the ledger has an event with the ID, though in another form, or erased.
- * @param {api.Ack | ExonodeError | undefined} result
+ * Returns what to keep of an event if the ledger has it without its payload. Lost causes go too.
+ * @param {Resent} resent @param {api.Ack | ExonodeError | undefined} result
  */
-function isRecorded(result) {
-	return result instanceof ExonodeError && ["event_sealed", "event_erased"].includes(result.reason);
+function strippedCopy({ key, event, probe }, result) {
+	const sequence = erasedAt(result);
+	if (sequence === undefined) return undefined;
+	return { key, sequence, event: stripped(probe ? withMembers(event, { causes: undefined }) : event) };
 }
 
-/** @param {Resent} event @param {number} shared */
-function lostCause({ id }, shared) {
+/** @param {Resent} event */
+function lostCause({ id, shared }) {
 	const message = `a restore or recovery has replaced the entries from ${shared} on, so a cause may now be another entry`;
 	const error = errorOf({ code: "precondition", field: "causes", message, hint: "look the causes up, and add the event again" });
 	return Object.assign(error, { id });
 }
 
 /** @param {api.Restored} report */
-export function warnOfRestored({ history, restored, setAside }) {
-	warn(`the outbox has caught up with a new epoch, ${history}: ${restored} restored, ${setAside} set aside`);
+export function warnOfRestored({ history, restored, waiting, setAside }) {
+	const unfinished = waiting > 0 ? `, ${waiting} waiting` : "";
+	warn(`the outbox has caught up with a new epoch, ${history}: ${restored} restored, ${setAside} set aside${unfinished}`);
 }

@@ -29,6 +29,8 @@ export interface Restored {
 	history: string;
 	/** The events that the ledger had lost, and has recorded again. */
 	restored: number;
+	/** The events that it can't take back yet, as when their kind is missing. They are in the outbox, and drains retry them. */
+	waiting: number;
 	/** The events that it can't record as they are. They are in the outbox, and its column `error` says why. */
 	setAside: number;
 }
@@ -62,7 +64,7 @@ export interface Queryable {
 export interface Backlog {
 	/** The events in the outbox. */
 	waiting: number;
-	/** Those of them that the cluster has refused. The table's column `error` says why. */
+	/** Those of them that the cluster has refused. The table's column `error` says why. Lost events that only wait don't count. */
 	refused: number;
 	/** The age of the oldest one, or 0. */
 	oldestMs: number;

@@ -2,15 +2,15 @@
 // Tests what the outbox does when a real node loses its last entries.
 
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { EventEmitter, once } from "node:events";
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { Client, PostgresOutbox } from "exonode";
 import pg from "pg";
-import { json, relay, serve, take, temporary } from "./fake.js";
+import { json, proxy, range, relay, serve, take, temporary } from "./fake.js";
 
 assert.ok(process.env.TEST_DATABASE_URL, "run .ci/nightly js");
 const pool = new pg.Pool({ connectionString: process.env.TEST_DATABASE_URL, allowExitOnIdle: true });
@@ -18,14 +18,15 @@ const binary = String(process.env.EXONODE_BINARY);
 
 /**
  * Starts a node behind one address. After `lose`, it has only the entries that it had at `snapshot`, in a new epoch.
- * @param {import("./fake.js").Test} t
+ * @param {import("./fake.js").Test} t @param {boolean} production  Ann runs the commands, and kinds must be registered.
  */
-async function startSite(t) {
+async function startSite(t, production = false) {
+	let stop = async () => {};
+	t.after(() => stop()); // before the directory is deleted
 	const cwd = temporary(t);
-	const env = { HOME: cwd };
+	const env = { HOME: cwd, EXONODE_TOKEN_FILE: production ? "credentials/ann.token" : "" };
 	const run = (/** @type {string[]} */ ...args) => execFileSync(binary, args, { cwd, env, stdio: "pipe" });
 	let api = "";
-	let stop = async () => {};
 	const start = async (/** @type {string[]} */ ...flags) => {
 		const ports = ["api", "peer", "gossip"].map((name) => `--${name}-listen=127.0.0.1:0`);
 		const args = ["serve", "--cluster=cluster.json", "--data-dir=data", "--timing=loopback", "--log-format=json", "--advertise=127.0.0.1"];
@@ -41,30 +42,59 @@ async function startSite(t) {
 		});
 		run("ready", "--wait", "--addr", api);
 	};
-	t.after(() => stop());
-	run("init", "--environment=development");
+	run("init", ...(production ? ["--people=ann,bob,cho", "--protect=none"] : ["--environment=development"]));
 	await start("--bootstrap-expect=1");
+	/** @type {string[]} The bodies of all requests. */
+	const bodies = [];
+	const requests = new EventEmitter();
 	const addr = await serve(t, async (response, request, body) => {
+		bodies.push(body);
+		requests.emit("request");
 		const answer = await relay(api, request, body).catch(() => undefined);
 		if (answer) response.writeHead(answer.status, answer.headers).end(answer.body);
 		else json(response, 502, {});
 	});
-	const client = new Client({ addr, env: {}, onHistoryChange() {} });
+	const connect = (/** @type {string} */ principal) => {
+		const tokenFile = production ? join(cwd, "credentials", `${principal}.token`) : undefined;
+		return new Client({ addr, tokenFile, env: {}, onHistoryChange() {} });
+	};
+	const client = connect("ci");
+	/** @param {string} snapshot @param {string[]} recoverFlags @param {string[]} serveFlags */
+	const recover = async (snapshot, recoverFlags, serveFlags) => {
+		await stop();
+		rmSync(join(cwd, "data"), { recursive: true });
+		cpSync(join(cwd, snapshot), join(cwd, "data"), { recursive: true });
+		run("cluster", "recover", "--data-dir=data", "--reason=test", "--yes", ...recoverFlags);
+		await start(...serveFlags);
+	};
+	/** Runs a command that ends with a request, and returns the request's number. */
+	const request = (/** @type {string[]} */ ...args) => {
+		const { stderr } = spawnSync(binary, [...args, "--addr", api], { cwd, env, encoding: "utf8" });
+		return /request (\d+)/.exec(stderr)?.[1] ?? assert.fail(stderr);
+	};
+	const bob = ["--token-file=credentials/bob.token", "--key-file=credentials/bob.key"];
+	const approve = (/** @type {string} */ number) => run("request", "approve", number, "--yes", ...bob, "--addr", api);
 	return {
+		addr,
 		client,
+		bodies,
+		requests,
+		connect,
+		request,
+		approve,
+		govern: (/** @type {string[]} */ ...args) => approve(request(...args)),
 		run: (/** @type {string[]} */ ...args) => run(...args, "--addr", api),
 		ids: async () => (await take(client.list({ kind: "doc.edit" }))).map((entry) => entry.id).join(" "),
-		async snapshot() {
+		async snapshot(name = "copy") {
 			await stop();
-			cpSync(join(cwd, "data"), join(cwd, "copy"), { recursive: true });
+			cpSync(join(cwd, "data"), join(cwd, name), { recursive: true });
 			await start();
 		},
-		async lose(/** @type {string[]} */ ...flags) {
-			await stop();
-			rmSync(join(cwd, "data"), { recursive: true });
-			cpSync(join(cwd, "copy"), join(cwd, "data"), { recursive: true });
-			run("cluster", "recover", "--data-dir=data", "--reason=test", "--yes");
-			await start(...flags);
+		lose: (/** @type {string[]} */ ...flags) => recover("copy", [], flags),
+		/** The snapshot doesn't know the epoch that `lose` has begun, so this names a later one. */
+		async loseAgain(name = "copy") {
+			const [newest] = await take(client.list({ reverse: true }), 1);
+			await recover(name, [`--epoch=${Object(newest?.raw).extra.epoch + 1}`], []);
 		},
 	};
 }
@@ -89,6 +119,27 @@ async function sender(client, table, options = {}, db = pool) {
 
 /** @param {string} table */
 const count = async (table) => Number((await pool.query(`SELECT count(*) FROM ${table}`)).rows[0].count);
+
+/**
+ * Returns the text of each event in a table, by its ID.
+ * @param {string} table @returns {Promise<Record<string, string>>}
+ */
+async function texts(table) {
+	const { rows } = await pool.query(`SELECT event FROM ${table}`);
+	return Object.fromEntries(rows.map(({ event }) => [JSON.parse(event).id, event]));
+}
+
+/**
+ * Drains as a process that has just started, which retries waiting events at once. It returns the reports too.
+ * @param {Client} client @param {string} table
+ */
+async function drainAnew(client, table) {
+	/** @type {number[][]} */
+	const reports = [];
+	const onRestored = (/** @type {import("exonode").Restored} */ report) => reports.push([report.restored, report.waiting, report.setAside]);
+	const { delivered, postponed } = await client.drain(new PostgresOutbox(pool, { table }), { onRestored });
+	return { delivered, refused: postponed.map((error) => error.field || error.code), reports };
+}
 
 test("lost events come before newer ones, however old they are, unless their causes are lost", async (t) => {
 	const site = await startSite(t);
@@ -232,4 +283,194 @@ test("a failing question is named, and leaves no doubt", async (t) => {
 		await add("a");
 		await assert.rejects(drain(), (error) => /LedgerService\/Head/.test(String(error)) && !/recorded/.test(String(error)));
 	}
+});
+
+test("a resent event has one mark, and is otherwise unchanged", async (t) => {
+	const site = await startSite(t);
+	const { outbox, drain } = await sender(site.client, "marks");
+	// Parsing and encoding this again would change the payload's bytes.
+	const data = String.raw`{"b": 1.0, "exonoderesent":"1 2", "a":["}\\\",\u00e9", 12345678901234567890]}`;
+	const rest = `"data":${data},"id":"a","source":"s","specversion":"1.0","type":"doc.edit"`;
+	await site.snapshot();
+	await outbox.add(pool, `{${rest}}`, { autocommit: true });
+	await drain();
+	await pool.query("UPDATE marks_kept SET delivered_at = to_timestamp(1700000000.123), event = $1", [`{${rest},"exonoderesent":"9 9"}`]);
+	const epoch = (await pool.query("SELECT split_part(history, '/', 2) AS epoch FROM marks_kept")).rows[0].epoch;
+	await site.lose();
+	assert.deepEqual(await drain(), [[1, 0]]);
+	assert.ok(site.bodies.includes(`[{"exonoderesent":"${epoch} 1700000000123",${rest}}]`), site.bodies.join("\n"));
+	const [entry] = await take(site.client.list({ kind: "doc.edit" }));
+	assert.doesNotMatch(JSON.stringify(Object(entry?.raw).extra), /exonoderesent/);
+});
+
+test("an erasure that came before its lost event leaves no payload, in the ledger or in a table", async (t) => {
+	const site = await startSite(t);
+	const { outbox, add, drain } = await sender(site.client, "early");
+	await site.snapshot();
+	const lost = (await site.client.submit("doc.cause", 1)).sequence;
+	for (const [id, causes] of Object.entries({ plain: [], caused: [lost] })) {
+		const event = site.client.prepare("doc.edit", "maria", { id, causes, actor: "maria", subject: "maria" });
+		await outbox.add(pool, event, { autocommit: true });
+	}
+	await add("other");
+	await drain();
+	await site.lose();
+	site.run("redact", "--actor=maria", "--reason=test", "--yes");
+	// The second restore also loses the erasure, so only the stripped copies keep the payloads away.
+	for (const restores of [1, 2]) {
+		if (restores === 2) await site.loseAgain();
+		assert.deepEqual(await drain(), [[1, 0]]);
+		assert.equal(await site.ids(), "plain caused other");
+		assert.doesNotMatch(JSON.stringify(await take(site.client.list({ kind: "doc.edit" }))), /maria/);
+		assert.doesNotMatch(JSON.stringify(await texts("early_kept")), /maria/);
+		const { rows } = await pool.query("SELECT sequence::int FROM early_kept WHERE event LIKE '%exonodeerased%' ORDER BY id");
+		assert.deepEqual(await Promise.all(rows.map(async (row) => (await site.client.get(row.sequence)).id)), ["plain", "caused"]);
+		assert.equal(await count("early"), 0);
+	}
+});
+
+test("a drain strips its copies of erased entries, and only those", async (t) => {
+	const site = await startSite(t);
+	const { outbox, add, drain } = await sender(site.client, "follows");
+	const options = { id: "bytes", actor: "maria", subject: "maria" };
+	await outbox.add(pool, site.client.prepare("doc.edit", Buffer.from("maria"), options), { autocommit: true });
+	for (const id of ["later", "stays"]) await add(id);
+	assert.deepEqual(await site.client.drain(outbox), { delivered: 3, postponed: [] });
+	const before = await texts("follows_kept");
+	for (const entry of (await take(site.client.list({ kind: "doc.edit" }))).slice(0, 2)) {
+		site.run("redact", String(entry.sequence), "--reason=test", "--yes");
+		await drain();
+	}
+	const after = await texts("follows_kept");
+	const names = "authtype exonodeerased id source specversion time type workspace";
+	assert.equal(
+		Object.keys(JSON.parse(String(after.bytes)))
+			.sort()
+			.join(" "),
+		names,
+	);
+	assert.equal(JSON.parse(String(after.later)).data, undefined);
+	assert.equal(after.stays, before.stays);
+});
+
+test("the question about erasures may fail, come in parts, or be answered by another history", async (t) => {
+	const site = await startSite(t);
+	const pass = proxy(site.addr);
+	/** @type {object[]} */
+	const answers = [];
+	/** @type {number[]} */
+	const cursors = [];
+	const addr = await serve(t, (response, request, body) => {
+		const { erasedSince } = JSON.parse(body);
+		if (!erasedSince) return pass(response, request, body);
+		cursors.push(Number(erasedSince));
+		return json(response, answers.length > 0 ? 200 : 503, answers.shift() ?? {});
+	});
+	const { add, drain } = await sender(new Client({ addr, env: {} }), "asks");
+	for (const id of ["a", "b", "c"]) {
+		await add(id);
+		await drain();
+	}
+	assert.equal(await site.ids(), "a b c");
+
+	const { rows } = await pool.query("SELECT history, sequence::int FROM asks_kept ORDER BY id");
+	const [a, b, c] = rows.map((row) => row.sequence);
+	const [chainId, epoch] = rows[0].history.split("/");
+	const head = { chainId, epoch, size: "2000" };
+	answers.push({ head: { ...head, epoch: "99" }, erased: [b], erasedUntil: "2000" });
+	await drain();
+	answers.push({ head, erased: [a], erasedUntil: "1000" }, { head, erased: [c], erasedUntil: "2000" });
+	await drain();
+	await drain();
+	assert.deepEqual(cursors, [a, a, a, a, 1000, 2000]);
+	const payloads = Object.entries(await texts("asks_kept")).map(([id, event]) => [id, JSON.parse(event).data]);
+	assert.deepEqual(Object.fromEntries(payloads), { a: undefined, b: "b", c: undefined });
+});
+
+test("lost events wait for their kind and their sender's role, and hold up no others", async (t) => {
+	const site = await startSite(t, true);
+	site.govern("catalog", "register", "doc.edit");
+	site.govern("grant", "add", "shop", "submitter", "--scope=workspace=default");
+	site.govern("token", "issue", "shop", "--out=credentials/shop.token");
+	await site.snapshot();
+	const grantMore = () => site.govern("grant", "add", "shop", "submitter", "--scope=workspace=more");
+	const register = () => site.govern("catalog", "register", "late.kind");
+	grantMore();
+	register();
+	const client = site.connect("shop");
+	const { outbox, add, drain } = await sender(client, "waits");
+	const events = [
+		...range(600).map((n) => client.prepare("late.kind", n)),
+		client.prepare("late.kind", "first", { id: "taken" }),
+		client.prepare("doc.edit", "role", { id: "role", workspace: "more" }),
+	];
+	await pool.query("INSERT INTO waits (event) SELECT unnest($1::text[])", [events]);
+	await add("a");
+	await drain();
+	await site.lose();
+
+	const warnings = t.mock.method(process, "emitWarning", () => {});
+	await add("b");
+	const stop = new AbortController();
+	const [onError, onRestored] = [t.mock.fn(), t.mock.fn()];
+	const draining = client.keepDraining(outbox, { signal: stop.signal, onError, onRestored });
+	t.after(() => stop.abort());
+	const sendings = () => site.bodies.filter((body) => /exonoderesent.*"id":"role"/.test(body)).length;
+	while (sendings() < 2) await once(site.requests, "request");
+	assert.equal(await site.ids(), "a b");
+	assert.equal(await count(`waits WHERE error LIKE 'waiting: %' AND event LIKE '{"exonoderesent":%'`), 602);
+	assert.equal((await outbox.backlog()).refused, 0);
+	stop.abort();
+	await draining;
+	assert.deepEqual([onError.mock.callCount(), warnings.mock.callCount()], [0, 1]);
+	assert.equal(onRestored.mock.calls[0]?.arguments[0].waiting, 602);
+
+	grantMore();
+	register();
+	await client.submit("late.kind", "second", { id: "taken" });
+	assert.deepEqual(await drainAnew(client, "waits"), { delivered: 602, refused: [], reports: [] });
+	assert.equal(await count("waits"), 0);
+	assert.equal(await site.ids(), "a b role");
+	assert.equal(await site.client.count({ kind: "late.kind" }), 601);
+});
+
+test("a lost event waits for the decision about an erasure, and then leaves no payload", async (t) => {
+	const site = await startSite(t, true);
+	site.govern("catalog", "register", "doc.edit");
+	await site.snapshot();
+	const { outbox, drain } = await sender(site.client, "undecided");
+	await outbox.add(pool, site.client.prepare("doc.edit", "maria", { id: "a", actor: "maria" }), { autocommit: true });
+	await drain();
+	await site.lose();
+	const request = site.request("redact", "--actor=maria", "--reason=test", "--yes");
+	assert.deepEqual(await drainAnew(site.client, "undecided"), { delivered: 0, refused: [], reports: [[0, 1, 0]] });
+	assert.deepEqual(await drainAnew(site.client, "undecided"), { delivered: 0, refused: [], reports: [] });
+	site.approve(request);
+	assert.deepEqual(await drainAnew(site.client, "undecided"), { delivered: 1, refused: [], reports: [] });
+	assert.equal(await count("undecided"), 0);
+	assert.match(String((await texts("undecided_kept")).a), /^(?!.*maria).*"exonodeerased":true/);
+	assert.equal(await site.ids(), "a");
+});
+
+test("a waiting event is set aside if a further restore loses its cause", async (t) => {
+	const site = await startSite(t, true);
+	site.govern("catalog", "register", "doc.edit");
+	const survives = (await site.client.submit("doc.edit", 1)).sequence;
+	await site.snapshot("older");
+	const lost = (await site.client.submit("doc.edit", 2)).sequence;
+	await site.snapshot();
+	const register = () => site.govern("catalog", "register", "late.kind");
+	register();
+	const { outbox, drain } = await sender(site.client, "doubted");
+	for (const [id, cause] of Object.entries({ survives, lost })) {
+		await outbox.add(pool, site.client.prepare("late.kind", 1, { id, causes: [cause] }), { autocommit: true });
+	}
+	await drain();
+	await site.lose();
+	assert.deepEqual((await drainAnew(site.client, "doubted")).reports, [[0, 2, 0]]);
+	assert.equal(await count("doubted_kept"), 0);
+	await site.loseAgain("older");
+	register();
+	assert.deepEqual(await drainAnew(site.client, "doubted"), { delivered: 1, refused: ["causes"], reports: [[0, 0, 1]] });
+	assert.deepEqual(Object.keys(await texts("doubted")), ["lost"]);
 });
