@@ -46,7 +46,7 @@ type Destination struct {
 	Settings string
 
 	selection server.Selection
-	// redactions is set if it also gets the redactions of the selected entries.
+	// redactions is set if it also gets the redactions of the selected entries, and notices of their expiry.
 	redactions bool
 	format     format
 	sink       sink

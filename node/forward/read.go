@@ -8,13 +8,18 @@ import (
 	"github.com/exonode/exonode/internal/timing/wait"
 )
 
-// expired reports whether a record's payload has expired. Chain has no such method, since others may implement it.
-func (f *Forwarder) expired(r *chain.Record) bool {
-	c, ok := f.chain.(interface{ Expiry() *chain.Expiry })
-	return ok && c.Expiry().CoversRecord(r)
+// expiry returns what has expired, or nil. Chain has no such method, since others may implement it.
+func (f *Forwarder) expiry() *chain.Expiry {
+	if c, ok := f.chain.(interface{ Expiry() *chain.Expiry }); ok {
+		return c.Expiry()
+	}
+	return nil
 }
 
-// lostBy returns the entry that records the loss of a record's payload, or 0. It is optional, like expired.
+// expired reports whether a record's payload has expired.
+func (f *Forwarder) expired(r *chain.Record) bool { return f.expiry().CoversRecord(r) }
+
+// lostBy returns the entry that records the loss of a record's payload, or 0. It is optional, like expiry.
 func (f *Forwarder) lostBy(r *chain.Record) uint64 {
 	if c, ok := f.chain.(interface{ LostBy(*chain.Record) uint64 }); ok && r.Envelope == nil {
 		return c.LostBy(r)
@@ -83,6 +88,16 @@ func (f *Forwarder) read(ctx context.Context, d *Destination, from, to uint64, l
 			form.payloads = false
 		}
 		m := form.message(&entry, expired, f.lostBy(&record))
+		if d.redactions && isSweep(&entry.Header) {
+			n, err := f.noticeOf(ctx, d, &record)
+			if err != nil {
+				return nil, 0, err
+			}
+			if c.added && n.isEmpty() {
+				continue
+			}
+			m = form.withNotice(m, n, !c.added)
+		}
 		if len(batch) > 0 && l.together != nil && !l.together(&batch[0], &m) {
 			return batch, record.Sequence, nil
 		}

@@ -26,35 +26,51 @@ func checkRedactable(f chain.Filter) error {
 // candidate is an entry that a destination may get.
 type candidate struct {
 	chain.Record
-	// added is set for a redaction that the filter doesn't select.
+	// added is set for a redaction or a sweep that the filter doesn't select.
 	added bool
 }
 
-// candidates yields the entries among [from, to) whose headers match a filter, in order, with the redactions that d asks for.
+// candidates yields the entries among [from, to) whose headers match a filter, in order, with the redactions and sweeps
+// that d asks for.
 func (f *Forwarder) candidates(ctx context.Context, d *Destination, filter chain.Filter, from, to uint64) iter.Seq2[candidate, error] {
+	selected := func(yield func(candidate, error) bool) {
+		for record, err := range f.chain.Scan(ctx, filter, from, to, false) {
+			if !yield(candidate{Record: record}, err) {
+				return
+			}
+		}
+	}
+	return adding(ctx, adding(ctx, selected, f.ownRedactions(ctx, d, from, to), to), f.sweeps(ctx, d, from, to), to)
+}
+
+// adding merges further entries below a sequence into some candidates. Both are in order. The first error ends it.
+func adding(ctx context.Context, candidates iter.Seq2[candidate, error], further iter.Seq2[chain.Record, error], to uint64) iter.Seq2[candidate, error] {
 	return func(yield func(candidate, error) bool) {
-		next, stop := iter.Pull2(f.ownRedactions(ctx, d, from, to))
+		next, stop := iter.Pull2(further)
 		defer stop()
-		redaction, failure, more := next()
-		// addBefore yields the redactions before an entry. If that is one of them, the filter selects it anyway.
+		record, failure, more := next()
+		// addBefore yields the further entries before a candidate. If that is one of them, it comes anyway.
 		addBefore := func(end uint64) bool {
-			for more && failure == nil && redaction.Sequence <= end {
-				if redaction.Sequence < end && !yield(candidate{redaction, true}, nil) {
+			for more && failure == nil && record.Sequence <= end {
+				if record.Sequence < end && !yield(candidate{record, true}, nil) {
 					return false
 				}
-				redaction, failure, more = next()
+				record, failure, more = next()
+			}
+			if !more {
+				failure = ctx.Err() // which may have ended the scan
 			}
 			if failure != nil {
 				yield(candidate{}, failure)
 			}
 			return failure == nil
 		}
-		for record, err := range f.chain.Scan(ctx, filter, from, to, false) {
+		for c, err := range candidates {
 			if err != nil {
 				yield(candidate{}, err)
 				return
 			}
-			if !addBefore(record.Sequence) || !yield(candidate{Record: record}, nil) {
+			if !addBefore(c.Sequence) || !yield(c, nil) {
 				return
 			}
 		}

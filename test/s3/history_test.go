@@ -142,3 +142,21 @@ func awaitQuery(t *testing.T, s *s3.Server, sql, want string) {
 		return nil
 	})
 }
+
+// TestQueryHistoryAfterExpiry checks that the page's view hides the entries that have expired, and only those.
+func TestQueryHistoryAfterExpiry(t *testing.T) {
+	s := startAcme(t)
+	config := filepath.Join(t.TempDir(), "forward.yaml")
+	text := blocks(t, historyPage, "yaml forward.yaml")[0] + "  max-age: 1s\n  filter: {workspace: default}\n"
+	must(t, os.WriteFile(config, []byte(text), 0o600))
+	policy := []byte("environment: development\nunknown_kinds: accept\nretain: [{what: order.paid, for: 1 minute}]\n")
+	c := startCluster(t, lab.Config{Nodes: 1, Policy: policy, Args: []string{"--forward", config}})
+	c.submit("order.paid", `{"customer":"anna","amount":2}`)
+	c.says(0, "", "submit", "--source=held", "--kind=order.paid", `--data={"customer":"ben","amount":1}`)
+	c.submit("order.paid", `{"customer":"cho","amount":3}`)
+	c.says(0, "", "hold", "add", "--source=held", "--reason=ticket")
+
+	recipe := strings.Join(blocks(t, historyPage, "sql duckdb")[:3], "")
+	awaitQuery(t, s, recipe, "true\ncho,1,3.00\nanna,1,2.00\nben,1,1.00\n")
+	awaitQuery(t, s, recipe, "true\nben,1,1.00\n")
+}
