@@ -28,6 +28,8 @@ type ErasureRequest struct {
 	RestOf uint64 `json:"rest_of,omitempty"`
 	// AtMost, if set, refuses the erasure if it has more entries to erase. Set it to the ToErase of the preview.
 	AtMost *int `json:"at_most,omitempty"`
+	// Remember lets an erasure with an AtMost of 0 remember its selector. Set it if the preview had a SelectorUntil.
+	Remember bool `json:"remember,omitempty"`
 	// Reason is recorded in the chain. A preview needs none.
 	Reason string `json:"reason,omitempty"`
 }
@@ -67,6 +69,9 @@ type Erasure struct {
 	Reason   string `json:"reason,omitempty"`
 	// ReasonIsPrivate reports whether customers see a fixed text in their redactions, rather than Reason.
 	ReasonIsPrivate bool `json:"reason_is_private,omitempty"`
+	// SelectorUntil is set in the days after a recovery. Until then, the members can read the erasure's filters, and record
+	// matching events that senders restore without their payloads and names.
+	SelectorUntil time.Time `json:"selector_until,omitzero"`
 	// Problem says why an erasure that is running can't go on for now, or is "".
 	Problem string `json:"problem,omitempty"`
 	// Size is the number of entries that the chain had. To erase exactly what a preview showed, set the selection's "to" to it.

@@ -40,6 +40,13 @@ const EntryLost Reason = "entry_lost"
 // recovery went back to before that epoch. Without this reason or Error.Sequence, the position may be another ledger's.
 const EpochLost Reason = "epoch_lost"
 
+// The reasons of Precondition for events that senders restore after a recovery, and for the erasures that they meet.
+const (
+	ResendLater      Reason = "resend_later"      // keep the event, send the others, and try again
+	SelectorGone     Reason = "selector_gone"     // a person must check that no erasure covers the event
+	SendersRestoring Reason = "senders_restoring" // repeat the erasure, whose search has missed restored events
+)
+
 // NodeStale is a reason of NoLeader, NotReady, BehindSession, NotFinal and UnknownOutcome: the node has been unable to
 // get the cluster's newest entries for some seconds, so it has ended a wait. Continue at another node.
 const NodeStale Reason = "node_stale"

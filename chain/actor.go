@@ -3,7 +3,6 @@ package chain
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // ActorExtension is the CloudEvents attribute that names an event's actor: the user or program that did what the
@@ -20,12 +19,11 @@ func (e *Event) Actor() string { return actorIn(e.Extensions) }
 // SetActor replaces the event's actor; "" removes it. It doesn't change the old list of extensions, which other
 // events may share.
 func (e *Event) SetActor(actor string) {
-	list := slices.DeleteFunc(slices.Clone(e.Extensions), isActor)
-	if actor != "" {
-		list = append(list, Extension{Name: ActorExtension, Value: actor})
-		slices.SortStableFunc(list, func(a, b Extension) int { return strings.Compare(a.Name, b.Name) })
+	if actor == "" {
+		e.setExtension(ActorExtension, nil)
+		return
 	}
-	e.Extensions = list
+	e.setExtension(ActorExtension, actor)
 }
 
 func isActor(x Extension) bool { return x.Name == ActorExtension }

@@ -27,8 +27,8 @@ type Action struct {
 	// taken from Config. If Subject isn't empty, the permit is only valid for that subject.
 	Workspace, Source, Kind, Subject string
 	// Command is the command to run. Payload is the part of the event's payload that is known
-	// beforehand, a JSON object. Approvers see both, and the permit is bound to them. If somebody
-	// approves them, they stay in the chain permanently. Without either, the approval covers any
+	// beforehand, a JSON object. Approvers see both. If the operation needs approval, they get an
+	// entry of their own, which can be redacted. Without either, the approval covers any
 	// operation of this Kind and Subject.
 	Command []string
 	Payload []byte

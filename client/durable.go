@@ -33,7 +33,7 @@ type DurableOptions struct {
 	// DeadLetter is called for each event that the cluster refused, before the event leaves the
 	// queue. If it returns an error, the event stays and is offered again later; the events behind
 	// it wait. If DeadLetter is nil, refused events are appended to dead.jsonl in the queue's
-	// directory, and synced. That file leaves out the payload of an event that the cluster has erased.
+	// directory, and synced. That file leaves out the payload and names of an event that the cluster has erased.
 	DeadLetter func(DeadLetter) error
 	// Refused, if not nil, is called for each event that became a dead letter, after it was stored.
 	// Like Delivered, it is called in the order of the queue, and must not block.
@@ -68,7 +68,9 @@ type DeadLetter struct {
 // caller isn't authorized at all, the events stay in the queue.
 //
 // The queue keeps the events that it has delivered last. When the ledger begins a new epoch, it sends
-// those that the ledger lacks, before newer ones. An event whose cause is lost becomes a DeadLetter.
+// those that the ledger lacks, before newer ones. An event whose cause is lost becomes a DeadLetter. One that
+// the ledger can't take yet, as for a lost kind, waits without delaying the others. If the ledger erases an
+// event, the queue deletes the payload and names of its copy.
 //
 // The queue numbers its events, and each number is in the chain: in the extension chain.OutboxItem of
 // the event's entry, or of an outbox.skip entry that says why there is none. A missing number is a
@@ -89,15 +91,22 @@ type Durable struct {
 	newEpoch chan struct{}
 	// cleanUpDue holds a token if items were dequeued since the last clean-up.
 	cleanUpDue chan struct{}
+	// retryDue holds a token if run should look at the waiting events.
+	retryDue chan struct{}
+	// erased is only used by watchHistory.
+	erased resend.Cursor
 	// warnedOf has the foreign histories of which the log has warned.
 	warnedOf sync.Map
 
-	// Only run uses the next three fields.
+	// Only run uses the next five fields.
 
 	// expected is the history with which the queue has caught up. Events go to no other. It is nil while delivered is empty.
 	expected *api.History
 	suspect  suspectCauses
 	restored Restored
+	// waiting has the resent events that the ledger can't take yet. They are sent again from nextRetry on.
+	waiting   *delivered.Waiting
+	nextRetry time.Time
 
 	mu           sync.Mutex // guards the fields below
 	lastDequeued uint64     // the ID of the last item that left the queue
@@ -128,7 +137,7 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 	}
 	d := &Durable{
 		c: c, q: q, dir: dir, opt: opt, ended: make(chan struct{}), progress: make(chan struct{}),
-		newEpoch: make(chan struct{}, 1), cleanUpDue: make(chan struct{}, 1),
+		newEpoch: make(chan struct{}, 1), cleanUpDue: make(chan struct{}, 1), retryDue: make(chan struct{}, 1),
 	}
 	if err := d.load(); err != nil {
 		return nil, errors.Join(fmt.Errorf("client: open the durable queue: %w", err), q.Close())
@@ -147,6 +156,7 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 		helpers.Go(func() { d.watchHistory(ctx) })
 		helpers.Go(func() { d.cleanUpLoop(ctx) })
 		err := d.run(ctx)
+		_ = d.waiting.Close() // its items are synced, and a repetition does no harm
 		d.update(func() { d.err = err })
 		cancel()
 		helpers.Wait()
@@ -175,7 +185,11 @@ func (d *Durable) load() (err error) {
 		d.expected = new(api.History) // no node has this one, so the queue catches up before it sends
 		d.unchecked = true
 	}
-	return d.readSuspectCauses()
+	if err := d.readSuspectCauses(); err != nil {
+		return err
+	}
+	d.waiting, err = delivered.OpenWaiting(filepath.Join(d.dir, waitingFolder))
+	return err
 }
 
 // defaultQueueBytes is the default of outbox.Options.MaxBytes.
@@ -410,6 +424,10 @@ func (d *Durable) deliver(ctx context.Context, pace *pacer) error {
 			return ctx.Err()
 		case <-d.newEpoch:
 			return errBehind
+		case <-d.retryDue:
+			if err := d.retryIfDue(ctx); err != nil {
+				return err
+			}
 		case <-ready:
 		case <-done:
 			p := &window[0]
@@ -539,11 +557,10 @@ func (d *Durable) recordAndRemember(ctx context.Context, p *delivery, ack Ack, r
 	if err := d.recordNumber(ctx, p, ack, refused); err != nil {
 		return err
 	}
-	sequence := ack.Sequence
 	if refused != nil {
-		sequence = refused.Sequence
+		ack = Ack{Sequence: refused.Sequence}
 	}
-	d.remember(p, sequence, refused)
+	d.remember(p, ack, refused)
 	return nil
 }
 
@@ -570,6 +587,7 @@ const deadFile = "dead.jsonl"
 func (d *Durable) appendDeadLetter(l DeadLetter) error {
 	if api.ReasonOf(l.Err) == api.EventErased { // no erasure would reach this copy
 		l.Event.Payload = nil
+		l.Event.DropNames()
 	}
 	event, err := api.EventToJSON(&l.Event)
 	if err != nil {

@@ -10,8 +10,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client/internal/delivered"
@@ -23,6 +21,7 @@ import (
 
 const (
 	deliveredFolder   = "kept"
+	waitingFolder     = "waiting"
 	suspectCausesFile = "doubts"
 	// cleanUpEvery is how long a dequeued item stays in the queue's files. One sync covers them all, and more frequent ones slow Enqueue down.
 	cleanUpEvery = time.Second
@@ -44,17 +43,20 @@ func (d *Durable) dropDelivered() error {
 	return nil
 }
 
-// remember stores a copy of an answered item, so that it can be sent again after a takeover or a restore. sequence is
-// that of the newest entry about the item.
-func (d *Durable) remember(p *delivery, sequence uint64, refused *api.Error) {
+// remember stores a copy of an answered item, so that it can be sent again after a takeover or a restore. ack has the
+// entry of the event, its request or its denial.
+func (d *Durable) remember(p *delivery, ack Ack, refused *api.Error) {
 	if !d.delivered.Enabled() || p.history == (api.History{}) {
 		return
 	}
-	r := delivered.Record{Item: p.item, Sequence: max(sequence, p.skip), HasSkip: p.skip > 0, Data: p.data}
+	r := delivered.Record{Item: p.item, Sequence: max(ack.Sequence, p.skip), Entry: ack.Sequence, Time: unix(ack.Time), HasSkip: p.skip > 0, Data: p.data}
+	if ack.Time == 0 { // a refusal has none
+		r.Time = time.Now()
+	}
 	if refused != nil && refused.Code != api.Escalated { // only its outbox.skip may be needed again
 		bare := chain.Event{Workspace: p.event.Workspace, Source: p.event.Source, ID: p.event.ID, Kind: p.event.Kind, Extensions: itemsOf(&p.event)}
 		r.Refused = refused.Code
-		r.Data, _ = proto.Marshal(api.EventToProto(&bare)) // its fields have been decoded from this form
+		r.Data = encodeItem(&bare)
 	}
 	d.delivered.Add(p.history, &r)
 }

@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client/internal/delivered"
 	"github.com/exonode/exonode/client/resend"
+	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // This file sends delivered items again once the ledger has begun a new epoch.
@@ -20,6 +24,10 @@ type Restored struct {
 	Events int
 	// SetAside counts the delivered events that it can't record as they are, or that need approval again.
 	SetAside int
+	// Erased counts the events that the ledger has only without their payloads, since those were erased or have expired.
+	Erased int
+	// Waiting counts the events that the ledger can't take yet. The sender tries them again by itself.
+	Waiting int
 }
 
 // continues implements resend.Continues.
@@ -35,6 +43,7 @@ var errBehind = errors.New("the ledger has begun a new epoch")
 func (d *Durable) watchHistory(ctx context.Context) {
 	for {
 		d.checkHistory(ctx)
+		wait.Wake(d.retryDue, struct{}{})
 		if sleep(ctx, resend.CheckEvery) != nil {
 			return
 		}
@@ -54,6 +63,7 @@ func (d *Durable) checkHistory(ctx context.Context) {
 	if len(survey.Earlier) == 0 {
 		d.warnOfForeign(survey)
 		d.delivered.Trim(survey.Current)
+		d.stripErased(ctx, survey.Current)
 		return
 	}
 	d.update(func() {
@@ -103,6 +113,9 @@ func (d *Durable) catchUp(ctx context.Context, cause error) error {
 		if err := d.markSuspectCauses(earlier.Shared); err != nil {
 			return err
 		}
+		if err := d.retryWaiting(ctx, earlier.Shared); err != nil { // they may have lost their causes too
+			return err
+		}
 		for _, file := range d.delivered.Files(earlier.History) {
 			if err := d.resendFile(ctx, file, earlier.Shared); err != nil {
 				return err
@@ -110,6 +123,9 @@ func (d *Durable) catchUp(ctx context.Context, cause error) error {
 		}
 	}
 	if len(survey.Earlier) > 0 {
+		if err := d.shedQueue(); err != nil { // it may have payloads that have just been stripped
+			return err
+		}
 		d.reportRestored(survey.Current)
 	}
 	d.resume()
@@ -139,8 +155,10 @@ func (d *Durable) resume() {
 func (d *Durable) reportRestored(current api.History) {
 	report := d.restored
 	report.History = current
+	report.Waiting = d.waiting.Len()
 	d.restored = Restored{}
-	d.c.log.Warn("caught up with a new epoch", "dir", d.dir, "history", current.String(), "restored", report.Events, "set_aside", report.SetAside)
+	d.c.log.Warn("caught up with a new epoch", "dir", d.dir, "history", current.String(), "restored", report.Events, "set_aside", report.SetAside,
+		"erased", report.Erased, "waiting", report.Waiting)
 	if d.opt.Restored != nil {
 		d.opt.Restored(report)
 	}
@@ -153,7 +171,7 @@ func (d *Durable) resendFile(ctx context.Context, file delivered.File, shared ui
 		return err
 	}
 	for window := range slices.Chunk(records, d.opt.Window) {
-		if err := d.resendWindow(ctx, window, shared); err != nil {
+		if err := d.resendWindow(ctx, window, &file.History, shared); err != nil {
 			return err
 		}
 	}
@@ -165,22 +183,63 @@ func (d *Durable) resendFile(ctx context.Context, file delivered.File, shared ui
 	return d.delivered.Reassign(file, shared, *d.expected)
 }
 
-func (d *Durable) resendWindow(ctx context.Context, records []delivered.Record, shared uint64) error {
+// retryIfDue sends the waiting events again, if their time has come.
+func (d *Durable) retryIfDue(ctx context.Context) error {
+	if d.waiting.Len() == 0 || time.Now().Before(d.nextRetry) {
+		return nil
+	}
+	d.restored = Restored{}
+	err := d.retryWaiting(ctx, math.MaxUint64)
+	if r := d.restored; r != (Restored{}) {
+		d.c.log.Warn("sent waiting events again", "dir", d.dir, "restored", r.Events, "set_aside", r.SetAside, "erased", r.Erased, "waiting", d.waiting.Len())
+	}
+	d.restored = Restored{}
+	return err
+}
+
+// retryWaiting sends each waiting event once. The ledger has lost the entries from shared on.
+func (d *Durable) retryWaiting(ctx context.Context, shared uint64) error {
+	d.nextRetry = time.Now().Add(resend.RetryAfter(d.waiting.Len()) - time.Second) // before the next check of the history
+	return d.waiting.Take(d.opt.Window, func(records []delivered.Record) error {
+		defer d.delivered.Sync()
+		return d.resendWindow(ctx, records, nil, shared)
+	})
+}
+
+// resendWindow sends records again. acknowledgedBy is nil for waiting ones, whose events already have their marks.
+func (d *Durable) resendWindow(ctx context.Context, records []delivered.Record, acknowledgedBy *api.History, shared uint64) error {
 	window := make([]delivery, len(records))
 	defer d.dropCalls(window)
 	for i, r := range records {
 		window[i] = d.decode(r.Item, r.Data)
-		if r.Refused == "" {
-			d.send(&window[i], &shared)
+		if r.Refused != "" {
+			continue
 		}
+		if acknowledgedBy != nil {
+			window[i].event.MarkResent(chain.ResentMark{Epoch: acknowledgedBy.Epoch, Time: r.Time})
+		}
+		d.send(&window[i], &shared)
 	}
+	var waiting []delivered.Record
 	for i, r := range records {
-		if err := d.finishResend(ctx, &window[i], r); err != nil {
-			return err
+		err := d.finishResend(ctx, &window[i], r)
+		if !errors.Is(err, errMustWait) {
+			if err != nil {
+				return err
+			}
+			continue
 		}
+		if acknowledgedBy != nil && len(waiting) == 0 {
+			d.c.log.Warn(resend.WaitingWarning, "dir", d.dir, "error", err)
+		}
+		r.Data = encodeItem(&window[i].event)
+		waiting = append(waiting, r)
 	}
-	return nil
+	return d.waiting.Add(waiting)
 }
+
+// errMustWait means that the ledger may take a resent event later.
+var errMustWait = errors.New("refused for now")
 
 // finishResend waits for the answer to a resent item, and stores a new copy of it.
 func (d *Durable) finishResend(ctx context.Context, p *delivery, r delivered.Record) error {
@@ -189,7 +248,7 @@ func (d *Durable) finishResend(ctx context.Context, p *delivery, r delivered.Rec
 		return d.recordAndRemember(ctx, p, Ack{}, &api.Error{Code: r.Refused})
 	}
 	ack, err := d.awaitAnswer(ctx, p)
-	if len(p.event.ClientSignature) > 0 && p.lostCause == nil {
+	if len(p.event.ClientSignature) > 0 && p.lostCause == nil && !resend.Waits(err) {
 		err = d.probeSigned(ctx, p, err)
 	}
 	refused, isRefusal := errors.AsType[*api.Error](err)
@@ -198,10 +257,10 @@ func (d *Durable) finishResend(ctx context.Context, p *delivery, r delivered.Rec
 		return err
 	case api.CodeOf(err) == api.Queued: // a relay keeps it from here on
 		return nil
-	case resend.Recorded(err) && r.HasSkip:
-		return d.recordNumber(ctx, p, Ack{Sequence: refused.Sequence, Duplicate: true}, nil)
 	case resend.Recorded(err):
-		return nil
+		return d.finishRecorded(ctx, p, r, refused)
+	case resend.Waits(err):
+		return fmt.Errorf("%w: %w", errMustWait, err)
 	case isRefusal:
 		if err := d.storeRefused(p, refused); err != nil {
 			return err
@@ -211,10 +270,26 @@ func (d *Durable) finishResend(ctx context.Context, p *delivery, r delivered.Rec
 	case !ack.Duplicate:
 		d.restored.Events++
 	case !r.HasSkip: // its entry has its number
-		d.remember(p, ack.Sequence, nil)
+		d.remember(p, ack, nil)
 		return nil
 	}
 	return d.recordAndRemember(ctx, p, ack, refused)
+}
+
+// finishRecorded settles a resent item whose ID the ledger has, though in another form, or erased.
+func (d *Durable) finishRecorded(ctx context.Context, p *delivery, r delivered.Record, answer *api.Error) error {
+	ack := Ack{Sequence: answer.Sequence, Duplicate: true}
+	if r.HasSkip {
+		if err := d.recordNumber(ctx, p, ack, nil); err != nil {
+			return err
+		}
+	}
+	if _, erased := resend.ErasedAt(answer); erased {
+		d.restored.Erased++
+		p.data = stripEncoded(p.data)
+		d.remember(p, ack, nil)
+	}
+	return nil
 }
 
 // probeSigned replaces the refusal of a signed event if the ledger has its ID. A node checks the signature first.

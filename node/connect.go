@@ -19,6 +19,7 @@ import (
 	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/erasure/backupreports"
 	"github.com/exonode/exonode/node/erasure/purge"
+	"github.com/exonode/exonode/node/erasure/resent"
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/forward/webhook"
 	"github.com/exonode/exonode/node/pipeline"
@@ -100,6 +101,8 @@ type eventParts struct {
 	pipeline *pipeline.Pipeline
 	reader   *reader
 	acts     *acts.Acts
+
+	selectorKeys *resent.Keys
 }
 
 func openEventParts(p networkParts, largeCommands func() bool, committed func(time.Duration)) eventParts {
@@ -123,6 +126,7 @@ func openEventParts(p networkParts, largeCommands func() bool, committed func(ti
 			return reads.RecordOrHeader(ctx, store.read(ctx), seq)
 		},
 		CheckUnheld:   func(ctx context.Context, r *chain.Record) error { return actions.CheckUnheld(ctx, r) },
+		NewScreen:     func() pipeline.Screen { return actions.NewScreen() },
 		Clock:         clocks.Time,
 		Steady:        clocks.Steady,
 		Limits:        p.cfg.Limits,
@@ -140,6 +144,7 @@ func openEventParts(p networkParts, largeCommands func() bool, committed func(ti
 		Pipeline: pipeline,
 		ChainID:  p.cfg.Cluster.Genesis.ChainID,
 	})
+	selectorKeys := openSelectorKeys(p.net, store.clock.Now)
 	actions = acts.New(acts.Config{
 		NodeID:            p.id,
 		Chain:             actChain{reader},
@@ -149,11 +154,13 @@ func openEventParts(p networkParts, largeCommands func() bool, committed func(ti
 		Clock:             p.faults.Now,
 		Check:             access.Recheck,
 		Matcher:           server.NewMatcher,
+		ErasureMatcher:    server.NewErasureMatcher,
+		SelectorKeys:      selectorKeys,
 		Refused:           access.RecordRefusedAct,
 		KubernetesAccount: p.cfg.API.KubernetesAccount,
 		Storage:           p.net.storageWithLeader,
 	})
-	return eventParts{networkParts: p, clocks: clocks, tokens: tokens, access: access, pipeline: pipeline, reader: reader, acts: actions}
+	return eventParts{networkParts: p, clocks: clocks, tokens: tokens, access: access, pipeline: pipeline, reader: reader, acts: actions, selectorKeys: selectorKeys}
 }
 
 // clusterParts adds the parts that change the cluster's members and sign its checkpoints.
@@ -306,6 +313,7 @@ func (n *Node) assemble(p allParts) *prometheus.Registry {
 	n.pipeline = p.pipeline
 	n.reader = p.reader
 	n.Acts = p.acts
+	n.selectorKeys = p.selectorKeys
 	n.notary = p.notary
 	n.upkeep = p.upkeep
 	n.webhook = p.webhook

@@ -23,6 +23,7 @@ import (
 	"github.com/exonode/exonode/node/cluster/rafthost"
 	"github.com/exonode/exonode/node/datadir"
 	"github.com/exonode/exonode/node/erasure/purge"
+	"github.com/exonode/exonode/node/erasure/resent"
 	"github.com/exonode/exonode/node/forward"
 	"github.com/exonode/exonode/node/forward/webhook"
 	"github.com/exonode/exonode/node/journal"
@@ -36,21 +37,22 @@ import (
 // Node is one running node. New opens it, and Run runs it. It only connects its parts, which own all state.
 type Node struct {
 	*process
-	store      *storage
-	host       *rafthost.Host
-	gate       *copies.CommitGate
-	metrics    *metrics
-	net        *network
-	clocks     *clocks.Clocks
-	pipeline   *pipeline.Pipeline
-	access     *access.Access
-	leadership *leadership
-	purge      *purge.Purge
-	webhook    *webhook.Sender
-	forwarder  *forward.Forwarder
-	tokens     *tokens
-	tallies    *tallies.Prover
-	server     *server.Server
+	store        *storage
+	host         *rafthost.Host
+	gate         *copies.CommitGate
+	metrics      *metrics
+	net          *network
+	clocks       *clocks.Clocks
+	pipeline     *pipeline.Pipeline
+	access       *access.Access
+	leadership   *leadership
+	purge        *purge.Purge
+	webhook      *webhook.Sender
+	forwarder    *forward.Forwarder
+	tokens       *tokens
+	tallies      *tallies.Prover
+	selectorKeys *resent.Keys
+	server       *server.Server
 
 	// These parts implement server.Node.
 	*reader
@@ -297,6 +299,8 @@ func (n *Node) bootNetwork(ctx context.Context, run func(string, func(context.Co
 		run("expired tokens", n.tokens.expired.Run)
 		run("dropped tokens", n.tokens.expired.Follow)
 	}
+	run("selector keys", n.selectorKeys.Run)
+	run("expiry of selector keys", n.selectorKeys.Expire)
 	run("undelivered", n.upkeep.undelivered.Run)
 	run("backups", n.operator.backups.Run)
 	if n.cfg.Webhook != nil {

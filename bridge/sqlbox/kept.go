@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client/resend"
 )
 
@@ -86,7 +87,8 @@ func createKept(ctx context.Context, db *sql.DB) error {
 // keep stores an event with its place in a history.
 func keep(ctx context.Context, tx *sql.Tx, r row, h api.History, sequence uint64) error {
 	_, err := tx.ExecContext(ctx, `INSERT INTO exonode_outbox_kept (id, event, size, history, sequence, delivered_at) VALUES ($1, $2, $3, $4, $5, $6)
-		ON CONFLICT (id) DO UPDATE SET history = excluded.history, sequence = excluded.sequence, delivered_at = excluded.delivered_at`,
+		ON CONFLICT (id) DO UPDATE SET event = excluded.event, size = excluded.size,
+			history = excluded.history, sequence = excluded.sequence, delivered_at = excluded.delivered_at`,
 		r.id, r.text, len(r.text), h.Header(), int64(sequence), time.Now().UnixMilli())
 	if isPermanent(err) {
 		return fmt.Errorf("%w: %w", errCannotKeep, err)
@@ -119,10 +121,30 @@ func keptHistories(ctx context.Context, db *sql.DB) ([]api.History, error) {
 	}
 }
 
-// keptBeyond returns the oldest events that the ledger may have lost.
-func keptBeyond(ctx context.Context, db *sql.DB, earlier resend.Earlier) ([]row, error) {
-	return query(ctx, db, "SELECT id, event FROM exonode_outbox_kept WHERE history = $1 AND sequence >= $2 ORDER BY id LIMIT $3",
+// keptBeyond returns the oldest events that the ledger may have lost, with their marks.
+func keptBeyond(ctx context.Context, db *sql.DB, earlier resend.Earlier) (parcels []parcel, _ error) {
+	found, err := db.QueryContext(ctx, "SELECT id, event, delivered_at FROM exonode_outbox_kept WHERE history = $1 AND sequence >= $2 ORDER BY id LIMIT $3",
 		earlier.History.Header(), int64(earlier.Shared), batch)
+	if err != nil {
+		return nil, err
+	}
+	defer found.Close()
+	for found.Next() {
+		var r row
+		var delivered int64
+		if err := found.Scan(&r.id, &r.text, &delivered); err != nil {
+			return nil, err
+		}
+		p := parse([]row{r}, &earlier.Shared)[0]
+		if p.Err == nil {
+			p.event.MarkResent(chain.ResentMark{Epoch: earlier.History.Epoch, Time: time.UnixMilli(delivered)})
+			if p.row, err = p.asSent(); err != nil {
+				return nil, err
+			}
+		}
+		parcels = append(parcels, p)
+	}
+	return parcels, found.Err()
 }
 
 // adopt notes that the current history has an earlier one's first entries too.

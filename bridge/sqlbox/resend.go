@@ -113,7 +113,7 @@ func (s *Sender) check(ctx context.Context, changed *resend.Changed) (int, error
 	if len(survey.Earlier) > 0 {
 		s.report(ctx, survey.Current)
 	}
-	return sent, s.trim(ctx, survey.Current)
+	return sent, errors.Join(s.trim(ctx, survey.Current), s.stripErased(ctx, survey.Current))
 }
 
 // proxyStatus returns the status with which a proxy has answered, or 0.
@@ -141,7 +141,8 @@ func (s *Sender) report(ctx context.Context, current api.History) {
 	report := s.restored
 	report.History = current
 	s.restored = client.Restored{}
-	slog.WarnContext(ctx, "caught up with a new epoch", "history", current.String(), "restored", report.Events, "set_aside", report.SetAside)
+	slog.WarnContext(ctx, "caught up with a new epoch", "history", current.String(), "restored", report.Events, "set_aside", report.SetAside,
+		"erased", report.Erased, "waiting", report.Waiting)
 	if s.Restored != nil {
 		s.Restored(report)
 	}
@@ -169,14 +170,14 @@ func (s *Sender) catchUp(ctx context.Context, earlier resend.Earlier, current ap
 		return 0, err
 	}
 	for sent := 0; ; {
-		rows, err := keptBeyond(ctx, s.DB, earlier)
+		parcels, err := keptBeyond(ctx, s.DB, earlier)
 		if err != nil {
 			return sent, err
 		}
-		if len(rows) == 0 {
+		if len(parcels) == 0 {
 			return sent, adopt(ctx, s.DB, earlier, current)
 		}
-		done, failed := s.send(ctx, parse(rows, &earlier.Shared))
+		done, failed := s.send(ctx, parcels)
 		if err := s.settleAgain(ctx, done, current); err != nil {
 			return sent, err
 		}
@@ -191,7 +192,7 @@ func (s *Sender) catchUp(ctx context.Context, earlier resend.Earlier, current ap
 func (s *Sender) doubtWaiting(ctx context.Context, shared uint64) error {
 	for after := ""; ; {
 		rows, err := query(ctx, s.DB, `SELECT id, event FROM exonode_outbox
-			WHERE id > $1 AND refused IS NULL AND event LIKE '%"causes"%' ORDER BY id LIMIT $2`, after, batch)
+			WHERE id > $1 AND (refused IS NULL OR refused LIKE $2) AND event LIKE '%"causes"%' ORDER BY id LIMIT $3`, after, waitingPrefix+"%", batch)
 		if err != nil || len(rows) == 0 {
 			return err
 		}
@@ -219,29 +220,44 @@ func (s *Sender) settleAgain(ctx context.Context, done []parcel, current api.His
 	}
 	defer tx.Rollback() // has no effect after Commit
 	for _, p := range done {
-		if p.Err == nil {
-			if !p.Ack.Duplicate {
-				s.restored.Events++
-			}
-			if err := keep(ctx, tx, p.row, current, p.Ack.Sequence); err != nil {
-				return err
-			}
-			continue
-		}
-		if _, err := tx.ExecContext(ctx, "DELETE FROM exonode_outbox_kept WHERE id = $1", p.id); err != nil {
-			return err
-		}
-		if resend.Recorded(p.Err) || api.CodeOf(p.Err) == api.Queued {
-			continue
-		}
-		s.restored.SetAside++
-		slog.WarnContext(ctx, "a delivered event is lost, and can't be sent again; its row is back in exonode_outbox", "row", p.id, "error", p.Err)
-		const insert = "INSERT INTO exonode_outbox (id, event, refused) VALUES ($1, $2, $3) ON CONFLICT (id) DO NOTHING"
-		if _, err := tx.ExecContext(ctx, insert, p.id, p.text, p.Err.Error()); err != nil {
+		if err := s.settleResent(ctx, tx, p, current); err != nil {
 			return err
 		}
 	}
 	return tx.Commit()
+}
+
+func (s *Sender) settleResent(ctx context.Context, tx *sql.Tx, p parcel, current api.History) error {
+	if sequence, erased := resend.ErasedAt(p.Err); erased {
+		s.restored.Erased++
+		p.event.Strip()
+		r, err := p.asSent()
+		if err != nil {
+			return err
+		}
+		return keep(ctx, tx, r, current, sequence)
+	}
+	if p.Err == nil {
+		if !p.Ack.Duplicate {
+			s.restored.Events++
+		}
+		return keep(ctx, tx, p.row, current, p.Ack.Sequence)
+	}
+	if _, err := tx.ExecContext(ctx, "DELETE FROM exonode_outbox_kept WHERE id = $1", p.id); err != nil {
+		return err
+	}
+	switch {
+	case resend.Recorded(p.Err), api.CodeOf(p.Err) == api.Queued:
+		return nil
+	case p.waits():
+		s.restored.Waiting++
+	default:
+		s.restored.SetAside++
+		slog.WarnContext(ctx, "a delivered event is lost, and can't be sent again; its row is back in exonode_outbox", "row", p.id, "error", p.Err)
+	}
+	const insert = "INSERT INTO exonode_outbox (id, event, refused) VALUES ($1, $2, $3) ON CONFLICT (id) DO NOTHING"
+	_, err := tx.ExecContext(ctx, insert, p.id, p.text, p.refusal(ctx))
+	return err
 }
 
 // probeSigned replaces the refusal of a signed event if the ledger has its ID. A node checks the signature first.

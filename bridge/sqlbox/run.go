@@ -50,7 +50,9 @@ func Deliver(ctx context.Context, db *sql.DB, c Client) (int, error) {
 
 // Sender delivers a database's events. It keeps the last ones in a second table. When the ledger begins
 // a new epoch, it sends those that the ledger lacks, before newer ones. If one of them can't be recorded as
-// it is, it returns to the outbox as a refused event.
+// it is, it returns to the outbox as a refused event. If the ledger may take it later, as after a lost kind is
+// registered again, the Sender retries it by itself. If the ledger erases an event, the Sender deletes the payload
+// and names of its copy.
 //
 // A Sender is not safe for concurrent use, but any number of them can share a database.
 type Sender struct {
@@ -72,8 +74,14 @@ type Sender struct {
 type keeping struct {
 	keeps bool // the second table can be used
 	// guard is the history with which the Sender has caught up. It is nil while nothing is kept.
-	guard                         *api.History
-	nextLook, nextCheck, nextTrim time.Time
+	guard                                      *api.History
+	nextLook, nextCheck, nextTrim, nextRelease time.Time
+
+	erased resend.Cursor
+	// oldest is the first kept entry of the history oldestOf. It is read again from nextOldest on.
+	oldest     uint64
+	oldestOf   api.History
+	nextOldest time.Time
 }
 
 // Run delivers events until ctx ends. After an error, such as a locked database, it logs the error with
@@ -123,7 +131,10 @@ func (s *Sender) Deliver(ctx context.Context) (n int, err error) {
 		}
 		s.nextCheck = time.Now().Add(resend.CheckEvery)
 	}
-	delivered, err := s.deliverWaiting(ctx)
+	if err := s.releaseWaiting(ctx); err != nil {
+		return n, fmt.Errorf("read exonode_outbox, which sqlbox.Schema creates: %w", err)
+	}
+	delivered, err := s.deliverOldest(ctx)
 	n += delivered
 	changed, ok := errors.AsType[*resend.Changed](err)
 	if !ok {
@@ -134,12 +145,12 @@ func (s *Sender) Deliver(ctx context.Context) (n int, err error) {
 	if err != nil {
 		return n, err
 	}
-	delivered, err = s.deliverWaiting(ctx)
+	delivered, err = s.deliverOldest(ctx)
 	return n + delivered, err
 }
 
-// deliverWaiting delivers the oldest rows of the outbox.
-func (s *Sender) deliverWaiting(ctx context.Context) (int, error) {
+// deliverOldest delivers the oldest rows of the outbox.
+func (s *Sender) deliverOldest(ctx context.Context) (int, error) {
 	rows, err := query(ctx, s.DB, "SELECT id, event FROM exonode_outbox WHERE refused IS NULL ORDER BY id LIMIT $1", batch)
 	if err != nil {
 		return 0, fmt.Errorf("read exonode_outbox, which sqlbox.Schema creates: %w", err)
@@ -176,21 +187,26 @@ type row struct{ id, text string }
 type parcel struct {
 	row
 	event chain.Event
-	// again is set while the Sender catches up. With lostCause, only a probe is sent.
-	again     bool
+	// With lostCause, only a probe is sent.
 	lostCause *api.Error
 	client.Result
+}
+
+// asSent returns the parcel's row with its current event.
+func (p *parcel) asSent() (row, error) {
+	text, err := api.EventToJSON(&p.event)
+	return row{p.id, string(text)}, err
 }
 
 // parse decodes rows. If shared is set, the ledger has lost the entries from there on.
 func parse(rows []row, shared *uint64) []parcel {
 	parcels := make([]parcel, len(rows))
 	for i, r := range rows {
-		p := parcel{row: r, again: shared != nil}
+		p := parcel{row: r}
 		var err error
 		if p.event, err = api.EventFromJSON([]byte(r.text)); err != nil { // somebody else wrote the row
 			p.Err = fmt.Errorf("not an event: %w", err)
-		} else if p.again && resend.LosesCause(&p.event, *shared) {
+		} else if shared != nil && resend.LosesCause(&p.event, *shared) {
 			p.lostCause = resend.LostCause(*shared)
 		}
 		parcels[i] = p
@@ -217,7 +233,7 @@ func (s *Sender) send(ctx context.Context, parcels []parcel) (done []parcel, fai
 	for i, result := range s.Client.AppendBatch(ctx, events) {
 		p := sent[i]
 		p.Result = result
-		if p.again && p.lostCause == nil {
+		if p.event.IsResent() && p.lostCause == nil && !p.waits() {
 			s.probeSigned(ctx, &p)
 		}
 		if p.Err != nil && !refused(p.Err) {
@@ -249,17 +265,35 @@ func (s *Sender) settle(ctx context.Context, done []parcel) error {
 	}
 	defer tx.Rollback() // has no effect after Commit
 	for _, p := range done {
+		if p.event.IsResent() && resend.Recorded(p.Err) {
+			p.noteRecorded()
+		}
 		if p.Err == nil {
 			err = s.remove(ctx, tx, p)
 		} else {
-			slog.WarnContext(ctx, "an event from the database was refused; its row stays in exonode_outbox", "row", p.id, "error", p.Err.Error())
-			_, err = tx.ExecContext(ctx, "UPDATE exonode_outbox SET refused = $1 WHERE id = $2", p.Err.Error(), p.id)
+			if !p.waits() {
+				slog.WarnContext(ctx, "an event from the database was refused; its row stays in exonode_outbox", "row", p.id, "error", p.Err.Error())
+			}
+			_, err = tx.ExecContext(ctx, "UPDATE exonode_outbox SET refused = $1 WHERE id = $2", p.refusal(ctx), p.id)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return tx.Commit()
+}
+
+// noteRecorded turns the refusal of a resent event into a delivery, since the ledger has its ID. If the ledger has erased
+// the event, only its stripped form is kept. Otherwise nothing is, since its entry is another event.
+func (p *parcel) noteRecorded() {
+	sequence, erased := resend.ErasedAt(p.Err)
+	p.Err = nil
+	if !erased {
+		p.History = api.History{}
+		return
+	}
+	p.event.Strip()
+	p.Ack = client.Ack{Key: p.event.Key(), Sequence: sequence}
 }
 
 // remove deletes a delivered event's row, and keeps the event.
@@ -274,11 +308,11 @@ func (s *Sender) remove(ctx context.Context, tx *sql.Tx, p parcel) error {
 	p.event.Workspace = p.Ack.Key.Workspace
 	p.event.Source = p.Ack.Key.Source
 	p.event.ID = p.Ack.Key.ID
-	text, err := api.EventToJSON(&p.event)
+	r, err := p.asSent()
 	if err != nil {
 		return err
 	}
-	return keep(ctx, tx, row{p.id, string(text)}, p.History, p.Ack.Sequence)
+	return keep(ctx, tx, r, p.History, p.Ack.Sequence)
 }
 
 // query returns rows that have an ID and an event.

@@ -59,6 +59,13 @@ func TestErasableNamesLookTheSame(t *testing.T) {
 	}
 }
 
+func TestPlainInitForgetsAPerson(t *testing.T) {
+	t.Parallel()
+	params := routeParams(t, "testdata/forget")
+	params.Cmds["residue"] = findResidue
+	testscript.Run(t, params)
+}
+
 func distinctNames(text string) []string {
 	names := privateWord.FindAllString(text, -1)
 	slices.Sort(names)

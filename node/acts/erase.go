@@ -47,6 +47,9 @@ func (a *Acts) plan(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targe
 	if err != nil {
 		return nil, err
 	}
+	if err := a.planSelector(ctx, s, of); err != nil {
+		return nil, err
+	}
 	repeated := s.Erased > 0 && len(s.free) == 0
 	if repeated && s.ErasableNames && of.ByName { // the entries that no longer match may be the last to leave the disks
 		s.LastRedaction, err = a.newestRedaction(ctx, s.LastRedaction)
@@ -71,25 +74,15 @@ func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targ
 		}
 	case len(s.free) > 0 && of.OthersUnchosen && s.Search.Others > 0:
 		return api.Erasure{}, api.OthersUnchosen(s.Search)
-	case len(s.free) > 0:
-		if err := checkReason(reason); err != nil {
-			return api.Erasure{}, err
-		}
-		payload := newErasePayload(reason, s.ReasonIsPrivate)
-		payload.Search = s.Search
-		seq, err := a.begin(ctx, caller, s.free, s.kept, payload)
-		if err != nil {
-			return api.Erasure{}, err
-		}
-		e, err := a.Erasure(ctx, seq)
-		e.Undecided = of.Undecided
-		return e, err
+	case len(s.free) > 0, !s.SelectorUntil.IsZero() && mayRemember(of):
+		return a.eraseSurveyed(ctx, caller, s, of, reason)
 	case len(s.requests) > 0:
 		return api.Erasure{}, redactionsWait(s.requests)
 	case len(s.erasures) > 0:
 		return a.Erasure(ctx, s.erasures[len(s.erasures)-1])
 	case s.Erased > 0:
 		s.State = api.ErasureDone
+		s.SelectorUntil = time.Time{} // the caller didn't agree to that
 		return s.Erasure, nil
 	case s.obstacle != nil:
 		return api.Erasure{}, a.refuse(caller, catalog.ChainErase{}, "", obstacleError(s.obstacle))
@@ -98,6 +91,36 @@ func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targ
 		Code: api.NotFound, Field: "selection", Message: "no event matches the selection, so nothing was erased",
 		Hint: "check the filters with `exonode list`; a search doesn't find erased payloads, but `exonode list --kind chain.erase` shows past erasures",
 	}
+}
+
+// mayRemember reports whether the caller agrees to an erasure that only remembers its selector. A caller that allows no
+// entry may have asked nobody.
+func mayRemember(of nodeapi.Targets) bool { return of.Remember || of.AtMost == nil || *of.AtMost > 0 }
+
+// eraseSurveyed commits the erasure that a survey describes, and reports on it.
+func (a *Acts) eraseSurveyed(ctx context.Context, caller nodeapi.Caller, s *survey, of nodeapi.Targets, reason string) (api.Erasure, error) {
+	if err := checkReason(reason); err != nil {
+		return api.Erasure{}, err
+	}
+	payload := newErasePayload(reason, s.ReasonIsPrivate)
+	payload.Search = s.Search
+	if err := a.addSelector(ctx, &payload, s.remember, of.Size); err != nil {
+		return api.Erasure{}, err
+	}
+	free, kept := s.free, s.kept
+	if len(free) == 0 {
+		payload.SelectorOnly = true
+		free = []uint64{s.remember.Recovery}
+		kept = slices.Concat(kept, s.erased) // the verdict waits until the nodes have deleted those too
+		slices.Sort(kept)
+	}
+	seq, err := a.begin(ctx, caller, free, kept, payload)
+	if err != nil {
+		return api.Erasure{}, err
+	}
+	e, err := a.Erasure(ctx, seq)
+	e.Undecided = of.Undecided
+	return e, err
 }
 
 // newestRedaction returns the chain's newest redaction, given any one of them.
@@ -139,7 +162,11 @@ func (a *Acts) begin(ctx context.Context, caller nodeapi.Caller, free, kept []ui
 	payload.Kept = others
 	// Equal calls get the same ID, so that they open one request. If the erasure with that ID has ended, it had to
 	// leave these entries, and another attempt needs a new ID.
-	sum := blake3.Sum256([]byte(entries))
+	identity := []byte(entries)
+	if payload.Selector != nil {
+		identity = append(identity, payload.Selector.Box...)
+	}
+	sum := blake3.Sum256(identity)
 	id := fmt.Sprintf("erase/%x", sum[:16])
 	for {
 		var slot chain.Slot
@@ -241,6 +268,9 @@ func (a *Acts) Erasure(ctx context.Context, seq uint64) (api.Erasure, error) {
 	s.Sequence = e.Sequence
 	s.Reason = r.reason
 	s.ReasonIsPrivate = r.reasonIsPrivate
+	if r.selector != nil {
+		s.SelectorUntil = r.selector.Until
+	}
 	s.Rest = since.rest
 	s.Later = since.later
 	s.OwnRedaction = since.ownRedaction

@@ -13,14 +13,20 @@ import (
 	"github.com/exonode/exonode/chain/seqlist"
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates/about"
+	"github.com/exonode/exonode/node/erasure/resent"
 )
 
-// erasePayload is the payload of a chain.erase. The fold and earlier releases ignore Search and PrivateReason.
+// erasePayload is the payload of a chain.erase. The fold and earlier releases ignore the members beside ChainErase.
 type erasePayload struct {
 	catalog.ChainErase
 	Search api.ErasureSearch `json:"search,omitzero"`
 	// PrivateReason is the caller's reason, if the redactions must not repeat it.
 	PrivateReason string `json:"private_reason,omitempty"`
+	// Selector is set if a recovery may have lost matching entries. If it has a Box, Searched is the chain's size at the search.
+	Selector *resent.Selector `json:"selector,omitempty"`
+	Searched uint64           `json:"searched,omitempty"`
+	// SelectorOnly is set if there was nothing to redact. Entries then has only the chain.recover, since it can't be empty.
+	SelectorOnly bool `json:"selector_only,omitempty"`
 }
 
 // recordedErasure is the payload of a chain.erase, with its request if it had one.
@@ -28,6 +34,7 @@ type recordedErasure struct {
 	reason        string
 	entries, kept seqlist.List
 	search        api.ErasureSearch
+	selector      *resent.Selector
 	key           chain.Key
 	request       uint64
 	// reasonIsPrivate is set if it may have been about several workspaces, counting the entries that were already erased.
@@ -68,6 +75,10 @@ func (a *Acts) recordedErasure(ctx context.Context, seq uint64) (r recordedErasu
 	r.reason = cmp.Or(asked.PrivateReason, asked.Reason)
 	r.reasonIsPrivate = asked.PrivateReason != ""
 	r.search = asked.Search
+	r.selector = asked.Selector
+	if asked.SelectorOnly {
+		asked.Entries = ""
+	}
 	var entriesErr, keptErr error
 	r.entries, entriesErr = seqlist.Parse(asked.Entries, seq)
 	r.kept, keptErr = seqlist.Parse(asked.Kept, seq)

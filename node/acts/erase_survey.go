@@ -17,6 +17,7 @@ import (
 	"github.com/exonode/exonode/fsm"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/node/erasure/erasurereport"
+	"github.com/exonode/exonode/node/erasure/resent"
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
@@ -151,6 +152,10 @@ type survey struct {
 	api.Erasure
 	// free are the targets that are to be erased, and kept those that remain.
 	free, kept []uint64
+	// erased are those that are already redacted.
+	erased []uint64
+	// remember is what a new erasure must remember, or nil.
+	remember *resent.Plan
 	// requests and erasures are those that already cover some targets.
 	requests, erasures []uint64
 	obstacle           error // the first one
@@ -238,6 +243,7 @@ func (s *survey) add(t *target, covered bool) {
 	switch {
 	case t.redaction != 0:
 		s.Erased++
+		s.erased = append(s.erased, seq)
 		k.Erased++
 		s.FirstErased = min(cmp.Or(s.FirstErased, seq), seq)
 		s.LastRedaction = max(s.LastRedaction, t.redaction)

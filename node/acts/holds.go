@@ -13,10 +13,13 @@ import (
 	"github.com/exonode/exonode/node/nodeapi"
 )
 
+// holdPrefix begins the ID of the entry that places a hold.
+const holdPrefix = "hold/"
+
 // AddHold implements nodeapi.Acts. An ID belongs to one hold forever, so that a call that is resent
 // after the release does not restore the hold.
 func (a *Acts) AddHold(ctx context.Context, caller nodeapi.Caller, h catalog.ChainHold) (uint64, error) {
-	id, slot, active, err := a.hold(ctx, "hold/", h.HoldID)
+	id, slot, active, err := a.hold(ctx, holdPrefix, h.HoldID)
 	switch {
 	case err != nil:
 		return 0, err

@@ -21,7 +21,7 @@ import (
 
 // HoldEntries implements nodeapi.ListedHolds.
 func (a *Acts) HoldEntries(ctx context.Context, caller nodeapi.Caller, h nodeapi.ListedHold) (held nodeapi.HeldEntries, _ error) {
-	id, slot, active, err := a.hold(ctx, "hold/", h.ID)
+	id, slot, active, err := a.hold(ctx, holdPrefix, h.ID)
 	view := a.chain.View()
 	extends := slot.State == chain.SlotSealed
 	switch {

@@ -56,6 +56,19 @@ func (a *Acts) Authorize(ctx context.Context, caller nodeapi.Caller, q nodeapi.A
 	if slot, used, _ := a.chain.Slot(key); used { // if the store fails, sealing reports it
 		return a.authorized(ctx, slot, q)
 	}
+	if q.Arguments == nil && hasContent(&q) {
+		view, err := a.current(ctx)
+		if err != nil {
+			return ack, 0, err
+		}
+		p := permitProposal(caller, key.ID, &permit, q.Effect, nil)
+		if v := view.Evaluate(&p, a.cfg.Clock().UnixNano()); v != nil && v.Decision == chain.Escalate {
+			// An approved permit is permanent. Any other permit, and a denial, keep nothing of the command and data.
+			if q.Arguments, err = contentOf(&q); err != nil {
+				return ack, 0, err
+			}
+		}
+	}
 	if q.Arguments == nil {
 		ack, err = a.Seal(ctx, caller, nodeapi.Act{ID: key.ID, Effect: q.Effect, Payload: permit})
 	} else {
@@ -69,6 +82,20 @@ func (a *Acts) Authorize(ctx context.Context, caller nodeapi.Caller, q nodeapi.A
 		}
 	}
 	return ack, permit.ExpiresAt, err
+}
+
+// hasContent reports whether an Authorization has a command or data.
+func hasContent(q *nodeapi.Authorization) bool { return len(q.Command) > 0 || q.Data != "" }
+
+// contentOf returns the command and data of an Authorization as the arguments of a call. Conditions read the same
+// members as they do in the data.
+func contentOf(q *nodeapi.Authorization) ([]byte, error) {
+	data, err := readObject("data", []byte(q.Data))
+	if err != nil || len(q.Command) == 0 {
+		return data.text, err
+	}
+	command, err := json.Marshal(map[string][]string{"permit_command": q.Command})
+	return joined(command, data.text), err
 }
 
 // sealLinked is sealCall for the arguments of an Authorization.
@@ -91,7 +118,11 @@ func (a *Acts) sameArgs(ctx context.Context, argsHash string, q *nodeapi.Authori
 	if err != nil {
 		return false, err
 	}
-	arguments, invalid := readObject("arguments", q.Arguments)
+	text := q.Arguments
+	if text == nil {
+		text, _ = contentOf(q) // invalid data gives no arguments
+	}
+	arguments, invalid := readObject("arguments", text)
 	return invalid == nil && call.Envelope != nil && arguments.sameArguments(call.Envelope.Payload), nil
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/exonode/exonode/internal/network/idtoken"
 	"github.com/exonode/exonode/internal/timing/wait"
 	"github.com/exonode/exonode/node/calls"
+	"github.com/exonode/exonode/node/erasure/resent"
 	"github.com/exonode/exonode/node/erasure/selectors"
 	"github.com/exonode/exonode/node/nodeapi"
 	"github.com/exonode/exonode/node/pipeline"
@@ -65,8 +66,10 @@ type Config struct {
 	Refused func(caller nodeapi.Caller, kind, subject string, err error)
 	// Storage asks all members for the state of their storage. It is nil for those that don't answer.
 	Storage func(context.Context) (leader *api.StorageStatus, all []*api.StorageStatus)
-	// Matcher prepares the selection of a legal hold.
-	Matcher func(selection map[string]string) (nodeapi.Matcher, error)
+	// Matcher prepares the selection of a legal hold, and ErasureMatcher that of an erasure.
+	Matcher, ErasureMatcher func(selection map[string]string) (nodeapi.Matcher, error)
+	// SelectorKeys has the keys for the selectors of erasures.
+	SelectorKeys *resent.Keys
 	// KubernetesAccount is the directory of a service account, with which the leader reads the keys of its issuer.
 	KubernetesAccount string
 }
@@ -85,6 +88,7 @@ type Acts struct {
 	naming [256]chan struct{}
 
 	selectors *selectors.Keeper
+	resent    *resent.Config
 
 	signIn   Operation[signIn, nodeapi.SignedIn]
 	verifier idtoken.Verifier
@@ -94,6 +98,9 @@ type Acts struct {
 func New(cfg Config) *Acts {
 	a := &Acts{cfg: cfg, chain: cfg.Chain}
 	a.selectors = selectors.New(selectors.Config{Chain: cfg.Chain, Compile: cfg.Matcher, Copies: a.erasableCopies})
+	a.resent = &resent.Config{
+		Chain: cfg.Chain, Keys: cfg.SelectorKeys, Erasures: a.erasuresWithSelectors, Compile: cfg.ErasureMatcher, OldestHold: a.oldestHold,
+	}
 	a.verifier.KubernetesAccount = cfg.KubernetesAccount
 	a.forward = fromFloor(a, AtLeader(a, "seal", a.commit))
 	a.call = fromFloor(a, AtLeader(a, "call", a.answerCall))

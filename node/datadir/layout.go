@@ -34,6 +34,7 @@ const (
 	TokensFile         = "tokens.json"
 	ExpiredFile        = "expired.json"
 	UndeliveredFile    = "undelivered.json"
+	SelectorKeysFile   = "selector-keys.json"
 	WebhookFile        = "webhook.json"
 	PositionsFile      = "positions.json"
 )
@@ -374,6 +375,14 @@ func init() { // the rows' functions use layout
 		{
 			paths:   ExpiredFile,
 			purpose: "the hashes of tokens that have expired lately",
+			stays:   true,
+			summed:  true,
+			remedy:  damage.Reset,
+			note:    ", then fetched from the peers",
+		},
+		{
+			paths:   SelectorKeysFile,
+			purpose: "the keys for the selectors of erasures, in the seven days after a recovery",
 			stays:   true,
 			summed:  true,
 			remedy:  damage.Reset,

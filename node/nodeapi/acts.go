@@ -61,6 +61,9 @@ type Calls interface {
 
 // Erasures is a node that erases many entries as one act.
 type Erasures interface {
+	// ErasedOf returns a principal's entries from a sequence on that the redactions from since on have erased. It has
+	// read the redactions before until.
+	ErasedOf(ctx context.Context, principal string, from, since uint64) (erased []uint64, until uint64, _ error)
 	// PreviewErasure says what Erase would do.
 	PreviewErasure(ctx context.Context, caller Caller, of Targets, reason string) (api.Erasure, error)
 	// Erase begins an erasure of those targets that no other erasure or request covers. The error is api.Escalated if
@@ -94,6 +97,10 @@ type Targets struct {
 	Size uint64
 	// AtMost is the largest number of entries that the caller agrees to erase, or nil.
 	AtMost *int
+	// Remember is as in api.ErasureRequest.
+	Remember bool
+	// Selected is zero unless filters have selected the entries.
+	Selected Selected
 	// Named is set if the caller named each entry. If one can't be erased, none is.
 	Named bool
 	// InOneWorkspace is set if the selection names a workspace of events.
@@ -119,6 +126,12 @@ type Targets struct {
 	Hints, NearMisses []string
 	// Recorded is set instead of all these for the entries of an earlier erasure.
 	Recorded *api.ErasureSearch
+}
+
+// Selected has the filters of an erasure, and the range of sequences that they give. To is 0 if there is no limit.
+type Selected struct {
+	Filters  map[string]string
+	From, To uint64
 }
 
 // Losses is a node that records losses.

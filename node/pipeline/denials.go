@@ -78,7 +78,7 @@ func (p *Pipeline) refuse(it *item, err *api.Error) {
 // reportRefusal reports a client event that was refused because of its submitter or the policy.
 // Malformed events are not reported, nor are events of nodes.
 func (p *Pipeline) reportRefusal(it *item, err *api.Error) {
-	if it.internal {
+	if it.internal || err.Reason == api.ResendLater {
 		return
 	}
 	switch err.Code {

@@ -50,6 +50,12 @@ type item struct {
 	// admitted: the event was checked against the folded state of revision.
 	admitted bool
 	revision uint64
+	// resent: a sender restores the event. screened is the round in which this node examined it, or 0. stripped: it has
+	// lost its payload there.
+	resent, stripped bool
+	screened         uint64
+	// searched is the chain's size at the search of an erasure with a selector, or 0.
+	searched uint64
 	// uncertain: an attempt was sent, and its outcome is unknown.
 	uncertain bool
 	// counted: the event's denial was counted, and gets its own entry. It is not counted again if
@@ -75,6 +81,9 @@ func (it *item) amount() amount { return amount{1, it.size} }
 // that names no entry becomes UnknownOutcome: an earlier attempt may have committed the event,
 // or may still do so.
 func (it *item) finish(ack nodeapi.Ack) {
+	if it.stripped && ack.Err == nil {
+		ack = strippedAck(&it.proposal, ack.Sequence)
+	}
 	ack.Err = Undecided(ack.Err)
 	if e, ok := ack.Err.(*api.Error); ok && it.uncertain && !e.HasSequence && e.Code != api.UnknownOutcome {
 		ack = nodeapi.Ack{Err: &api.Error{

@@ -79,6 +79,8 @@ type Config struct {
 	// see. It may be as slow as RecordContext, or nil.
 	CheckUnheld func(context.Context, *chain.Record) error
 	Record      func(seq uint64) (chain.Record, error)
+	// NewScreen returns a Screen that knows all applied entries. Only the leader calls it, and only for resent events.
+	NewScreen func() Screen
 	// Find looks up a key among the entries that this node has applied.
 	Find func(chain.Key) (chain.Slot, bool, error)
 	// Denied is called for each denial without an entry of its own. Either many like it have
@@ -155,6 +157,7 @@ type Pipeline struct {
 	// denials is only used by the dispatcher.
 	denials denials
 	retries retries
+	resends resends
 	stats   Stats
 	shadows shadows
 	loads   loads
@@ -256,6 +259,9 @@ func (p *Pipeline) SetRole(r Role) {
 		old.end()
 		next.calls, next.end = context.WithCancel(p.ctx)
 		next.called = r
+	}
+	if r.Leading {
+		p.resends.lead(p.cfg.Head().Size)
 	}
 	p.role.Store(&next)
 	p.resume = time.Time{}
@@ -369,6 +375,7 @@ func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pen
 	accepted := make([]*item, 0, len(items))
 	view := p.cfg.View()
 	belowFloor := p.floorError(view)
+	screening := screening{pipeline: p}
 	for i := range items {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -398,6 +405,13 @@ func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pen
 			p.refuse(it, err)
 			continue
 		}
+		it.resent = !it.internal && it.proposal.IsResent()
+		if leading && it.resent {
+			if err := screening.examine(ctx, it); err != nil {
+				p.refuse(it, err)
+				continue
+			}
+		}
 		if leading {
 			if err := admit(view, it); err != nil {
 				p.refuse(it, err)
@@ -405,6 +419,7 @@ func (p *Pipeline) enqueue(ctx context.Context, items []item, from origin) (*Pen
 			}
 		}
 		if it.internal {
+			it.searched = searchedBy(&it.proposal)
 			if err := p.readAhead(ctx, it); err != nil {
 				it.fail(err)
 				continue

@@ -96,6 +96,7 @@ func (p *Pipeline) propose(g group) bool {
 		}
 		return false
 	}
+	first := items[0] // the reaper may reuse the list
 	c := command{taken: g, items: items, revision: view.Revision(), reads: p.reads.takeAll(), proposed: time.Now()}
 	c.future = p.cfg.Log.Apply(encoded, enqueueTimeout)
 	p.stats.Commands.Add(1)
@@ -103,6 +104,9 @@ func (p *Pipeline) propose(g group) bool {
 	p.commands <- c
 	if exclusive {
 		p.acquire(1) // the reaper has freed the caller's slot: the command has ended
+		if changesScreening(first) {
+			p.resends.round.Add(1)
+		}
 		p.free(cap(p.slots))
 	}
 	return true
@@ -184,10 +188,10 @@ func (p *Pipeline) free(n int) {
 	}
 }
 
-// needsOwnCommand reports whether an item's entry changes the governance revision, or the item
-// belongs to an approved request, which a redaction in flight may end.
+// needsOwnCommand reports whether an item's entry changes the governance revision or what becomes of
+// resent events, or the item belongs to an approved request, which a redaction in flight may end.
 func needsOwnCommand(it *item) bool {
-	return it.request != 0 || it.internal && gates.ActOf(it.proposal.Workspace, it.proposal.Kind).Bumps
+	return it.request != 0 || changesScreening(it) || it.internal && gates.ActOf(it.proposal.Workspace, it.proposal.Kind).Bumps
 }
 
 // together reports whether two items may share a command. Expiries of requests may, since
@@ -222,6 +226,10 @@ func (p *Pipeline) evaluate(view *fsm.Forecast, items []*item, now int64) []*ite
 				}
 			}
 			if p.answerIfKnown(it) {
+				continue
+			}
+			if err := p.resends.check(it); err != nil {
+				it.fail(err)
 				continue
 			}
 			// To ask whether an ID is taken, an import submits it with an impossible cause. That needs neither the gates nor raft.
@@ -301,6 +309,9 @@ func (p *Pipeline) answer(c command, result *fsm.BatchResult) {
 			p.cfg.Logger.Warn("denied an approved event that cannot take effect", "request", it.request, "error", r.Err)
 		}
 		p.shadows.count(policy, r)
+		if it.resent {
+			p.resends.size.Store(result.Head.Size)
+		}
 		it.finish(ackOf(view, &it.proposal, r))
 	}
 	if len(stale) > 0 {

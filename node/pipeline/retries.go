@@ -146,6 +146,15 @@ func (p *Pipeline) answerRetry(r retry, record *chain.Record, err error) {
 		r.fail(r.uncompared(err.Error()))
 		return
 	}
+	if result.Status == fsm.Conflict && isStripped(record) { // a conflict would advise a new ID
+		r.finish(strippedAck(&r.proposal, result.Sequence))
+		return
+	}
+	if result.Status == fsm.Conflict && r.stripped && r.slot.State == chain.SlotSealed {
+		// Only a lost history has erased the event. Its sender keeps the copy, in case this entry is lost too.
+		r.stripped = false
+		result.Status = fsm.Duplicate
+	}
 	r.finish(ackOf(p.cfg.View(), &r.proposal, &result))
 }
 

@@ -65,7 +65,11 @@ func (s *service) Head(ctx context.Context, req *exonodev1.HeadRequest) (*exonod
 		}
 	}
 	head, err := s.node.Head(ctx)
-	return &exonodev1.HeadResponse{Head: nodeapi.HeadToProto(head)}, err
+	res := &exonodev1.HeadResponse{Head: nodeapi.HeadToProto(head)}
+	if err == nil && req.ErasedSince != nil {
+		res.Erased, res.ErasedUntil, err = s.node.ErasedOf(ctx, callerOf(ctx).Principal, req.GetErasedFrom(), req.GetErasedSince())
+	}
+	return res, err
 }
 
 // GetInclusionProof implements exonodev1connect.LedgerServiceHandler.

@@ -1845,7 +1845,7 @@ components:
             Tells errors with the same code apart: credential_missing, credential_unknown, credential_expired, not_approver,
             id_token_invalid, identity_not_accepted,
             not_requester, older_rules, event_erased, event_refused, event_sealed, node_stale, rehearsal, workspace_rate,
-            too_many_denials, epoch_lost or not_utf8. docs/API.md explains them. Later versions may add more.
+            too_many_denials, epoch_lost, resend_later, selector_gone, senders_restoring or not_utf8. docs/API.md explains them. Later versions may add more.
         message: {type: string}
         hint: {type: string, description: What to do about it.}
         field: {type: string, description: The part of the request that is wrong.}
@@ -2049,6 +2049,7 @@ components:
         sequences: {type: [array, "null"], items: {$ref: '#/components/schemas/Position'}, description: "If one can't be erased, none is."}
         rest_of: {type: [integer, "null"], format: int64, minimum: 0, description: "An erasure, or its request. It selects the entries that the erasure had to leave."}
         at_most: {type: [integer, "null"], description: "Refuse to erase more entries than this, such as the `to_erase` of the preview."}
+        remember: {type: [boolean, "null"], description: "Let an erasure with an `at_most` of 0 remember its filters. Set it if the preview had `selector_until`."}
         reason: {type: [string, "null"], description: "Up to 1,024 bytes, which the chain keeps for ever. A preview needs none."}
       additionalProperties: false
     Erasure:
@@ -2073,6 +2074,7 @@ components:
         kinds: {type: array, items: {$ref: '#/components/schemas/ErasureKind'}}
         stays: {type: array, items: {$ref: '#/components/schemas/ErasureNote'}, description: What headers keep of the events.}
         left: {type: array, items: {$ref: '#/components/schemas/ErasureNote'}, description: "The payloads that remain, and why."}
+        selector_until: {type: string, format: date-time, description: "Set in the days after a recovery. Until then, matching events that senders restore are recorded without their payloads and names."}
         reason_is_private: {type: boolean, description: The redactions have a fixed text instead of the reason.}
         erasable_names: {type: boolean, description: A policy of the chain has made actors and subjects erasable.}
         kept_names: {$ref: '#/components/schemas/Count', description: "With erasable_names, the entries whose actor or subject stays anyway."}

@@ -38,3 +38,8 @@ func (s Selection) Matches(r *chain.Record) (bool, error) {
 func NewMatcher(selection map[string]string) (nodeapi.Matcher, error) {
 	return deletion.NewMatcher(selection)
 }
+
+// NewErasureMatcher is like NewMatcher for the selection of an erasure.
+func NewErasureMatcher(selection map[string]string) (nodeapi.Matcher, error) {
+	return deletion.NewErasureMatcher(selection)
+}

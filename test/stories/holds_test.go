@@ -206,3 +206,11 @@ func TestErasingEitherPersonErasesTheSelector(t *testing.T) {
 		}
 	})
 }
+
+func TestStatusOffersASecondPerson(t *testing.T) {
+	t.Parallel()
+	sim.Test(t, func(t *sim.T) {
+		p := startProtected(t, 1, parsePolicy(t, "environment: production\nseparation: dynamic\n"))
+		erasing{p.as(olga), t}.hasProblem(health.CodePolicyGap, "one person alone can erase payloads or release a legal hold")
+	})
+}

@@ -1,9 +1,12 @@
 package stories
 
 import (
+	"context"
 	"testing"
 
 	"github.com/exonode/exonode/api"
+	"github.com/exonode/exonode/catalog"
+	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/test/sim"
 )
@@ -60,5 +63,40 @@ func TestIDOfAPermitIsForOneOperation(t *testing.T) {
 		rejected.ID = "rejected"
 		t.Must(p.decide(anna, p.waits(only(c.Authorize(t.Context(), rejected))), false))
 		refuses(t, only(c.Authorize(t.Context(), rejected)), "was rejected by anna")
+	})
+}
+
+func TestApprovedActionCanBeErased(t *testing.T) {
+	t.Parallel()
+	sim.Test(t, func(t *sim.T) {
+		p := startProtected(t, 1, parsePolicy(t, plainPolicy+"protect: [{what: app.refund, by: security, if: amount > 100}]"))
+		c := p.as(olga)
+		approvals := 0
+		for _, amount := range []string{"500", "5"} {
+			action := client.Action{
+				Workspace: "shop", Source: "till", Kind: "app.refund", Command: []string{"refund", "--to=quill"},
+				Payload: []byte(`{"amount":` + amount + `,"customer":"Zoe Quill"}`),
+				Waits: func(r client.Request) {
+					approvals++
+					t.Must(p.decide(anna, r.Sequence, true))
+				},
+			}
+			t.Must(c.Do(t.Context(), action, func(context.Context) (client.Outcome, error) { return client.Outcome{}, nil }))
+		}
+		calls := 0
+		for _, err := range c.List(t.Context(), client.ListQuery{Filter: chain.Filter{Kind: catalog.KindGovernanceCall}}) {
+			t.Must(err)
+			calls++
+		}
+		if approvals != 1 || calls != 1 {
+			t.Errorf("%d approvals and %d entries with arguments, want one of each", approvals, calls)
+		}
+		e, err := erasing{c, t}.erase(selecting("person", "Zoe Quill"))
+		t.Must(err)
+		e = erasing{c, t}.finished(e.Sequence)
+		if e.Erased != 3 || len(e.Left) > 0 {
+			t.Errorf("%d entries are erased, and %+v are left", e.Erased, e.Left)
+		}
+		hasNoTrace(t, p.voters[0].Config.DataDir, "Quill", "quill")
 	})
 }

@@ -72,6 +72,7 @@ func startProtected(t *sim.T, count int, policy *gates.Policy) *protected {
 	p := &protected{t: t, voters: t.AddCluster(count)}
 	g := *p.voters[0].Config.Cluster.Genesis
 	g.Policy = policy.Encode()
+	g.Environment = string(policy.Environment)
 	add := func(list *[]json.RawMessage, v any) {
 		b, err := json.Marshal(v)
 		t.Must(err)

@@ -215,7 +215,7 @@ func TestSendingAgainUndoesNoErasure(t *testing.T) {
 		for _, file := range s.keptFiles() {
 			text, err := os.ReadFile(file)
 			t.Must(err)
-			if strings.Contains(string(text), "erased") || strings.Contains(string(text), "changed") {
+			if strings.Contains(string(text), `"erased"`) || strings.Contains(string(text), `"changed"`) {
 				t.Errorf("%s still has an erased event", file)
 			}
 		}

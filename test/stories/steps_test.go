@@ -80,7 +80,12 @@ func sameChain(t *sim.T, a, b *sim.Node) {
 // lead makes a node the leader.
 func lead(t *sim.T, n *sim.Node) {
 	t.Helper()
-	c := clientOf(t, n)
+	leadThrough(t, clientOf(t, n), n)
+}
+
+// leadThrough is lead with a client of that node.
+func leadThrough(t *sim.T, c *client.Client, n *sim.Node) {
+	t.Helper()
 	t.Await(func() error {
 		status, err := c.Status(t.Context())
 		if err != nil || status.State == "Leader" {

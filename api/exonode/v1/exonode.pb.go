@@ -2769,7 +2769,12 @@ type HeadRequest struct {
 	// Otherwise, the error is that of WatchRequest.epoch.
 	Epoch *uint64 `protobuf:"varint,2,opt,name=epoch,proto3,oneof" json:"epoch,omitempty"`
 	// See epoch.
-	Size          uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Size uint64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	// If set, the answer lists the caller's own entries that a redaction from this
+	// sequence on has erased. Durable senders then strip their copies.
+	ErasedSince *uint64 `protobuf:"varint,4,opt,name=erased_since,json=erasedSince,proto3,oneof" json:"erased_since,omitempty"`
+	// Leaves the entries before this sequence out of that list.
+	ErasedFrom    uint64 `protobuf:"varint,5,opt,name=erased_from,json=erasedFrom,proto3" json:"erased_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2825,11 +2830,29 @@ func (x *HeadRequest) GetSize() uint64 {
 	return 0
 }
 
+func (x *HeadRequest) GetErasedSince() uint64 {
+	if x != nil && x.ErasedSince != nil {
+		return *x.ErasedSince
+	}
+	return 0
+}
+
+func (x *HeadRequest) GetErasedFrom() uint64 {
+	if x != nil {
+		return x.ErasedFrom
+	}
+	return 0
+}
+
 // HeadResponse answers a HeadRequest.
 type HeadResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The head.
-	Head          *ChainHead `protobuf:"bytes,1,opt,name=head,proto3" json:"head,omitempty"`
+	Head *ChainHead `protobuf:"bytes,1,opt,name=head,proto3" json:"head,omitempty"`
+	// See HeadRequest.erased_since.
+	Erased []uint64 `protobuf:"varint,2,rep,packed,name=erased,proto3" json:"erased,omitempty"`
+	// The erased_since for the next call. Below the head's size, more may follow.
+	ErasedUntil   uint64 `protobuf:"varint,3,opt,name=erased_until,json=erasedUntil,proto3" json:"erased_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2869,6 +2892,20 @@ func (x *HeadResponse) GetHead() *ChainHead {
 		return x.Head
 	}
 	return nil
+}
+
+func (x *HeadResponse) GetErased() []uint64 {
+	if x != nil {
+		return x.Erased
+	}
+	return nil
+}
+
+func (x *HeadResponse) GetErasedUntil() uint64 {
+	if x != nil {
+		return x.ErasedUntil
+	}
+	return 0
 }
 
 // ChainHead is the newest entry, and the tree up to it.
@@ -8215,14 +8252,20 @@ const file_exonode_v1_exonode_proto_rawDesc = "" +
 	"\x06rights\x18\x06 \x03(\tR\x06rights\x12\x1c\n" +
 	"\tundecided\x18\a \x01(\x04R\tundecided\x12\x14\n" +
 	"\x05hints\x18\b \x03(\tR\x05hints\x12%\n" +
-	"\x0esearch_version\x18\t \x01(\rR\rsearchVersion\"\x81\x01\n" +
+	"\x0esearch_version\x18\t \x01(\rR\rsearchVersion\"\xdb\x01\n" +
 	"\vHeadRequest\x129\n" +
 	"\vconsistency\x18\x01 \x01(\v2\x17.exonode.v1.ConsistencyR\vconsistency\x12\x19\n" +
 	"\x05epoch\x18\x02 \x01(\x04H\x00R\x05epoch\x88\x01\x01\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x04R\x04sizeB\b\n" +
-	"\x06_epoch\"9\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\x12&\n" +
+	"\ferased_since\x18\x04 \x01(\x04H\x01R\verasedSince\x88\x01\x01\x12\x1f\n" +
+	"\verased_from\x18\x05 \x01(\x04R\n" +
+	"erasedFromB\b\n" +
+	"\x06_epochB\x0f\n" +
+	"\r_erased_since\"t\n" +
 	"\fHeadResponse\x12)\n" +
-	"\x04head\x18\x01 \x01(\v2\x15.exonode.v1.ChainHeadR\x04head\"\x9e\x01\n" +
+	"\x04head\x18\x01 \x01(\v2\x15.exonode.v1.ChainHeadR\x04head\x12\x16\n" +
+	"\x06erased\x18\x02 \x03(\x04R\x06erased\x12!\n" +
+	"\ferased_until\x18\x03 \x01(\x04R\verasedUntil\"\x9e\x01\n" +
 	"\tChainHead\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12$\n" +

@@ -1797,8 +1797,9 @@ type AuthorizeRequest struct {
 	// The source of the event that will report it.
 	Source string `protobuf:"bytes,8,opt,name=source,proto3" json:"source,omitempty"`
 	// What is to be run, for those who approve it: a program and its arguments.
-	// What somebody approved is sealed with the permit, and can't be redacted; else the
-	// permit has args_hash alone.
+	// If the operation needs approval, command and data are recorded as arguments are,
+	// with the command as their member permit_command. Otherwise, the permit has
+	// args_hash alone.
 	Command []string `protobuf:"bytes,9,rep,name=command,proto3" json:"command,omitempty"`
 	// What is known beforehand of the data of the event that will report it: a JSON
 	// object, for those who approve it. It is kept as command is.

@@ -8,7 +8,7 @@ import (
 	"github.com/exonode/exonode/api"
 )
 
-// File describes a file of records. Its name has all fields but the size, so one rename changes them together.
+// File describes a file of records. Its name has all fields but the last two, so one rename changes them together.
 type File struct {
 	History api.History
 
@@ -18,6 +18,15 @@ type File struct {
 	// until is the time after which the file gets no more records.
 	until time.Time
 	size  int64
+	// oldest is the least Entry of its records, or 0 if that isn't known yet.
+	oldest uint64
+}
+
+// note takes a record's Entry.
+func (f *File) note(entry uint64) {
+	if entry != 0 && (f.oldest == 0 || entry < f.oldest) {
+		f.oldest = entry
+	}
 }
 
 const nameFormat = "%012d %s %d %d %d kept"

@@ -3,6 +3,7 @@ package delivered
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"time"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
@@ -13,6 +14,9 @@ type Record struct {
 	Item chain.Item
 	// Sequence is that of the newest entry about the item: its own, or its outbox.skip.
 	Sequence uint64
+	// Entry is the sequence of the event's own entry or request, and Time is when the ledger recorded that.
+	Entry uint64
+	Time  time.Time
 	// HasSkip is set if the item has an outbox.skip.
 	HasSkip bool
 	// Refused is the code of a final refusal, or "". Data then has no payload.
@@ -27,13 +31,22 @@ type Record struct {
 //	checksum  4 bytes, CRC-32 of the same
 //	sequence  8 bytes
 //	number    8 bytes
-//	has skip  1 byte
+//	flags     1 byte
+//	entry     8 bytes, if flags has hasEntry; otherwise, it is the sequence
+//	time      8 bytes of Unix nanoseconds, if flags has hasEntry
 //	queue     1 byte of length, and text
 //	refused   1 byte of length, and text
 //	data      the rest
 const (
 	frameSize = 8
 	fixedSize = 17
+	entrySize = 16
+)
+
+// The flags.
+const (
+	hasSkip = 1 << iota
+	hasEntry
 )
 
 func appendRecord(b []byte, r *Record) []byte {
@@ -41,11 +54,13 @@ func appendRecord(b []byte, r *Record) []byte {
 	b = binary.LittleEndian.AppendUint64(b, 0) // the frame
 	b = binary.LittleEndian.AppendUint64(b, r.Sequence)
 	b = binary.LittleEndian.AppendUint64(b, r.Item.Number)
-	hasSkip := byte(0)
+	flags := byte(hasEntry)
 	if r.HasSkip {
-		hasSkip = 1
+		flags |= hasSkip
 	}
-	b = append(b, hasSkip)
+	b = append(b, flags)
+	b = binary.LittleEndian.AppendUint64(b, r.Entry)
+	b = binary.LittleEndian.AppendUint64(b, uint64(r.Time.UnixNano()))
 	b = appendText(b, r.Item.Queue)
 	b = appendText(b, string(r.Refused))
 	b = append(b, r.Data...)
@@ -72,18 +87,29 @@ func parseRecords(b []byte) (records []Record, unread int) {
 		if crc32.ChecksumIEEE(body) != binary.LittleEndian.Uint32(b[4:]) {
 			break
 		}
-		queue, rest := cutText(body[fixedSize:])
-		refused, data := cutText(rest)
-		records = append(records, Record{
-			Item:     chain.Item{Queue: queue, Number: binary.LittleEndian.Uint64(body[8:])},
-			Sequence: binary.LittleEndian.Uint64(body),
-			HasSkip:  body[16] == 1,
-			Refused:  api.Code(refused),
-			Data:     data,
-		})
+		records = append(records, parseBody(body))
 		b = b[frameSize+size:]
 	}
 	return records, len(b)
+}
+
+func parseBody(body []byte) (r Record) {
+	r.Sequence = binary.LittleEndian.Uint64(body)
+	r.Item.Number = binary.LittleEndian.Uint64(body[8:])
+	flags := body[16]
+	r.HasSkip = flags&hasSkip != 0
+	r.Entry = r.Sequence
+	rest := body[fixedSize:]
+	if flags&hasEntry != 0 && len(rest) >= entrySize {
+		r.Entry = binary.LittleEndian.Uint64(rest)
+		r.Time = time.Unix(0, int64(binary.LittleEndian.Uint64(rest[8:])))
+		rest = rest[entrySize:]
+	}
+	r.Item.Queue, rest = cutText(rest)
+	refused, data := cutText(rest)
+	r.Refused = api.Code(refused)
+	r.Data = data
+	return r
 }
 
 func cutText(b []byte) (text string, rest []byte) {

@@ -118,6 +118,7 @@ func (s *Store) Add(h api.History, r *Record) {
 	before := len(s.buffer)
 	s.buffer = appendRecord(s.buffer, r)
 	s.files[len(s.files)-1].size += int64(len(s.buffer) - before)
+	s.files[len(s.files)-1].note(r.Entry)
 	if len(s.buffer) >= bufferBytes {
 		s.flush()
 	}
@@ -276,11 +277,17 @@ func (s *Store) parse(file File) (records []Record, unread int, _ error) {
 		return nil, 0, err
 	}
 	records, unread = parseRecords(data)
+	for i := range records {
+		if records[i].Time.IsZero() {
+			records[i].Time = file.until
+		}
+	}
 	return records, unread, nil
 }
 
 // Reassign moves a file to the current history, which shares the file's records below a sequence. The file's other
-// records become void, so the caller must have stored and synced them anew. A crash may undo the move, which only repeats the work.
+// records become void and are deleted, so the caller must have stored and synced them anew. A crash may undo the move,
+// which only repeats the work.
 func (s *Store) Reassign(file File, shared uint64, current api.History) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -295,7 +302,7 @@ func (s *Store) Reassign(file File, shared uint64, current api.History) error {
 		return err
 	}
 	s.files[at] = reassigned
-	return nil
+	return s.rewrite(at, nil, nil)
 }
 
 // Remove removes a file that Files has returned.

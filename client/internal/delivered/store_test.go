@@ -1,6 +1,8 @@
 package delivered_test
 
 import (
+	"encoding/binary"
+	"hash/crc32"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -33,7 +35,7 @@ func open(t *testing.T, dir string, limits delivered.Limits) *delivered.Store {
 var roomy = delivered.Limits{Age: time.Minute, Bytes: 1 << 20}
 
 func record(sequence uint64) *delivered.Record {
-	return &delivered.Record{Item: chain.Item{Queue: "q", Number: sequence}, Sequence: sequence, HasSkip: true, Refused: api.Conflict, Data: make([]byte, 100)}
+	return &delivered.Record{Item: chain.Item{Queue: "q", Number: sequence}, Sequence: sequence, Entry: sequence, Time: time.Unix(7, 0), HasSkip: true, Refused: api.Conflict, Data: make([]byte, 100)}
 }
 
 func sequences(t *testing.T, f *delivered.Store, h api.History) (all []uint64) {
@@ -115,4 +117,23 @@ func TestUnconfirmedRecordsStayLonger(t *testing.T) {
 			t.Errorf("after a week: %v", f.Histories())
 		}
 	})
+}
+
+// TestRecordWithoutItsEntry reads the form that 0.5.0 wrote.
+func TestRecordWithoutItsEntry(t *testing.T) {
+	dir := t.TempDir()
+	f := open(t, dir, roomy)
+	f.Add(first, record(1))
+	f.Close()
+	paths, _ := filepath.Glob(filepath.Join(dir, "*"))
+	body := []byte("\x09\x00\x00\x00\x00\x00\x00\x00" + "\x02\x00\x00\x00\x00\x00\x00\x00" + "\x01" + "\x01q" + "\x00" + "event")
+	frame := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(nil, uint32(len(body))), crc32.ChecksumIEEE(body))
+	if err := os.WriteFile(paths[0], append(frame, body...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got, _, err := open(t, dir, roomy).Newest()
+	want := delivered.Record{Item: chain.Item{Queue: "q", Number: 2}, Sequence: 9, Entry: 9, Time: got.Time, HasSkip: true, Data: []byte("event")}
+	if err != nil || got.Time.IsZero() || !reflect.DeepEqual(got, want) {
+		t.Errorf("the record is %+v, %v", got, err)
+	}
 }

@@ -98,14 +98,10 @@ func (q *Queue) write(b *batch) ([]ref, error) {
 	unsynced := q.unsynced
 	q.mu.Unlock()
 	if active.size >= q.options.SegmentBytes && active.last >= active.first {
-		next, err := q.createSegment(active.last+1, acked)
-		if err != nil {
-			return nil, q.broken(err)
+		var err error
+		if active, err = q.beginSegment(active, acked); err != nil {
+			return nil, err
 		}
-		q.mu.Lock()
-		q.segments = append(q.segments, next)
-		q.mu.Unlock()
-		active = next
 	}
 	text := make([]byte, 0, batchHeader+b.size)
 	text = appendBatchHeader(text, active.salt, uint32(b.size), b.first, acked, uint32(len(b.items)))
@@ -127,6 +123,18 @@ func (q *Queue) write(b *batch) ([]ref, error) {
 	q.mu.Unlock()
 	q.durableAck = acked
 	return refs, nil
+}
+
+// beginSegment adds a segment after the active one, and returns it. An error breaks the queue. writing is held.
+func (q *Queue) beginSegment(active *segment, acked uint64) (*segment, error) {
+	next, err := q.createSegment(active.last+1, acked)
+	if err != nil {
+		return nil, q.broken(err)
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.segments = append(q.segments, next)
+	return next, nil
 }
 
 // createSegment creates a segment for items from first on. The file and its name are synced before any

@@ -214,6 +214,24 @@ func (q *Queue) Ack(upTo uint64) error {
 	return q.compact()
 }
 
+// Shed deletes the bytes of the acknowledged items. Those that share a file with a waiting item go once that is acknowledged.
+func (q *Queue) Shed() error {
+	q.writing <- struct{}{}
+	defer func() { <-q.writing }()
+	q.mu.Lock()
+	active := q.segments[len(q.segments)-1]
+	acked := q.acked
+	err := q.err
+	q.mu.Unlock()
+	if err == nil && active.first <= acked {
+		_, err = q.beginSegment(active, acked)
+	}
+	if err != nil {
+		return err
+	}
+	return q.compact()
+}
+
 // Len returns the number of waiting items.
 func (q *Queue) Len() int {
 	q.mu.Lock()

@@ -143,6 +143,12 @@ func (b Backups) text(deleted time.Time) string {
 	return strings.TrimSpace(unknown + string(b.Obstacle))
 }
 
+// SelectorText says until when an erasure's selector is remembered, and why.
+func SelectorText(until time.Time) string {
+	return "The ledger keeps the search terms, encrypted, until " + until.UTC().Format(dateFormat) +
+		". If a sender restores a matching event that a recovery has lost, it is recorded without its payload and names."
+}
+
 func pending(summary string) *api.ErasureVerdict {
 	return &api.ErasureVerdict{Outcome: api.OutcomePending, Title: "Pending", Summary: summary}
 }
@@ -153,14 +159,19 @@ func finished(e *api.Erasure) *api.ErasureVerdict {
 		which = plural.Grouped(e.Erased) + " of " + which
 	}
 	summary := "The payloads of " + which + " are erased from every node."
-	switch e.Erased {
-	case 0:
+	switch {
+	case e.Entries == 0 && !e.SelectorUntil.IsZero():
+		summary = "The ledger had no matching entry."
+	case e.Erased == 0:
 		summary = "Nothing could be erased."
-	case 1:
+	case e.Erased == 1:
 		summary = "The payload of " + which + " is erased from every node."
 	}
 	if e.Later > 0 && !e.Redacted.IsZero() {
 		summary += fmt.Sprintf(" This erasure ran on %s. A later request erased %s of the entries.", e.Redacted.Format(dateFormat), plural.Grouped(e.Later))
+	}
+	if !e.SelectorUntil.IsZero() {
+		summary += " " + SelectorText(e.SelectorUntil)
 	}
 	if len(e.Remainders) > 0 {
 		return &api.ErasureVerdict{Outcome: api.OutcomeSomethingLeft, Title: "Done, with something left", Summary: summary}

@@ -9,6 +9,7 @@ import (
 	"crypto/cipher"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/zeebo/blake3"
 
@@ -62,32 +63,42 @@ func Seal(selection map[string]string, from uint64, anchors []*chain.Entry) (*Se
 	for _, e := range anchors {
 		s.Anchors = append(s.Anchors, e.Header.Sequence)
 	}
+	var err error
+	s.Box, err = Encrypt(keyOf(anchors), selection)
+	return s, err
+}
+
+// open decrypts the selection. It fails if the payload of an anchor is gone.
+func (s *Sealed) open(anchors []*chain.Entry) (map[string]string, error) {
+	return Decrypt(keyOf(anchors), s.Box)
+}
+
+// Encrypt returns a nonce, followed by the encrypted selection. Equal arguments give an equal result.
+func Encrypt(key []byte, selection map[string]string) (box []byte, _ error) {
 	plain, err := json.Marshal(selection)
 	if err != nil {
 		return nil, err
 	}
 	plain = append(plain, bytes.Repeat([]byte(" "), padTo-len(plain)%padTo)...)
-	key := keyOf(anchors)
 	aead, err := newCipher(key)
 	if err != nil {
 		return nil, err
 	}
 	nonce := make([]byte, nonceSize)
-	blake3.DeriveKey(contextNonce, append(key, plain...), nonce)
-	s.Box = aead.Seal(nonce, nonce, plain, nil)
-	return s, nil
+	blake3.DeriveKey(contextNonce, slices.Concat(key, plain), nonce)
+	return aead.Seal(nonce, nonce, plain, nil), nil
 }
 
-// open decrypts the selection. It fails if the payload of an anchor is gone.
-func (s *Sealed) open(anchors []*chain.Entry) (selection map[string]string, _ error) {
-	if len(s.Box) < nonceSize {
-		return nil, fmt.Errorf("the selector has only %d bytes", len(s.Box))
+// Decrypt reverses Encrypt.
+func Decrypt(key, box []byte) (selection map[string]string, _ error) {
+	if len(box) < nonceSize {
+		return nil, fmt.Errorf("the selector has only %d bytes", len(box))
 	}
-	aead, err := newCipher(keyOf(anchors))
+	aead, err := newCipher(key)
 	if err != nil {
 		return nil, err
 	}
-	plain, err := aead.Open(nil, s.Box[:nonceSize], s.Box[nonceSize:], nil)
+	plain, err := aead.Open(nil, box[:nonceSize], box[nonceSize:], nil)
 	if err != nil {
 		return nil, err
 	}

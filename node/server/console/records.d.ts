@@ -166,6 +166,7 @@ type Erasure = {
 	kept_names?: number;
 	first_erased?: number;
 	last_redaction?: number;
+	selector_until?: string;
 };
 
 type PeriodChange = { what: string; for?: string; remove?: boolean };

@@ -130,6 +130,14 @@ export function prospect(e, choices) {
 				h("p", null, h("b", null, whose), ` (${plural(other_subjects, "other subject")}).`, examples),
 				choices,
 			),
+		e.selector_until &&
+			h(
+				"p",
+				null,
+				"The ledger keeps the search terms, encrypted, until ",
+				time(e.selector_until),
+				". If a sender restores a matching event that a recovery has lost, it is recorded without its payload and names.",
+			),
 		remainders(e),
 		points("Without this erasure", (e.retained ?? []).map(noteText)),
 	];

@@ -16,6 +16,9 @@ import (
 // erasuresPerPage is the length of a list of erasures.
 const erasuresPerPage = 25
 
+// maxSearches limits how often an erasure searches if senders restore events meanwhile.
+const maxSearches = 3
+
 // repeatsName is the warning for a reason that has a name from the entries.
 const repeatsName = "a name from the entries is in the reason, which the chain keeps for ever; use a ticket's number instead"
 
@@ -24,7 +27,12 @@ func (s *Service) Erase(ctx context.Context, req api.ErasureRequest) (api.Erasur
 	if err := query.RequiredReason(req.Reason); err != nil {
 		return api.Erasure{}, err
 	}
-	return s.erase(ctx, req, false)
+	for attempt := 1; ; attempt++ {
+		e, err := s.erase(ctx, req, false)
+		if api.ReasonOf(err) != api.SendersRestoring || attempt == maxSearches {
+			return e, err
+		}
+	}
 }
 
 // PreviewErasure says what Erase would do. This package selects the entries, and the Eraser counts what would become of them.
@@ -41,6 +49,7 @@ func (s *Service) erase(ctx context.Context, req api.ErasureRequest, preview boo
 			return api.Erasure{}, err
 		}
 		targets.AtMost = req.AtMost
+		targets.Remember = req.Remember
 		warning = erasurereport.NameWarning(req.Selection, "", req.Reason)
 		targets.InReason = erasurereport.NewReason(req.Reason).HasSearched(req.Selection) ||
 			s.Reader.RepeatsName(ctx, req.Reason, slices.Values(targets.Sequences))

@@ -40,7 +40,8 @@ func (s *Service) targets(ctx context.Context, req *api.ErasureRequest) (t nodea
 		return t, err
 	}
 	t.Names = erasurereport.SearchedNames(req.Selection)
-	t.OthersUnchosen = sought.Filter.Others == "" && sought.Filter.Subject == ""
+	t.Selected = nodeapi.Selected{Filters: req.Selection, From: within.From, To: within.To}
+	t.OthersUnchosen = othersUnchosen(&sought.Filter)
 	err = s.addRelated(ctx, req.Selection, within, &t)
 	return t, err
 }
@@ -122,10 +123,18 @@ func (t *targetSet) noteSubject(r *chain.Record) error {
 	if err != nil {
 		return nodeapi.StoreError(err)
 	}
-	if subject := erasurereport.Subject(&h); subject != "" && subject != t.actor {
+	if subject := otherSubject(&h, t.actor); subject != "" {
 		t.others[r.Sequence] = subject
 	}
 	return nil
+}
+
+// otherSubject returns an entry's subject, unless that is its actor.
+func otherSubject(h *chain.Header, actor string) string {
+	if subject := erasurereport.Subject(h); subject != actor {
+		return subject
+	}
+	return ""
 }
 
 // finish sorts the findings, and makes each entry count once. Acts and calls are examined twice.

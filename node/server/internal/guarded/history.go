@@ -1,7 +1,6 @@
 package guarded
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -111,7 +110,10 @@ func (g *Reader) describeBreak(ctx context.Context, start, end uint64) (c extrac
 		}
 	}
 	var err error
-	c.Time, err = g.continuedAt(ctx, first.Epoch, start, end)
+	continued, err := nodeapi.ContinuedAt(ctx, g.node.Scan, first.Epoch, start, end)
+	if continued != 0 {
+		c.Time = entryjson.Time(continued)
+	}
 	return c, err
 }
 
@@ -132,23 +134,6 @@ func (g *Reader) standbySurvived(ctx context.Context, recovery uint64) (bool, er
 		survived := slices.ContainsFunc(after.Voters, func(voter server) bool { return voter.Address == s.Address })
 		return survived && standby.Marked(s.ID)
 	}), nil
-}
-
-// continuedAt returns the time of the first recorded checkpoint of an epoch, or "". Earlier entries may have times from
-// before the break: a recovery has no time of its own, and carries the last events into its epoch.
-func (g *Reader) continuedAt(ctx context.Context, epoch, start, end uint64) (string, error) {
-	checkpoints := chain.Filter{Workspace: catalog.SystemWorkspace, Kind: catalog.KindChainCheckpoint}
-	originEnd := fmt.Appendf(nil, `/%d\n`, epoch) // as JSON has it
-	for r, err := range g.node.Scan(ctx, checkpoints, start, end, false) {
-		if err != nil {
-			return "", err
-		}
-		if bytes.Contains(r.Envelope, originEnd) {
-			h, err := chain.DecodeHeader(r.Header)
-			return entryjson.Time(h.Time), err
-		}
-	}
-	return "", nil
 }
 
 // firstRecord returns the first result of a scan.

@@ -42,6 +42,9 @@ const (
 	nearMissHint = "near"
 )
 
+// IsAboutOther reports whether a finding is a match of the filter person whose subject is someone or something else.
+func IsAboutOther(f facts.Finding) bool { return f == aboutOther }
+
 // personIn checks the filters person and others. It returns nil if there is no person.
 func personIn(f *chain.Filter) (*spelling.Person, error) {
 	switch {

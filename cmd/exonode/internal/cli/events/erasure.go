@@ -49,14 +49,15 @@ func (x erasing) erase(ctx context.Context, r api.ErasureRequest, search client.
 	if dryRun {
 		return x.Show(preview, preview.print)
 	}
-	if e.ToErase == 0 {
+	r.Remember = !e.SelectorUntil.IsZero()
+	if e.ToErase == 0 && !r.Remember {
 		x.NoteDoubts(e.Undecided, e.Hints)
 	} else {
 		_, _ = io.WriteString(x.Stderr, cli.Render(preview.print))
 		if e.Search.Others > 0 && r.Selection["others"] == "" && r.Selection["subject"] == "" {
 			return cli.Misuse(cli.CodeUsage, othersAdvice, errors.New(api.OthersUnchosen(e.Search).Message))
 		}
-		if err := x.Confirm(yes, "Permanently delete the payloads of %s?", plural.Long(e.ToErase, "entry")); err != nil {
+		if err := x.Confirm(yes, "Permanently delete the payloads of %s?", erasedByPreview(&e)); err != nil {
 			return err
 		}
 	}
@@ -74,6 +75,19 @@ func (x erasing) erase(ctx context.Context, r api.ErasureRequest, search client.
 		return err
 	}
 	return x.finish(ctx, e, r)
+}
+
+// erasedByPreview names what a person confirms.
+func erasedByPreview(e *api.Erasure) string {
+	const restored = "the matching events that senders restore"
+	entries := plural.Long(e.ToErase, "entry")
+	switch {
+	case e.SelectorUntil.IsZero():
+		return entries
+	case e.ToErase == 0:
+		return restored
+	}
+	return entries + ", and of " + restored
 }
 
 func (x erasing) get(ctx context.Context, seq uint64) (api.Erasure, error) {
@@ -107,6 +121,9 @@ func (x erasing) finish(ctx context.Context, e api.Erasure, asked api.ErasureReq
 		}
 		v.Complete = v.Complete && len(e.Left) == 0
 		v.fitTimesTo(v.Erasure.Verdict)
+	}
+	if e.State == api.ErasureDone && e.Entries == 0 { // it only remembers its selector
+		v.Complete = true
 	}
 	if x.confirmation != "" {
 		if err := x.saveConfirmation(ctx, e.Number()); err != nil {

@@ -92,6 +92,9 @@ func (v *erasureView) print(p *cli.Page) {
 }
 
 func printPreview(p *cli.Page, e *api.Erasure) {
+	if !e.SelectorUntil.IsZero() {
+		p.Printf("%s\n", erasurereport.SelectorText(e.SelectorUntil))
+	}
 	if e.Entries == 0 {
 		p.Printf("no event matches; check the filters with `exonode list`\n")
 		printList(p, "left out", remainderLines(e.Remainders))

@@ -37,7 +37,8 @@ async function preview(dialog, { selection, rest_of, reason }) {
 	}
 	const again = (/** @type {Record<string, string>} */ changed) => preview(dialog, { selection: changed, reason });
 	const missed = [...doubts(e), selection && nearMisses(dialog, selection, e.near_misses, again)];
-	if (e.entries === 0) {
+	const remember = Boolean(e.selector_until);
+	if (e.entries === 0 && !remember) {
 		return fill(
 			dialog,
 			chosen,
@@ -53,7 +54,7 @@ async function preview(dialog, { selection, rest_of, reason }) {
 
 	/** @param {string} reason */
 	async function run(reason) {
-		const started = await post("/v1/erasures", { selection: pinned, rest_of, at_most: e.to_erase, reason }, dialog.signal);
+		const started = await post("/v1/erasures", { selection: pinned, rest_of, at_most: e.to_erase, remember, reason }, dialog.signal);
 		return followErasure(started, dialog.signal);
 	}
 
@@ -93,10 +94,10 @@ async function preview(dialog, { selection, rest_of, reason }) {
 			particulars(e),
 		),
 		undecided && h("p", null, "First choose what becomes of the entries about someone or something else."),
-		e.to_erase > 0 &&
+		(e.to_erase > 0 || remember) &&
 			!undecided &&
 			confirmation(dialog, {
-				verb: `Erase ${plural(e.to_erase, "payload")}`,
+				verb: e.to_erase > 0 ? `Erase ${plural(e.to_erase, "payload")}` : "Erase what senders restore",
 				deletes: true,
 				reason,
 				check,
