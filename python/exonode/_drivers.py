@@ -26,7 +26,13 @@ _WANTED = "want the database's URL, SQLAlchemy's engine, Django's connection, or
 
 
 def is_from(package: str, thing: object) -> bool:
-    return any(base.__module__.partition(".")[0] == package for base in type(thing).__mro__)
+    of: type = type(thing)
+    return package in _packages_of(of)
+
+
+@functools.lru_cache(maxsize=128)
+def _packages_of(of: type) -> frozenset[str]:
+    return frozenset(base.__module__.partition(".")[0] for base in of.__mro__)
 
 
 def in_percent_style(statement: str, values: Sequence[Value]) -> tuple[str, list[Value]]:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from ._database import Database
-from ._drivers import quoted
+from ._drivers import quoted, sql_state
 from ._errors import SettingsError
+
+_NOT_PERMITTED = "42501"  # an SQLSTATE. A role that can't read the catalog must still deliver.
 
 # The policies under which the current role reads the table $1. The role 0 is PUBLIC.
 _POLICIES = """SELECT polpermissive AS permissive, pg_get_expr(polqual, polrelid) = 'true' AS passes_all FROM pg_policy
@@ -22,7 +24,12 @@ _OTHER_SCHEMA = """SELECT relnamespace::regnamespace::text FROM pg_class WHERE r
 
 def why_hidden(database: Database, table: str) -> SettingsError | None:
     """Returns the error to report, or None if the connections see every event."""
-    problem = _row_security(database, table) or _row_security(database, table + "_kept") or _other_schema(database, table)
+    try:
+        problem = _row_security(database, table) or _row_security(database, table + "_kept") or _other_schema(database, table)
+    except Exception as error:
+        if sql_state(error) != _NOT_PERMITTED:
+            raise
+        problem = f"the outbox can't check that it sees all events ({error}): grant that right"
     if not problem:
         return None
     return SettingsError(f"{problem}; if every event has a drainer that sees it, set allow_hidden instead")

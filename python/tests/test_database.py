@@ -47,6 +47,12 @@ class HiddenRows(Case):
             self.db.execute(f"DROP POLICY p1 ON {table}")
             self.assertEqual(outbox.backlog().waiting, 0)
 
+    def test_delivery_outlasts_a_check_that_isnt_permitted(self) -> None:
+        self.db.execute("REVOKE SELECT ON pg_policy FROM public")
+        self.add(self.ledger, 1)
+        self.assertRaisesRegex(exonode.SettingsError, "can't check", self.ledger.drain, exonode.PostgresOutbox(self.limited))
+        self.assertEqual(recorded(self.ledger), ["1"])
+
     def test_a_schema_per_tenant(self) -> None:
         self.db.execute(f"CREATE SCHEMA acme; SET search_path = acme; {self.outbox.schema}")
         self.add(self.ledger, "stranded")
