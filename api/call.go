@@ -52,6 +52,8 @@ const (
 const (
 	CallContext = "call_context"
 	CallOutcome = "call_outcome"
+	// PermitCommand has the command of an action that needs approval, as a list of words.
+	PermitCommand = "permit_command"
 )
 
 // CallPermit is the answer to a call that may run.

@@ -64,8 +64,8 @@ func readValue(d *json.Decoder) (any, error) {
 }
 
 // reserved returns an error if a field has one of the members that the cluster adds.
-func (o object) reserved(field string) error {
-	for _, name := range []string{api.CallContext, api.CallOutcome} {
+func (o object) reserved(field string, further ...string) error {
+	for _, name := range append(further, api.CallContext, api.CallOutcome) {
 		if _, has := o.members[name]; has {
 			return &api.Error{Code: api.BadField, Field: field, Message: fmt.Sprintf("%s has the member %s, which the cluster sets", field, name), Hint: "use another name"}
 		}

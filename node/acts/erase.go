@@ -39,6 +39,10 @@ func (a *Acts) plan(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targe
 	if err != nil {
 		return nil, err
 	}
+	remember, err := a.planSelector(ctx, &of)
+	if err != nil {
+		return nil, err
+	}
 	s, err := a.survey(ctx, view, of, a.policyCheck(view, caller, reason).freeFunc())
 	if err != nil {
 		return nil, err
@@ -47,9 +51,7 @@ func (a *Acts) plan(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targe
 	if err != nil {
 		return nil, err
 	}
-	if err := a.planSelector(ctx, s, of); err != nil {
-		return nil, err
-	}
+	s.noteSelector(remember)
 	repeated := s.Erased > 0 && len(s.free) == 0
 	if repeated && s.ErasableNames && of.ByName { // the entries that no longer match may be the last to leave the disks
 		s.LastRedaction, err = a.newestRedaction(ctx, s.LastRedaction)
@@ -86,6 +88,12 @@ func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targ
 		return s.Erasure, nil
 	case s.obstacle != nil:
 		return api.Erasure{}, a.refuse(caller, catalog.ChainErase{}, "", obstacleError(s.obstacle))
+	case s.remember != nil && s.remember.Repeats != nil:
+		earlier := s.remember.Repeats
+		if earlier.Pending {
+			return api.Erasure{}, redactionsWait([]uint64{earlier.Sequence})
+		}
+		return a.Erasure(ctx, earlier.Sequence)
 	}
 	return api.Erasure{}, &api.Error{
 		Code: api.NotFound, Field: "selection", Message: "no event matches the selection, so nothing was erased",

@@ -64,17 +64,24 @@ func (a *Acts) oldestHold(ctx context.Context, view *fsm.View, e *chain.Entry) (
 	return oldest, nil
 }
 
-// planSelector finds out what a surveyed erasure must remember.
-func (a *Acts) planSelector(ctx context.Context, s *survey, of nodeapi.Targets) (err error) {
-	s.remember, err = a.resent.Plan(ctx, of.Selected)
-	if err != nil || s.remember == nil {
-		return err
+// planSelector finds out what an erasure must remember. If that has a selection, it adds the matches that have arrived since
+// the caller's preview to those that the erasure leaves: a sender may have restored them.
+func (a *Acts) planSelector(ctx context.Context, of *nodeapi.Targets) (*resent.Plan, error) {
+	plan, err := a.resent.Plan(ctx, of.Selected)
+	if err != nil || plan == nil || plan.Selection == nil || of.Selected.Later == nil {
+		return plan, err
 	}
+	of.Related, err = of.Selected.Later(ctx)
+	return plan, err
+}
+
+// noteSelector says whether the surveyed erasure would remember a selector.
+func (s *survey) noteSelector(plan *resent.Plan) {
+	s.remember = plan
 	allStay := len(s.free) == 0 && s.Erased == 0 && s.obstacle != nil // the erasure is refused
-	if len(s.free) > 0 || !s.remember.Repeated && !allStay {
-		s.SelectorUntil = s.remember.Selector.Until
+	if plan != nil && (len(s.free) > 0 || plan.Repeats == nil && !allStay) {
+		s.SelectorUntil = plan.Selector.Until
 	}
-	return nil
 }
 
 // addSelector adds what an erasure must remember to its payload. searched is the chain's size at its search.

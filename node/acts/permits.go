@@ -57,16 +57,8 @@ func (a *Acts) Authorize(ctx context.Context, caller nodeapi.Caller, q nodeapi.A
 		return a.authorized(ctx, slot, q)
 	}
 	if q.Arguments == nil && hasContent(&q) {
-		view, err := a.current(ctx)
-		if err != nil {
+		if q.Arguments, err = a.argumentsIfWaiting(ctx, caller, key.ID, &permit, &q); err != nil {
 			return ack, 0, err
-		}
-		p := permitProposal(caller, key.ID, &permit, q.Effect, nil)
-		if v := view.Evaluate(&p, a.cfg.Clock().UnixNano()); v != nil && v.Decision == chain.Escalate {
-			// An approved permit is permanent. Any other permit, and a denial, keep nothing of the command and data.
-			if q.Arguments, err = contentOf(&q); err != nil {
-				return ack, 0, err
-			}
 		}
 	}
 	if q.Arguments == nil {
@@ -87,14 +79,36 @@ func (a *Acts) Authorize(ctx context.Context, caller nodeapi.Caller, q nodeapi.A
 // hasContent reports whether an Authorization has a command or data.
 func hasContent(q *nodeapi.Authorization) bool { return len(q.Command) > 0 || q.Data != "" }
 
+// argumentsIfWaiting returns contentOf if a permit needs approval, and otherwise nil. An approved permit is permanent,
+// whereas any other permit, and a denial, keep nothing of the command and data.
+func (a *Acts) argumentsIfWaiting(ctx context.Context, caller nodeapi.Caller, id string, permit *catalog.GovernancePermit, q *nodeapi.Authorization) ([]byte, error) {
+	view, err := a.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	waits := func(arguments []byte) bool {
+		p := permitProposal(caller, id, permit, q.Effect, arguments)
+		v := view.Evaluate(&p, a.cfg.Clock().UnixNano())
+		return v != nil && v.Decision == chain.Escalate
+	}
+	if !waits(nil) {
+		return nil, nil
+	}
+	arguments, err := contentOf(q)
+	if err != nil || !waits(arguments) { // a condition that can't be decided without data must still apply
+		return nil, err
+	}
+	return arguments, nil
+}
+
 // contentOf returns the command and data of an Authorization as the arguments of a call. Conditions read the same
 // members as they do in the data.
 func contentOf(q *nodeapi.Authorization) ([]byte, error) {
 	data, err := readObject("data", []byte(q.Data))
-	if err != nil || len(q.Command) == 0 {
+	if err = cmp.Or(err, data.reserved("data", api.PermitCommand)); err != nil || len(q.Command) == 0 {
 		return data.text, err
 	}
-	command, err := json.Marshal(map[string][]string{"permit_command": q.Command})
+	command, err := json.Marshal(map[string][]string{api.PermitCommand: q.Command})
 	return joined(command, data.text), err
 }
 

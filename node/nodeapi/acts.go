@@ -132,6 +132,8 @@ type Targets struct {
 type Selected struct {
 	Filters  map[string]string
 	From, To uint64
+	// Later finds the matches from To on. It is nil if there can be none, or if Targets.Related has them.
+	Later func(context.Context) ([]uint64, error)
 }
 
 // Losses is a node that records losses.

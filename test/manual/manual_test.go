@@ -27,6 +27,7 @@ var binary = flag.String("binary", "", "the exonode `program`; without it, no pa
 var runElsewhere = map[string]string{
 	"break-a-cluster.md":   "e2e/walk_test.go",
 	"cloudevents.md":       "integrations/senders_test.go",
+	"django.md":            "../python/tests/test_django.py",
 	"forward.md":           "integrations/forward_recipes_test.go",
 	"import.md":            "integrations/import_recipes_test.go",
 	"java.md":              "openapi/java.sh",

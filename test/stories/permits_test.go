@@ -100,3 +100,12 @@ func TestApprovedActionCanBeErased(t *testing.T) {
 		hasNoTrace(t, p.voters[0].Config.DataDir, "Quill", "quill")
 	})
 }
+
+// TestActionWithoutDataStillWaits has a condition that can't be decided without data, and would be false with any.
+func TestActionWithoutDataStillWaits(t *testing.T) {
+	t.Parallel()
+	sim.Test(t, func(t *sim.T) {
+		p := startProtected(t, 1, parsePolicy(t, plainPolicy+"protect: [{what: app.pay, by: security, if: has(danger)}]"))
+		p.waits(only(p.as(olga).Authorize(t.Context(), client.Action{Source: "till", Kind: "app.pay", Command: []string{"pay"}})))
+	})
+}

@@ -174,6 +174,9 @@ func TestResentEventWaitsForItsErasuresApproval(t *testing.T) {
 		}
 		approved := c.cluster.waits(only(c.officer.erase(selecting("person", "patient/1"))))
 		rejected := c.cluster.waits(only(c.officer.erase(selecting("person", "patient/2"))))
+		if again := c.cluster.waits(only(c.officer.erase(selecting("person", "patient/1")))); again != approved {
+			t.Errorf("the same erasure waits for request %d, and then for %d", approved, again)
+		}
 
 		c.comeBack()
 		c.deliver(visit("new", "patient/1"))
@@ -184,7 +187,7 @@ func TestResentEventWaitsForItsErasuresApproval(t *testing.T) {
 		c.comeBack()
 		pass(t, 20*time.Second)
 		c.shows("approved=bare rejected=whole new=whole")
-		if v := c.officer.finished(approved).Verdict; v.Outcome != api.OutcomeDone || !strings.Contains(v.Summary, "no matching entry") {
+		if v := c.officer.finished(approved).Verdict; v.Outcome != api.OutcomeDone || !strings.Contains(v.Summary, "no entry to erase") {
 			t.Errorf("the verdict is %+v", v)
 		}
 		if len(c.refused) > 0 {
@@ -327,6 +330,43 @@ func TestResentEventWaitsForItsKind(t *testing.T) {
 		c.shows("note=whole")
 		if _, err := os.Stat(filepath.Join(c.dir, "waiting")); err == nil || len(c.refused) > 0 {
 			t.Errorf("the folder of waiting events remains, or the sender gave up %v", c.refused)
+		}
+	})
+}
+
+func TestEveryFilterReachesResentEvents(t *testing.T) {
+	inClinic(t, lastingPolicy+"protect: [{what: app.refund, by: security, if: amount > 100}]\n", func(t *sim.T, c *clinic) {
+		cause, err := c.officer.Append(t.Context(), visit("cause", "patient/0"))
+		t.Must(err)
+		disk := c.snapshot()
+		caused := visit("caused", "patient/1")
+		caused.Causes = []uint64{cause.Sequence}
+		gated := visit("gated", "patient/2")
+		gated.Kind = "app.refund"
+		gated.Payload = []byte(`{"amount":5}`)
+		c.deliver(caused, gated, visit("other", "patient/3"))
+		c.lose(disk)
+		t.Must(only(c.officer.erase(selecting("cause", fmt.Sprint(cause.Sequence)))))
+		t.Must(only(c.officer.erase(selecting("workspace", "north", "verdict", "permit"))))
+		c.comeBack()
+		c.shows("cause=whole caused=bare gated=bare other=whole")
+	})
+}
+
+func TestVerdictCountsAnEventThatReturnedAfterThePreview(t *testing.T) {
+	inClinic(t, lastingPolicy, func(t *sim.T, c *clinic) {
+		disk := c.snapshot()
+		c.deliver(visit("lost", "patient/1"))
+		c.lose(disk)
+		request := selecting("text", "secret-lost")
+		preview, err := c.officer.PreviewErasure(t.Context(), request)
+		t.Must(err)
+		c.comeBack()
+		request.Selection["to"] = fmt.Sprint(preview.Size)
+		e, err := c.officer.erase(request)
+		t.Must(err)
+		if e = c.officer.finished(e.Sequence); e.Verdict.Outcome != api.OutcomeSomethingLeft || remainder(e, "omitted").Count != 1 {
+			t.Errorf("the verdict is %+v, with %+v", e.Verdict, e.Remainders)
 		}
 	})
 }

@@ -161,7 +161,7 @@ func finished(e *api.Erasure) *api.ErasureVerdict {
 	summary := "The payloads of " + which + " are erased from every node."
 	switch {
 	case e.Entries == 0 && !e.SelectorUntil.IsZero():
-		summary = "The ledger had no matching entry."
+		summary = "The search found no entry to erase."
 	case e.Erased == 0:
 		summary = "Nothing could be erased."
 	case e.Erased == 1:

@@ -20,6 +20,8 @@ type Selector struct {
 	Epoch uint64 `json:"epoch"`
 	// Workspace is the selection's, or "".
 	Workspace string `json:"workspace,omitempty"`
+	// Filters has the names of the filters in Box, for approvers.
+	Filters []string `json:"filters,omitempty"`
 	// Until is when the members delete the key to Box. Both are absent if the erasure came after that time.
 	Until time.Time `json:"until,omitzero"`
 	// Box is a nonce, followed by the encrypted selection.

@@ -62,8 +62,8 @@ type Plan struct {
 	Selection map[string]string
 	// Recovery is the sequence of the newest chain.recover.
 	Recovery uint64
-	// Repeated is set if an erasure or a pending request already remembers the same.
-	Repeated bool
+	// Repeats is an erasure or a pending request that already remembers the same, or nil.
+	Repeats *Erasure
 }
 
 // Plan returns what an erasure with some filters must remember, or nil if no lost entry can have been among its targets.
@@ -84,9 +84,12 @@ func (c *Config) Plan(ctx context.Context, of nodeapi.Selected) (*Plan, error) {
 	plan.Selector.Until = until
 	plan.Selection = maps.Clone(of.Filters)
 	delete(plan.Selection, "to") // clients set it to the size of their preview
+	plan.Selector.Filters = slices.Sorted(maps.Keys(plan.Selection))
 	erasures, err := c.Erasures(ctx, c.Chain.View(), r.sequence)
-	plan.Repeated = slices.ContainsFunc(erasures, func(e Erasure) bool {
-		return e.Selector.Epoch == epoch && maps.Equal(c.Keys.open(e.Selector), plan.Selection)
-	})
+	for _, e := range erasures {
+		if e.Selector.Epoch == epoch && maps.Equal(c.Keys.open(e.Selector), plan.Selection) {
+			plan.Repeats = &e
+		}
+	}
 	return plan, err
 }

@@ -149,14 +149,18 @@ func (s *Screen) isRemembered(selector *Selector) bool {
 // entryOf returns the entry that an event would have at some place and time. Filters and holds apply only to entries.
 func (s *Screen) entryOf(p *fsm.Proposal, sequence uint64, at time.Time) (*chain.Entry, error) {
 	event := p.Event
-	event.Causes = nil // they may lie beyond that place
-	event.DeclaredEffect = nil
+	event.Causes = slices.DeleteFunc(slices.Clone(event.Causes), func(cause uint64) bool { return cause >= sequence })
+	verdict := s.view.Evaluate(p, at.UnixNano())
+	if verdict == nil || verdict.Decision != chain.Permit && verdict.Decision != chain.Warn {
+		verdict = nil
+		event.DeclaredEffect = nil
+	}
 	previous := s.view.Head()
 	previous.Size = sequence
 	previous.Time = at.UnixNano() - 1
 	sealed, err := chain.Seal(&chain.SealInput{
 		ChainID: s.view.Genesis().ChainID, Epoch: s.view.Epoch(), Prev: previous, Stamp: at.UnixNano(),
-		Event: &event, Principal: p.Principal, RaftIndex: 1,
+		Event: &event, Principal: p.Principal, Verdict: verdict, RaftIndex: 1,
 	})
 	if err != nil {
 		return nil, err
@@ -172,7 +176,7 @@ func (s *Screen) examine(ctx context.Context, l *loss, lost *chain.Entry) (f fin
 			continue
 		}
 		if e.matcher == nil {
-			remembered := s.isRemembered(e.Selector)
+			remembered := s.isRemembered(e.Selector) && e.Selector.Epoch == s.view.Epoch() // a restore loses the keys
 			f.keyMissing = f.keyMissing || remembered
 			f.forgotten = f.forgotten || !remembered
 			continue

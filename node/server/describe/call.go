@@ -1,11 +1,15 @@
 package describe
 
 import (
+	"encoding/json"
+	"slices"
 	"strings"
 
+	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/about"
+	"github.com/exonode/exonode/internal/text/wording"
 	"github.com/exonode/exonode/node/calls"
 	"github.com/exonode/exonode/node/ledger/seek"
 )
@@ -57,6 +61,17 @@ func Call(arguments *chain.Envelope) []Detail {
 		first.Value = "a call without arguments"
 	}
 	return []Detail{first, {Data, others}, {Context, context}}
+}
+
+// takeCommand removes the command from a call's arguments. If they have both forms, the other one stays among the data.
+func takeCommand(list *[]member) string {
+	var words []string
+	isWords := func(value json.RawMessage) bool { return json.Unmarshal(value, &words) == nil && len(words) > 0 }
+	hasText := slices.ContainsFunc(*list, func(m member) bool { return m.name == "command" })
+	if !hasText && take(list, api.PermitCommand, isWords) != nil {
+		return wording.Command(words)
+	}
+	return plain(take(list, "command", isText))
 }
 
 func isLink(argsHash string) bool {

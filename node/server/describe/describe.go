@@ -152,8 +152,8 @@ func Act(workspace, kind string, payload []byte) []Detail {
 		issues := fmt.Sprintf("token %s, whose holder acts as %s, %s", t.TokenID, t.AgentID, lasting(t.TTLSecs))
 		return []Detail{{"issues", issues}, {"purpose", t.CredentialName}, {"hash", t.TokenHash}}
 	}
-	if e, ok := Payload[catalog.ChainErase](kind, payload); ok {
-		return erases(&e, erasureReason(payload))
+	if e, ok := Erasure(kind, payload); ok {
+		return erases(&e, payload)
 	}
 	if h, ok := Payload[catalog.ChainHold](kind, payload); ok && h.Entries != "" {
 		return lists(&h)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"time"
 
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain/seqlist"
@@ -18,7 +19,7 @@ func Targets(kind string, payload []byte) []uint64 {
 	if p, ok := Payload[catalog.ChainRedact](kind, payload); ok {
 		return []uint64{uint64(p.TargetSeq)}
 	}
-	p, _ := Payload[catalog.ChainErase](kind, payload)
+	p, _ := Erasure(kind, payload)
 	list, _ := seqlist.Parse(p.Entries, math.MaxUint64) // the leader has checked it
 	return firstOf(list, 3)
 }
@@ -59,12 +60,56 @@ func erasureReason(payload []byte) string {
 	return cmp.Or(p.Private, p.Reason)
 }
 
+// afterRecovery has the members with which an erasure reaches the events that senders restore.
+type afterRecovery struct {
+	Only     bool `json:"selector_only"`
+	Selector struct {
+		Workspace string    `json:"workspace"`
+		Filters   []string  `json:"filters"`
+		Until     time.Time `json:"until"`
+	} `json:"selector"`
+}
+
+func afterRecoveryOf(payload []byte) (r afterRecovery) {
+	_ = json.Unmarshal(payload, &r) // the leader has checked it
+	return r
+}
+
+// Erasure is Payload for a chain.erase. It leaves out the entry that an erasure lists only because the list can't be empty.
+func Erasure(kind string, payload []byte) (catalog.ChainErase, bool) {
+	p, ok := Payload[catalog.ChainErase](kind, payload)
+	if ok && afterRecoveryOf(payload).Only {
+		p.Count = 0
+		p.Entries = ""
+	}
+	return p, ok
+}
+
+// restoredText describes the restored events that an erasure covers, or returns "".
+func restoredText(payload []byte) string {
+	s := afterRecoveryOf(payload).Selector
+	if s.Until.IsZero() {
+		return ""
+	}
+	where := "any workspace"
+	if s.Workspace != "" {
+		where = "workspace " + s.Workspace
+	}
+	return fmt.Sprintf("the events in %s that senders restore until %s, if they match the requester's filters: %s",
+		where, s.Until.Format(time.DateOnly), strings.Join(s.Filters, ", "))
+}
+
 // erases describes an erasure without reading its entries.
-func erases(p *catalog.ChainErase, reason string) []Detail {
-	return []Detail{
+func erases(p *catalog.ChainErase, payload []byte) []Detail {
+	details := []Detail{
 		{"erases", "the payloads of " + plural.Long(int(p.Count), "entry") + ", on every node; this can't be undone"},
 		{"entries", listText(p.Entries)},
-		{"reason", reason},
-		{"stays", "of every entry: its workspace, source, ID, kind, times, principal and extensions; its actor and subject too, unless they are erasable"},
 	}
+	if restored := restoredText(payload); restored != "" {
+		details = append(details, Detail{"also erases", restored})
+	}
+	return append(details,
+		Detail{"reason", erasureReason(payload)},
+		Detail{"stays", "of every entry: its workspace, source, ID, kind, times, principal and extensions; its actor and subject too, unless they are erasable"},
+	)
 }

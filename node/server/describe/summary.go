@@ -90,7 +90,7 @@ func Arguments(payload []byte) (command, others, context string) {
 	if !ok {
 		return "", string(payload), ""
 	}
-	command = plain(take(&list, "command", isText))
+	command = takeCommand(&list)
 	context = string(take(&list, api.CallContext, isObject))
 	texts := make([]string, len(list))
 	for i, m := range list {

@@ -60,6 +60,11 @@ func (*Node) TalliesAround(context.Context, nodeapi.TallyQuery) (nodeapi.Bounds,
 // KeySteps implements nodeapi.KeySteps. The keys never change.
 func (*Node) KeySteps(context.Context) ([]*checkpoint.Step, error) { return nil, nil }
 
+// ErasedOf implements nodeapi.Erasures.
+func (*Node) ErasedOf(context.Context, string, uint64, uint64) ([]uint64, uint64, error) {
+	return nil, 0, errUnimplemented()
+}
+
 // PreviewErasure implements nodeapi.Erasures.
 func (*Node) PreviewErasure(context.Context, nodeapi.Caller, nodeapi.Targets, string) (api.Erasure, error) {
 	return api.Erasure{}, errUnimplemented()

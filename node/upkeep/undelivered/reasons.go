@@ -23,16 +23,18 @@ const (
 	Unavailable   Reason = "unavailable"
 	WorkspaceRate Reason = "workspace_rate"
 	QueueFull     Reason = "queue_full"
+	// ResendLater: an event that a sender restores must wait for a decision about its payload.
+	ResendLater Reason = "resend_later"
 )
 
 // Reasons returns all reasons.
 func Reasons() []Reason {
-	return []Reason{CredentialExpired, HookToken, NotAllowed, UnknownKind, Invalid, TooLarge, Conflict, Precondition, Unavailable, WorkspaceRate, QueueFull}
+	return []Reason{CredentialExpired, HookToken, NotAllowed, UnknownKind, Invalid, TooLarge, Conflict, Precondition, Unavailable, WorkspaceRate, QueueFull, ResendLater}
 }
 
 // Outcome is "slowed" if the sender only has to wait or retry, and "refused" otherwise.
 func (r Reason) Outcome() string {
-	if r == WorkspaceRate || r == QueueFull {
+	if r == WorkspaceRate || r == QueueFull || r == ResendLater {
 		return Slowed
 	}
 	return Refused
@@ -89,6 +91,8 @@ func ReasonOf(err error) Reason {
 		return CredentialExpired
 	case api.WorkspaceRate:
 		return WorkspaceRate
+	case api.ResendLater:
+		return ResendLater
 	}
 	return byCode[api.AsError(err).Code]
 }

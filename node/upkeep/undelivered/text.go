@@ -55,6 +55,10 @@ var texts = map[Reason]struct{ cause, remedy string }{
 		"the workspace exceeded --workspace-rate",
 		"Our clients wait and retry, but other senders may not. If the load is intended, raise --workspace-rate.",
 	},
+	ResendLater: {
+		"the events that it restores must wait until it is clear whether their payloads may return",
+		"The sender retries by itself. Decide the pending erasures and amendments in `exonode request list`, and resume expiry if it is paused.",
+	},
 	QueueFull: {
 		"a node's queue was full",
 		"Our clients wait and retry, but other senders may not. If this goes on, see docs/run/size.md.",

@@ -108,7 +108,7 @@ func ErasureIn(v *entryjson.Entry) (catalog.ChainErase, bool) {
 		kind = asked.Kind
 		payload = v.Beside.JSON
 	}
-	p, ok := describe.Payload[catalog.ChainErase](kind, payload)
+	p, ok := describe.Erasure(kind, payload)
 	return p, ok && workspace == catalog.SystemWorkspace
 }
 

@@ -37,6 +37,10 @@ func wholePerson(selection map[string]string) map[string]string {
 func (s *Service) addRelated(ctx context.Context, selection map[string]string, within search.Range, t *nodeapi.Targets) error {
 	whole := wholePerson(selection)
 	if whole == nil {
+		if within.To != 0 && within.To < t.Size {
+			later := search.Range{From: within.To, To: t.Size}
+			t.Selected.Later = func(ctx context.Context) ([]uint64, error) { return s.matchesIn(ctx, selection, later) }
+		}
 		return nil
 	}
 	given := maps.Clone(selection)
@@ -76,6 +80,20 @@ func (s *Service) addRelated(ctx context.Context, selection map[string]string, w
 		t.NearMisses = spellings.NearMisses
 	}
 	return nil
+}
+
+// matchesIn returns the entries with payloads that a selection would match in another range.
+func (s *Service) matchesIn(ctx context.Context, selection map[string]string, within search.Range) ([]uint64, error) {
+	sought, _, err := parseSelection(selection)
+	if err != nil {
+		return nil, err
+	}
+	fixed, _ := s.Reader.Fix(ctx)
+	found, err := s.selected(fixed, sought, within, sought.ReadsPayloads(), s.hasNoPayload)
+	if err != nil {
+		return nil, err
+	}
+	return found.matches, nil
 }
 
 // hasNoPayload reports whether an entry never had a payload that an erasure could take, or whether that has expired.

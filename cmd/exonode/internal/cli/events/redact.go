@@ -56,7 +56,9 @@ was written. The command lists what stays, with any facts and results in verdict
 With filters, the command first shows what matches, and what will remain. There is no
 limit, and you must be allowed to read everything that the filters could match. Entries
 that arrive later aren't covered. The chain records the entries' numbers and your reason,
-but not the filters. So keep personal data out of the reason.
+but not the filters. So keep personal data out of the reason. For seven days after a
+recovery, it keeps the filters in encrypted form, to cover the lost events that senders
+restore.
 
 If EXONODE_WORKSPACE or the config file names a workspace, filters select only from that
 one, unless you pass --workspace or --all-workspaces.

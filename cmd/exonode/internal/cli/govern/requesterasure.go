@@ -9,7 +9,6 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/cmd/exonode/internal/cli"
 	"github.com/exonode/exonode/internal/text/plural"
-	"github.com/exonode/exonode/node/erasure/erasurereport"
 	"github.com/exonode/exonode/node/server/describe"
 )
 
@@ -52,9 +51,6 @@ func (v *requestView) printErasure(p *cli.Page) {
 		}
 		if e.Search.NearMisses > 0 {
 			p.Field("warning", cli.NearMissesText(e.Search))
-		}
-		if !e.SelectorUntil.IsZero() {
-			p.Field("later", erasurereport.SelectorText(e.SelectorUntil))
 		}
 		for _, r := range e.Remainders {
 			p.Field("left", r.Text)
