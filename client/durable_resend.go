@@ -12,7 +12,6 @@ import (
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client/internal/delivered"
 	"github.com/exonode/exonode/client/resend"
-	"github.com/exonode/exonode/internal/timing/wait"
 )
 
 // This file sends delivered items again once the ledger has begun a new epoch.
@@ -43,7 +42,10 @@ var errBehind = errors.New("the ledger has begun a new epoch")
 func (d *Durable) watchHistory(ctx context.Context) {
 	for {
 		d.checkHistory(ctx)
-		wait.Wake(d.retryDue, struct{}{})
+		select {
+		case d.retryDue <- struct{}{}:
+		default:
+		}
 		if sleep(ctx, resend.CheckEvery) != nil {
 			return
 		}

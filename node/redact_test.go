@@ -273,7 +273,7 @@ func TestRedactWaiting(t *testing.T) {
 }
 
 // TestRedactPermitted checks that redacting a report also deletes the command and data that its
-// permit recorded. If people approved the permit, these stay, and the answer names the permit.
+// permit was for, even if people approved them.
 func TestRedactPermitted(t *testing.T) {
 	t.Parallel()
 	sim.Test(t, func(t *sim.T) {
@@ -311,18 +311,20 @@ func TestRedactPermitted(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
-			want := uint64(0)
-			if approved {
-				want = permit.Sequence
+			copies := 1
+			if approved { // its command and data have an entry of their own
+				copies = 2
 			}
 			done, err := n.Redact(ctx, local, []uint64{reported}, "a test")
-			if err != nil || len(done) != 1 || done[0].Kept != want {
-				t.Fatalf("%s: %+v, %v, want %d to be kept", name, done, err, want)
+			if err != nil || len(done) != copies || done[0].Kept != 0 {
+				t.Fatalf("%s: %+v, %v, want %d redactions", name, done, err, copies)
 			}
-			n.purged(t, ctx, done[0].Sequence)
+			for _, r := range done {
+				n.purged(t, ctx, r.Sequence)
+			}
 			for _, secret := range []string{command, data} {
-				if inFiles(t, n.cfg.DataDir, []byte(secret)) != approved {
-					t.Errorf("%s: it is on the disk: %t", name, !approved)
+				if inFiles(t, n.cfg.DataDir, []byte(secret)) {
+					t.Errorf("%s: it is on the disk", name)
 				}
 			}
 		}

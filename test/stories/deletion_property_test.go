@@ -57,7 +57,7 @@ type modelVisit struct {
 // history takes random steps, and compares the ledger with a model after each.
 type history struct {
 	*clinic
-	rand   *rand.Rand
+	random *rand.Rand
 	ledger ledgerModel
 	visits map[string]*modelVisit
 	away   bool
@@ -77,13 +77,13 @@ func TestHoldsKeepAndErasuresErase(t *testing.T) {
 			t.Parallel()
 			sim.Test(t, func(t *sim.T) {
 				h := &history{
-					clinic: openClinic(t, amendablePolicy), rand: rand.New(rand.NewPCG(uint64(seed), 129)),
+					clinic: openClinic(t, amendablePolicy), random: rand.New(rand.NewPCG(uint64(seed), 129)),
 					ledger: ledgerModel{holds: map[string]string{}, erased: map[string]bool{}}, visits: map[string]*modelVisit{},
 				}
 				h.take(h.backUp)
 				steps := []func(){h.submit, h.submit, h.submit, h.hold, h.amend, h.erase, h.erase, h.wait, h.wait, h.backUp, h.restore, h.restore, h.comeOrGo, h.resume}
 				for range stepsPerHistory {
-					h.take(steps[h.rand.IntN(len(steps))])
+					h.take(steps[h.random.IntN(len(steps))])
 				}
 				h.settle()
 			})
@@ -95,7 +95,7 @@ func (h *history) note(format string, args ...any) {
 	h.steps = append(h.steps, fmt.Sprintf(format, args...))
 }
 
-func (h *history) person() string { return fmt.Sprint("patient/", h.rand.IntN(3)) }
+func (h *history) person() string { return fmt.Sprint("patient/", h.random.IntN(3)) }
 
 func (h *history) newID() string {
 	h.acts++
@@ -141,7 +141,7 @@ func (h *history) amend() {
 		amendment := client.Amendment{ID: h.newID(), Document: string(policy.Encode()), From: 1, Reason: "a new law"}
 		h.ledger.request = h.cluster.waits(only(h.officer.Amend(h.t.Context(), amendment)))
 	default:
-		h.decide(h.rand.IntN(4) == 0)
+		h.decide(h.random.IntN(4) == 0)
 	}
 }
 
@@ -171,7 +171,7 @@ func (h *history) erase() {
 }
 
 func (h *history) wait() {
-	d := time.Duration(10+h.rand.IntN(50)) * time.Second
+	d := time.Duration(10+h.random.IntN(50)) * time.Second
 	h.note("wait %v", d)
 	time.Sleep(d)
 }
@@ -184,7 +184,7 @@ func (h *history) backUp() {
 
 // restore goes back to any backup of the current history. The sender is away meanwhile.
 func (h *history) restore() {
-	at := h.rand.IntN(len(h.disks))
+	at := h.random.IntN(len(h.disks))
 	h.note("restore %d", at)
 	h.lose(h.disks[at])
 	h.away = true
