@@ -9,6 +9,7 @@ import (
 	"github.com/exonode/exonode/bridge/sqlbox"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/client"
+	"github.com/exonode/exonode/gates/policyfile"
 	"github.com/exonode/exonode/node"
 	"github.com/exonode/exonode/test/sim"
 )
@@ -51,6 +52,10 @@ func TestErasedPayloadsStayErased(outer *testing.T) {
 			}
 		}
 
+		policy, err := policyfile.Parse([]byte("environment: development\nunknown_kinds: refuse\n"))
+		t.Must(err)
+		_, err = c.Amend(t.Context(), client.Amendment{ID: "strict", Document: string(policy.Encode()), From: 1, Reason: "only known kinds"})
+		t.Must(err)
 		register("ward.chart")
 		n.Stop()
 		disk := n.CopyDisk()
@@ -80,7 +85,9 @@ func TestErasedPayloadsStayErased(outer *testing.T) {
 		for id, stripped := range map[string]bool{"seen": true, "missed": true, "erased-later": true, "waits": false, "other": false} {
 			found, err := c.Lookup(t.Context(), chain.Key{Source: "desk", ID: id})
 			t.Must(err)
-			if e := found.Entry; (len(e.Envelope.Payload) == 0) != stripped || e.Header.HasNames() == stripped {
+			e, err := c.Get(t.Context(), found.Entry.Sequence)
+			t.Must(err)
+			if (len(e.Envelope.Payload) == 0) != stripped || e.Header.HasNames() == stripped {
 				t.Errorf("%s has the payload %q and the subject %q", id, e.Envelope.Payload, e.Header.Subject)
 			}
 		}
