@@ -101,8 +101,8 @@ func (a *Acts) Erase(ctx context.Context, caller nodeapi.Caller, of nodeapi.Targ
 	}
 }
 
-// mayRemember reports whether the caller agrees to an erasure that only remembers its selector. A caller that allows no
-// entry may have asked nobody.
+// mayRemember reports whether the caller agrees to an erasure that only remembers its selector. A command that allows no
+// entry may have skipped its confirmation.
 func mayRemember(of nodeapi.Targets) bool { return of.Remember || of.AtMost == nil || *of.AtMost > 0 }
 
 // eraseSurveyed commits the erasure that a survey describes, and reports on it.

@@ -96,7 +96,6 @@ func (p *Pipeline) propose(g group) bool {
 		}
 		return false
 	}
-	first := items[0] // the reaper may reuse the list
 	c := command{taken: g, items: items, revision: view.Revision(), reads: p.reads.takeAll(), proposed: time.Now()}
 	c.future = p.cfg.Log.Apply(encoded, enqueueTimeout)
 	p.stats.Commands.Add(1)
@@ -104,9 +103,7 @@ func (p *Pipeline) propose(g group) bool {
 	p.commands <- c
 	if exclusive {
 		p.acquire(1) // the reaper has freed the caller's slot: the command has ended
-		if changesScreening(first) {
-			p.resends.round.Add(1)
-		}
+		p.resends.round.Add(1)
 		p.free(cap(p.slots))
 	}
 	return true
@@ -191,7 +188,7 @@ func (p *Pipeline) free(n int) {
 // needsOwnCommand reports whether an item's entry changes the governance revision or what becomes of
 // resent events, or the item belongs to an approved request, which a redaction in flight may end.
 func needsOwnCommand(it *item) bool {
-	return it.request != 0 || changesScreening(it) || it.internal && gates.ActOf(it.proposal.Workspace, it.proposal.Kind).Bumps
+	return it.request != 0 || it.searched != 0 || it.internal && gates.ActOf(it.proposal.Workspace, it.proposal.Kind).Bumps
 }
 
 // together reports whether two items may share a command. Expiries of requests may, since

@@ -12,6 +12,7 @@ import (
 	"github.com/exonode/exonode/catalog"
 	"github.com/exonode/exonode/chain"
 	"github.com/exonode/exonode/fsm"
+	"github.com/exonode/exonode/gates"
 	"github.com/exonode/exonode/gates/fields"
 	"github.com/exonode/exonode/node/nodeapi"
 )
@@ -27,7 +28,8 @@ const screenFor = 5 * time.Second
 
 // resends orders resent events and erasures on the leader.
 type resends struct {
-	// round rises with each term, and after each erasure or hold. A screening counts only in its own round.
+	// round rises with each term, and after each act that travels alone, as holds and erasures with a selector do.
+	// A screening counts only in its own round.
 	round atomic.Uint64
 	// size is a chain size from which on no entry is a resent event.
 	size atomic.Uint64
@@ -39,14 +41,8 @@ func (r *resends) lead(size uint64) {
 	r.size.Store(size)
 }
 
-// changesScreening reports whether an item is an erasure or a hold. These travel alone, also if they only become requests.
-func changesScreening(it *item) bool {
-	kind := it.proposal.Kind
-	return it.internal && (kind == catalog.KindChainErase || kind == catalog.KindChainHold)
-}
-
 var errScreenAgain = &api.Error{
-	Code: api.NoLeader, Message: "the leader, an erasure or a hold has changed while the resent event waited", Hint: "retry", RetryAfterMillis: 50,
+	Code: api.NoLeader, Message: "the leader or the governance state has changed while the resent event waited", Hint: "retry", RetryAfterMillis: 50,
 }
 
 var errSendersRestoring = &api.Error{
@@ -68,7 +64,7 @@ func (r *resends) check(it *item) *api.Error {
 
 // searchedBy returns how many entries an erasure with a selector has searched, or 0 for other acts.
 func searchedBy(e *fsm.Proposal) uint64 {
-	if e.Kind != catalog.KindChainErase {
+	if gates.ActOf(e.Workspace, e.Kind).JudgedAs == "" { // an erasure is judged as a redaction
 		return 0
 	}
 	return fields.Read(e.Payload).Number("searched")

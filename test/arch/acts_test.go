@@ -23,8 +23,7 @@ func TestCarriersNameFewActs(t *testing.T) {
 		"node/ledger/index/search_missing.go": {"chain.recover"},                              // it can move the time back
 		"node/pipeline/pipeline.go":           {"chain.emergency"},                            // it skips the queue
 		"node/pipeline/propose.go":            {"catalog.register", "governance.deny", "governance.expire"},
-		"node/pipeline/readahead.go":          {"governance.approve"},        // the leader reads the approved event
-		"node/pipeline/resent.go":             {"chain.erase", "chain.hold"}, // these change what becomes of a resent event
+		"node/pipeline/readahead.go":          {"governance.approve"}, // the leader reads the approved event
 	}
 
 	kindOf := actNames(t)

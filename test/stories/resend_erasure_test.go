@@ -210,7 +210,7 @@ func TestSenderStripsItsCopyOfAnErasedEntry(t *testing.T) {
 			t.Errorf("anna learns of %v, %v; her own entry is %d", told.Entries, err, foreign.Sequence)
 		}
 
-		c.lose(disk) // and nobody repeats the erasure
+		c.lose(disk) // the operator doesn't repeat the erasure
 		c.comeBack()
 		c.shows("erased=bare other=whole")
 	})
