@@ -27,8 +27,7 @@ func (s *Sender) stripErased(ctx context.Context, current api.History) error {
 		return nil
 	}
 	if s.oldestOf != current || !time.Now().Before(s.nextOldest) { // no index has the sequences, so this reads the table
-		var oldest sql.NullInt64
-		err := s.DB.QueryRowContext(ctx, "SELECT min(sequence) FROM exonode_outbox_kept WHERE history = $1", current.Header()).Scan(&oldest)
+		oldest, err := queryValue[sql.NullInt64](ctx, s.database(), "SELECT min(sequence) FROM exonode_outbox_kept WHERE history = $1", current.Header())
 		if err != nil || !oldest.Valid {
 			return err
 		}
@@ -38,7 +37,7 @@ func (s *Sender) stripErased(ctx context.Context, current api.History) error {
 	}
 	return s.erased.Advance(ctx, ledger.Erased, current, s.oldest, func(entries []uint64) error {
 		for some := range slices.Chunk(entries, batch) {
-			if err := stripKept(ctx, s.DB, current, some); err != nil {
+			if err := stripKept(ctx, s.database(), current, some); err != nil {
 				return fmt.Errorf("delete the copies of erased events: %w", err)
 			}
 		}
@@ -46,8 +45,14 @@ func (s *Sender) stripErased(ctx context.Context, current api.History) error {
 	})
 }
 
+// rewindErasures makes the Sender strip all erased copies again. A replica that lagged may still have their payloads.
+func (s *Sender) rewindErasures() {
+	s.erased = resend.Cursor{}
+	s.nextOldest = time.Time{}
+}
+
 // stripKept strips the kept events of some entries.
-func stripKept(ctx context.Context, db *sql.DB, h api.History, entries []uint64) error {
+func stripKept(ctx context.Context, db database, h api.History, entries []uint64) error {
 	numbers := make([]string, len(entries))
 	for i, seq := range entries {
 		numbers[i] = strconv.FormatUint(seq, 10)
@@ -63,7 +68,7 @@ func stripKept(ctx context.Context, db *sql.DB, h api.History, entries []uint64)
 		p.event.Strip()
 		r, err := p.asSent()
 		if err == nil {
-			_, err = db.ExecContext(ctx, "UPDATE exonode_outbox_kept SET event = $1, size = $2 WHERE id = $3", r.text, len(r.text), r.id)
+			err = db.exec(ctx, "UPDATE exonode_outbox_kept SET event = $1, size = $2 WHERE id = $3", r.text, len(r.text), r.id)
 		}
 		if err != nil {
 			return err

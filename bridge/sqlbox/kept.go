@@ -49,13 +49,13 @@ const createIfSafe = `DO $$ BEGIN
 END $$`
 
 // tryKept returns an error unless the table exists, and its user has all rights that a Sender needs.
-func tryKept(ctx context.Context, db *sql.DB) error {
+func tryKept(ctx context.Context, db database) error {
 	for _, statement := range []string{
 		"INSERT INTO exonode_outbox_kept SELECT * FROM exonode_outbox_kept WHERE 1 = 0",
 		"UPDATE exonode_outbox_kept SET size = 0 WHERE 1 = 0",
 		"DELETE FROM exonode_outbox_kept WHERE 1 = 0",
 	} {
-		if _, err := db.ExecContext(ctx, statement); err != nil {
+		if err := db.exec(ctx, statement); err != nil {
 			return err
 		}
 	}
@@ -63,17 +63,17 @@ func tryKept(ctx context.Context, db *sql.DB) error {
 }
 
 // createKept creates the table if it is missing, and then does as tryKept.
-func createKept(ctx context.Context, db *sql.DB) error {
-	if tryKept(ctx, db) == nil {
-		return nil
+func createKept(ctx context.Context, db database) error {
+	if err := tryKept(ctx, db); err == nil || isTemporary(err) {
+		return err
 	}
 	statements := []string{createIfSafe}
-	if _, err := db.ExecContext(ctx, "SELECT sqlite_version()"); err == nil {
+	if !db.postgres {
 		statements = strings.Split(KeptSchema, ";")
 	}
 	var failure error
 	for _, statement := range statements {
-		if _, err := db.ExecContext(ctx, statement); err != nil && failure == nil {
+		if err := db.exec(ctx, statement); err != nil && failure == nil {
 			failure = err // another process may be creating it
 		}
 	}
@@ -84,13 +84,18 @@ func createKept(ctx context.Context, db *sql.DB) error {
 	return err
 }
 
-// keep stores an event with its place in a history.
-func keep(ctx context.Context, tx *sql.Tx, r row, h api.History, sequence uint64) error {
-	_, err := tx.ExecContext(ctx, `INSERT INTO exonode_outbox_kept (id, event, size, history, sequence, delivered_at) VALUES ($1, $2, $3, $4, $5, $6)
-		ON CONFLICT (id) DO UPDATE SET event = excluded.event, size = excluded.size,
-			history = excluded.history, sequence = excluded.sequence, delivered_at = excluded.delivered_at`,
-		r.id, r.text, len(r.text), h.Header(), int64(sequence), time.Now().UnixMilli())
-	if isPermanent(err) {
+const upsertKept = `INSERT INTO exonode_outbox_kept (id, event, size, history, sequence, delivered_at) VALUES ($1, $2, $3, $4, $5, $6)
+	ON CONFLICT (id) DO UPDATE SET event = excluded.event, size = excluded.size,
+		history = excluded.history, sequence = excluded.sequence, delivered_at = excluded.delivered_at`
+
+// keep returns the statement that stores an event with its place in a history.
+func keep(r row, h api.History, sequence uint64) statement {
+	return statement{upsertKept, []any{r.id, r.text, len(r.text), h.Header(), int64(sequence), time.Now().UnixMilli()}}
+}
+
+// explain adds errCannotKeep to a statement's error, if that applies.
+func (s statement) explain(err error) error {
+	if s.text == upsertKept && isPermanent(err) {
 		return fmt.Errorf("%w: %w", errCannotKeep, err)
 	}
 	return err
@@ -99,85 +104,73 @@ func keep(ctx context.Context, tx *sql.Tx, r row, h api.History, sequence uint64
 // errCannotKeep tells the Sender to deliver without keeping.
 var errCannotKeep = errors.New("exonode_outbox_kept refuses the event")
 
-// isPermanent reports whether an error's SQLSTATE is that of a broken access rule or constraint.
-func isPermanent(err error) bool {
-	var coded interface{ SQLState() string }
-	if !errors.As(err, &coded) {
-		return false
-	}
-	return strings.HasPrefix(coded.SQLState(), "42") || strings.HasPrefix(coded.SQLState(), "23")
-}
-
 // keptHistories returns the histories of the kept events. It steps through the index, and so doesn't read every row.
-func keptHistories(ctx context.Context, db *sql.DB) ([]api.History, error) {
+func keptHistories(ctx context.Context, db database) ([]api.History, error) {
 	var all []api.History
-	var name sql.NullString
-	for {
-		err := db.QueryRowContext(ctx, "SELECT min(history) FROM exonode_outbox_kept WHERE history > $1", name.String).Scan(&name)
+	for after := ""; ; {
+		name, err := queryValue[sql.NullString](ctx, db, "SELECT min(history) FROM exonode_outbox_kept WHERE history > $1", after)
 		if err != nil || !name.Valid {
 			return all, err
 		}
 		all = append(all, api.HistoryFromHeader(name.String))
+		after = name.String
 	}
 }
 
 // keptBeyond returns the oldest events that the ledger may have lost, with their marks.
-func keptBeyond(ctx context.Context, db *sql.DB, earlier resend.Earlier) (parcels []parcel, _ error) {
-	found, err := db.QueryContext(ctx, "SELECT id, event, delivered_at FROM exonode_outbox_kept WHERE history = $1 AND sequence >= $2 ORDER BY id LIMIT $3",
+func keptBeyond(ctx context.Context, db database, earlier resend.Earlier) ([]parcel, error) {
+	type keptRow struct {
+		row
+		delivered int64
+	}
+	rows, err := queryAll(ctx, db, func(r *keptRow) []any { return []any{&r.id, &r.text, &r.delivered} },
+		"SELECT id, event, delivered_at FROM exonode_outbox_kept WHERE history = $1 AND sequence >= $2 ORDER BY id LIMIT $3",
 		earlier.History.Header(), int64(earlier.Shared), batch)
 	if err != nil {
 		return nil, err
 	}
-	defer found.Close()
-	for found.Next() {
-		var r row
-		var delivered int64
-		if err := found.Scan(&r.id, &r.text, &delivered); err != nil {
-			return nil, err
-		}
-		p := parse([]row{r}, &earlier.Shared)[0]
+	var parcels []parcel
+	for _, r := range rows {
+		p := parse([]row{r.row}, &earlier.Shared)[0]
 		if p.Err == nil {
-			p.event.MarkResent(chain.ResentMark{Epoch: earlier.History.Epoch, Time: time.UnixMilli(delivered)})
+			p.event.MarkResent(chain.ResentMark{Epoch: earlier.History.Epoch, Time: time.UnixMilli(r.delivered)})
 			if p.row, err = p.asSent(); err != nil {
 				return nil, err
 			}
 		}
 		parcels = append(parcels, p)
 	}
-	return parcels, found.Err()
+	return parcels, nil
 }
 
 // adopt notes that the current history has an earlier one's first entries too.
-func adopt(ctx context.Context, db *sql.DB, earlier resend.Earlier, current api.History) error {
-	_, err := db.ExecContext(ctx, "UPDATE exonode_outbox_kept SET history = $1 WHERE history = $2 AND sequence < $3",
+func adopt(ctx context.Context, db database, earlier resend.Earlier, current api.History) error {
+	return db.exec(ctx, "UPDATE exonode_outbox_kept SET history = $1 WHERE history = $2 AND sequence < $3",
 		current.Header(), earlier.History.Header(), int64(earlier.Shared))
-	return err
 }
 
 // trim deletes the events beyond the bounds. Only those of the confirmed history expire after age.
 // It looks before it deletes, since SQLite would hold the write lock during the search.
-func trim(ctx context.Context, db *sql.DB, confirmed api.History, age time.Duration, bytes int64) error {
+func trim(ctx context.Context, db database, confirmed api.History, age time.Duration, bytes int64) error {
 	const expired = " FROM exonode_outbox_kept WHERE history = $1 AND delivered_at < $2 OR delivered_at < $3"
 	now := time.Now()
 	bounds := []any{confirmed.Header(), now.Add(-age).UnixMilli(), now.Add(-max(age, resend.Unconfirmed)).UnixMilli()}
-	var found bool
-	if err := db.QueryRowContext(ctx, "SELECT EXISTS (SELECT 1"+expired+")", bounds...).Scan(&found); err != nil {
+	found, err := queryValue[bool](ctx, db, "SELECT EXISTS (SELECT 1"+expired+")", bounds...)
+	if err != nil {
 		return err
 	}
 	if found {
-		if _, err := db.ExecContext(ctx, "DELETE"+expired, bounds...); err != nil {
+		if err := db.exec(ctx, "DELETE"+expired, bounds...); err != nil {
 			return err
 		}
 	}
-	var cutoff string
-	err := db.QueryRowContext(ctx, `SELECT id FROM (SELECT id, sum(size) OVER (ORDER BY id DESC) AS total FROM exonode_outbox_kept) totals
-		WHERE total > CAST($1 AS BIGINT) ORDER BY id DESC LIMIT 1`, bytes).Scan(&cutoff)
+	cutoff, err := queryValue[string](ctx, db, `SELECT id FROM (SELECT id, sum(size) OVER (ORDER BY id DESC) AS total FROM exonode_outbox_kept) totals
+		WHERE total > CAST($1 AS BIGINT) ORDER BY id DESC LIMIT 1`, bytes)
 	if errors.Is(err, sql.ErrNoRows) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	_, err = db.ExecContext(ctx, "DELETE FROM exonode_outbox_kept WHERE id <= $1", cutoff)
-	return err
+	return db.exec(ctx, "DELETE FROM exonode_outbox_kept WHERE id <= $1", cutoff)
 }

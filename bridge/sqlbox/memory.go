@@ -9,18 +9,28 @@ import (
 
 // This file is the memory of the function Deliver. If concurrent calls overwrite each other's state, a check is only repeated.
 
-// memory maps a weak.Pointer[sql.DB] to its keeping. An entry goes when its database is collected.
+// memory maps a memoryKey to its state. An entry goes when its database is collected.
 var memory sync.Map
 
-func recall(db *sql.DB) keeping {
-	stored, _ := memory.Load(weak.Make(db))
-	state, _ := stored.(keeping)
-	return state
+// memoryKey separates the clients with which events are kept from the others.
+type memoryKey struct {
+	db        weak.Pointer[sql.DB]
+	historian bool
 }
 
-func remember(db *sql.DB, state keeping) {
-	key := weak.Make(db)
-	if _, known := memory.Swap(key, state); !known {
-		runtime.AddCleanup(db, memory.Delete, any(key))
+func (s *Sender) memoryKey() memoryKey {
+	_, asks := s.Client.(historian)
+	return memoryKey{weak.Make(s.DB), asks}
+}
+
+func (s *Sender) recall() {
+	stored, _ := memory.Load(s.memoryKey())
+	s.state, _ = stored.(state)
+}
+
+func (s *Sender) remember() {
+	key := s.memoryKey()
+	if _, known := memory.Swap(key, s.state); !known {
+		runtime.AddCleanup(s.DB, memory.Delete, any(key))
 	}
 }

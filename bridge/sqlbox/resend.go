@@ -3,7 +3,6 @@ package sqlbox
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -19,7 +18,7 @@ import (
 
 // This file sends kept events again once the ledger has begun a new epoch.
 
-// upkeep is the pause between two trims, and between two looks for a table that can't be used.
+// upkeep is the pause between two trims, inspections or reminders, and between two looks for a table that can't be used.
 const upkeep = time.Minute
 
 // historian is the part of *client.Client that shows what a ledger has lost.
@@ -35,22 +34,25 @@ func (s *Sender) prepare(ctx context.Context) error {
 		return nil
 	}
 	if s.Keep < 0 {
-		_, _ = s.DB.ExecContext(ctx, "DELETE FROM exonode_outbox_kept") // the table may not exist
+		_ = s.database().exec(ctx, "DELETE FROM exonode_outbox_kept") // the table may not exist
 		s.nextLook = time.Now().Add(time.Hour)
 		return nil
 	}
-	obstacle := createKept(ctx, s.DB)
+	obstacle := createKept(ctx, s.database())
 	if obstacle == nil {
 		s.keeps = true
 		return nil
 	}
 	// Delivering without copies would be wrong if the database has only been busy or away.
-	if _, err := s.DB.ExecContext(ctx, "DELETE FROM exonode_outbox WHERE 1 = 0"); err != nil {
+	if err := s.database().exec(ctx, "DELETE FROM exonode_outbox WHERE 1 = 0"); err != nil {
 		return fmt.Errorf("use exonode_outbox, which sqlbox.Schema creates: %w", err)
 	}
-	if obstacle = createKept(ctx, s.DB); obstacle == nil {
+	if obstacle = createKept(ctx, s.database()); obstacle == nil {
 		s.keeps = true
 		return nil
+	}
+	if isTemporary(obstacle) {
+		return fmt.Errorf("use exonode_outbox_kept: %w", obstacle)
 	}
 	s.pauseKeeping(ctx, obstacle)
 	return nil
@@ -77,7 +79,7 @@ func warnOnce(ctx context.Context, message, detail string) {
 // check compares the ledger with the kept events, and sends what it lacks. It returns how many events that were.
 // If a node has turned events away, it asks that one.
 func (s *Sender) check(ctx context.Context, changed *resend.Changed) (int, error) {
-	histories, err := keptHistories(ctx, s.DB)
+	histories, err := keptHistories(ctx, s.database())
 	if err != nil {
 		return 0, fmt.Errorf("read exonode_outbox_kept: %w", err)
 	}
@@ -154,7 +156,7 @@ func (s *Sender) trim(ctx context.Context, current api.History) error {
 	if time.Now().Before(s.nextTrim) {
 		return nil
 	}
-	histories, err := keptHistories(ctx, s.DB)
+	histories, err := keptHistories(ctx, s.database())
 	if err != nil {
 		return err
 	}
@@ -162,7 +164,7 @@ func (s *Sender) trim(ctx context.Context, current api.History) error {
 		current = api.History{}
 	}
 	s.nextTrim = time.Now().Add(upkeep)
-	return trim(ctx, s.DB, current, cmp.Or(s.Keep, resend.DefaultKeep), cmp.Or(s.KeepBytes, resend.DefaultKeepBytes))
+	return trim(ctx, s.database(), current, cmp.Or(s.Keep, resend.DefaultKeep), cmp.Or(s.KeepBytes, resend.DefaultKeepBytes))
 }
 
 // catchUp sends the events of an earlier history again, and returns their number.
@@ -171,12 +173,12 @@ func (s *Sender) catchUp(ctx context.Context, earlier resend.Earlier, current ap
 		return 0, err
 	}
 	for sent := 0; ; {
-		parcels, err := keptBeyond(ctx, s.DB, earlier)
+		parcels, err := keptBeyond(ctx, s.database(), earlier)
 		if err != nil {
 			return sent, err
 		}
 		if len(parcels) == 0 {
-			return sent, adopt(ctx, s.DB, earlier, current)
+			return sent, adopt(ctx, s.database(), earlier, current)
 		}
 		done, failed := s.send(ctx, parcels)
 		if err := s.settleAgain(ctx, done, current); err != nil {
@@ -189,11 +191,12 @@ func (s *Sender) catchUp(ctx context.Context, earlier resend.Earlier, current ap
 	}
 }
 
-// doubtWaiting marks the waiting events as refused if their causes are lost.
+// doubtWaiting marks the outbox's events as refused if their causes are lost. That includes those that
+// RetryRefused would offer again.
 func (s *Sender) doubtWaiting(ctx context.Context, shared uint64) error {
 	for after := ""; ; {
-		rows, err := query(ctx, s.DB, `SELECT id, event FROM exonode_outbox
-			WHERE id > $1 AND (refused IS NULL OR refused LIKE $2) AND event LIKE '%"causes"%' ORDER BY id LIMIT $3`, after, waitingPrefix+"%", batch)
+		rows, err := query(ctx, s.database(), `SELECT id, event FROM exonode_outbox
+			WHERE id > $1 AND (refused IS NULL OR `+retriable+`) AND event LIKE '%"causes"%' ORDER BY id LIMIT $2`, after, batch)
 		if err != nil || len(rows) == 0 {
 			return err
 		}
@@ -215,50 +218,43 @@ func (s *Sender) doubtWaiting(ctx context.Context, shared uint64) error {
 
 // settleAgain stores the new places of resent events. It returns refused ones to the outbox.
 func (s *Sender) settleAgain(ctx context.Context, done []parcel, current api.History) error {
-	tx, err := s.DB.BeginTx(ctx, nil)
-	if err != nil {
-		return err
-	}
-	defer tx.Rollback() // has no effect after Commit
+	var statements []statement
 	for _, p := range done {
-		if err := s.settleResent(ctx, tx, p, current); err != nil {
+		some, err := s.settleResent(ctx, p, current)
+		if err != nil {
 			return err
 		}
+		statements = append(statements, some...)
 	}
-	return tx.Commit()
+	return s.database().transact(ctx, statements)
 }
 
-func (s *Sender) settleResent(ctx context.Context, tx *sql.Tx, p parcel, current api.History) error {
+// settleResent counts a resent event's outcome, and returns the statements that store it.
+func (s *Sender) settleResent(ctx context.Context, p parcel, current api.History) ([]statement, error) {
 	if sequence, erased := resend.ErasedAt(p.Err); erased {
 		s.restored.Erased++
 		p.event.Strip()
 		r, err := p.asSent()
-		if err != nil {
-			return err
-		}
-		return keep(ctx, tx, r, current, sequence)
+		return []statement{keep(r, current, sequence)}, err
 	}
 	if p.Err == nil {
 		if !p.Ack.Duplicate {
 			s.restored.Events++
 		}
-		return keep(ctx, tx, p.row, current, p.Ack.Sequence)
+		return []statement{keep(p.row, current, p.Ack.Sequence)}, nil
 	}
-	if _, err := tx.ExecContext(ctx, "DELETE FROM exonode_outbox_kept WHERE id = $1", p.id); err != nil {
-		return err
-	}
+	forget := statement{"DELETE FROM exonode_outbox_kept WHERE id = $1", []any{p.id}}
 	switch {
 	case resend.Recorded(p.Err), api.CodeOf(p.Err) == api.Queued:
-		return nil
+		return []statement{forget}, nil
 	case p.waits():
 		s.restored.Waiting++
 	default:
 		s.restored.SetAside++
 		slog.WarnContext(ctx, "a delivered event is lost, and can't be sent again; its row is back in exonode_outbox", "row", p.id, "error", p.Err)
 	}
-	const insert = "INSERT INTO exonode_outbox (id, event, refused) VALUES ($1, $2, $3) ON CONFLICT (id) DO NOTHING"
-	_, err := tx.ExecContext(ctx, insert, p.id, p.text, p.refusal(ctx))
-	return err
+	const putBack = "INSERT INTO exonode_outbox (id, event, refused) VALUES ($1, $2, $3) ON CONFLICT (id) DO NOTHING"
+	return []statement{forget, {putBack, []any{p.id, p.text, p.refusal(ctx)}}}, nil
 }
 
 // probeSigned replaces the refusal of a signed event if the ledger has its ID. A node checks the signature first.

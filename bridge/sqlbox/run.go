@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -36,15 +37,12 @@ func Run(ctx context.Context, db *sql.DB, c Client) {
 }
 
 // Deliver is [Sender.Deliver] with the default options. Calls with the same db share their
-// schedule for checking and trimming the kept events. They may be concurrent.
+// schedule for checking the database and the kept events. They may be concurrent.
 func Deliver(ctx context.Context, db *sql.DB, c Client) (int, error) {
 	s := Sender{DB: db, Client: c}
-	if _, asks := c.(historian); !asks {
-		return s.Deliver(ctx)
-	}
-	s.keeping = recall(db)
+	s.recall()
 	n, err := s.Deliver(ctx)
-	remember(db, s.keeping)
+	s.remember()
 	return n, err
 }
 
@@ -65,9 +63,40 @@ type Sender struct {
 	KeepBytes int64
 	// Restored, if not nil, is called once the Sender has caught up with a new epoch.
 	Restored func(client.Restored)
+	// Timeout is how long the database may take for a statement or a transaction. After that, the Sender reports an
+	// error, and gives the same statement twice as long next time. The default is 30 seconds.
+	Timeout time.Duration
+	// AllowHidden accepts that row-level security or another schema may hide events, because other Senders deliver those.
+	// By default, the Sender reports [ErrHidden].
+	AllowHidden bool
 
+	state
+	restored     client.Restored // since the last report
+	nextReminder time.Time
+}
+
+// state is what a Sender remembers between two deliveries.
+type state struct {
 	keeping
-	restored client.Restored // since the last report
+	inspected      inspection
+	nextInspection time.Time
+	slow           *sync.Map // see database
+}
+
+// plainDatabase returns the database with a fixed time limit. It reads only the Sender's options.
+func (s *Sender) plainDatabase() database {
+	return database{pool: s.DB, timeout: cmp.Or(s.Timeout, defaultTimeout)}
+}
+
+// database returns the database as the Sender has come to know it.
+func (s *Sender) database() database {
+	if s.slow == nil {
+		s.slow = new(sync.Map)
+	}
+	d := s.plainDatabase()
+	d.postgres = s.inspected.postgres
+	d.slow = s.slow
+	return d
 }
 
 // keeping is what a Sender knows about the kept events.
@@ -84,14 +113,17 @@ type keeping struct {
 	nextOldest time.Time
 }
 
-// Run delivers events until ctx ends. After an error, such as a locked database, it logs the error with
-// slog.Default, and tries again.
+// Run delivers events until ctx ends. After an error, such as a locked or silent database, it logs the error with
+// slog.Default, and tries again. It also logs every minute if events are refused, or may be hidden.
 //
 // Any number of processes can run it. They may deliver the same rows, which the cluster recognises by
 // the events' IDs.
 func (s *Sender) Run(ctx context.Context) {
 	for {
-		n, err := s.Deliver(ctx)
+		n, err := s.deliver(ctx)
+		if err == nil {
+			err = s.remind(ctx)
+		}
 		wait := time.Duration(0)
 		switch {
 		case ctx.Err() != nil:
@@ -113,15 +145,29 @@ func (s *Sender) Run(ctx context.Context) {
 // Deliver delivers the oldest events once, and returns how many left the table, were refused or were
 // sent again. It remembers no position: transactions commit in any order, so a new row may be older
 // than a delivered one.
-func (s *Sender) Deliver(ctx context.Context) (n int, err error) {
-	if s.KeepBytes < 0 {
-		return 0, errors.New("sqlbox: KeepBytes must not be negative")
+//
+// If events may be hidden, it delivers the visible ones. Once those run out, it returns an error that wraps [ErrHidden].
+func (s *Sender) Deliver(ctx context.Context) (int, error) {
+	n, err := s.deliver(ctx)
+	if err == nil && n < batch {
+		return n, s.inspected.hidden
+	}
+	return n, err
+}
+
+func (s *Sender) deliver(ctx context.Context) (n int, err error) {
+	if s.KeepBytes < 0 || s.Timeout < 0 {
+		return 0, errors.New("sqlbox: KeepBytes and Timeout must not be negative")
 	}
 	defer func() {
 		if err != nil {
-			s.keeps = false // the table may be gone
+			s.keeps = false                // the table may be gone
+			s.nextInspection = time.Time{} // the database may have failed over
 		}
 	}()
+	if err := s.inspectIfDue(ctx); err != nil {
+		return 0, err
+	}
 	if err := s.prepare(ctx); err != nil {
 		return 0, err
 	}
@@ -151,7 +197,7 @@ func (s *Sender) Deliver(ctx context.Context) (n int, err error) {
 
 // deliverOldest delivers the oldest rows of the outbox.
 func (s *Sender) deliverOldest(ctx context.Context) (int, error) {
-	rows, err := query(ctx, s.DB, "SELECT id, event FROM exonode_outbox WHERE refused IS NULL ORDER BY id LIMIT $1", batch)
+	rows, err := query(ctx, s.database(), "SELECT id, event FROM exonode_outbox WHERE refused IS NULL ORDER BY id LIMIT $1", batch)
 	if err != nil {
 		return 0, fmt.Errorf("read exonode_outbox, which sqlbox.Schema creates: %w", err)
 	}
@@ -193,10 +239,7 @@ type parcel struct {
 }
 
 // asSent returns the parcel's row with its current event.
-func (p *parcel) asSent() (row, error) {
-	text, err := api.EventToJSON(&p.event)
-	return row{p.id, string(text)}, err
-}
+func (p *parcel) asSent() (row, error) { return encode(p.id, &p.event) }
 
 // parse decodes rows. If shared is set, the ledger has lost the entries from there on.
 func parse(rows []row, shared *uint64) []parcel {
@@ -258,32 +301,44 @@ func refused(err error) bool {
 
 // settle moves the rows of delivered events out of the outbox, and marks those of refused ones. After a crash
 // before the commit, the events are delivered again, and the cluster recognises them.
+//
+// The database may have failed over since the rows were read. An ID then means the same event, or no row.
 func (s *Sender) settle(ctx context.Context, done []parcel) error {
-	tx, err := s.DB.BeginTx(ctx, nil)
-	if err != nil {
-		return err
-	}
-	defer tx.Rollback() // has no effect after Commit
+	statements := make([]statement, 0, 2*len(done))
 	for _, p := range done {
-		if p.event.IsResent() && resend.Recorded(p.Err) {
+		if p.isRecorded() {
 			p.noteRecorded()
 		}
-		if p.Err == nil {
-			err = s.remove(ctx, tx, p)
-		} else {
+		if p.Err != nil {
 			if !p.waits() {
 				slog.WarnContext(ctx, "an event from the database was refused; its row stays in exonode_outbox", "row", p.id, "error", p.Err.Error())
 			}
-			_, err = tx.ExecContext(ctx, "UPDATE exonode_outbox SET refused = $1 WHERE id = $2", p.refusal(ctx), p.id)
+			statements = append(statements, statement{"UPDATE exonode_outbox SET refused = $1 WHERE id = $2", []any{p.refusal(ctx), p.id}})
+			continue
 		}
+		statements = append(statements, statement{"DELETE FROM exonode_outbox WHERE id = $1", []any{p.id}})
+		if !s.keeps || p.History == (api.History{}) {
+			continue
+		}
+		r, err := p.asAcknowledged()
 		if err != nil {
 			return err
 		}
+		statements = append(statements, keep(r, p.History, p.Ack.Sequence))
 	}
-	return tx.Commit()
+	if err := s.database().transact(ctx, statements); err != nil {
+		return fmt.Errorf("update exonode_outbox after a delivery: %w", err)
+	}
+	return nil
 }
 
-// noteRecorded turns the refusal of a resent event into a delivery, since the ledger has its ID. If the ledger has erased
+// isRecorded reports whether a refusal shows that the event was delivered before. If a replica that lagged brings a
+// delivered row back, the ledger may have erased its event meanwhile.
+func (p *parcel) isRecorded() bool {
+	return api.ReasonOf(p.Err) == api.EventErased || p.event.IsResent() && resend.Recorded(p.Err)
+}
+
+// noteRecorded turns the refusal of an event into a delivery, since the ledger has its ID. If the ledger has erased
 // the event, only its stripped form is kept. Otherwise nothing is, since its entry is another event.
 func (p *parcel) noteRecorded() {
 	sequence, erased := resend.ErasedAt(p.Err)
@@ -296,39 +351,10 @@ func (p *parcel) noteRecorded() {
 	p.Ack = client.Ack{Key: p.event.Key(), Sequence: sequence}
 }
 
-// remove deletes a delivered event's row, and keeps the event.
-func (s *Sender) remove(ctx context.Context, tx *sql.Tx, p parcel) error {
-	if _, err := tx.ExecContext(ctx, "DELETE FROM exonode_outbox WHERE id = $1", p.id); err != nil {
-		return err
-	}
-	if !s.keeps || p.History == (api.History{}) {
-		return nil
-	}
-	// Another process may have other defaults, and would give the event another key.
+// asAcknowledged returns the row to keep. Another process may have other defaults, and would give the event another key.
+func (p *parcel) asAcknowledged() (row, error) {
 	p.event.Workspace = p.Ack.Key.Workspace
 	p.event.Source = p.Ack.Key.Source
 	p.event.ID = p.Ack.Key.ID
-	r, err := p.asSent()
-	if err != nil {
-		return err
-	}
-	return keep(ctx, tx, r, p.History, p.Ack.Sequence)
-}
-
-// query returns rows that have an ID and an event.
-func query(ctx context.Context, db *sql.DB, text string, args ...any) ([]row, error) {
-	found, err := db.QueryContext(ctx, text, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer found.Close()
-	var rows []row
-	for found.Next() {
-		var r row
-		if err := found.Scan(&r.id, &r.text); err != nil {
-			return nil, err
-		}
-		rows = append(rows, r)
-	}
-	return rows, found.Err()
+	return p.asSent()
 }

@@ -14,6 +14,8 @@
 //
 // Each event is in the chain once, whatever crashes. A row leaves the table once a quorum has its
 // event on disk. If the cluster refuses an event, its row stays, and the column refused says why.
+// Run logs the number of such rows every minute, [Sender.Backlog] counts them, and [RetryRefused]
+// offers them again.
 //
 // Delivered events stay in a second table for 15 minutes, and are sent again if a takeover or a
 // restore loses them. [Sender] has the options.
@@ -22,7 +24,7 @@ package sqlbox
 import (
 	"cmp"
 	"context"
-	"database/sql"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -32,34 +34,34 @@ import (
 	"github.com/exonode/exonode/chain"
 )
 
-// Schema creates the table, in SQLite and in PostgreSQL. Rows sort by the time of Add. To offer a
-// refused event again, set its column refused to NULL.
+// Schema creates the table, in SQLite and in PostgreSQL. A row's ID is a ULID from Add. So rows sort
+// by time, and no ID is issued again after the database fails over to a replica that lagged.
 const Schema = `CREATE TABLE IF NOT EXISTS exonode_outbox (
 	id TEXT PRIMARY KEY,
 	event TEXT NOT NULL,
 	refused TEXT
 )`
 
-// Tx is the part of a transaction that Add needs. *sql.Tx and *sql.Conn have it.
-type Tx interface {
-	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
-}
-
 // Add writes an event in the caller's transaction. It sets an empty ID, and the returned event has it.
 // Run's client sets an empty Source and Workspace. An event that no cluster would accept is an error
 // that wraps a [*chain.FieldError]: roll back, since its change would have no entry.
+// Without an open transaction, the error wraps [ErrNoTransaction].
 func Add(ctx context.Context, tx Tx, event chain.Event) (chain.Event, error) {
-	row := ulid.Make().String()
-	event.ID = cmp.Or(event.ID, row)
+	id := ulid.Make().String()
+	event.ID = cmp.Or(event.ID, id)
 	event.SetDefaults()
 	if err := check(event); err != nil {
 		return event, fmt.Errorf("sqlbox: event %q: %w", event.ID, err)
 	}
-	text, err := api.EventToJSON(&event)
+	r, err := encode(id, &event)
 	if err != nil {
 		return event, fmt.Errorf("sqlbox: event %q: %w", event.ID, err)
 	}
-	if _, err := tx.ExecContext(ctx, "INSERT INTO exonode_outbox (id, event) VALUES ($1, $2)", row, string(text)); err != nil {
+	err = insertRow(ctx, tx, r)
+	if errors.Is(err, ErrNoTransaction) {
+		return event, fmt.Errorf("sqlbox: add event %q: %w", event.ID, err)
+	}
+	if err != nil {
 		return event, fmt.Errorf("sqlbox: add event %q (has the table been created with sqlbox.Schema?): %w", event.ID, err)
 	}
 	return event, nil

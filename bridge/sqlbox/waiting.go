@@ -18,11 +18,15 @@ func (p *parcel) waits() bool { return p.event.IsResent() && p.lostCause == nil 
 
 // refusal returns a refused parcel's column refused.
 func (p *parcel) refusal(ctx context.Context) string {
-	if !p.waits() {
-		return p.Err.Error()
+	reason := toASCII(p.Err.Error())
+	switch {
+	case p.lostCause != nil:
+		return lostCausePrefix + reason
+	case p.waits():
+		warnOnce(ctx, resend.WaitingWarning, p.Err.Error())
+		return waitingPrefix + reason
 	}
-	warnOnce(ctx, resend.WaitingWarning, p.Err.Error())
-	return waitingPrefix + p.Err.Error()
+	return reason
 }
 
 // releaseWaiting makes the waiting rows deliverable, if their time has come.
@@ -31,14 +35,14 @@ func (s *Sender) releaseWaiting(ctx context.Context) error {
 		return nil
 	}
 	const waiting = " WHERE refused LIKE '" + waitingPrefix + "%'"
-	var count int // it looks first, since SQLite would hold the write lock during the search
-	if err := s.DB.QueryRowContext(ctx, "SELECT count(*) FROM exonode_outbox"+waiting).Scan(&count); err != nil {
+	// It looks first, since SQLite would hold the write lock during the search.
+	count, err := queryValue[int](ctx, s.database(), "SELECT count(*) FROM exonode_outbox"+waiting)
+	if err != nil {
 		return err
 	}
 	s.nextRelease = time.Now().Add(resend.RetryAfter(count))
 	if count == 0 {
 		return nil
 	}
-	_, err := s.DB.ExecContext(ctx, "UPDATE exonode_outbox SET refused = NULL"+waiting)
-	return err
+	return s.database().exec(ctx, "UPDATE exonode_outbox SET refused = NULL"+waiting)
 }

@@ -24,7 +24,7 @@ func acceptInTable(t kills.Task, c *client.Client) error {
 	ctx := context.Background()
 	go sqlbox.Run(ctx, db, c)
 	return takeover.Accept(func(ev chain.Event) error {
-		_, err := sqlbox.Add(ctx, db, ev)
+		_, err := sqlbox.Add(ctx, sqlbox.Autocommit(db), ev)
 		return err
 	})
 }
