@@ -38,7 +38,7 @@ func (s *state) binds(p *gates.OpenPermit, e *chain.Event) bool {
 	}
 	declared := *e
 	declared.Causes = slices.DeleteFunc(slices.Clone(e.Causes), func(seq uint64) bool { return seq == p.Sequence })
-	for n := uint64(0); n <= min(s.epoch, signedEpochs); n++ { // a recovery may have come in between
+	for n := uint64(0); n <= min(s.epoch, SignedEpochs); n++ { // a recovery may have come in between
 		if digest, err := s.emergencyDigest(s.epoch-n, &declared); err == nil && digest.String() == p.Args {
 			return true
 		}

@@ -17,9 +17,9 @@ var ErrClientSignature = errors.New("the event is not signed with its stated key
 // ErrUnsigned means that the policy requires such events to be signed.
 var ErrUnsigned = errors.New("the event is not signed")
 
-// signedEpochs is how many epochs a signature may lag behind the chain. A client may have signed
+// SignedEpochs is how many epochs a signature may lag behind the chain. A client may have signed
 // before a recovery started the next epoch.
-const signedEpochs = 3
+const SignedEpochs = 3
 
 // signer returns the key that an event names, or nil if it names none and doesn't need one. waited
 // means that a request lets the event in. Its signature was checked when approval was requested, so
@@ -40,7 +40,7 @@ func signer(state gates.State, e gates.Event, waited bool) (*gates.Key, error) {
 // signedDigest returns the event digest that a key signed, in the given epoch or one of the last
 // few before it.
 func signedDigest(key *gates.Key, id chain.ID, epoch uint64, e *chain.Event) (chain.Hash, error) {
-	for n := uint64(0); n <= min(epoch, signedEpochs) && len(e.ClientSignature) > 0; n++ {
+	for n := uint64(0); n <= min(epoch, SignedEpochs) && len(e.ClientSignature) > 0; n++ {
 		digest, err := chain.EventDigest(id, epoch-n, e)
 		if err != nil {
 			return chain.Hash{}, err

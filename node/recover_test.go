@@ -286,14 +286,14 @@ func TestRecover(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if plan.Commands == 0 || plan.Epoch != 1 || len(plan.Lost) != 2 || plan.LastIndex < plan.Applied+plan.Commands || plan.Resumed {
+				if plan.Commands == 0 || plan.Epoch == 0 || len(plan.Lost) != 2 || plan.LastIndex < plan.Applied+plan.Commands || plan.Resumed {
 					t.Errorf("plan %+v", plan)
 				}
 				done, err := node.Recover(l.recovery("a fire", nil))
 				if err != nil || fmt.Sprint(done) != fmt.Sprint(plan) {
 					t.Fatalf("planned %+v, done %+v, %v", plan, done, err)
 				}
-				n := l.check(1)
+				n := l.check(done.Epoch)
 				joined := []*testNode{n}
 				for i := range 2 {
 					cfg := config(t, l.cfg.Cluster, filepath.Join(t.TempDir(), "data"), fmt.Sprint("late", i))
@@ -305,7 +305,7 @@ func TestRecover(t *testing.T) {
 				}
 				sameChains(t, ctx, joined)
 				for _, n := range joined {
-					if head, err := n.Head(ctx); err != nil || head.Epoch != 1 {
+					if head, err := n.Head(ctx); err != nil || head.Epoch != done.Epoch {
 						t.Errorf("epoch %d, %v", head.Epoch, err)
 					}
 				}
@@ -316,10 +316,11 @@ func TestRecover(t *testing.T) {
 				joined[1].stop()
 				joined[2].stop()
 				n.stop()
-				if _, err := node.Recover(l.recovery("", nil)); err != nil {
-					t.Fatal(err)
+				again, err := node.Recover(l.recovery("", nil))
+				if err != nil || again.Epoch <= done.Epoch {
+					t.Fatalf("%+v, %v", again, err)
 				}
-				l.check(2)
+				l.check(again.Epoch)
 			})
 		})
 	}
@@ -333,10 +334,11 @@ func TestRecoverSigned(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		l := loseQuorum(t, ctx, raftstore.WAL, signed)
-		if plan, err := node.Recover(l.recovery("", nil)); err != nil || plan.Entries < l.size {
+		plan, err := node.Recover(l.recovery("", nil))
+		if err != nil || plan.Entries < l.size {
 			t.Fatalf("%+v, %v; want at least %d entries to be kept", plan, err, l.size)
 		}
-		l.check(1)
+		l.check(plan.Epoch)
 	})
 }
 
@@ -385,8 +387,8 @@ func TestRecoverCrash(t *testing.T) {
 						t.Fatalf("a node starts: %v", err)
 					}
 					for _, change := range []func(*node.RecoverConfig){
-						func(c *node.RecoverConfig) { c.Epoch = 2 },
-						func(c *node.RecoverConfig) { c.Seen = "exonode/chain/1" },
+						func(c *node.RecoverConfig) { c.Epoch = plan.Epoch + 1 },
+						func(c *node.RecoverConfig) { c.Seen = fmt.Sprint("exonode/chain/", plan.Epoch) },
 					} {
 						other := l.recovery("second", nil)
 						change(&other)
@@ -394,12 +396,12 @@ func TestRecoverCrash(t *testing.T) {
 							t.Errorf("it was to begin another epoch: %v", err)
 						}
 					}
-					plan, err := node.Recover(l.recovery("second", nil))
-					if err != nil || !plan.Resumed || plan.Epoch != 1 {
-						t.Fatalf("%+v, %v", plan, err)
+					resumed, err := node.Recover(l.recovery("second", nil))
+					if err != nil || !resumed.Resumed || resumed.Epoch != plan.Epoch {
+						t.Fatalf("%+v, %v", resumed, err)
 					}
 				}
-				n := l.check(1)
+				n := l.check(plan.Epoch)
 				l.final(n)
 				n.stop()
 			}
@@ -422,7 +424,7 @@ func TestOldMajority(t *testing.T) {
 		sameChains(t, ctx, nodes) // a node without entries can't be recovered
 		cfg := nodes[2].cfg
 		nodes[2].stop()
-		if _, err := node.Recover(node.RecoverConfig{DataDir: cfg.DataDir}); err != nil {
+		if _, err := node.Recover(node.RecoverConfig{DataDir: cfg.DataDir, Recovery: datadir.Recovery{Epoch: 1}}); err != nil {
 			t.Fatal(err)
 		}
 		alone, old := start(t, cfg), nodes[0]

@@ -26,9 +26,8 @@ import (
 type Recovery struct {
 	// Reason is recorded in the chain; "" means "quorum lost".
 	Reason string
-	// Epoch is the new epoch; 0 means the next one. An epoch that clients have seen must not
-	// start again, as it would from an older copy of the data: clients would have proof of a
-	// fork.
+	// Epoch is the new epoch; with 0, the recovery chooses one that no other survivor would. An epoch
+	// that clients have seen must not start again: they would have proof of a fork.
 	Epoch uint64
 	// Seen is the origin of a checkpoint of this log that clients have seen. If Epoch is 0, the
 	// new epoch is later than the checkpoint's.
@@ -86,6 +85,8 @@ type survivor struct {
 	// disk.
 	decision recoveryDecision
 	begun    bool
+	// keepsSignatures is set if the choice of the epoch has left out the time.
+	keepsSignatures bool
 	// overwritten is set if raft's log belongs to another history than the ledger.
 	overwritten bool
 	// damaged has the damaged files that the recovery drops, and accepted the damage that it accepts as it is.
@@ -251,7 +252,12 @@ func (s *survivor) decide() error {
 		return s.decision.permits(s.cfg, seen)
 	}
 	// Raft's log contains no recovery, so the ledger has the newest epoch.
-	epoch := cmp.Or(s.cfg.Epoch, max(v.Epoch(), seen)+1)
+	choice, err := s.epochChoice()
+	if err != nil {
+		return err
+	}
+	s.keepsSignatures = choice.signs && s.cfg.Epoch == 0
+	epoch := cmp.Or(s.cfg.Epoch, max(choice.epoch(), seen+1))
 	reason := cmp.Or(s.cfg.Reason, "quorum lost")
 	return s.decideOn(epoch, reason, s.cfg.Grants)
 }

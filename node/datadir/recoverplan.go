@@ -49,6 +49,9 @@ type RecoveryPlan struct {
 	Lost []LostNode `json:"lost"`
 	// Epoch is the new epoch. No client may have seen it.
 	Epoch uint64 `json:"epoch"`
+	// KeepsSignatures is set if Epoch is one of the few in which clients' signatures stay valid. Another survivor may
+	// then choose a lower one, and a copy of this one the same.
+	KeepsSignatures bool `json:"keeps_signatures,omitempty"`
 	// NewLogKey is set if the node doesn't have the log's current signing key, because it never
 	// received it. The new epoch then starts with a new key. Policies that name the old key
 	// can't verify the new epoch.
@@ -109,6 +112,7 @@ func (s *survivor) plan() (RecoveryPlan, error) {
 		Archived:  s.Ledger.Usage().Archived.Entries,
 		Standby:   s.recoveredRole() == roleRecovered,
 	}
+	p.KeepsSignatures = s.keepsSignatures
 	if p.Entries > 0 {
 		p.Newest = time.Unix(0, v.Head().Time).UTC()
 	}

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -35,8 +36,9 @@ func TestRecover(t *testing.T) {
 	t.Log(c.recovers(0, "--data-dir", c.DataDir("n3"), "--reason", "two discs died", "--yes"))
 	c.start("n3")
 	l.progress(30)
-	if head, err := c.on("n3").Head(c.ctx); err != nil || head.Epoch%fsm.EpochsPerLedger != 1 {
-		t.Errorf("epoch %d, %v", head.Epoch, err)
+	recovered, err := c.on("n3").Head(c.ctx)
+	if err != nil || recovered.Epoch%fsm.EpochsPerLedger == 0 {
+		t.Errorf("epoch %d, %v", recovered.Epoch, err)
 	}
 
 	late := []*outsider{c.join("n4"), c.join("n5")}
@@ -77,11 +79,11 @@ func TestRecover(t *testing.T) {
 	}
 	c.stop("n3")
 	want := c.verifyDisk("n3")
-	if want.Epoch%fsm.EpochsPerLedger != 1 || want.Head.Size < head.Size {
+	if want.Epoch != recovered.Epoch || want.Head.Size < head.Size {
 		t.Errorf("n3 has %d entries in epoch %d", want.Head.Size, want.Epoch)
 	}
 	for _, node := range late {
-		if r, err := verifyLedger(c.ctx, node.data+"/ledger"); err != nil || r.Epoch%fsm.EpochsPerLedger != 1 || r.Head.Size < head.Size {
+		if r, err := verifyLedger(c.ctx, node.data+"/ledger"); err != nil || r.Epoch != recovered.Epoch || r.Head.Size < head.Size {
 			t.Errorf("%s has %d entries in epoch %d, %v", node.name, r.Head.Size, r.Epoch, err)
 		}
 	}
@@ -99,11 +101,13 @@ func TestTwoSurvivors(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, lab.Config{})
 	c.appendOne("before")
+	head, err := c.client.Head(c.ctx)
+	must(t, err)
 	for _, name := range []string{"n1", "n2", "n3"} {
 		c.stop(name)
 	}
-	for _, name := range []string{"n1", "n2"} {
-		c.recovers(0, "--data-dir", c.DataDir(name), "--yes")
+	for _, name := range []string{"n1", "n2"} { // by themselves, they would choose different epochs
+		c.recovers(0, "--data-dir", c.DataDir(name), "--epoch", fmt.Sprint(head.Epoch+1), "--yes")
 	}
 	c.start("n1", "n2")
 	warned := func(text string) {

@@ -48,7 +48,8 @@ func TestRestore(t *testing.T) {
 		c.kill(n.Name)
 	}
 
-	for epoch := range uint64(2) {
+	var epoch uint64
+	for range 2 {
 		copied(backup, data)
 		must(t, os.WriteFile(newest, final.Bytes(), 0o600))
 		if said := c.recovers(0, "--data-dir", data, "--checkpoint", newest, "--reason", "restored", "--yes"); strings.Contains(said, "log key") {
@@ -57,9 +58,11 @@ func TestRestore(t *testing.T) {
 		c.start("n1")
 		c.pump("after", 40, 10) // more than was lost
 		final = c.final("n1", c.appendOne("after all").Sequence+1)
-		if head, err := c.on("n1").Head(c.ctx); err != nil || head.Epoch%fsm.EpochsPerLedger != epoch+1 {
-			t.Errorf("epoch %d, %v, want %d", head.Epoch, err, epoch+1)
+		head, err := c.on("n1").Head(c.ctx)
+		if err != nil || head.Epoch%fsm.EpochsPerLedger == 0 || head.Epoch <= epoch {
+			t.Errorf("epoch %d follows %d, %v", head.Epoch, epoch, err)
 		}
+		epoch = head.Epoch
 		if said := watch("n1"); !strings.Contains(said, "behind that had been signed") {
 			t.Errorf("the monitor does not tell what is lost:\n%s", said)
 		}

@@ -258,7 +258,7 @@ func TestOldSiteComesBack(t *testing.T) {
 				t.Errorf("%s has %d events, want %d", n.Config.Name, got, want)
 			}
 		}
-		t.Must(lacking(judge(t, voters[0], standby).Problems[0].Text, []string{"reach 2 clusters", "in epoch 0", "in epoch 1"}))
+		t.Must(lacking(judge(t, voters[0], standby).Problems[0].Text, []string{"reach 2 clusters", "in epoch 0", fmt.Sprint("in epoch ", standby.Process().View().Epoch())}))
 		for _, n := range voters {
 			n.Crash()
 		}

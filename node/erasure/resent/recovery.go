@@ -42,7 +42,11 @@ func (c *Config) recoveryAfter(ctx context.Context, epoch uint64) (*recovery, er
 			break
 		}
 		first = &h
-		if h.Epoch == epoch+1 { // earlier ones may be in an archive
+		left, err := c.epochOf(ctx, h.Sequence-1)
+		if err != nil {
+			return nil, err
+		}
+		if left <= epoch { // earlier recoveries may be in an archive
 			break
 		}
 	}
@@ -52,6 +56,16 @@ func (c *Config) recoveryAfter(ctx context.Context, epoch uint64) (*recovery, er
 	continued, err := nodeapi.ContinuedAt(ctx, c.Chain.Scan, first.Epoch, first.Sequence, size)
 	continued = cmp.Or(continued, c.Chain.Now().UnixNano())
 	return &recovery{first.Sequence, time.Unix(0, first.Time), time.Unix(0, continued)}, err
+}
+
+// epochOf returns the epoch of an entry.
+func (c *Config) epochOf(ctx context.Context, sequence uint64) (uint64, error) {
+	record, err := c.Chain.Record(ctx, sequence)
+	if err != nil {
+		return 0, err
+	}
+	h, err := chain.DecodeHeader(record.Header)
+	return h.Epoch, err
 }
 
 // Plan says what an erasure must remember.

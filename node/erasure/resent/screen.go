@@ -19,6 +19,7 @@ import (
 type Chain interface {
 	View() *fsm.View
 	Now() time.Time
+	Record(ctx context.Context, sequence uint64) (chain.Record, error)
 	Scan(ctx context.Context, f chain.Filter, from, to uint64, reverse bool) iter.Seq2[chain.Record, error]
 }
 

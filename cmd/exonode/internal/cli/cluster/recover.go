@@ -45,9 +45,9 @@ chain. Start the node as usual. Other nodes then join it with empty data directo
 Never start a former member with its old data: a quorum of such nodes would continue the
 old chain.
 
-The new epoch needs a number that the cluster has never used. A backup or another old copy
-may not know the newest epoch. If you recover from one, pass a recent checkpoint with
---checkpoint, or choose the number with --epoch.
+The new epoch's number depends on the member and on the time, so a second takeover doesn't
+repeat the first one's. An old copy may have missed several recoveries. If you recover
+from one, pass a recent checkpoint with --checkpoint, or choose the number with --epoch.
 
 If a wrong clock has moved the chain's time into the future, the new epoch returns to this
 machine's time.
@@ -86,14 +86,14 @@ command has finished.`,
 			}
 			return a.Show(v, func(p *cli.Page) {
 				v.print(p)
-				v.advise(p, cfg.DataDir)
+				v.advise(p, &cfg, seen)
 			})
 		},
 	}
 	flags := cmd.Flags()
 	cli.DataDirFlag(flags, &cfg.DataDir, "", "data `directory` of a stopped node")
 	flags.StringVar(&cfg.Reason, "reason", "quorum lost", "what happened"+cli.Permanent)
-	flags.Uint64Var(&cfg.Epoch, "epoch", 0, "`number` of the new epoch (default: the next one)")
+	flags.Uint64Var(&cfg.Epoch, "epoch", 0, "`number` of the new epoch (default: one that no other survivor chooses)")
 	flags.StringVar(&seen, "checkpoint", "", "`file` with the newest checkpoint that you have, which may be a receipt or a monitor's state.json; the new epoch gets a higher number than that checkpoint's")
 	flags.StringArrayVar(&grants, "grant", nil, "give a principal these roles, and new credentials: `NAME=role,role`; repeatable")
 	flags.StringVar(&dir, "credentials", "recovered-credentials", "new `directory` for the tokens and signing keys of --grant")
@@ -218,8 +218,8 @@ func (v *recoveryView) print(p *cli.Page) {
 	}
 }
 
-// advise explains the consequences, and the next step.
-func (v *recoveryView) advise(p *cli.Page, data string) {
+// advise explains the consequences, and the next step. seen is the file of --checkpoint.
+func (v *recoveryView) advise(p *cli.Page, cfg *node.RecoverConfig, seen string) {
 	if len(v.Grants) > 0 {
 		p.Printf("\nThe earlier tokens, keys and suspensions of these principals end. Auditors see the grants.\n")
 	}
@@ -232,13 +232,8 @@ func (v *recoveryView) advise(p *cli.Page, data string) {
 	if len(v.Lost) == 0 && len(v.Grants) == 0 && !v.Resumed && !v.Done {
 		p.Printf("\nNo node is given up: the cluster works without a recovery.\nStart the node. With --yes, this command would only begin another epoch.\n")
 	}
-	if !v.Resumed && !v.Done {
-		p.Printf(`
-Epoch %d must be one that nobody has seen. If this is a backup or another old copy, or
-another survivor was recovered before, pass the newest known checkpoint with --checkpoint,
-or an epoch greater than all earlier ones with --epoch. A checkpoint's first line ends with
-its epoch. You can also pass a receipt or a monitor's state.json.
-`, v.Epoch)
+	if !v.Resumed && !v.Done && cfg.Epoch == 0 && seen == "" {
+		v.adviseOnEpoch(p)
 	}
 	if v.Ahead != 0 && !v.Done {
 		p.Printf("\nA clock was ahead: entries have times in the future, and nothing becomes final until then.\nThe new epoch begins with this machine's time: make sure that it is right.\n")
@@ -268,7 +263,13 @@ Nothing was done. If the quorum is lost for good, and no survivor's log ends wit
 greater (term, index), make sure that no other node runs. Then run:
 `)
 	}
-	p.Printf("\n  exonode cluster recover --data-dir %s --epoch %d", data, v.Epoch)
+	p.Printf("\n  exonode cluster recover --data-dir %s", cfg.DataDir)
+	if cfg.Epoch != 0 {
+		p.Printf(" --epoch %d", cfg.Epoch)
+	}
+	if seen != "" {
+		p.Printf(" --checkpoint %s", cli.Quoted([]string{seen}))
+	}
 	for _, g := range v.Grants {
 		p.Printf(" --grant %s", cli.GrantText(g))
 	}
@@ -276,4 +277,14 @@ greater (term, index), make sure that no other node runs. Then run:
 		p.Printf(" --credentials %s", v.Credentials)
 	}
 	p.Printf(" --yes\n")
+}
+
+// adviseOnEpoch says when the default epoch isn't enough.
+func (v *recoveryView) adviseOnEpoch(p *cli.Page) {
+	if v.KeepsSignatures {
+		p.Printf("\nThe epoch rises only a little, so that events that clients have signed stay valid.\nIf another survivor was recovered before,\n")
+	} else {
+		p.Printf("\nThe epoch's number rises with the time, so the recovery may choose a higher one.\nIf this is an old copy that has missed other recoveries,\n")
+	}
+	p.Printf("pass the newest checkpoint, receipt or monitor's state.json with --checkpoint.\n")
 }
