@@ -75,6 +75,13 @@ func (v *View) Evaluate(p *Proposal, now int64) *chain.Verdict {
 	return &verdict
 }
 
+// Rested returns a view whose rules see no recent events. Its verdicts are not for the chain.
+func (v *View) Rested() *View {
+	rested := *v
+	rested.state.gates = v.state.gates.Rested()
+	return &rested
+}
+
 // EvaluateWith is like Evaluate, but faster for a caller that evaluates many events with one memo.
 func (v *View) EvaluateWith(memo *gates.Memo, p *Proposal, now int64) *chain.Verdict {
 	if len(p.Causes) > 0 { // one of them may be a permit

@@ -331,6 +331,19 @@ func (s State) Given(counts []chain.Count, since, now int64) (_ State, ok bool) 
 	return s, s.given != nil
 }
 
+// Rested returns a state in which every rate is 0, as if nothing had happened lately.
+func (s State) Rested() State {
+	if s.enforced == nil {
+		return s
+	}
+	s.enforced.compile()
+	s.given = nil
+	for _, r := range s.enforced.names {
+		s.given = append(s.given, chain.Count{Name: r.name})
+	}
+	return s
+}
+
 // value returns a count for an event of a principal at a gate, by the count's name. It is part
 // of the fold, so it is frozen, and so are the functions that it calls.
 func (m *meter) value(name string, scope countScope, minute int64) (v uint64, known bool) {

@@ -239,6 +239,10 @@ func (p *Pipeline) evaluate(view *fsm.Forecast, items []*item, now int64) []*ite
 				continue
 			}
 			it.proposal.Verdict = view.EvaluateWith(&p.outlook.memo, &it.proposal, now)
+			if it.resent && p.onlyTooFast(view.View, it, now) {
+				it.fail(errResentTooFast)
+				continue
+			}
 		}
 		if it.request == 0 && p.aggregateDenial(view.View, it, now) {
 			continue

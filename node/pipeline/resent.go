@@ -51,6 +51,26 @@ var errSendersRestoring = &api.Error{
 	Hint:    "repeat the erasure once they have caught up",
 }
 
+var errResentTooFast = &api.Error{
+	Code: api.Precondition, Reason: api.ResendLater,
+	Message: "the resent event must wait: a rule of the policy limits the rate of such events",
+	Hint:    "its sender keeps it, and tries again",
+}
+
+// onlyTooFast reports whether only a rule on rates stops an evaluated event that is resent after a recovery. Its
+// sender repeats in seconds what the rule had permitted over a longer time, and a denial would be final.
+func (p *Pipeline) onlyTooFast(view *fsm.View, it *item, now int64) bool {
+	if !postponed(it) || len(it.proposal.Verdict.Counts) == 0 {
+		return false
+	}
+	key, _ := view.RecoveryKey()
+	if _, recovered, _ := p.cfg.Find(key); !recovered { // a false mark must not hide a denial
+		return false
+	}
+	rested := view.Rested().Evaluate(&it.proposal, now).Decision
+	return rested != chain.Deny && rested != chain.Escalate
+}
+
 // check returns an error if an item has missed a resent event, or is a resent event that has missed an erasure or a hold.
 func (r *resends) check(it *item) *api.Error {
 	if it.resent && it.screened != r.round.Load() {

@@ -23,7 +23,7 @@ const (
 	Unavailable   Reason = "unavailable"
 	WorkspaceRate Reason = "workspace_rate"
 	QueueFull     Reason = "queue_full"
-	// ResendLater: an event that a sender restores must wait for a decision about its payload.
+	// ResendLater: an event that a sender restores must wait for a decision about its payload, or for a rule on rates.
 	ResendLater Reason = "resend_later"
 )
 

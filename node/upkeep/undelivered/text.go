@@ -56,7 +56,7 @@ var texts = map[Reason]struct{ cause, remedy string }{
 		"Our clients wait and retry, but other senders may not. If the load is intended, raise --workspace-rate.",
 	},
 	ResendLater: {
-		"the events that it restores must wait until it is clear whether their payloads may return",
+		"the events that it restores must wait for a rule on rates, or until it is clear whether their payloads may return",
 		"The sender retries by itself. Decide the pending erasures and amendments in `exonode request list`, and resume expiry if it is paused.",
 	},
 	QueueFull: {
