@@ -33,7 +33,7 @@ type DurableOptions struct {
 	// DeadLetter is called for each event that the cluster refused, before the event leaves the
 	// queue. If it returns an error, the event stays and is offered again later; the events behind
 	// it wait. If DeadLetter is nil, refused events are appended to dead.jsonl in the queue's
-	// directory, and synced. That file leaves out the payload and names of an event that the cluster has erased.
+	// directory, and synced; `exonode submit --file` sends them again. That file leaves out the payload and names of an event that the cluster has erased.
 	DeadLetter func(DeadLetter) error
 	// Refused, if not nil, is called for each event that became a dead letter, after it was stored.
 	// Like Delivered, it is called in the order of the queue, and must not block.
@@ -57,6 +57,8 @@ type DurableOptions struct {
 type DeadLetter struct {
 	Event chain.Event
 	Err   *api.Error
+	// Duplicate reports that the ledger had recorded this denial or request before.
+	Duplicate bool
 }
 
 // Durable is a queue on disk in front of a Client. Enqueue returns once the event is synced to
@@ -84,8 +86,10 @@ type Durable struct {
 	dir       string
 	numbering numbering
 	opt       DurableOptions
-	cancel    context.CancelFunc
-	ended     chan struct{} // closed when all goroutines have returned
+	// resendHint tells the log's reader how to send a refused event again.
+	resendHint string
+	cancel     context.CancelFunc
+	ended      chan struct{} // closed when all goroutines have returned
 
 	// newEpoch holds a token if run must catch up.
 	newEpoch chan struct{}
@@ -131,7 +135,10 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 	if opt.KeepBytes < 0 {
 		return nil, errors.New("client: KeepBytes must not be negative")
 	}
-	q, err := diskqueue.Open(dir, diskqueue.Options{MaxBytes: opt.MaxBytes})
+	damaged := func(damage *diskqueue.CorruptError) {
+		c.log.Error("a file of queued events is damaged; the events at that place are lost, and the others will be delivered", "dir", dir, "error", damage)
+	}
+	q, err := diskqueue.Open(dir, diskqueue.Options{MaxBytes: opt.MaxBytes, Damaged: damaged})
 	if err != nil {
 		return nil, fmt.Errorf("client: open the durable queue: %w", err)
 	}
@@ -139,14 +146,16 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 		c: c, q: q, dir: dir, opt: opt, ended: make(chan struct{}), progress: make(chan struct{}),
 		newEpoch: make(chan struct{}, 1), cleanUpDue: make(chan struct{}, 1), retryDue: make(chan struct{}, 1),
 	}
-	if err := d.load(); err != nil {
+	if err := d.load(damaged); err != nil {
 		return nil, errors.Join(fmt.Errorf("client: open the durable queue: %w", err), q.Close())
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
 	r := c.roads.own("")
 	d.lane = r.pick()
 	d.cancel = cancel
+	d.resendHint = "the program's DeadLetter function has it"
 	if d.opt.DeadLetter == nil {
+		d.resendHint = "once the cluster can accept it, run `exonode submit --file " + filepath.Join(dir, deadFile) + "`"
 		d.opt.DeadLetter = d.appendDeadLetter
 	}
 	go func() {
@@ -165,7 +174,7 @@ func (c *Client) Durable(dir string, opt DurableOptions) (*Durable, error) {
 }
 
 // load reads the files beside the queue's own.
-func (d *Durable) load() (err error) {
+func (d *Durable) load(damaged func(*diskqueue.CorruptError)) (err error) {
 	if d.numbering, err = openNumbering(d.dir, d.q, newID(d.c.cfg.Rand)); err != nil {
 		return err
 	}
@@ -188,7 +197,7 @@ func (d *Durable) load() (err error) {
 	if err := d.readSuspectCauses(); err != nil {
 		return err
 	}
-	d.waiting, err = delivered.OpenWaiting(filepath.Join(d.dir, waitingFolder))
+	d.waiting, err = delivered.OpenWaiting(filepath.Join(d.dir, waitingFolder), damaged)
 	return err
 }
 
@@ -320,6 +329,8 @@ type delivery struct {
 	lostCause *api.Error
 	// history is the one that answered.
 	history api.History
+	// duplicate is set if the ledger had the answer before.
+	duplicate bool
 	// skip is the sequence of the item's outbox.skip entry, or 0.
 	skip uint64
 }
@@ -506,6 +517,7 @@ func (d *Durable) takeAnswer(p *delivery) (Ack, error) {
 	ack := p.call.ack
 	err := p.call.err
 	p.history = p.call.history
+	p.duplicate = ack.Duplicate
 	d.c.recycle(p.call)
 	p.call = nil
 	if d.expected == nil && d.delivered.Enabled() && p.history != (api.History{}) {
@@ -566,8 +578,8 @@ func (d *Durable) recordAndRemember(ctx context.Context, p *delivery, ack Ack, r
 
 // storeRefused stores a refused event as a dead letter.
 func (d *Durable) storeRefused(p *delivery, refused *api.Error) error {
-	d.c.log.Warn("queued event refused; storing it as a dead letter", "source", p.event.Source, "id", p.event.ID, "code", string(refused.Code))
-	if err := d.opt.DeadLetter(DeadLetter{Event: p.event, Err: refused}); err != nil {
+	d.c.log.Warn("queued event refused; storing it as a dead letter", "source", p.event.Source, "id", p.event.ID, "code", string(refused.Code), "hint", d.resendHint)
+	if err := d.opt.DeadLetter(DeadLetter{Event: p.event, Err: refused, Duplicate: p.duplicate}); err != nil {
 		return fmt.Errorf("store a refused event as a dead letter: %w", err)
 	}
 	return nil
@@ -575,7 +587,7 @@ func (d *Durable) storeRefused(p *delivery, refused *api.Error) error {
 
 func (d *Durable) notifyRefused(p *delivery, refused *api.Error) {
 	if d.opt.Refused != nil {
-		d.opt.Refused(DeadLetter{Event: p.event, Err: refused})
+		d.opt.Refused(DeadLetter{Event: p.event, Err: refused, Duplicate: p.duplicate})
 	}
 }
 
@@ -593,14 +605,9 @@ func (d *Durable) appendDeadLetter(l DeadLetter) error {
 	if err != nil {
 		return err
 	}
-	line, err := json.Marshal(struct {
-		Time    time.Time       `json:"time"`
-		Code    api.Code        `json:"code"`
-		Message string          `json:"message"`
-		Hint    string          `json:"hint,omitempty"`
-		Field   string          `json:"field,omitempty"`
-		Event   json.RawMessage `json:"event"`
-	}{time.Now().UTC(), l.Err.Code, l.Err.Message, l.Err.Hint, l.Err.Field, event})
+	line, err := json.Marshal(resend.Refusal{
+		Time: time.Now().UTC(), Code: l.Err.Code, Message: l.Err.Message, Hint: l.Err.Hint, Field: l.Err.Field, Event: event,
+	})
 	if err != nil {
 		return err
 	}

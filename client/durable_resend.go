@@ -85,7 +85,8 @@ func (d *Durable) warnOfForeign(survey resend.Survey) {
 	for _, h := range survey.Foreign {
 		if _, warned := d.warnedOf.LoadOrStore(h, true); !warned {
 			d.c.log.Warn("delivered events are not sent again, since the ledger doesn't follow the history that acknowledged them",
-				"dir", d.dir, "acknowledged_by", h.String(), "ledger", survey.Current.String())
+				"dir", d.dir, "acknowledged_by", h.String(), "ledger", survey.Current.String(),
+				"hint", "if this ledger should have them, see \"Which epoch begins\" in docs/repair/recover.md")
 		}
 	}
 }

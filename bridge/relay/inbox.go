@@ -135,7 +135,9 @@ func (b *inbox) delivered(a client.Ack) {
 	b.answer(a.Key, nodeapi.Ack{Sequence: a.Sequence, Hash: a.Hash, Time: a.Time, Duplicate: a.Duplicate, Verdict: a.Verdict})
 }
 
-func (b *inbox) refused(l client.DeadLetter) { b.answer(l.Event.Key(), nodeapi.Ack{Err: l.Err}) }
+func (b *inbox) refused(l client.DeadLetter) {
+	b.answer(l.Event.Key(), nodeapi.Ack{Err: l.Err, Duplicate: l.Duplicate})
+}
 
 // forget stops waiting for all events.
 func (p *submitted) forget() {

@@ -152,7 +152,8 @@ func TestIdleQueueRestoresAfterALongOutage(t *testing.T) {
 		// A second loss goes back to before the first new epoch.
 		s.deliver(step("d"))
 		s.node.Crash()
-		s.recoverFrom(disk, 5)
+		pass(t, 20*time.Minute)
+		s.recoverFrom(disk, 0)
 		s.expect("a b c d", 5, 0)
 	})
 }
@@ -303,5 +304,43 @@ func TestRehearsalAndEmptyLedgerGetNothing(t *testing.T) {
 		s.node.Crash()
 		s.recoverFrom(disk, 0)
 		s.expect("a", 1, 0)
+	})
+}
+
+func TestSignedEventsSurviveALateRecovery(t *testing.T) {
+	withSender(t, func(t *sim.T, s *sender) {
+		t.Must(s.Close())
+		s.token = olga
+		s.open(client.DurableOptions{})
+		deliverSigned := func(id string) {
+			signed := step(id)
+			t.Must(as(t, olga, s.node).Sign(t.Context(), &signed, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))))
+			s.deliver(signed)
+		}
+		deliverSigned("kept")
+		disk := s.snapshot()
+		deliverSigned("lost")
+		s.node.Crash()
+		pass(t, 5*time.Minute)
+		s.recoverFrom(disk, 0)
+		s.expect("kept lost", 1, 0)
+	})
+}
+
+func TestDamagedQueueDeliversItsOtherEvents(t *testing.T) {
+	withSender(t, func(t *sim.T, s *sender) {
+		s.node.Stop()
+		for _, id := range []string{"a", "b", "c"} {
+			t.Must(only(s.Enqueue(step(id))))
+		}
+		t.Must(s.Close())
+		files, err := filepath.Glob(filepath.Join(s.dir, "*.seg"))
+		t.Must(err)
+		text, err := os.ReadFile(files[0])
+		t.Must(err)
+		t.Must(os.WriteFile(files[0], []byte(strings.Replace(string(text), `"secret":"b"`, `"secret":"x"`, 1)), 0o600))
+		t.Start(s.node)
+		s.open(client.DurableOptions{})
+		s.expect("a c", 0, 0)
 	})
 }

@@ -76,23 +76,6 @@ func appendText(b []byte, text string) []byte {
 	return append(b, text...)
 }
 
-// parseRecords returns the records before the first torn or damaged one, and the number of bytes from there on.
-func parseRecords(b []byte) (records []Record, unread int) {
-	for len(b) >= frameSize {
-		size := uint64(binary.LittleEndian.Uint32(b))
-		if size < fixedSize || size > uint64(len(b)-frameSize) {
-			break
-		}
-		body := b[frameSize : frameSize+size]
-		if crc32.ChecksumIEEE(body) != binary.LittleEndian.Uint32(b[4:]) {
-			break
-		}
-		records = append(records, parseBody(body))
-		b = b[frameSize+size:]
-	}
-	return records, len(b)
-}
-
 func parseBody(body []byte) (r Record) {
 	r.Sequence = binary.LittleEndian.Uint64(body)
 	r.Item.Number = binary.LittleEndian.Uint64(body[8:])

@@ -43,6 +43,8 @@ type Store struct {
 	dir    string
 	limits Limits
 	log    *slog.Logger
+	// damaged has the numbers of the files of whose damage the log has warned.
+	damaged sync.Map
 
 	mu     sync.Mutex // guards the fields below
 	files  []File     // oldest first
@@ -86,7 +88,7 @@ func (s *Store) path(file File) string { return filepath.Join(s.dir, file.name()
 // Newest returns the last record that an earlier process has written, after it has synced it. Call it before Add.
 func (s *Store) Newest() (Record, bool, error) {
 	for _, file := range slices.Backward(s.files) {
-		records, _, err := s.parse(file)
+		records, err := s.parse(file)
 		if err != nil {
 			return Record{}, false, err
 		}
@@ -188,7 +190,7 @@ func (s *Store) flush() {
 	s.buffer = s.buffer[:0]
 	if err != nil {
 		s.warn(writeFailed, "error", err)
-		s.finishFile() // a reader stops at a torn record
+		s.finishFile() // a reader would take the next records for the rest of a torn one
 	}
 }
 
@@ -255,10 +257,7 @@ func (s *Store) Files(h api.History) []File {
 
 // Read returns a file's records from a sequence on, and whether it has others. If the file has been removed, it has none.
 func (s *Store) Read(file File, from uint64) (records []Record, others bool, _ error) {
-	all, unread, err := s.parse(file)
-	if unread > 0 {
-		s.log.Warn("a file of delivered events is torn or damaged; its end can't be sent again", "file", s.path(file), "bytes", unread)
-	}
+	all, err := s.parse(file)
 	for _, r := range all {
 		switch {
 		case r.Sequence >= file.limit:
@@ -271,18 +270,25 @@ func (s *Store) Read(file File, from uint64) (records []Record, others bool, _ e
 	return records, others, err
 }
 
-func (s *Store) parse(file File) (records []Record, unread int, _ error) {
+// parse returns a file's intact records. It logs any damage, once per file.
+func (s *Store) parse(file File) ([]Record, error) {
 	data, err := os.ReadFile(s.path(file))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, err
+		return nil, err
 	}
-	records, unread = parseRecords(data)
+	records, unread := parseRecords(data)
+	if unread > 0 {
+		if _, warned := s.damaged.LoadOrStore(file.number, true); !warned {
+			s.log.Warn("a file of delivered events is torn or damaged; the events at that place can't be sent again",
+				"file", s.path(file), "bytes", unread, "intact_events", len(records))
+		}
+	}
 	for i := range records {
 		if records[i].Time.IsZero() {
 			records[i].Time = file.until
 		}
 	}
-	return records, unread, nil
+	return records, nil
 }
 
 // Reassign moves a file to the current history, which shares the file's records below a sequence. The file's other

@@ -17,7 +17,7 @@ func (s *Store) Oldest(h api.History) (uint64, bool) {
 			continue
 		}
 		if file.oldest == 0 { // an earlier process has written it
-			records, _, _ := s.parse(*file) // Read reports damage
+			records, _ := s.parse(*file) // Read reports a failure
 			for _, r := range records {
 				file.note(r.Entry)
 			}
@@ -57,7 +57,7 @@ func (s *Store) rewriteFile(file File, entries []uint64, replace func([]byte) []
 // rewrite replaces the data of some sorted entries in a file, and deletes its void records.
 func (s *Store) rewrite(at int, entries []uint64, replace func([]byte) []byte) error {
 	file := &s.files[at]
-	records, _, err := s.parse(*file)
+	records, err := s.parse(*file)
 	all := len(records)
 	records = slices.DeleteFunc(records, func(r Record) bool { return r.Sequence >= file.limit })
 	changed := len(records) < all

@@ -13,13 +13,14 @@ import (
 // Waiting has the records of resent events that the ledger can't take yet. No limit deletes them. Its folder exists only
 // while it has some. It isn't safe for concurrent use.
 type Waiting struct {
-	dir string
-	q   *diskqueue.Queue // nil while there is no folder
+	dir     string
+	damaged func(*diskqueue.CorruptError)
+	q       *diskqueue.Queue // nil while there is no folder
 }
 
-// OpenWaiting reads a folder, which need not exist.
-func OpenWaiting(dir string) (*Waiting, error) {
-	w := &Waiting{dir: dir}
+// OpenWaiting reads a folder, which need not exist. damaged is as in diskqueue.Options.
+func OpenWaiting(dir string, damaged func(*diskqueue.CorruptError)) (*Waiting, error) {
+	w := &Waiting{dir: dir, damaged: damaged}
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return w, nil
 	}
@@ -27,7 +28,7 @@ func OpenWaiting(dir string) (*Waiting, error) {
 }
 
 func (w *Waiting) open() (err error) {
-	w.q, err = diskqueue.Open(w.dir, diskqueue.Options{MaxBytes: math.MaxInt64})
+	w.q, err = diskqueue.Open(w.dir, diskqueue.Options{MaxBytes: math.MaxInt64, Damaged: w.damaged})
 	return err
 }
 

@@ -39,6 +39,8 @@ type Options struct {
 	MaxBytes int64
 	// SegmentBytes is the size at which a new file begins. The default is 4 MiB.
 	SegmentBytes int64
+	// Damaged, if not nil, makes Open continue with the intact items of a damaged queue, as after Repair. Open calls it first.
+	Damaged func(*CorruptError)
 	// Wrap replaces the file system, to inject faults. It may be nil.
 	Wrap func(FS) FS
 }

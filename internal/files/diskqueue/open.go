@@ -29,10 +29,26 @@ func Open(dir string, options Options) (*Queue, error) {
 	if err != nil {
 		return nil, fmt.Errorf("outbox: %w", err)
 	}
-	q := &Queue{fs: options.files(dir), unlock: unlock, options: options, writing: make(chan struct{}, 1), grown: make(chan struct{})}
+	q, err := openLocked(dir, options)
+	damage, damaged := errors.AsType[*CorruptError](err)
+	if damaged && options.Damaged != nil {
+		options.Damaged(damage)
+		if err = Repair(dir, options); err == nil {
+			q, err = openLocked(dir, options)
+		}
+	}
+	if err != nil {
+		return nil, errors.Join(err, unlock())
+	}
+	q.unlock = unlock
+	return q, nil
+}
+
+func openLocked(dir string, options Options) (*Queue, error) {
+	q := &Queue{fs: options.files(dir), options: options, writing: make(chan struct{}, 1), grown: make(chan struct{})}
 	if err := q.recover(); err != nil {
 		q.retireAll()
-		return nil, errors.Join(err, unlock())
+		return nil, err
 	}
 	return q, nil
 }

@@ -35,7 +35,7 @@ accepts events. To read entries, use the address of a node.
 If the cluster answers within --wait, the program gets that answer. Otherwise, it gets the
 code "queued" (HTTP status 202). The event is then on disk and will be delivered, but it
 is not in the chain yet. If the cluster later refuses the event, the relay writes it to
-dead.jsonl in --data-dir.
+dead.jsonl in --data-dir. To send those events again, pass that file to "exonode submit".
 
 The relay keeps delivered events for --keep, and for as long as an outage lasts. After a
 takeover or a restore, it sends those that the ledger has lost, and logs their number.
@@ -46,6 +46,7 @@ under the relay's own principal. You can replace the relay's token or certificat
 runs, and no queued event is lost.`,
 		Example: `  exonode relay --data-dir /var/lib/exonode-relay --listen unix:/run/exonode.sock
   exonode submit --addr unix:/run/exonode.sock --kind order.placed --data @order.json
+  exonode submit --addr unix:/run/exonode.sock --file /var/lib/exonode-relay/dead.jsonl
   curl --unix-socket /run/exonode.sock http://relay/v1/events -H 'Content-Type: application/cloudevents+json' -d @event.json`,
 		Args: cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -76,7 +77,7 @@ runs, and no queued event is lost.`,
 				return err
 			}
 			defer c.Close()
-			if err := outfile.MakeSecretDir(data, "lock", "queue.id*", "*.seg", "dead.jsonl*", "kept", "doubts*"); err != nil {
+			if err := outfile.MakeSecretDir(data, "lock", "queue.id*", "*.seg", "dead.jsonl*", "kept", "waiting", "doubts*"); err != nil {
 				return cli.Failf(cli.CodeFile, "", "create the queue's directory: %w", err)
 			}
 			l, err := relay.Listen(listen)

@@ -37,7 +37,8 @@ func openInput(ctx context.Context, a *cli.App, path string) (*eventInput, error
 		return nil, errors.Join(err, f.Close())
 	}
 	in := &eventInput{countingReader: countingReader{r: f}, size: -1, Closer: f}
-	if info.Mode().IsRegular() && !strings.HasPrefix(path, "/dev/") { // /dev/stdin is another file each time
+	isDescriptor := path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") // it is another file each time
+	if info.Mode().IsRegular() && !isDescriptor {
 		in.file = f
 		in.size = info.Size()
 	}

@@ -155,11 +155,13 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 	}
 	r := &linesRun{a: a, f: f, state: state, mapping: m, kinds: make(map[string]bool)}
 	var in *eventInput // nil with --follow
+	var deadLetters bool
 	if !f.follow {
 		if in, err = f.openOnly(ctx, a); err != nil {
 			return err
 		}
 		defer func() { in.Close() }() // snapshot may replace the Closer
+		deadLetters = r.hasDeadLetters(in)
 		if f.check {
 			if err := r.check(ctx, in); err != nil {
 				return err
@@ -174,6 +176,9 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 	defer r.noteHistories()
 	if r.sign, err = newSigner(ctx, a, r.c, f.sign); err != nil {
 		return err
+	}
+	if deadLetters {
+		return r.submitDeadLetters(ctx, in)
 	}
 	if err := r.learnRights(ctx); err != nil {
 		return err

@@ -182,7 +182,7 @@ func (r *linesRun) read(text io.Reader, grows bool) iter.Seq2[inputRecord, error
 				}
 			}
 			if it.Err != nil && r.mapping == nil && !r.f.follow {
-				it.Err = explainExportLine(it.Text, it.Err)
+				it.Err = explainDeadLetter(it.Text, explainExportLine(it.Text, it.Err))
 			}
 			first = false
 			r.subjects = r.subjects || it.Event.Subject != ""

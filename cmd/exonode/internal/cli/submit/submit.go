@@ -87,6 +87,10 @@ Signatures, approvals and causes that the chain lacks don't carry over. The comm
 which entries it left out: events that were erased, expired, denied or never approved, and
 the workspace system. Repeat acts such as grants, holds, erasures and amendments by hand.
 
+The input may also be the file dead.jsonl of a relay or a durable queue, which has the
+events that the cluster refused. If a denial or another event has taken an event's ID, it
+gets a new one, such as 7.again-1. You can repeat the command: each is recorded only once.
+
 With --raw, the input isn't events, but another program's records. Each JSON object, CSV
 row or line of text becomes the payload of an event. Flags such as --id-from say where a
 record has the event's other fields. They take a path (.request.id), or a text with paths
