@@ -96,9 +96,14 @@ func streamsBody(r *http.Request) bool {
 func (t *cleartext) overHTTP2(r *http.Request) (*http.Response, error) {
 	res, err := t.http2.RoundTrip(r)
 	if err != nil && r.Context().Err() == nil {
-		t.update(r.URL.Host, func(h *hostState) { *h = hostState{answered: h.answered} })
+		t.forget(r.URL.Host)
 	}
 	return res, err
+}
+
+// forget drops what a host's responses have shown about the server behind it.
+func (t *cleartext) forget(host string) {
+	t.update(host, func(h *hostState) { *h = hostState{answered: h.answered} })
 }
 
 // afterFailure finds out whether a request over HTTP/1.1 failed because the host has another protocol. Servers that have

@@ -40,7 +40,7 @@ type pipeHost struct {
 
 // clientOf returns a client whose addresses lead to hosts. It must run in a bubble.
 func clientOf(t *testing.T, hosts ...*pipeHost) *Client {
-	addresses := []string{"a:1", "b:1"}[:len(hosts)]
+	addresses := []string{"127.0.0.1:1", "127.0.0.2:1"}[:len(hosts)]
 	for _, h := range hosts {
 		h.conns = make(chan net.Conn)
 		h.done = make(chan struct{})

@@ -127,8 +127,11 @@ func (c *Client) observe(size uint64) {
 // client that it is too old to verify the chain.
 const userAgent = "exonode-go/0.6.0 rules/7"
 
-// authorizeRequest adds the caller's token and the client's version to a request.
+// authorizeRequest adds the caller's token and the client's version to a request. Its error is an *api.Error.
 func (c *Client) authorizeRequest(r *http.Request) error {
+	if err := c.checkToken(); err != nil {
+		return err
+	}
 	r.Header.Set("User-Agent", userAgent)
 	if r.Context().Value(sharedLaneKey{}) != nil {
 		r.Header.Set(api.PartialHeader, "true")
@@ -143,7 +146,7 @@ func (c *Client) authorizeRequest(r *http.Request) error {
 	if c.cfg.Token != nil {
 		var err error
 		if token, err = c.cfg.Token(r.Context()); err != nil {
-			return fmt.Errorf("get the caller's token: %w", err)
+			return noToken("get the caller's token: " + err.Error())
 		}
 	} else if now := c.credential(); now != nil {
 		token = now.Token

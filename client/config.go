@@ -27,6 +27,7 @@ type Config struct {
 	// https:// URLs without a path. For host:port, the client uses TLS if the field TLS is set, and
 	// clear text otherwise. An address may be that of a reverse proxy. Calls start at the first address
 	// and fail over to the next. If there are none, the client uses those in EXONODE_ADDR.
+	// A host name may have the IP addresses of several nodes. The client then fails over among those too.
 	// unix:PATH is the socket of a relay on this host (`exonode relay`), which only accepts events.
 	Addresses []string
 	// TLS enables TLS for host:port addresses, and configures it. If there is no Token, its client
@@ -51,6 +52,7 @@ type Config struct {
 	// Spread opens each stream to every address instead of a single one, and sends each event on the
 	// stream with the fewest pending events. This spreads the load of a busy process among the
 	// nodes. With or without it, the events of two concurrent Appends may commit in any order.
+	// A host name counts as one address.
 	Spread bool
 	// VerifyAcks reads every acknowledged entry back and compares it with the submitted event. This
 	// costs one more round trip per Append.

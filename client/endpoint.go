@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strings"
@@ -12,12 +13,16 @@ import (
 
 	exonodev1 "github.com/exonode/exonode/api/exonode/v1"
 	"github.com/exonode/exonode/api/exonode/v1/exonodev1connect"
+	"github.com/exonode/exonode/internal/network/outbound"
 )
 
-// endpoint is the API of one node.
+// endpoint is one of Config.Addresses: the API of one node, or a host name for several.
 type endpoint struct {
 	address string // host:port, or unix:PATH
 	base    string // its URL without a trailing slash
+	// host chooses among the IP addresses of hostPort, which is the URL's host.
+	host     *outbound.Host
+	hostPort string
 	// rpc makes the services on first use. That takes milliseconds, and a guard's hook needs none of them.
 	rpc func() *services
 	// silent is when the address last left an upgrade unanswered, or nil.
@@ -42,10 +47,17 @@ type services struct {
 
 func (c *Client) newEndpoint(u *url.URL) *endpoint {
 	base := u.String()
+	host := outbound.NewHost(u.Host)
+	if c.ownHTTP != nil {
+		host = cmp.Or(c.ownHTTP.hosts[u.Host], host) // two schemes may share it
+		c.ownHTTP.hosts[u.Host] = host
+	}
 	return &endpoint{
-		address: shown(u.Host),
-		base:    strings.TrimSuffix(base, "/"),
-		rpc:     sync.OnceValue(func() *services { return c.newServices(base) }),
+		host:     host,
+		hostPort: u.Host,
+		address:  shown(u.Host),
+		base:     strings.TrimSuffix(base, "/"),
+		rpc:      sync.OnceValue(func() *services { return c.newServices(base) }),
 	}
 }
 

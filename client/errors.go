@@ -103,6 +103,7 @@ type UnreachableError struct {
 
 // Attempt is a failed attempt at one address.
 type Attempt struct {
+	// Address is as in Client.Addresses. If its name leads to several nodes, " at " and the IP address follow.
 	Address string
 	Err     error
 }
@@ -163,7 +164,7 @@ func misdirected(tried []Attempt, addresses int) bool {
 		refused := proxy != nil && proxy.final()
 		return !misplaced(t.Err) && !refused
 	}
-	return len(tried) == addresses && !slices.ContainsFunc(tried, worthRetrying)
+	return len(tried) >= addresses && !slices.ContainsFunc(tried, worthRetrying)
 }
 
 // misplaced reports that the connection was refused before any request was read.
@@ -279,6 +280,9 @@ func fromConnect(err error) error {
 	}
 	if e, ok := errors.AsType[*api.Error](err); ok && e.Code == api.TooLarge {
 		return e // a proxy's refusal, without the layers of HTTP
+	}
+	if e, ok := errors.AsType[*api.Error](err); ok && api.ReasonOf(e) == api.CredentialMissing {
+		return e // from authorizeRequest
 	}
 	ce, ok := errors.AsType[*connect.Error](err)
 	if !ok {

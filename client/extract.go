@@ -103,7 +103,7 @@ func (r Reader) openExtract(ctx, attempt context.Context, ep *endpoint, f *chain
 	}
 	req.Header.Set("Content-Type", "application/json")
 	if err := c.authorizeRequest(req); err != nil {
-		return nil, &api.Error{Code: api.Unauthorized, Message: err.Error()}
+		return nil, err
 	}
 	//exonode:exempt it only reads
 	res, err := c.http.Do(req)

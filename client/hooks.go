@@ -17,7 +17,7 @@ func (c *Client) Hooks(ctx context.Context) (api.HookList, error) {
 			return list, err
 		}
 		if err := c.authorizeRequest(req); err != nil {
-			return list, &api.Error{Code: api.Unauthorized, Message: err.Error()}
+			return list, err
 		}
 		res, err := c.http.Do(req)
 		if err != nil {

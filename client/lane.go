@@ -170,6 +170,8 @@ func (l *lane) run() {
 		ep := l.c.endpoints[at%n]
 		before := l.answered()
 		used := l.c.credential()
+		l.c.discover(ctx, l.c.endpoints)
+		turn := ep.host.Turn()
 		opened, err := l.session(ctx, ep, used)
 		if ctx.Err() != nil {
 			break
@@ -189,8 +191,10 @@ func (l *lane) run() {
 			failures = 0
 			tried = tried[:0]
 		}
-		tried = appendAttempt(tried, ep.address, err)
-		if errors.Is(err, errRenewed) || l.c.renewed(ctx, used, err, misdirected(tried, n), l.answered() > 0) {
+		tried = appendAttempt(tried, ep.place(turn), err)
+		l.c.failOver(ctx, ep, turn, err)
+		lost := misdirected(tried, countNodes(l.c.endpoints))
+		if errors.Is(err, errRenewed) || l.c.renewed(ctx, used, err, lost, l.answered() > 0) {
 			l.restart()
 			tried = tried[:0]
 			continue
@@ -400,7 +404,7 @@ func (l *lane) ended(ep *endpoint, err error, tried []Attempt, opened, served bo
 	// Tell unauthorized callers at once. If the stream had answers before, only the token has
 	// expired, and the next stream gets a new one.
 	unauthorized := api.CodeOf(err) == api.Unauthorized
-	lost := misdirected(tried, len(l.c.endpoints))
+	lost := misdirected(tried, countNodes(l.c.endpoints))
 	refused := lost || classifyWrite(err) == determinate && !(unauthorized && served)
 	turnedAway := unauthorized || api.ReasonOf(err) == api.Rehearsal
 	read := opened && !neverSent(err) && !turnedAway // the node may have read the events in flight

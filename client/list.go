@@ -219,7 +219,7 @@ type watch struct {
 	outage   *outage
 	// polled has the addresses at which no first message came. A proxy may hold whole responses there, so the watch
 	// asks for responses that end. If the node was only slow, that costs a request per second.
-	polled map[*endpoint]bool
+	polled map[string]bool
 }
 
 // run watches at one address after another. It returns nil if the caller broke out of the loop.
@@ -234,12 +234,14 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 	since := time.Now() // time of the last message
 	var stuck time.Time // time of the first failure to deliver entry Next
 	worked := false
-	w.polled = make(map[*endpoint]bool)
+	w.polled = make(map[string]bool)
 	for failures := 0; ; at++ {
 		ep := endpoints[at%n]
 		used := c.credential()
 		next := w.Next
-		messages, err := w.session(ctx, ep, used, yield)
+		c.discover(ctx, endpoints)
+		turn := ep.host.Turn()
+		messages, err := w.session(ctx, ep, w.polled[ep.place(turn)], used, yield)
 		if w.stopped {
 			return nil
 		}
@@ -271,12 +273,15 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 			at-- // the same address gets the next stream
 			continue
 		}
-		startsPolling := messages == 0 && errors.Is(err, errStalled) && !w.polled[ep]
+		place := ep.place(turn)
+		c.failOver(ctx, ep, turn, err)
+		startsPolling := messages == 0 && errors.Is(err, errStalled) && !w.polled[place]
 		if startsPolling {
-			w.polled[ep] = true
+			w.polled[place] = true
 		}
-		tried = appendAttempt(tried, ep.address, err)
-		if c.renewed(ctx, used, err, misdirected(tried, n), worked) {
+		tried = appendAttempt(tried, place, err)
+		lost := misdirected(tried, countNodes(endpoints))
+		if c.renewed(ctx, used, err, lost, worked) {
 			tried = tried[:0]
 			since = time.Now()
 			continue
@@ -289,8 +294,8 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 		if failingFor > c.cfg.RetryFor && !outlastsOutages && api.ReasonOf(err) == api.NodeStale {
 			return err
 		}
-		c.log.Info("watch ended; will continue at the next address", "address", ep.address, "error", err, "next", w.Next)
-		if misdirected(tried, n) {
+		c.log.Info("watch ended; will continue at the next address", "address", place, "error", err, "next", w.Next)
+		if lost {
 			return &UnreachableError{Tried: tried}
 		}
 		if time.Since(since) > c.cfg.RetryFor && !startsPolling {
@@ -319,7 +324,7 @@ func undelivered(sequence uint64, last error) error {
 
 // session watches at one address until the stream ends. It returns the number of messages that it received.
 // The error is nil if a poll has ended, if the credential used was replaced, or if the caller broke out of the loop.
-func (w *watch) session(ctx context.Context, ep *endpoint, used *Credential, yield func(Entry, error) bool) (messages int, err error) {
+func (w *watch) session(ctx context.Context, ep *endpoint, poll bool, used *Credential, yield func(Entry, error) bool) (messages int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	limit := max(min(w.r.c.cfg.Stall, w.r.c.cfg.RetryFor), 2*watchHeartbeat)
@@ -332,7 +337,7 @@ func (w *watch) session(ctx context.Context, ep *endpoint, used *Credential, yie
 	if w.Chain != (chain.ID{}) {
 		req.Epoch = new(w.Epoch)
 	}
-	if w.polled[ep] {
+	if poll {
 		var call connect.CallInfo
 		ctx, call = connect.NewClientContext(ctx)
 		call.RequestHeader().Set("Accept", "*/*, "+api.PollType)
@@ -363,7 +368,7 @@ func (w *watch) session(ctx context.Context, ep *endpoint, used *Credential, yie
 	if err := stream.Err(); err != nil {
 		return messages, silenced(ctx, err)
 	}
-	if w.polled[ep] && messages > 0 {
+	if poll && messages > 0 {
 		return messages, nil
 	}
 	return messages, errors.New("the node ended the stream")

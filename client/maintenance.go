@@ -71,7 +71,7 @@ func postThen[A any](ctx context.Context, c *Client, m mode, path string, reques
 		}
 		req.Header.Set("Content-Type", "application/json")
 		if err := c.authorizeRequest(req); err != nil {
-			return answer, &api.Error{Code: api.Unauthorized, Message: err.Error()}
+			return answer, err
 		}
 		//exonode:exempt the node records the call as auth.decision
 		res, err := c.http.Do(req)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
 	"time"
 
 	"github.com/exonode/exonode/api"
@@ -55,10 +57,21 @@ func (e probeError) Unwrap() error { return e.error }
 // they would otherwise spend all their time at a stopped node.
 func afterProbe[T any](c *Client, call func(context.Context, *endpoint) (T, error)) func(context.Context, *endpoint) (T, error) {
 	return func(ctx context.Context, ep *endpoint) (zero T, _ error) {
+		if err := c.checkToken(); err != nil {
+			return zero, err
+		}
 		if err := c.checkAlive(ctx, ep); err != nil {
 			return zero, probeError{err}
 		}
-		return call(ctx, ep)
+		var connected atomic.Bool
+		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+		out, err := call(httptrace.WithClientTrace(ctx, trace), ep)
+		// With TLS, the handshake is the probe. A caller's Transport may not report its connections.
+		unsent := c.ownHTTP != nil && !connected.Load()
+		if err != nil && unsent && !wraps[*api.Error](fromConnect(err)) {
+			return zero, probeError{err}
+		}
+		return out, err
 	}
 }
 

@@ -15,6 +15,9 @@ type Credential struct {
 	Token string
 	// TLS is as in Config. It is nil in all of a client's credentials, or in none.
 	TLS *tls.Config
+	// AwaitedFile, if not "", is the file in which the token has yet to appear. The client then sends nothing. Calls fail
+	// at once with the reason api.CredentialMissing, and outboxes keep their events.
+	AwaitedFile string
 }
 
 // Credentials supplies credentials that get replaced while a client runs. Package client/credentials
@@ -38,6 +41,23 @@ func (c *Client) credential() *Credential {
 		return nil
 	}
 	return c.cfg.Credentials.Current()
+}
+
+// checkToken returns an error while the client waits for its token file.
+func (c *Client) checkToken() error {
+	now := c.credential()
+	if now == nil || now.AwaitedFile == "" {
+		return nil
+	}
+	return noToken("the token file " + now.AwaitedFile + " is missing or empty")
+}
+
+// noToken returns the error of a request that wasn't sent for lack of a token. Without its reason, an outbox would take
+// it for a node's refusal of the request itself.
+func noToken(message string) error {
+	return &api.Error{
+		Code: api.Unauthorized, Reason: api.CredentialMissing, Message: message, Hint: "check the program that supplies the token",
+	}
 }
 
 // tlsConfig returns the configuration for new connections.

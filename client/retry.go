@@ -82,9 +82,6 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 	n := len(endpoints)
 	ctx, cancel := c.bound(ctx)
 	defer cancel()
-	if n > 1 && (m == once || m == lengthy) {
-		call = afterProbe(c, call)
-	}
 	pace := pacer{rand: c.cfg.Rand}
 	tried := make([]Attempt, 0, n)
 	limits := attemptLimits{}
@@ -93,13 +90,20 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 	for failures := 0; ; {
 		ep := endpoints[at%n]
 		used := c.credential()
+		c.discover(ctx, endpoints)
+		several := countNodes(endpoints) > 1
+		next := call
+		if several && (m == once || m == lengthy) {
+			next = afterProbe(c, call)
+		}
 		// A proxy may have other nodes than one that hangs. If it hasn't, the third attempt gets all the time.
 		othersBehindProxy := failures < 2 && c.detector.relayed.Load()
-		others := n > 1 || othersBehindProxy
+		others := several || othersBehindProxy
 		mayCutShort := others && m != once && m != lengthy
 		began := time.Now()
-		out, err := attempt(ctx, mayCutShort, limits.of(ep), ep, call)
-		if err != nil && n > 1 {
+		turn := ep.host.Turn()
+		out, err := attempt(ctx, mayCutShort, limits.of(ep), ep, next)
+		if err != nil && several {
 			limits.noteFailure(ep, time.Since(began))
 		}
 		if ctx.Err() == nil {
@@ -116,8 +120,11 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 			unknown = err
 		}
 		open = open || m != repeatable && mayHaveWritten(err)
-		tried = appendAttempt(tried, ep.address, err)
-		if c.renewed(ctx, used, err, misdirected(tried, n), false) {
+		place := ep.place(turn)
+		c.failOver(ctx, ep, turn, err)
+		tried = appendAttempt(tried, place, err)
+		lost := misdirected(tried, countNodes(endpoints))
+		if c.renewed(ctx, used, err, lost, false) {
 			tried = tried[:0]
 			continue
 		}
@@ -130,13 +137,13 @@ func try[T any](ctx context.Context, r Reader, m mode, call func(context.Context
 			}
 			return zero, err
 		}
-		if misdirected(tried, n) {
+		if lost {
 			return zero, &UnreachableError{Tried: tried}
 		}
 		if ctx.Err() != nil {
 			return zero, cmp.Or(unknown, gaveUp(ctx, tried, open))
 		}
-		c.log.Debug("call failed; will retry", "address", ep.address, "error", err)
+		c.log.Debug("call failed; will retry", "address", place, "error", err)
 		failures++
 		if cl == elsewhere {
 			at++

@@ -153,7 +153,7 @@ func (l *lane) receive(ctx context.Context, stream appendStream, ep *endpoint) e
 func (l *lane) watchStall(ctx context.Context, cancel context.CancelCauseFunc) {
 	var last uint64
 	strikes := 0
-	period := min(l.c.cfg.Stall/2, l.c.cfg.RetryFor/time.Duration(3*len(l.c.endpoints)))
+	period := min(l.c.cfg.Stall/2, l.c.cfg.RetryFor/time.Duration(3*countNodes(l.c.endpoints)))
 	for sleep(ctx, period) == nil {
 		l.mu.Lock()
 		flying := l.inflight.len()

@@ -27,7 +27,7 @@ func (r Reader) Tile(ctx context.Context, tile tlogtiles.Tile) ([]byte, error) {
 		// As with calls, compression costs a node more than the network does.
 		req.Header.Set("Accept-Encoding", "identity")
 		if err := r.c.authorizeRequest(req); err != nil {
-			return nil, &api.Error{Code: api.Unauthorized, Message: err.Error()}
+			return nil, err
 		}
 		res, err := r.c.http.Do(req)
 		if err != nil {

@@ -31,6 +31,8 @@ type transport struct {
 	proxy  func(*http.Request) (*url.URL, error) // Config.Proxy
 	// cleartext carries the requests that use neither TLS nor Config.Proxy.
 	cleartext *cleartext
+	// hosts has the endpoints' hosts, by host and port. Only New changes it.
+	hosts map[string]*outbound.Host
 
 	mu     sync.Mutex // guards the fields below
 	conns  map[*trackedConn]struct{}
@@ -45,6 +47,7 @@ func newTransport(config func() *tls.Config, proxy func(*http.Request) (*url.URL
 		dialer: outbound.Dialer(dialTimeout, 15*time.Second),
 		config: config,
 		proxy:  proxy,
+		hosts:  make(map[string]*outbound.Host),
 		conns:  make(map[*trackedConn]struct{}),
 	}
 	t.cleartext = newCleartext(t.configure, t.dial)
@@ -101,7 +104,17 @@ func (c *Client) noteSilence(err error) {
 	if !silent || c.ownHTTP == nil {
 		return
 	}
-	for _, pool := range c.ownHTTP.pools() {
+	c.ownHTTP.retire()
+}
+
+// leave makes later requests to a host use new connections, since it prefers another IP address now.
+func (t *transport) leave(hostPort string) {
+	t.retire()
+	t.cleartext.forget(hostPort)
+}
+
+func (t *transport) retire() {
+	for _, pool := range t.pools() {
 		pool.Retire()
 	}
 }
@@ -150,13 +163,20 @@ func (t *transport) configure(s *http.Transport) {
 	}
 }
 
-func (t *transport) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	to := address
+// connect opens a connection to a socket, an endpoint or a proxy.
+func (t *transport) connect(ctx context.Context, network, address string) (net.Conn, error) {
 	if path, ok := socketPath(address); ok {
-		network = "unix"
-		to = path
+		return t.dialer(ctx, "unix", path)
 	}
-	conn, err := t.dialer(ctx, network, to)
+	if host := t.hosts[address]; host != nil {
+		return host.Dial(ctx, t.dialer)
+	}
+	return t.dialer(ctx, network, address)
+}
+
+// dial is connect for a connection that ends with the transport.
+func (t *transport) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := t.connect(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}

@@ -107,6 +107,10 @@ func (k *Keeper) inTurn(ctx context.Context, do func()) {
 
 // try takes the replacements that work. Unless now is set, the pauses between trials double.
 func (k *Keeper) try(ctx context.Context, now bool) {
+	if k.Current().AwaitedFile != "" {
+		k.takeFirst()
+		return
+	}
 	found := k.token.Waiting()
 	if other := k.tls.Waiting(); other.After(found) {
 		found = other

@@ -100,6 +100,7 @@ func (s *Settings) addresses() []string {
 func (s *Settings) Connect(ctx context.Context, source string, stderr io.Writer) (*client.Client, error) {
 	cfg := client.Config{Addresses: s.addresses(), Workspace: s.Workspace, Source: source, RetryFor: s.Timeout, Proxy: s.Proxy.Func}
 	if files := (credentials.Files{Token: s.TokenFile, Cert: s.ClientCert, Key: s.ClientKey, CA: s.TLSCA}); files != (credentials.Files{}) {
+		files.TokenNow = true // a guard has no outbox
 		if err := credentials.Follow(ctx, &cfg, files); err != nil {
 			return nil, err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"log/slog"
 	"net"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"github.com/exonode/exonode/client"
 	"github.com/exonode/exonode/client/credentials/renew"
 	"github.com/exonode/exonode/internal/files/reread"
+	"github.com/exonode/exonode/internal/network/outbound"
 )
 
 // dialTimeout limits how long Connect waits for an address to accept a connection.
@@ -106,6 +108,18 @@ func (a *App) identify(bearer func() (*reread.File[string], error)) {
 	})
 }
 
+// AwaitToken lets a service start although --token-file is missing or empty. Its clients send nothing until the file has a
+// token. Call it before NewClient.
+func (a *App) AwaitToken(log *slog.Logger) {
+	if a.TokenFile == "" || !renew.Unwritten(a.TokenFile) {
+		return
+	}
+	a.identify(func() (*reread.File[string], error) { return reread.Load(&a.Files, renew.Late(a.tokenSource())) })
+	if a.Caller.err == nil {
+		a.Caller.keeper.Await(a.TokenFile, log)
+	}
+}
+
 // Renewable reports whether the connected command has credentials in files that can be replaced.
 func (a *App) Renewable() bool { return a.Caller.keeper != nil && a.Caller.keeper.Changes() }
 
@@ -150,6 +164,15 @@ func (a *App) OnEntry(do func(ctx context.Context, c *client.Client, seq uint64)
 // MayListen reports whether an address doesn't refuse connections.
 func MayListen(ctx context.Context, addr string) bool { return refused(ctx, []string{addr}) == nil }
 
+// dial connects to a socket, or to any IP address of a host.
+func dial(ctx context.Context, addr string) (net.Conn, error) {
+	var dialer net.Dialer
+	if path, ok := strings.CutPrefix(addr, "unix:"); ok {
+		return dialer.DialContext(ctx, "unix", path)
+	}
+	return outbound.NewHost(addr).Dial(ctx, dialer.DialContext)
+}
+
 // refused returns an error if every address refuses connections or has no host.
 func refused(ctx context.Context, addrs []string) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
@@ -158,13 +181,7 @@ func refused(ctx context.Context, addrs []string) error {
 	var dials sync.WaitGroup
 	for i, addr := range addrs {
 		dials.Go(func() {
-			network := "tcp"
-			at := addr
-			if path, ok := strings.CutPrefix(addr, "unix:"); ok {
-				network = "unix"
-				at = path
-			}
-			conn, err := new(net.Dialer).DialContext(ctx, network, at)
+			conn, err := dial(ctx, addr)
 			tried[i] = client.Attempt{Address: addr, Err: err}
 			if err == nil {
 				_ = conn.Close() // nothing was written

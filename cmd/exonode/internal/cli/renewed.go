@@ -71,7 +71,8 @@ func (a *App) Bearer() (*reread.File[string], error) {
 	return reread.Fixed(token), nil
 }
 
-func (a *App) tokenFile() (*reread.File[string], error) {
+// tokenSource describes --token-file.
+func (a *App) tokenSource() reread.Source[string] {
 	source := renew.Token(a.TokenFile, func(text string) (string, error) {
 		token, err := credential.FindToken(text)
 		if err != nil {
@@ -86,12 +87,20 @@ func (a *App) tokenFile() (*reread.File[string], error) {
 		}
 		return b, nil
 	}
-	token, err := reread.Load(&a.Files, source)
-	if err == nil && token.Value() == "" {
-		problem := wrongFlagFile("", "--token-file", a.TokenFile)
-		a.Note("warning: %s, so the command runs without one", cmp.Or(problem, a.TokenFile+" has no token"))
+	return source
+}
+
+func (a *App) tokenFile() (*reread.File[string], error) {
+	token, err := reread.Load(&a.Files, a.tokenSource())
+	if err != nil || token.Value() != "" {
+		return token, err
 	}
-	return token, err
+	if renew.Unwritten(a.TokenFile) {
+		return nil, Misuse(CodeFile, "wait until the token is written, or name another file", fmt.Errorf("--token-file %s is empty", a.TokenFile))
+	}
+	problem := wrongFlagFile("", "--token-file", a.TokenFile)
+	a.Note("warning: %s, so the command runs without one", cmp.Or(problem, a.TokenFile+" has no token"))
+	return token, nil
 }
 
 // loginToken returns the saved token, which a later login replaces.

@@ -37,12 +37,16 @@ func Each(t *testing.T, test func(*testing.T, Protocol)) {
 	}
 }
 
+// Name is the host name in the servers' certificate.
+const Name = "ledger.test"
+
 // Certificate returns that of all servers. It is its own authority.
 var Certificate = sync.OnceValue(func() tls.Certificate {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1),
 		NotAfter:     time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC),
+		DNSNames:     []string{Name},
 		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1)},
 	}
 	der, err := x509.CreateCertificate(nil, template, template, key.Public(), key)
@@ -102,6 +106,13 @@ func Use(t *testing.T, dial outbound.DialFunc) {
 	t.Setenv("OUTBOUNDTEST", "1") // panics in a parallel test
 	outbound.TestNetwork.Store(&dial)
 	t.Cleanup(func() { outbound.TestNetwork.Store(nil) })
+}
+
+// Resolve makes package outbound look names up with a function until the test ends. So the test can't be parallel.
+func Resolve(t *testing.T, lookup outbound.LookupFunc) {
+	t.Setenv("OUTBOUNDTEST", "1") // panics in a parallel test
+	outbound.TestNames.Store(&lookup)
+	t.Cleanup(func() { outbound.TestNames.Store(nil) })
 }
 
 // crowd is the number of concurrent attempts with which Check fills a pool.

@@ -43,7 +43,8 @@ To discard them, stop the relay, and delete the folder "kept" in --data-dir.
 
 The user and the group that run the relay can use the socket. All events are recorded
 under the relay's own principal. You can replace the relay's token or certificate while it
-runs, and no queued event is lost.`,
+runs, and no queued event is lost. If --token-file is missing or empty at the start, the
+relay queues events until the token appears.`,
 		Example: `  exonode relay --data-dir /var/lib/exonode-relay --listen unix:/run/exonode.sock
   exonode submit --addr unix:/run/exonode.sock --kind order.placed --data @order.json
   exonode submit --addr unix:/run/exonode.sock --file /var/lib/exonode-relay/dead.jsonl
@@ -67,6 +68,7 @@ runs, and no queued event is lost.`,
 				keep = -1 // agent.Config takes 0 for the default
 			}
 			a.Files.OnChange(reread.LogTo(log))
+			a.AwaitToken(log)
 			cfg := client.Config{Addresses: a.Addrs, Source: cli.DefaultSource(), Logger: log}
 			if level == "info" {
 				// During an outage, the client logs each attempt.
