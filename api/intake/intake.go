@@ -274,7 +274,7 @@ func (s *Source) Delivery(base chain.Event, name string, body []byte, room *int)
 func (s *Source) HashedID(it *Item) bool {
 	id := it.Event.ID
 	switch {
-	case s.Mapping.File().IDFrom == "", s.body != "" && strings.Contains(id, s.body):
+	case s.Mapping.File().IDFrom == "", s.PlacedID(it):
 		return true
 	case !s.Mapping.IDReadsDigest():
 		return false
@@ -282,6 +282,11 @@ func (s *Source) HashedID(it *Item) bool {
 		return strings.Contains(id, mapping.Digest(it.Former))
 	}
 	return strings.Contains(id, mapping.Digest(it.Event.Payload))
+}
+
+// PlacedID reports whether the ID of a hook's record has the value place.
+func (s *Source) PlacedID(it *Item) bool {
+	return s.body != "" && strings.Contains(it.Event.ID, s.body)
 }
 
 // formatOf returns the format of a request's body. It is text only if the mapping expects that: otherwise, broken

@@ -33,7 +33,7 @@ func entriesAfter(t *testing.T, spec mapping.Spec, clusterSecret, signing, body 
 		t.Fatal(err)
 	}
 	hook := server.Hook{Mapping: m, Workspace: "default", Source: "hook"}
-	headers := map[string]string{}
+	headers := map[string]string{"Idempotency-Key": "d1"}
 	if signing != "" {
 		if hook.Signature, err = server.NewSignature("X-Hmac", nodeapi.Secret(signing)); err != nil {
 			t.Fatal(err)
@@ -132,7 +132,7 @@ func TestRedeliveryFindsAPlainID(t *testing.T) {
 	const record = `{"patient":"zoe"}`
 	plainID := mapping.Digest([]byte(record))
 	hooks := make(map[string]server.Hook)
-	for name, idFrom := range map[string]string{"before": "header:X-Id", "after": ""} {
+	for name, idFrom := range map[string]string{"before": "header:X-Id", "after": "digest"} {
 		m, err := mapping.New(mapping.Spec{Kind: "lab.result", IDFrom: idFrom}, nil)
 		if err != nil {
 			t.Fatal(err)

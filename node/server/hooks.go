@@ -117,6 +117,9 @@ func (s *service) postHook(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(context.WithValue(r.Context(), callerKey{}, caller), s.cfg.RequestTimeout)
 	defer cancel()
 	settings := ingest.Hook{Mapping: hook.Mapping, Workspace: hook.Workspace, Source: hook.Source, Secret: s.idSecret(&hook)}
+	if hook.Signature != nil {
+		settings.Signed = hook.Signature.covered(r.Header)
+	}
 	outcomes, err := s.ingest.Deliver(ctx, settings, r.Header, body)
 	if err != nil {
 		s.hookFailed(name, err)

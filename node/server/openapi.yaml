@@ -192,6 +192,7 @@ paths:
       description: |
         If the hook has a `signature`, the sender signs the body. Otherwise it needs the role submitter.
         A record that the hook's mapping can't read is kept with the kind FAMILY.unreadable.
+        If the hook has neither `id-from` nor `signature`, send a header such as `Idempotency-Key`, or a retry is recorded again.
       security:
         - token: []
         - basic: []
@@ -204,7 +205,11 @@ paths:
             schema: {}
             example: {order: "4711", total: 120}
           text/plain:
-            schema: {type: string, minLength: 1}
+            schema:
+              type: string
+              description: It must have more than white space, after a byte order mark if it begins with one.
+              pattern: "[^\t-\r \x85\xa0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000\ufeff]|[\\s\\S]\ufeff"
+              minLength: 1
       responses:
         "200":
           description: All records are in the chain.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/node/nodeapi"
+	"github.com/exonode/exonode/node/server/internal/ingest"
 )
 
 const (
@@ -76,14 +77,9 @@ func (s *Signature) IDHeader() string { return s.id }
 // Format implements fmt.Formatter. Package fmt would not ask the unexported key to hide itself.
 func (s Signature) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte(s.header)) }
 
-// expect checks what it can without the body, and returns the function that checks the rest. Errors don't
-// quote the request.
-func (s *Signature) expect(h http.Header, now time.Time) (matches func(body []byte) error, err error) {
-	refuse := func(message, hint string) error {
-		return &api.Error{Code: api.Unauthorized, Message: message, Hint: hint}
-	}
-	signedAt := h.Get(s.time)
-	var claimed [][]byte // there are several while a sender rotates its secret
+// parse returns the time and the HMACs that a request claims. There are several while a sender rotates its secret.
+func (s *Signature) parse(h http.Header) (signedAt string, claimed [][]byte) {
+	signedAt = h.Get(s.time)
 	for word := range strings.FieldsFuncSeq(h.Get(s.header), func(r rune) bool { return r == ' ' || r == ',' }) {
 		if name, rest, _ := strings.Cut(word, "="); name == "t" && s.time == "" {
 			signedAt = rest
@@ -98,6 +94,25 @@ func (s *Signature) expect(h http.Header, now time.Time) (matches func(body []by
 			claimed = append(claimed, sum)
 		}
 	}
+	return signedAt, claimed
+}
+
+// covered returns what the signature of a verified request covers besides the body.
+func (s *Signature) covered(h http.Header) *ingest.Signed {
+	if s.prefix == "" {
+		return new(ingest.Signed)
+	}
+	signedAt, _ := s.parse(h)
+	return &ingest.Signed{ID: h.Get(s.id), Time: signedAt}
+}
+
+// expect checks what it can without the body, and returns the function that checks the rest. Errors don't
+// quote the request.
+func (s *Signature) expect(h http.Header, now time.Time) (matches func(body []byte) error, err error) {
+	refuse := func(message, hint string) error {
+		return &api.Error{Code: api.Unauthorized, Message: message, Hint: hint}
+	}
+	signedAt, claimed := s.parse(h)
 	if claimed == nil {
 		return nil, refuse("the request has no HMAC-SHA256 in the header "+s.header, "give the sender the hook's secret")
 	}

@@ -151,7 +151,7 @@ func TestDevHooks(t *testing.T) {
 		fmt.Fprintf(mac, "%s.%d.%s", id, now, body)
 		r.run(fmt.Sprintf("%ssigned -d '%s' -H 'webhook-id: %s' -H 'webhook-timestamp: %d' -H 'webhook-signature: v1,%s'",
 			curl, body, id, now, base64.StdEncoding.EncodeToString(mac.Sum(nil))))
-		r.run(curl + "plain -d '[" + body + "," + body + "]'")
+		r.run(curl + "plain -H 'Idempotency-Key: d1' -d '[" + body + "," + body + "]'")
 	}
 	for _, kind := range []string{"door.signed", "door.plain"} {
 		if out := r.run("exonode list -o json --kind " + kind); strings.Count(out, body) != 2 {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/exonode/exonode/api"
 	"github.com/exonode/exonode/api/intake"
@@ -18,6 +19,8 @@ type Hook struct {
 	Workspace, Source string
 	// Secret keys the IDs that derive from a record's content. It must be the same on all nodes, and unknown to readers.
 	Secret []byte
+	// Signed is nil if the hook has no signature.
+	Signed *Signed
 }
 
 // Deliver records the body of a delivery.
@@ -38,13 +41,15 @@ func (s *Recorder) Deliver(ctx context.Context, hook Hook, h http.Header, body [
 	if err != nil {
 		return nil, err
 	}
-	return s.record(ctx, from, items, handling{keep: true, idKey: newIDKey(hook.Secret)}) // without the rate, since some senders never retry
+	how := handling{keep: true, idKey: newIDKey(hook.Secret), delivery: identify(h, hook.Signed, items)}
+	return s.record(ctx, from, items, how) // without the rate, since some senders never retry
 }
 
-// unwrapped returns the JSON of a body. By default, GitHub sends it as a field of a form.
+// unwrapped returns the JSON of a body. By default, GitHub sends it as a field of a form. A form whose field is blank
+// stays as it is, and becomes an unreadable record.
 func unwrapped(body []byte) []byte {
 	if field, ok := bytes.CutPrefix(body, []byte("payload=")); ok {
-		if text, err := url.QueryUnescape(string(field)); err == nil {
+		if text, err := url.QueryUnescape(string(field)); err == nil && strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")) != "" {
 			return []byte(text)
 		}
 	}

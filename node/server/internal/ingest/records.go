@@ -68,6 +68,8 @@ type handling struct {
 	rated bool
 	// idKey, if not nil, hides the IDs that are hashes of records.
 	idKey idKey
+	// delivery is that of a hook. It applies only with idKey.
+	delivery delivery
 }
 
 // record submits a request's records in order.
@@ -104,8 +106,9 @@ func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*int
 	// Each round submits what the answers of the previous one call for. An item takes at most five.
 	for first := true; len(r.events) > 0; first = false {
 		sent := r
-		acks, err := s.submit(ctx, sent, how, func(item int) bool {
-			return outcomes[item].Unreadable != nil || from.HashedID(items[item])
+		acks, err := s.submit(ctx, sent, how, func(item int) (string, bool) {
+			unreadable := outcomes[item].Unreadable != nil
+			return how.delivery.scope(from, items[item], unreadable), unreadable || from.HashedID(items[item])
 		})
 		if err != nil && !first {
 			return nil, nodeapi.AfterWrites(err)
@@ -148,18 +151,19 @@ func (s *Recorder) record(ctx context.Context, from *intake.Source, items []*int
 	return outcomes, nil
 }
 
-// submit submits a round. hashed reports whether the IDs of an item's events are hashes of its record. The round keeps
-// its plain IDs, from which later rounds derive theirs.
-func (s *Recorder) submit(ctx context.Context, r round, how handling, hashed func(item int) bool) ([]nodeapi.Ack, error) {
+// submit submits a round. idOf returns the scope of an item's events, and whether their IDs are hashes of its record. The
+// round keeps its plain IDs, from which later rounds derive theirs.
+func (s *Recorder) submit(ctx context.Context, r round, how handling, idOf func(item int) (scope string, hashed bool)) ([]nodeapi.Ack, error) {
 	if how.idKey == nil {
 		return s.Submitter.Submit(ctx, r.events, how.rated)
 	}
 	events := slices.Clone(r.events)
 	for n := range events {
-		if !hashed(r.items[n]) {
+		scope, hashed := idOf(r.items[n])
+		if !hashed {
 			continue
 		}
-		if err := s.hideID(ctx, how.idKey, &events[n]); err != nil {
+		if err := s.hideID(ctx, how.idKey, &events[n], scope); err != nil {
 			return nil, err
 		}
 	}

@@ -70,6 +70,10 @@ NAME.secret beside that file. You don't need to restart the nodes. If the file a
 a hook with that name, the command uses the hook's settings. For other senders, it writes
 NAME.token to the current directory.
 
+If a webhook's records have IDs, pass --id-from. Otherwise, the hook recognises a retry by
+a header such as Idempotency-Key, or by its signature. It records any other delivery, even
+if an earlier one was equal. See docs/connect/webhooks.md.
+
 Repeat the command to see how far the setup is, or to continue after an interruption or a
 rejection. It requests only what is still missing, and never replaces a secret.`,
 		Example: `  exonode source add github --url https://exonode.example.org:7482
@@ -93,7 +97,7 @@ rejection. It requests only what is still missing, and never replaces a secret.`
 	flags.StringVar(&s.settings.Builtin, "mapping", "", "`name` of a built-in mapping, or a mapping's file (default: NAME, if that is built in)")
 	flags.StringVar(&s.settings.Kind, "kind", "", "`kind` of all records")
 	flags.StringVar(&s.settings.KindFrom, "kind-from", "", "`template` for each record's kind, such as 'shop.{.type}'")
-	flags.StringVar(&s.settings.IDFrom, "id-from", "", "`template` for each record's ID")
+	flags.StringVar(&s.settings.IDFrom, "id-from", "", "`template` for each record's ID (default for a hook: from the delivery's ID, if it has one)")
 	flags.StringVar(&s.settings.SubjectFrom, "subject-from", "", "`template` for each record's subject")
 	flags.StringVar(&s.settings.ActorFrom, "actor-from", "", "`template` for each record's actor")
 	flags.StringVar(&s.settings.TimeFrom, "time-from", "", "`template` for each record's time")
