@@ -17,7 +17,8 @@ import (
 func listCommand(a *cli.App) *cobra.Command {
 	var r reading
 	var f cli.FilterFlags
-	var from, to, limit, erasure uint64
+	var limitFlag cli.LimitFlag
+	var from, to, erasure uint64
 	var reverse bool
 	cmd := &cobra.Command{
 		Use:   "list",
@@ -30,7 +31,10 @@ A warning counts the entries that are left out because the filters couldn't deci
 On a terminal, list shows your events, with their requests and denials. It leaves out the
 entries about the cluster itself, such as checkpoints. To see those, use --workspace
 system. To see everything, use --from 0. Nothing is left out if you use a filter other
-than a period. Files, pipes, -o csv and -o json always get every entry that matches.
+than a period. Files, pipes, -o csv and -o json always get those entries too.
+
+On a terminal, list stops after 100 entries. A file or a pipe gets every entry that
+matches, unless you set --limit.
 
 If EXONODE_WORKSPACE or the config file names a workspace, list shows only that one, unless
 you pass --workspace, --all-workspaces or --erasure. The same holds for tail.
@@ -49,7 +53,7 @@ You can pass the output of -o json to "exonode submit".`,
   exonode list --person patient/7 --person 'Ann Lee'
   exonode list --where 'data.order == "4711"' --from-time 7d
   exonode list --kind 'agent.*' --verdict warn --reverse --limit 20
-  exonode list --workspace payments --limit 0 -o csv > payments.csv`,
+  exonode list --workspace payments -o csv > payments.csv`,
 		Annotations: map[string]string{cli.PrintsCSV: ""},
 		Args:        cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -75,6 +79,7 @@ You can pass the output of -o json to "exonode submit".`,
 			p := newEntryPrinter(a, newNodeNames(ctx, c.Reader))
 			defer p.hideProgress()
 			q := client.ListQuery{Filter: filter, From: from, To: to, Reverse: reverse, Progress: p.showProgress}
+			limit := limitFlag.Rows(a.Stdout)
 			if limit > 0 {
 				q.PageSize = int(min(limit+1, 1000))
 			}
@@ -161,10 +166,10 @@ You can pass the output of -o json to "exonode submit".`,
 	}
 	r.register(cmd)
 	f.Register(cmd, true)
+	limitFlag.Register(cmd, "entries")
 	flags := cmd.Flags()
 	flags.Uint64Var(&from, "from", 0, "start at this `sequence`")
 	flags.Uint64Var(&to, "to", 0, "stop before this `sequence` (default: the end of the chain)")
-	flags.Uint64Var(&limit, "limit", 100, "maximum `number` of entries; 0 for all")
 	flags.Uint64Var(&erasure, "erasure", 0, "only entries of the erasure, or of the request for one, with this `number`")
 	flags.BoolVar(&reverse, "reverse", false, "newest first")
 	return cmd
