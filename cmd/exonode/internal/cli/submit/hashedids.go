@@ -2,7 +2,6 @@ package submit
 
 import (
 	"context"
-	"strings"
 
 	"github.com/exonode/exonode/api/intake"
 	"github.com/exonode/exonode/client"
@@ -17,7 +16,7 @@ func (r *linesRun) hashedIDRemedy(h *inputRecord) string {
 		return ""
 	case h.Identity.ByContent:
 		return "set --id-from to a unique field without personal data"
-	case r.f.run != "" && strings.HasPrefix(h.local.ID, h.Record.ID(h.from.Stream)):
+	case r.f.run != "" && h.hasIDFromRun():
 		return "give each record an ID without personal data, or keep the name of --run random and private"
 	}
 	return ""

@@ -24,9 +24,11 @@ type linesRun struct {
 	f     *submitFlags
 	c     *client.Client
 	state *runState
-	bar   cli.Progress
-	input *eventInput
-	sign  func(*chain.Event)
+	// memory belongs to the goroutine that reads the input, except for its refusedCaller.
+	memory runMemory
+	bar    cli.Progress
+	input  *eventInput
+	sign   func(*chain.Event)
 	// mapping is nil without --raw. subjects and actors report whether it has found any.
 	mapping          *mapping.Mapping
 	subjects, actors bool
@@ -162,6 +164,10 @@ func submitLines(ctx context.Context, a *cli.App, f *submitFlags) error {
 		}
 		defer func() { in.Close() }() // snapshot may replace the Closer
 		deadLetters = r.hasDeadLetters(in)
+		defer r.memory.release()
+		if err := r.continueInterrupted(ctx, in); err != nil {
+			return err
+		}
 		if f.check {
 			if err := r.check(ctx, in); err != nil {
 				return err
@@ -316,6 +322,7 @@ func (r *linesRun) count(h *inputRecord, ack client.Ack, err error) {
 		r.state.Queued++
 	case err != nil:
 		r.state.Refused++
+		r.memory.noteRefusal(err)
 		if api.CodeOf(err) == api.Escalated {
 			r.escalated++
 		}
@@ -353,8 +360,14 @@ func (r *linesRun) accept(at linePlace, ack client.Ack) (err error) {
 // maxKinds is how many kinds are compared with the catalog.
 const maxKinds = 100
 
-// maxRefusals limits the refusals that are printed for people.
-const maxRefusals = 100
+// hiddenRefusals returns how many refusals weren't printed, since they would have flooded a terminal.
+func (r *linesRun) hiddenRefusals() int {
+	limit := int(cli.DefaultLimit(r.a.Stderr))
+	if limit == 0 || r.f.follow {
+		return 0
+	}
+	return max(r.refusals-limit, 0)
+}
 
 // refuse reports an event that was refused.
 func (r *linesRun) refuse(at linePlace, err error) {
@@ -365,7 +378,7 @@ func (r *linesRun) refuse(at linePlace, err error) {
 			return
 		}
 		r.refusals++
-		if r.refusals > maxRefusals && !r.f.follow {
+		if r.hiddenRefusals() > 0 {
 			return
 		}
 		text, hint := r.a.Describe(err)

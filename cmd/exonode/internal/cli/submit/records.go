@@ -29,6 +29,7 @@ func (r *linesRun) events(ctx context.Context, records iter.Seq2[inputRecord, er
 				return
 			}
 			r.warnOfHashedID(ctx, &h)
+			r.rememberRun(ctx, &h)
 			if !r.sendToPump(h, yield) {
 				return
 			}

@@ -75,6 +75,9 @@ same name with --run. The command derives their IDs from that name, the line's n
 the line's text. If an event's payload was erased or has expired, a repeat doesn't bring
 it back: the command counts such events apart, and succeeds.
 
+If a run is interrupted, repeat the command. It continues that run if the files of --file
+are unchanged, and so records each line once. For standard input, pass --run or --resume.
+
 With --resume, the command saves its progress in a file. Run it again to continue after an
 interruption, or to submit the lines that were added since. A half-written last line waits
 for the next run. With --follow, the command keeps reading new lines, even if the log is
@@ -150,7 +153,7 @@ event is still committed once that request is approved. To wait for the decision
 	flags.BoolVar(&f.check, "check", false, "read all lines first, and submit none if one is malformed")
 	flags.BoolVar(&f.preview, "preview", false, "show the kind, ID, subject, actor and time of the first records, and submit nothing; needs no cluster")
 	flags.BoolVar(&f.follow, "follow", false, "keep submitting the lines that are added to --file, even if it is rotated; needs --resume")
-	flags.StringVar(&f.run, "run", "", "`name` of the run; repeat it to skip lines that were already submitted (default: a new one)"+cli.Permanent)
+	flags.StringVar(&f.run, "run", "", "`name` of the run; repeat it to skip lines that were already submitted (default: that of the interrupted run, or a new one)"+cli.Permanent)
 	flags.StringVar(&f.resume, "resume", "", "`file` that records the progress; if it exists, the command continues from there")
 	flags.BoolVar(&f.acks, "acks", false, "print each acknowledged line with the sequence of its entry")
 	flags.StringVar(&f.wait, "wait", cli.WaitCommitted, "`state` to wait for: committed; decided (approved or rejected; there is no time limit unless you set --timeout); final (in a checkpoint that a quorum cosigned); or witnessed (also cosigned by outside witnesses)")

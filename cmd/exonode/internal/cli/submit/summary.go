@@ -62,6 +62,7 @@ func (r *linesRun) finish(ctx context.Context, result linesResult) (err error) {
 		return err
 	}
 	warnOfKinds(ctx, &r.a.Printer, r.c, slices.Collect(maps.Keys(r.kinds))...)
+	r.forgetFinished() // as late as possible: after a kill from here on, a repeat records the lines again
 	if r.failedFiles > 0 {
 		return cli.Failf(cli.CodeInput,
 			"when you repeat the command, pass `--run "+cli.Quoted([]string{r.state.Run})+"`: it then skips what is recorded",
@@ -119,7 +120,7 @@ func (r *linesRun) summary(s linesResult) error {
 	if s.Final > 0 {
 		took += fmt.Sprintf("; all final %s", s.text())
 	}
-	if hidden := r.refusals - maxRefusals; hidden > 0 && !r.f.follow {
+	if hidden := r.hiddenRefusals(); hidden > 0 {
 		r.a.Note("%s not shown: -o json lists them all", plural.Of(hidden, "more refused line"))
 	}
 	repeats := plural.Of(s.Duplicates, "duplicate")
@@ -151,6 +152,11 @@ func (r *linesRun) summary(s linesResult) error {
 func (r *linesRun) noteHowToContinue(f *submitFlags) {
 	if f.resume != "" {
 		r.a.Note("%s done: run the same command to continue", plural.Of(r.state.Done, "event"))
+		return
+	}
+	if r.memory.claim != nil {
+		r.a.Note("%s done: run the same command to continue without duplicates; if you change the input first, run %s",
+			plural.Of(r.state.Done, "event"), r.repeatCommand())
 		return
 	}
 	r.a.Note("%s done: run %s to continue without duplicates", plural.Of(r.state.Done, "event"), r.repeatCommand())
