@@ -219,7 +219,7 @@ type watch struct {
 	outage   *outage
 	// polled has the addresses at which no first message came. A proxy may hold whole responses there, so the watch
 	// asks for responses that end. If the node was only slow, that costs a request per second.
-	polled map[string]bool
+	polled map[*endpoint]bool
 }
 
 // run watches at one address after another. It returns nil if the caller broke out of the loop.
@@ -234,14 +234,14 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 	since := time.Now() // time of the last message
 	var stuck time.Time // time of the first failure to deliver entry Next
 	worked := false
-	w.polled = make(map[string]bool)
+	w.polled = make(map[*endpoint]bool)
 	for failures := 0; ; at++ {
 		ep := endpoints[at%n]
 		used := c.credential()
 		next := w.Next
 		c.discover(ctx, endpoints)
 		turn := ep.host.Turn()
-		messages, err := w.session(ctx, ep, w.polled[ep.place(turn)], used, yield)
+		messages, err := w.session(ctx, ep, used, yield)
 		if w.stopped {
 			return nil
 		}
@@ -275,9 +275,9 @@ func (w *watch) run(ctx context.Context, yield func(Entry, error) bool) error {
 		}
 		place := ep.place(turn)
 		c.failOver(ctx, ep, turn, err)
-		startsPolling := messages == 0 && errors.Is(err, errStalled) && !w.polled[place]
+		startsPolling := messages == 0 && errors.Is(err, errStalled) && !w.polled[ep]
 		if startsPolling {
-			w.polled[place] = true
+			w.polled[ep] = true
 		}
 		tried = appendAttempt(tried, place, err)
 		lost := misdirected(tried, countNodes(endpoints))
@@ -324,7 +324,7 @@ func undelivered(sequence uint64, last error) error {
 
 // session watches at one address until the stream ends. It returns the number of messages that it received.
 // The error is nil if a poll has ended, if the credential used was replaced, or if the caller broke out of the loop.
-func (w *watch) session(ctx context.Context, ep *endpoint, poll bool, used *Credential, yield func(Entry, error) bool) (messages int, err error) {
+func (w *watch) session(ctx context.Context, ep *endpoint, used *Credential, yield func(Entry, error) bool) (messages int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	limit := max(min(w.r.c.cfg.Stall, w.r.c.cfg.RetryFor), 2*watchHeartbeat)
@@ -337,7 +337,7 @@ func (w *watch) session(ctx context.Context, ep *endpoint, poll bool, used *Cred
 	if w.Chain != (chain.ID{}) {
 		req.Epoch = new(w.Epoch)
 	}
-	if poll {
+	if w.polled[ep] {
 		var call connect.CallInfo
 		ctx, call = connect.NewClientContext(ctx)
 		call.RequestHeader().Set("Accept", "*/*, "+api.PollType)
@@ -368,7 +368,7 @@ func (w *watch) session(ctx context.Context, ep *endpoint, poll bool, used *Cred
 	if err := stream.Err(); err != nil {
 		return messages, silenced(ctx, err)
 	}
-	if poll && messages > 0 {
+	if w.polled[ep] && messages > 0 {
 		return messages, nil
 	}
 	return messages, errors.New("the node ended the stream")
